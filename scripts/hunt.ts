@@ -54,6 +54,7 @@ for (let round = 1; round <= rounds; round++) {
   const scenario = SCENARIO_NAMES[randomInt(SCENARIO_NAMES.length)] as string
   runStep(`simulated clusters, ${scenario}`, [simulator, '--seconds', '60', '--scenario', scenario])
   runStep('programs with the real client', [simulator, '--seconds', '60', '--scenario', 'real-clients'])
+  runStep('copies of topics', [simulator, '--seconds', '30', '--scenario', 'migration'])
   runStep('single state machines', [simulator, '--cores', '--seconds', '30'])
   runStep('random lives of a log', [lives, '--seconds', '60'])
   runStep('random programs of streams', [streams, '--seconds', '60'])
