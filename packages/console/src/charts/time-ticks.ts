@@ -1,8 +1,9 @@
+import type { Series } from '@millrace/findings'
 import { momentText, timeText } from '../text/times.ts'
 
 const MINUTE = 60_000
 const DAY = 1_440 * MINUTE
-const STEPS = [5, 10, 15, 30, 60, 120, 180, 360, 720, 1_440].map((minutes) => minutes * MINUTE)
+const STEPS = [1, 5, 10, 15, 30, 60, 120, 180, 360, 720, 1_440].map((minutes) => minutes * MINUTE)
 const MOST = 5
 /** The share of the width that a text needs. */
 const TEXT = 0.12
@@ -11,6 +12,21 @@ export interface Span {
   readonly fromMs: number
   readonly toMs: number
   readonly nowMs: number
+}
+
+const SHORT_PASTS = [5, 15]
+
+/** Where a chart of the last hour begins, and the words for it. A console that has just started shows less, so that its lines fill the chart. */
+export function pastOf(lines: readonly Series[], nowMs: number): { readonly fromMs: number; readonly text: string } {
+  const starts = lines.flatMap(({ startMs, stepMs, values }) => {
+    const first = Array.from(values).findIndex((value) => !Number.isNaN(value))
+    return first < 0 ? [] : [startMs + first * stepMs]
+  })
+  const minutes = SHORT_PASTS.find((one) => starts.every((startMs) => startMs >= nowMs - one * MINUTE))
+  return {
+    fromMs: nowMs - (minutes ?? 60) * MINUTE,
+    text: minutes === undefined ? 'last hour' : `last ${minutes} minutes`,
+  }
 }
 
 /** Round times for the lower edge of a chart, and `now` if the chart goes on after it. */

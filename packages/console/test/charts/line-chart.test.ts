@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { type ChartLine, lineChart } from '../../src/charts/line-chart.ts'
 import { byteScale } from '../../src/charts/scales.ts'
-import { timeTicks } from '../../src/charts/time-ticks.ts'
+import { pastOf, timeTicks } from '../../src/charts/time-ticks.ts'
 
 const HOUR_MS = 3_600_000
 const NOW_MS = Date.UTC(2026, 11, 23, 14, 32)
@@ -73,4 +73,17 @@ test('the times below a chart are round, and a day has its name where it begins'
     timeTicks({ fromMs, toMs, nowMs: NOW_MS }).map(({ text }) => text)
   expect(texts(NOW_MS - HOUR_MS, NOW_MS)).toEqual(['13:45', '14:00', '14:15', '14:30'])
   expect(texts(NOW_MS - HOUR_MS, NOW_MS + 24 * HOUR_MS)).toEqual(['now', '18:00', 'Thu', '06:00', '12:00'])
+})
+
+test('a chart is as long as what the console has seen, up to an hour', () => {
+  const nowMs = Date.UTC(2026, 0, 1, 12)
+  const since = (minutes: number, unknown = 0) => ({
+    startMs: nowMs - minutes * 60_000,
+    stepMs: 60_000,
+    values: Array.from({ length: minutes }, (_, at) => (at < unknown ? Number.NaN : 1)),
+  })
+  expect(pastOf([since(2)], nowMs)).toEqual({ fromMs: nowMs - 300_000, text: 'last 5 minutes' })
+  expect(pastOf([since(2), since(6)], nowMs).text).toBe('last 15 minutes')
+  expect(pastOf([since(60, 56)], nowMs).text).toBe('last 5 minutes')
+  expect(pastOf([since(16)], nowMs)).toEqual({ fromMs: nowMs - 3_600_000, text: 'last hour' })
 })

@@ -67,9 +67,12 @@ export function growthText({ growthBytesPerHour: growth }: BrokerState): string 
   return `${growth < 0 ? '−' : ''}${sizeText(Math.abs(growth))}/h`
 }
 
-/** When the disk will be full; a year is as good as never. */
-export function fullText({ fullAtMs }: BrokerState, nowMs: number): Markup | string {
-  if (fullAtMs === null || fullAtMs - nowMs > 365 * DAY_MS) return ''
+/** When the disk will be full; a year is as good as never. A forecast needs the size of the disk, and ten minutes of its growth. */
+export function fullText({ fullAtMs, totalBytes, growthBytesPerHour }: BrokerState, nowMs: number): Markup | string {
+  if (fullAtMs === null || fullAtMs - nowMs > 365 * DAY_MS) {
+    const why = totalBytes === null ? 'unknown' : growthBytesPerHour === null ? 'measuring' : 'not soon'
+    return html`<span class="soft">${why}</span>`
+  }
   const text = momentText(fullAtMs, nowMs)
   return fullAtMs - nowMs < DAY_MS ? html`<b class="err">${text}</b>` : text
 }

@@ -1,6 +1,7 @@
 import { html, type Markup } from '@millrace/base'
 import type { Series } from '@millrace/findings'
 import { lineChart, type Mark, type Scale } from '../../charts/line-chart.ts'
+import { pastOf } from '../../charts/time-ticks.ts'
 import { countOf, countText } from '../../text/numbers.ts'
 import { durationText } from '../../text/times.ts'
 import type { PageRequest } from '../page.ts'
@@ -30,7 +31,7 @@ export function groupCharts(
     return html`<h2>Behind</h2>
       <p class="foot">Its last hour is not known yet. The console began to watch this group a short time ago.</p>`
   const { takenMs: toMs } = snapshot
-  const fromMs = toMs - HOUR_MS
+  const { fromMs, text: past } = pastOf([behind, unread], toMs)
   const marks: readonly Mark[] = (rebalances ?? [])
     .filter(({ startedMs, causes }) => startedMs > fromMs && startedMs < toMs && causes.some(isTimeout))
     .map(({ startedMs }) => ({ atMs: startedMs, text: '' }))
@@ -43,7 +44,7 @@ export function groupCharts(
       behindMs !== null &&
       lineChart({
         ...range,
-        says: `Age of the oldest unread record in the last hour: now ${durationText(behindMs)}, at most ${durationText(mostOf(behind))}`,
+        says: `Age of the oldest unread record in the ${past}: now ${durationText(behindMs)}, at most ${durationText(mostOf(behind))}`,
         scale: timeScale(mostOf(behind)),
         lines: [{ series: behind, text: durationText(behindMs), tone }],
       })
@@ -52,7 +53,7 @@ export function groupCharts(
       count !== null &&
       lineChart({
         ...range,
-        says: `Unread records in the last hour: now ${countText(count)}, at most ${countText(mostOf(unread))}`,
+        says: `Unread records in the ${past}: now ${countText(count)}, at most ${countText(mostOf(unread))}`,
         scale: countScale(mostOf(unread)),
         lines: [{ series: unread, text: countOf(count, 'record'), tone }],
       })

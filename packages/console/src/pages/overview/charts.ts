@@ -3,6 +3,7 @@ import type { BrokerState, Series } from '@millrace/findings'
 import { type ChartLine, lineChart, type Mark } from '../../charts/line-chart.ts'
 import { byteScale, SHARE_SCALE } from '../../charts/scales.ts'
 import { shareText } from '../../charts/share-bar.ts'
+import { pastOf } from '../../charts/time-ticks.ts'
 import { speedText } from '../../text/numbers.ts'
 import { momentText } from '../../text/times.ts'
 import type { PageRequest } from '../page.ts'
@@ -27,9 +28,10 @@ export function throughput({ history: { written, read }, snapshot }: PageRequest
   if (shown.length === 0)
     return html`<h2>Throughput</h2>
       <p class="none">${unknown('This cluster has not told yet how much is written and read.')}</p>`
-  const span = { fromMs: nowMs - HOUR_MS, toMs: nowMs }
-  const says = `Throughput of the last hour, now: ${shown.map(({ text }) => text).join(', ')}`
-  return html`<h2>Throughput <small>${scale.unit}/s, last hour</small></h2>
+  const past = pastOf([read, written], nowMs)
+  const span = { fromMs: past.fromMs, toMs: nowMs }
+  const says = `Throughput of the ${past.text}, now: ${shown.map(({ text }) => text).join(', ')}`
+  return html`<h2>Throughput <small>${scale.unit}/s, ${past.text}</small></h2>
     ${lineChart({ says, ...span, nowMs, scale, lines: shown, marks: marks.filter(({ atMs }) => atMs > span.fromMs && atMs <= span.toMs) })}`
 }
 

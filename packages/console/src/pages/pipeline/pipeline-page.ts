@@ -141,7 +141,7 @@ function tableOf(
           <th scope="row"><a href="${address}">${name}</a></th>
           <td class="wide">${kind === 'source' ? about : topicsText(reads)}</td>
           <td class="wide">${kind === 'sink' ? about : topicsText(writes)}</td>
-          <td>
+          <td class="nb">
             <span class="${tone !== '' && `${tone} is`}">${tone === '' ? tasks : tasks.replace(/ tasks? /, ' ')}</span>
           </td>
           <td class="r">${speed}</td>

@@ -100,10 +100,10 @@ function tableOf(topics: readonly TopicState[], { history }: PageRequest): Marku
     <thead>
       <tr>
         <th>Topic</th>
-        <th>Risk</th>
+        <th class="wide">Risk</th>
         <th class="r wide">Partitions</th>
         <th class="r">On disks</th>
-        <th class="r wide">Written</th>
+        <th class="r">Written</th>
         <th class="wide">1 hour</th>
         <th class="wide">Kept</th>
         <th class="r wide">Groups</th>
@@ -113,11 +113,14 @@ function tableOf(topics: readonly TopicState[], { history }: PageRequest): Marku
       ${topics.map(
         (topic) =>
           html`<tr>
-            <th scope="row"><a href="${addressOf(['topics', topic.name])}">${topic.name}</a></th>
-            <td>${riskOf(topic)}</td>
+            <th scope="row">
+              <a href="${addressOf(['topics', topic.name])}">${topic.name}</a
+              >${topic.risk !== null && html`<span class="phone">${riskOf(topic)}</span>`}
+            </th>
+            <td class="wide">${riskOf(topic)}</td>
             <td class="r wide">${countText(topic.partitions.length)}</td>
             <td class="r">${topic.bytesOnDisks === null ? '' : sizeText(topic.bytesOnDisks)}</td>
-            <td class="r wide">${writtenOf(topic)}</td>
+            <td class="r">${writtenOf(topic)}</td>
             <td class="wide">${spark(history.writtenTo(topic.name), topic.risk?.severity === 'problem' ? 'e' : '')}</td>
             <td class="wide">${keptText(topic.settings)}</td>
             <td class="r wide">${countText(topic.groups.length)}</td>

@@ -75,7 +75,7 @@ function recordRow(record: DecodedRecord, { open, link, list }: RowOptions): Mar
   const isOpen = open?.partition === partition && open.offset === offset
   const to = link(`${partition}:${offset}`)
   return html`<tr id="${list}-${partition}-${offset}" class="${isOpen ? 'on' : ''}">
-    <td>
+    <td class="nb">
       <a data-open href="${to}" ${isOpen && html`aria-current="true"`}>${preciseTimeText(timestamp)}</a>
     </td>
     <td class="wide">${partition}</td>
