@@ -14,7 +14,7 @@ const PHONE = 390
 
 /** Each address, and whether the page shows a text with markup. */
 const PAGES: readonly (readonly [address: string, hasMarkup: boolean])[] = [
-  ['/', false],
+  ['/', true],
   ['/topics', false],
   ['/topics?q=%3Cimg%20src%3Dx%3E', false],
   ['/topics/new', false],
@@ -35,8 +35,8 @@ const PAGES: readonly (readonly [address: string, hasMarkup: boolean])[] = [
   [`/find?q=${GROUP.slice(0, 12)}`, true],
   ['/brokers', false],
   ['/brokers/1', false],
-  ['/clients', false],
-  ['/changes', false],
+  ['/clients', true],
+  ['/changes', true],
   ['/access', false],
   [`/nosuch${GROUP}`, false],
 ]
@@ -51,10 +51,12 @@ describe.skipIf(CHROMIUM === undefined)('a page of the console', () => {
       console: true,
       registry: true,
       http: true,
+      properties: { 'changes.topic.enable': 'true' },
       topics: { orders: { records: [{ key: MARKUP, value, headers: { [MARKUP]: MARKUP } }] } },
     })
-    await using client = createClient({ bootstrap: cluster.bootstrap, clientId: 'shop' })
+    await using client = createClient({ bootstrap: cluster.bootstrap, clientId: MARKUP })
     await client.admin.groups.alterOffsets(MARKUP, [{ topic: 'orders', partition: 0, offset: 0 }])
+    await client.admin.quotas.alter([{ entity: { clientId: MARKUP }, quotas: { producer_byte_rate: 1_000_000 } }])
     const schema = JSON.stringify({ type: 'record', name: 'Order', doc: MARKUP, fields: [] })
     const headers = { 'content-type': 'application/json' }
     await fetch(`${cluster.registry}/subjects/orders-value/versions`, {

@@ -13,6 +13,10 @@ const USERS = { mara: 'mara-secret', ann: 'ann-secret', tracker: 'tracker-secret
 const MINUTE_MS = 60_000
 const PARTITIONS = 3
 const RECORDS = 90
+const BEGIN_MS = Date.now()
+
+/** One order was written in each minute until now. */
+const timeOf = (order: number): number => BEGIN_MS - (PARTITIONS * RECORDS - order) * MINUTE_MS
 
 interface Question {
   readonly question: string
@@ -27,22 +31,40 @@ const QUESTIONS: readonly Question[] = [
   {
     question: 'Is everything all right?',
     clicks: [],
-    answer: [/All topics work, but .* one replica/, /billing\t.*\t90\t/],
+    answer: [/All topics work, but /, /promo-codes has only one replica/, /billing\t.*\t90\t/],
   },
   { question: 'What is in this topic?', clicks: ['Topics', 'orders'], answer: ['order 269', 'customer-9'] },
   { question: 'Why is this group behind?', clicks: ['billing'], answer: [/behind/, 'no members'] },
   { question: 'Who is noisy?', clicks: [], answer: ['web-tracker'] },
   { question: 'Who deleted the topic?', clicks: [], answer: [/mara\s+deleted topic order-events/] },
   { question: 'Which topics are at risk?', clicks: ['Topics'], answer: [/promo-codes\s+one replica/] },
-  { question: 'When is a disk full?', clicks: [], answer: ['Disk in use', /Full/] },
-  { question: 'What would a drain move?', clicks: ['Brokers', '3', 'Drain…'], answer: [/replicas/] },
+  // A forecast takes ten minutes.
   {
-    question: 'Where does the group restart if I rewind by an hour?',
-    clicks: ['billing'],
-    typed: { to: 'start' },
-    answer: [/records are read again/],
+    question: 'When is a disk full?',
+    clicks: [],
+    answer: [/Grows by\tFull\n1.*\d [kMGT]?B\t.*(measuring|not soon|\d)\n/],
   },
-  { question: 'Who may do what, and what expires?', clicks: ['Access'], answer: [/ann/, 'orders'] },
+  {
+    question: 'What would a balance move?',
+    clicks: ['Brokers', 'Balance…'],
+    answer: [/partitions? moves?, .* to copy/, /promo-codes.*\t1\t[23]\t/],
+  },
+  {
+    question: 'What would a drain move?',
+    clicks: ['Brokers', '3', 'Drain…'],
+    answer: [/too few for the replication factor of .*orders/],
+  },
+  {
+    question: 'Where does the group restart if I rewind to a time?',
+    clicks: ['billing'],
+    typed: { to: new Date(timeOf(90)).toISOString() },
+    answer: [/0\t60\t30\t30 again/, '90 records are read again'],
+  },
+  {
+    question: 'Who may do what, and what expires?',
+    clicks: ['Access'],
+    answer: [/ann\tread\t.*orders/, /certificate of broker 1 ends/],
+  },
 ]
 
 describe.skipIf(CHROMIUM === undefined)('the console in a browser', () => {
@@ -58,18 +80,19 @@ describe.skipIf(CHROMIUM === undefined)('the console in a browser', () => {
     createClient({
       bootstrap: listeners.map(({ port }) => `127.0.0.1:${port}`),
       clientId,
+      tls: { ca: authority.certificate },
       sasl: { mechanism: 'PLAIN', username, password: USERS[username] },
     })
 
   beforeAll(async () => {
     const [port] = await freePorts(1)
-    url = `http://127.0.0.1:${port}`
+    url = `https://127.0.0.1:${port}`
     cluster = await ProcessCluster.prepare(3, [
       'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',
       'super.users=User:ANONYMOUS;User:mara',
     ])
     listeners = await Promise.all(
-      cluster.nodes.map((node) => addLoginListener(node, { authority, tls: false, users: USERS })),
+      cluster.nodes.map((node) => addLoginListener(node, { authority, tls: true, users: USERS })),
     )
     appendFileSync(cluster.node(1).configFile, `console.listener=127.0.0.1:${port}\n`)
     await cluster.startAll()
@@ -89,7 +112,7 @@ describe.skipIf(CHROMIUM === undefined)('the console in a browser', () => {
   })
 
   async function pageOf(user: keyof typeof USERS): Promise<Page> {
-    const page = await (await browser.newContext()).newPage()
+    const page = await (await browser.newContext({ ignoreHTTPSErrors: true })).newPage()
     await page.goto(url)
     await page.getByLabel('User').fill(user)
     await page.getByLabel('Password').fill(USERS[user])
@@ -134,18 +157,17 @@ describe.skipIf(CHROMIUM === undefined)('the console in a browser', () => {
 
 async function fillShop(client: Client): Promise<void> {
   const { admin } = client
-  const topic = (name: string, replicationFactor = 3) => ({ name, partitions: PARTITIONS, replicationFactor })
+  const topic = (name: string) => ({ name, partitions: PARTITIONS, replicationFactor: 3 })
   await admin.createTopics([
     ...['orders', 'payments', 'page-views', 'order-events'].map((name) => topic(name)),
-    topic('promo-codes', 1),
+    { name: 'promo-codes', assignments: Array.from({ length: 12 }, () => [1]) },
   ])
-  const now = Date.now()
   const orders = Array.from({ length: PARTITIONS * RECORDS }, (_, at) => ({
     topic: 'orders',
     partition: at % PARTITIONS,
     key: `customer-${at % 10}`,
     value: JSON.stringify({ order: at }),
-    timestamp: now - (PARTITIONS * RECORDS - at) * MINUTE_MS,
+    timestamp: timeOf(at),
   }))
   await client.producer().sendAll([...orders, { topic: 'payments', value: 'secret amount' }])
   await admin.groups.alterOffsets(
