@@ -10,6 +10,8 @@ export interface ConsoleCluster {
   /** Has the schemas with which records were written, if there is a registry. People see the subjects of topics that they may see. */
   readonly schemas?: SchemaRegistry | null
   readonly entrance: Entrance
+  /** What pages call the cluster. Default: its id. */
+  readonly name?: string
 }
 
 export interface NodeEndpoints {

@@ -15,6 +15,8 @@ export interface ConsolePlace extends Address {
   readonly client: Client
   readonly connection: ConnectionSettings
   readonly entrance: Entrance
+  /** What pages call the cluster. Default: its id. */
+  readonly name?: string
   /** Null if no registry is known. */
   readonly schemas: SchemaRegistry | null
   /** See `ConsoleOptions`. */
@@ -26,9 +28,9 @@ export interface ConsolePlace extends Address {
 
 /** Opens a console beside a cluster, which it uses as any client does. */
 export async function openConsole(options: ConsolePlace): Promise<Console> {
-  const { client, connection, entrance, schemas, serve, ...place } = options
+  const { client, connection, entrance, schemas, name, serve, ...place } = options
   const nodes = new ClusterEndpoints(client, connection)
-  const cluster = { client, nodes, schemas, entrance }
+  const cluster = { client, nodes, schemas, entrance, ...(name !== undefined && { name }) }
   const watch = new ClusterWatch({ client, nodes })
   const console = await startConsole({ ...place, cluster, watch, ...(serve !== null && { serve }) })
   const { tls } = connection

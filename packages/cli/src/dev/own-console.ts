@@ -100,6 +100,7 @@ class OwnConsole {
       port: 0,
       client: createClient({ bootstrap, clientId: 'console' }),
       connection: { bootstrap },
+      name: 'This machine',
       entrance: { kind: 'open', mayChange: true },
       schemas: registry === null ? null : schemaRegistry({ url: registry }),
       log: processLogger({ pretty: true, level: verbose ? 'info' : 'warn' }),

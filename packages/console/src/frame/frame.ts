@@ -13,6 +13,8 @@ const REFRESH_MS = 10_000
 export interface FrameParts {
   readonly view: PageView
   readonly place: MenuPlace | null
+  /** Null if the cluster is known by its id. */
+  readonly clusterName: string | null
   /** Null until the cluster has been read, and for people who have not logged in. */
   readonly snapshot: ClusterSnapshot | null
   readonly problem: ClusterView['problem']
@@ -24,8 +26,8 @@ export interface FrameParts {
 }
 
 /** Puts the menu around a page. */
-export function frame({ view, place, snapshot, problem, user, notice, assets }: FrameParts): string {
-  const name = snapshot?.clusterId ?? 'Millrace'
+export function frame({ view, place, clusterName, snapshot, problem, user, notice, assets }: FrameParts): string {
+  const name = clusterName ?? snapshot?.clusterId ?? 'Millrace'
   const { title, path = html`${title}`, facts = ageOf(snapshot), main, refreshMs = REFRESH_MS } = view
   const body = html`<header class="side">
       <a class="skip" href="#main">Skip to content</a>

@@ -168,6 +168,7 @@ class PageAnswers {
     const text = frame({
       view,
       place: page?.place ?? null,
+      clusterName: this.parts.cluster.name ?? null,
       snapshot,
       problem: watch.problem,
       user: visitor?.name ?? null,

@@ -35,7 +35,7 @@ export function throughput({ history: { written, read }, snapshot }: PageRequest
     ${lineChart({ says, ...span, nowMs, scale, lines: shown, marks: marks.filter(({ atMs }) => atMs > span.fromMs && atMs <= span.toMs) })}`
 }
 
-/** The fullest disks, with a forecast for a day. */
+/** The fullest disks, with a forecast for a day as soon as there is one. */
 export function diskChart(brokers: readonly BrokerState[], { history, snapshot }: PageRequest): Markup {
   const nowMs = snapshot.takenMs
   const toMs = nowMs + FORECAST_MS
@@ -46,15 +46,21 @@ export function diskChart(brokers: readonly BrokerState[], { history, snapshot }
   const shown = known.toSorted((a, b) => urgencyOf(a) - urgencyOf(b) || shareOf(b) - shareOf(a)).slice(0, MOST_LINES)
   const lines = shown.map((broker) => diskLine(broker, history.diskOf(broker.id), { nowMs, toMs }))
   const which = shown.length < known.length ? `the fullest ${shown.length} of ${known.length} brokers, ` : ''
-  return html`<h2>Disk in use <small>${which}with forecast for a day</small></h2>
+  const past = pastOf(
+    lines.map(({ series }) => series),
+    nowMs,
+  )
+  const hasForecast = shown.some(({ growthBytesPerHour }) => growthBytesPerHour !== null)
+  const span = hasForecast
+    ? { fromMs: nowMs - HOUR_MS, toMs, marks: [{ atMs: nowMs, text: null }] }
+    : { fromMs: past.fromMs, toMs: nowMs }
+  return html`<h2>Disk in use <small>${which}${hasForecast ? 'with forecast for a day' : past.text}</small></h2>
     ${lineChart({
       says: `Disk in use: ${lines.map(({ text }) => `broker ${text}`).join(', ')}`,
-      fromMs: nowMs - HOUR_MS,
-      toMs,
+      ...span,
       nowMs,
       scale: SHARE_SCALE,
       lines,
-      marks: [{ atMs: nowMs, text: null }],
     })}`
 }
 
