@@ -23,10 +23,10 @@ it('shows a cluster, also one that starts later or is away for a while', async (
   await using console = new Running('console', '-b', cluster.bootstrap.join(), ...ANYWHERE)
   const url = await console.url()
   const page = async (): Promise<string> => (await fetch(`${url}/topics`)).text()
-  await expect.poll(page, { timeout: 20_000 }).toContain('The cluster cannot be reached.')
+  await expect.poll(page).toContain('The cluster cannot be reached.')
   await console.line('the cluster cannot be reached yet, trying again')
   await cluster.start(1)
-  await expect.poll(() => topicsAt(url), { timeout: 20_000 }).toEqual(['orders'])
+  await expect.poll(() => topicsAt(url)).toEqual(['orders'])
   const taken = await run(['console', '-b', cluster.bootstrap.join(), '--listener', new URL(url).host])
   expect(taken).toMatchObject({ code: 1, stderr: expect.stringMatching(/port is in use[^]*--listener HOST:PORT/) })
   expect(await console.end()).toBe(0)
@@ -68,7 +68,7 @@ it('lets people log in with their users of the cluster, and shows them what thes
   // HTTP Basic would take these for the right ones.
   expect((await enter('ada:pass', 'word')).status).toBe(401)
   const cookie = (await enter('ada', users.ada)).headers.get('set-cookie')?.split(';')[0]
-  await expect.poll(() => topicsAt(url, cookie), { timeout: 20_000 }).toEqual(['orders'])
+  await expect.poll(() => topicsAt(url, cookie)).toEqual(['orders'])
   const refused = await run(['console', ...at, config('wrong')])
   expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining('console') })
 })

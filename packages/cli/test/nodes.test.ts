@@ -35,7 +35,7 @@ describe('millrace dev', () => {
       console: `http://127.0.0.1:${consolePort}`,
     })
     const page = async (): Promise<string> => (await fetch(`http://127.0.0.1:${consolePort}/topics`)).text()
-    await expect.poll(page, { timeout: 20_000 }).toContain('href="/topics/hello"')
+    await expect.poll(page).toContain('href="/topics/hello"')
     expect(await (await fetch(`http://127.0.0.1:${registryPort}/subjects`)).json()).toEqual([])
     const read = await run(['consume', 'hello', '-e', '-b', `127.0.0.1:${port}`])
     expect(read.stdout).toContain('Welcome to Millrace.')

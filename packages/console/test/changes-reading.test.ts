@@ -27,7 +27,7 @@ test('the console reads what the nodes write about changes, the newest first and
     'changed topic orders: retention.ms default → 1000',
     'created topic orders: partitions 2, replication.factor 1',
   ]
-  await expect.poll(async () => (await read(10)).texts, { timeout: 15_000 }).toEqual(texts)
+  await expect.poll(async () => (await read(10)).texts).toEqual(texts)
   expect(await read(2)).toMatchObject({ texts: texts.slice(0, 2), hasEarlier: true, unreadable: 0 })
   expect((await read(10, Date.now() - 3_600_000)).texts).toEqual([])
 })

@@ -110,9 +110,10 @@ async function count({ person, topic }: Place): Promise<void> {
 
 async function setSetting({ person, client, topic }: Place): Promise<void> {
   await person.press(`/topics/${topic}/settings?change=retention.ms&to=3d`, 'Set to')
-  const [settings = []] = await client.admin.configs.describe([{ type: 'topic', name: topic }])
-  const value = settings.find(({ name }) => name === 'retention.ms')?.value
-  if (value !== String(3 * 86_400_000)) throw new Error(`retention.ms is ${value}`)
+  await waitFor('the setting', READ_AGAIN_MS, async () => {
+    const [settings = []] = await client.admin.configs.describe([{ type: 'topic', name: topic }])
+    return settings.find(({ name }) => name === 'retention.ms')?.value === String(3 * 86_400_000) ? true : null
+  })
 }
 
 async function addPartitions({ person, client, topic }: Place): Promise<void> {
@@ -150,17 +151,16 @@ async function changeRules({ person, topic }: Place): Promise<string | void> {
   if ((await person.open('/access')).text.includes(NO_RULES)) return NO_RULES
   const user = `${topic}-user`
   await person.press(`/access?change=add&user=${user}&op-read=1&type=topic&name=${topic}`, 'Add the rule')
-  const { html, text } = await person.open(`/access?user=${user}`)
-  expectText(text, /1 rule says what/)
+  const html = await pageWith(person, `/access?user=${user}`, /1 rule says what/)
   const remove = /href="([^"]*change=remove[^"]*)"/.exec(html)?.[1]?.replaceAll('&amp;', '&') ?? ''
   await person.press(remove, 'Remove the rule')
-  expectText((await person.open(`/access?user=${user}`)).text, /No rule allows/)
+  await pageWith(person, `/access?user=${user}`, /No rule allows/)
 }
 
 async function changeQuota({ person, topic }: Place): Promise<void> {
   const address = `/clients?change=quota&set=1&client=${topic}`
   await person.press(`${address}&writes=5`, 'Set the quota')
-  expectText((await person.open('/clients')).text, new RegExp(`Quotas .*${topic}`))
+  await pageWith(person, '/clients', new RegExp(`Quotas .*${topic}`))
   await person.press(address, 'Set the quota')
 }
 
@@ -181,6 +181,15 @@ async function deleteAll({ person, client, topic, group }: Place): Promise<void>
   await waitFor('the end of the topic', READ_AGAIN_MS, async () =>
     (await client.admin.listTopics()).some(({ name }) => name === topic) ? null : true,
   )
+}
+
+/** Brokers of Apache Kafka show a change a moment after they have answered it. */
+function pageWith(person: Person, address: string, wanted: RegExp): Promise<string> {
+  return waitFor(address, READ_AGAIN_MS, async () => {
+    const { html, text } = await person.open(address)
+    expectText(text, wanted)
+    return html
+  })
 }
 
 function expectText(text: string, wanted: RegExp): void {

@@ -20,12 +20,12 @@ it('a plan does not undo what others have changed since it was made', async () =
   })
   // Somebody adds a replica, and somebody deletes a topic.
   await client.admin.reassign('jobs', [{ partition: 0, replicas: [1, 3] }])
-  await expect.poll(() => client.admin.reassignments(), { timeout: 20_000 }).toEqual([])
+  await expect.poll(() => client.admin.reassignments()).toEqual([])
   await client.admin.deleteTopics(['old'])
   await mover.run([move('jobs', 0), move('jobs', 1), move('old', 0)])
   const replicas = async (): Promise<unknown> =>
     (await client.admin.describeTopic('jobs')).partitions.map((one) => one.replicas)
-  await expect.poll(replicas, { timeout: 20_000 }).toEqual([[1, 3], [2]])
+  await expect.poll(replicas).toEqual([[1, 3], [2]])
   expect(warnings).toEqual([
     '2 partitions were not moved as planned, because somebody else has changed them meanwhile.',
   ])

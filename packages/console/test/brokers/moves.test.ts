@@ -67,18 +67,18 @@ async function replicasOn(id: number): Promise<number> {
 }
 
 it('shows what balancing would move, moves it, and then has nothing to do', async () => {
-  expect(wordsIn(await read('/brokers'))).toMatch(/Balance… [4-6] partitions move/)
+  await expect.poll(async () => wordsIn(await read('/brokers'))).toMatch(/Balance… [4-6] partitions move/)
   const page = await readPlan('/brokers?change=balance')
   expect(page).toContain('millrace cluster balance --throttle 50MB')
   expect(wordsIn(page)).toMatch(/1 6 → 4 .*2 6 → 4 .*3 0 → 4/)
   const { status, words } = await submit(page, '/brokers/balance')
   expect(status).toBe(200)
   expect(words).toContain('The console began to balance the cluster.')
-  await expect
-    .poll(async () => wordsIn(await read('/brokers')), { timeout: 20_000 })
-    .toContain('The cluster is balanced:')
+  await expect.poll(async () => wordsIn(await read('/brokers'))).toContain('The cluster is balanced:')
   expect(await replicasOn(3)).toBe(4)
-  expect(wordsIn(await read('/brokers'))).toContain('The brokers have their shares of replicas, leaders and data.')
+  await expect
+    .poll(async () => wordsIn(await read('/brokers')))
+    .toContain('The brokers have their shares of replicas, leaders and data.')
 })
 
 it('does not carry out a plan that the person has not seen', async () => {
@@ -98,10 +98,8 @@ it('empties a broker, and lets it get partitions again', async () => {
     'Broker 3 gets no new partitions any more. Then broker 3 can be stopped. It is also a controller',
   )
   expect((await submit(page, '/brokers/3/drain')).status).toBe(200)
-  await expect.poll(() => replicasOn(3), { timeout: 20_000 }).toBe(0)
-  await expect
-    .poll(async () => wordsIn(await read('/brokers')), { timeout: 20_000 })
-    .toContain('Broker 3 has no partitions any more:')
+  await expect.poll(() => replicasOn(3)).toBe(0)
+  await expect.poll(async () => wordsIn(await read('/brokers'))).toContain('Broker 3 has no partitions any more:')
   const drained = await read('/brokers/3')
   expect(wordsIn(drained)).toContain('It gets no new partitions, because it was drained.')
   expect((await submit(drained, '/brokers/3/open')).words).toContain('Broker 3 gets new partitions again.')
@@ -116,7 +114,7 @@ it('begins one of two plans that are sent at the same time', async () => {
     /Partitions are being moved already\.|This plan is too old\./,
   )
   await expect
-    .poll(async () => wordsIn(await read('/brokers')), { timeout: 20_000 })
+    .poll(async () => wordsIn(await read('/brokers')))
     .toMatch(/The cluster is balanced:|Broker 2 has no partitions any more:/)
   await cluster.client.admin.configs.alter([{ type: 'broker', name: '2', changes: { 'cordoned.log.dirs': null } }])
 })

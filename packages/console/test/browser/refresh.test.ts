@@ -52,7 +52,7 @@ describe.skipIf(!hasBrowser)('a page that is refreshed', () => {
     browser = await startBrowser()
     page = await browser.newPage()
     await page.goto(url)
-  }, 60_000)
+  })
 
   afterAll(async () => {
     await browser.close()

@@ -40,7 +40,7 @@ async function read(address: string): Promise<string> {
 }
 
 /** The console finds the workers by their group, which it sees with the next snapshot. */
-const PATIENCE = { timeout: 30_000, interval: 200 }
+const PATIENCE = { interval: 200 }
 
 it('finds connectors and applications by themselves, with their topics and their errors', async () => {
   await expect.poll(() => read('/pipeline'), PATIENCE).toMatch(/reports.*: 1 of 1 task failed\. All else flows\./)
