@@ -1,6 +1,12 @@
 /** The topic with the members and offsets of consumer groups. */
 export const OFFSETS_TOPIC = '__consumer_offsets'
 
+/**
+ * The leader epoch with which an offset is committed that was copied from another cluster. Such a commit never replaces one of a client. Clients that fetch the
+ * offset get -1.
+ */
+export const COPIED_OFFSET_EPOCH = -1000
+
 /** The internal topic that stores the state of transactions. */
 export const TRANSACTION_STATE_TOPIC = '__transaction_state'
 

@@ -178,6 +178,8 @@ export interface CopiedLog {
   readonly endOffset: number
   /** Whether the settings of the topic want compaction. A copy is not compacted before its promotion, but its source is. */
   readonly isCompacted: boolean
+  /** For how long that compaction keeps tombstones. */
+  readonly deleteRetentionMs: number
   /**
    * Writes batches that continue the log, whose offsets stay. REQUEST_TIMED_OUT means that the disk does not keep up, POLICY_VIOLATION that the topic is no
    * copy, and OFFSET_OUT_OF_RANGE that the batches do not continue the log.

@@ -1,7 +1,9 @@
+import { ZERO_UUID } from '@millrace/base'
 import { BatchError, type Client } from '@millrace/client'
 import { createTestCluster } from '@millrace/testing'
 import { expect, test } from 'vitest'
 import { copyAccess } from '../src/follow/access.ts'
+import { stillAtSource } from '../src/follow/follower.ts'
 import { copyOffsets } from '../src/follow/groups.ts'
 import { copySettings, settingChanges } from '../src/follow/settings.ts'
 
@@ -33,6 +35,52 @@ test('topics of a source with tiered storage are copied without it', () => {
   expect(settingChanges(wanted, [{ ...entry, value: 'false', source: 'default' }])).toEqual({})
 })
 
+test('throttles of moving replicas belong to the brokers of each cluster', () => {
+  const entry = (side: string, value: string | null) => ({
+    name: `${side}.replication.throttled.replicas`,
+    value: value ?? '',
+    source: value === null ? ('default' as const) : ('topic' as const),
+    readOnly: false,
+    documentation: null,
+  })
+  expect(settingChanges([entry('leader', '0:7')], [entry('leader', null), entry('follower', '0:2')])).toEqual({})
+})
+
+test('a copy does not follow another topic that has got the name of its source', async () => {
+  await using source = await createTestCluster()
+  const { admin } = source.client
+  await admin.createTopics([{ name: 'a' }, { name: 'b' }])
+  const [a, b] = await Promise.all([admin.describeTopic('a'), admin.describeTopic('b')])
+  await admin.deleteTopic('b')
+  await admin.createTopic({ name: 'b' })
+  const copies = new Map([
+    ['a', { topic: 'a', topicId: a.topicId }],
+    ['b', { topic: 'b', topicId: b.topicId }],
+    ['old.a', { topic: 'a', topicId: ZERO_UUID }],
+  ])
+  expect(await stillAtSource(source.client, copies)).toEqual(new Map([['a', ['a', 'old.a']]]))
+})
+
+test('a rule that is refused here keeps neither a revoked rule alive nor quotas from being copied', async () => {
+  const done: unknown[] = []
+  const quota = { entity: { user: 'alice' }, quotas: { producer_byte_rate: 1_000 } }
+  const cluster = (acls: readonly string[], quotas: readonly unknown[]): Client => {
+    const admin = {
+      acls: {
+        list: async () => acls,
+        create: () => Promise.reject(new Error('unknown type of resource')),
+        delete: async (rules: unknown) => void done.push(rules),
+      },
+      quotas: { list: async () => quotas, alter: async (changes: unknown) => void done.push(changes) },
+    }
+    return { admin } as unknown as Client
+  }
+  const before = await copyAccess(cluster(['revoked'], []), cluster(['revoked'], []))
+  const { problems } = await copyAccess(cluster(['refused'], [quota]), cluster(['revoked'], []), before)
+  expect(problems).toEqual(['unknown type of resource'])
+  expect(done).toEqual([['revoked'], [quota]])
+})
+
 test('a quota that was removed at the source is removed here, and others of the same user stay', async () => {
   await using source = await createTestCluster()
   await using target = await createTestCluster()
@@ -56,6 +104,7 @@ interface Committed {
 class Groups {
   readonly written: unknown[] = []
   readonly client: Client
+  end: number | null = 100
 
   constructor(committed: Readonly<Record<string, Committed | Error>>, type = 'classic') {
     const outcomes = Object.values(committed).map((one) =>
@@ -68,9 +117,9 @@ class Groups {
         if (outcomes.some((one) => one instanceof Error)) throw new BatchError('groups', outcomes)
         return outcomes
       },
-      alterOffsets: async (group: string, [one]: readonly Committed[]) => void this.written.push([group, one?.offset]),
+      copyOffsets: async (group: string, [one]: readonly Committed[]) => void this.written.push([group, one?.offset]),
     }
-    const partitionOffsets = async (places: readonly unknown[]) => places.map(() => 100)
+    const partitionOffsets = async (places: readonly unknown[]) => places.map(() => this.end)
     this.client = { admin: { groups, partitionOffsets } } as unknown as Client
   }
 }
@@ -82,6 +131,36 @@ test('a consumer without a group membership goes on with what it has committed h
   const target = new Groups({ copied: { offset: 10, leaderEpoch: -1 }, moved: { offset: 50, leaderEpoch: 0 } })
   await copyOffsets({ source: source.client, target: target.client, topics: TOPICS })
   expect(target.written).toEqual([['copied', 20]])
+})
+
+test('what a client has committed here stays, also without a leader epoch, while copied offsets follow the source', async () => {
+  await using source = await createTestCluster()
+  await using target = await createTestCluster()
+  const clusters = { source: source.client, target: target.client, topics: TOPICS }
+  await target.client.admin.createTopic({ name: 'orders' })
+  await target.send('orders', [{ value: 'one' }, { value: 'two' }, { value: 'three' }])
+  await source.client.admin.createTopic({ name: 'orders' })
+  const commit = ({ admin }: Client, group: string, offset: number): Promise<void> =>
+    admin.groups.alterOffsets(group, [{ topic: 'orders', partition: 0, offset }])
+  for (const group of ['moved', 'waiting']) await commit(source.client, group, 2)
+  await copyOffsets(clusters)
+  await commit(target.client, 'moved', 3)
+  await commit(source.client, 'waiting', 1)
+  await copyOffsets(clusters)
+  expect(await target.client.admin.groups.offsetsOfAll(['moved', 'waiting'])).toMatchObject([
+    [{ offset: 3 }],
+    [{ offset: 1, leaderEpoch: -1 }],
+  ])
+})
+
+test('a group does not count as copied while one of its partitions has no leader here', async () => {
+  const source = new Groups({ billing: { offset: 20, leaderEpoch: 3 } })
+  const target = new Groups({ billing: { offset: 10, leaderEpoch: -1 } })
+  target.end = null
+  expect(await copyOffsets({ source: source.client, target: target.client, topics: TOPICS })).toMatchObject({
+    copied: [],
+    failed: [{ group: 'billing', problem: 'orders-0 has no leader here, or was not created yet' }],
+  })
 })
 
 test('each copy of a topic gets the offsets of its groups', async () => {

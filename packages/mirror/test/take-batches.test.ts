@@ -24,7 +24,7 @@ function batch({ at, records = 1, epoch = 0, producer = -1, transactional = fals
   return encodeBatch(values, { baseOffset: at, leaderEpoch: epoch, transactional, ...identity })
 }
 
-const EMPTY = { endOffset: 0, isEmpty: true, sourceEpoch: null }
+const EMPTY = { endOffset: 0, sourceEpoch: null }
 
 describe('batches of the source', () => {
   it('continue the copy without a hole, whatever the source has deleted or compacted', () => {
@@ -41,7 +41,7 @@ describe('batches of the source', () => {
       const whole = Buffer.concat(batches)
       const cut = whole.subarray(0, draw.between(0, whole.length))
       let end = endOffset
-      for (const taken of takeBatches(cut, { endOffset, isEmpty: false, sourceEpoch: 0 }).batches) {
+      for (const taken of takeBatches(cut, { endOffset, sourceEpoch: 0 }).batches) {
         expect(baseOffset(taken, 0)).toBe(end)
         expect(crcMatches(taken, 0)).toBe(true)
         end = nextOffset(taken, 0)
@@ -58,13 +58,12 @@ describe('batches of the source', () => {
 
   it('end before another leader epoch, so that the source is compared first', () => {
     const bytes = Buffer.concat([batch({ at: 0, epoch: 3 }), batch({ at: 1, epoch: 4 })])
-    expect(takeBatches(bytes, EMPTY)).toMatchObject({ batches: [expect.anything()], sourceEpoch: 3, hasNewEpoch: true })
+    expect(takeBatches(bytes, EMPTY)).toMatchObject({ batches: [expect.anything()], sourceEpoch: 3, nextEpoch: 4 })
   })
 
-  it('may begin before an empty copy, but not within another one', () => {
+  it('must not begin within the copy', () => {
     const bytes = batch({ at: 10, records: 5 })
-    expect(takeBatches(bytes, { endOffset: 12, isEmpty: true, sourceEpoch: null }).batches).toHaveLength(1)
-    expect(() => takeBatches(bytes, { endOffset: 12, isEmpty: false, sourceEpoch: null })).toThrow(
+    expect(() => takeBatches(bytes, { endOffset: 12, sourceEpoch: null })).toThrow(
       'the source has other records: a batch from 10 to 14',
     )
   })

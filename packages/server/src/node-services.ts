@@ -53,6 +53,7 @@ export class NodeServices {
   private readonly places: readonly ServicePlace[]
   private readonly sourceFile: string | undefined
   private copies: NodeMigration | null = null
+  private isStopped = false
 
   constructor({ registry, console, properties }: Pick<NodeConfig, 'registry' | 'console' | 'properties'>) {
     this.sourceFile = properties.get('migration.source.config')
@@ -75,6 +76,8 @@ export class NodeServices {
   /** To be called when the node serves, because they use the cluster. */
   start({ broker, openSource, ...parts }: StartParts): void {
     for (const place of this.places) place.start(parts)
+    // A node can become ready while it stops.
+    if (this.isStopped) return
     this.copies = new NodeMigration({ ...parts, broker, openSource: openSource ?? sourceIn(this.sourceFile) })
     this.copies.start()
   }
@@ -88,6 +91,7 @@ export class NodeServices {
   }
 
   async stop(): Promise<void> {
+    this.isStopped = true
     await Promise.all([...this.places.map((place) => place.stop()), this.copies?.stop() ?? Promise.resolve()])
   }
 }

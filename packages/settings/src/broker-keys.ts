@@ -192,6 +192,12 @@ const OWN: Readonly<Record<string, Declared>> = {
     null,
     'The name of the listener in listeners to which other nodes connect. Default: the first controller listener.',
   ],
+  'migration.max.bytes.per.second': [
+    long({ min: 1 }),
+    '9223372036854775807',
+    'The maximum bytes per second that this broker reads, on average, from the cluster from which topics are copied.',
+    'dynamic',
+  ],
   'migration.source.config': [
     text,
     null,
@@ -199,9 +205,10 @@ const OWN: Readonly<Record<string, Declared>> = {
   ],
   'process.roles': [listOf('broker', 'controller'), null, 'The roles of this node: broker, controller, or both.'],
   'producer.id.first': [
-    long({ min: 0 }),
+    // Copied transactions have the ids from 2^52 on.
+    long({ min: 0, max: 2 ** 51 }),
     '0',
-    'The lowest id that producers get. "millrace migrate start" raises it for the whole cluster above the ids of the other one, so that a producer that moves without a restart keeps an id of its own.',
+    'The lowest id that producers get. Only the value that is set for the whole cluster counts, not one in server.properties. "millrace migrate start" raises it above the ids of the other one, so that a producer that moves without a restart keeps an id of its own.',
     'dynamic',
   ],
   'producer.id.expiration.ms': [

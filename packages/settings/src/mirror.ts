@@ -1,4 +1,4 @@
-import { isUuid, type Uuid } from '@millrace/base'
+import { isUuid, LONG_MAX, type Uuid } from '@millrace/base'
 import type { Properties } from './effective.ts'
 import { parseBoolean, parseWhole, type ValueRule } from './value-rules.ts'
 
@@ -39,4 +39,10 @@ function parsed(text: string): MirrorSource | null {
 export function firstProducerId(clusterWide: Properties): number {
   const first = parseWhole(clusterWide.get('producer.id.first') ?? '0')
   return first >= 0 ? first : 0
+}
+
+/** How fast a broker with these settings may copy; infinite without a limit. */
+export function copyBytesPerSecond(broker: Properties): number {
+  const rate = parseWhole(broker.get('migration.max.bytes.per.second') ?? '0')
+  return rate > 0 && rate < LONG_MAX ? rate : Number.POSITIVE_INFINITY
 }

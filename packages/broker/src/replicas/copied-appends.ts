@@ -30,6 +30,10 @@ export class CopiedAppends implements CopiedLog {
     return this.replica.settings.config.cleanupPolicy.includes('compact')
   }
 
+  get deleteRetentionMs(): number {
+    return this.replica.settings.config.deleteRetentionMs
+  }
+
   /** Their leader epoch is changed in place. */
   append(batches: readonly Uint8Array[]): ErrorCode {
     const { replica, services, log } = this
@@ -39,9 +43,7 @@ export class CopiedAppends implements CopiedLog {
     if (log.held || directory.overloaded || replica.log.truncating) return ErrorCode.REQUEST_TIMED_OUT
     let next = replica.log.endOffset
     for (const batch of batches) {
-      const isFirst = next === replica.log.logStart && next === replica.log.endOffset
-      if (baseOffset(batch, 0) !== next && !(isFirst && nextOffset(batch, 0) > next))
-        return ErrorCode.OFFSET_OUT_OF_RANGE
+      if (baseOffset(batch, 0) !== next) return ErrorCode.OFFSET_OUT_OF_RANGE
       setLeaderEpoch(batch, 0, machine.leaderEpoch)
       next = nextOffset(batch, 0)
     }

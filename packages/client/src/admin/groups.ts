@@ -1,4 +1,4 @@
-import { ErrorCode } from '@millrace/base'
+import { COPIED_OFFSET_EPOCH, ErrorCode } from '@millrace/base'
 import {
   DeleteGroupsApi,
   DescribeGroupsApi,
@@ -150,6 +150,15 @@ export class GroupAdmin {
   }
 
   /**
+   * Like `alterOffsets`, for offsets that a group has in another cluster: partitions for which anybody else has committed here keep their offsets. Only for nodes
+   * of Millrace.
+   */
+  async copyOffsets(groupId: string, offsets: readonly NewOffset[], options: CallOptions = {}): Promise<void> {
+    check('admin.groups.copyOffsets', GROUPS.alterOffsets, { groupId, offsets, options })
+    await this.calls.run(options, (call) => this.commit(call, groupId, offsets, COPIED_OFFSET_EPOCH))
+  }
+
+  /**
    * Lets a group without members continue at the first records, at the end, or at a time; returns the new offsets. Without `topics` it changes the
    * partitions that have a committed offset. A partition without a record at or after the time continues at its end.
    */
@@ -228,8 +237,14 @@ export class GroupAdmin {
     return sorted((await this.coordinators.askOne(groupId, ask, rules)).filter(({ offset }) => offset >= 0))
   }
 
-  private commit({ rules }: AdminCall, groupId: string, offsets: readonly NewOffset[]): Promise<void> {
-    const request = commitRequest(groupId, { memberId: '', epoch: -1, instanceId: null }, offsets)
+  // oxlint-disable-next-line max-params -- a call, and what it commits.
+  private commit({ rules }: AdminCall, groupId: string, offsets: readonly NewOffset[], leaderEpoch = -1): Promise<void> {
+    const usual = commitRequest(groupId, { memberId: '', epoch: -1, instanceId: null }, offsets)
+    const topics = usual.topics.map((topic) => ({
+      ...topic,
+      partitions: topic.partitions.map((one) => ({ ...one, committedLeaderEpoch: leaderEpoch })),
+    }))
+    const request = { ...usual, topics }
     const ask = async (connection: Connection): Promise<void> => {
       const answer = await connection.send(OffsetCommitByNameApi, request)
       checkEach(answer.topics, offsets, `offset of group ${groupId}`)

@@ -1,4 +1,4 @@
-import { ErrorCode, LONG_MAX } from '@millrace/base'
+import { COPIED_OFFSET_EPOCH, ErrorCode, LONG_MAX } from '@millrace/base'
 import { fitRecords } from '../id-length.ts'
 import { checkClassicCommit, consumerCommitProblem, fetchProblem } from './commit-checks.ts'
 import type { GroupDecisionBuilder } from '../decision.ts'
@@ -35,6 +35,8 @@ export function commitOffsets(
     const problem = group?.type === 'consumer' ? partitionProblem(group, request, topic, one) : ErrorCode.NONE
     if (problem !== ErrorCode.NONE) return problem
     const { partition, offset, leaderEpoch, metadata } = one
+    if (leaderEpoch === COPIED_OFFSET_EPOCH && hasOwnOffset(registry, groupId, topic.name, partition))
+      return ErrorCode.NONE
     const value = { offset, leaderEpoch, metadata, commitMs, expireMs: -1, ownExpireMs, topicId: topic.id }
     out.record({ name: 'offsetCommit', key: { groupId, topic: topic.name, partition }, value })
     return ErrorCode.NONE
@@ -45,6 +47,13 @@ export function commitOffsets(
   }))
   const response: OffsetCommitResponse = { topics }
   out.answer(groupId, request.reply, response)
+}
+
+/** Whether a client has committed here. Only the coordinator can tell: whoever copies offsets may have looked before that commit. */
+// oxlint-disable-next-line max-params -- the key of an offset has three parts.
+function hasOwnOffset(registry: Registry, groupId: string, topic: string, partition: number): boolean {
+  const epoch = registry.offsetsOf(groupId)?.get(topic, partition)?.leaderEpoch ?? COPIED_OFFSET_EPOCH
+  return epoch !== COPIED_OFFSET_EPOCH || registry.pending.has(groupId, topic, partition)
 }
 
 /** TxnOffsetCommit, all versions. The offsets count when the transaction is committed. */
@@ -149,7 +158,8 @@ function fetched(registry: Registry, { groupId, topics: asked, requireStable }: 
     partitions: partitions.map((partition) => {
       if (requireStable === true && registry.isUnstable(groupId, name, partition))
         return { partition, ...NOTHING, error: ErrorCode.UNSTABLE_OFFSET_COMMIT }
-      const { offset, leaderEpoch, metadata } = offsets?.get(name, partition) ?? NOTHING
+      const { offset, leaderEpoch: stored, metadata } = offsets?.get(name, partition) ?? NOTHING
+      const leaderEpoch = stored === COPIED_OFFSET_EPOCH ? -1 : stored
       return { partition, offset, leaderEpoch, metadata, error: ErrorCode.NONE }
     }),
   }))

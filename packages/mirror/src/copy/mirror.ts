@@ -1,6 +1,8 @@
 import type { Logger } from '@millrace/base'
 import type { BatchReader, Client, ClientTimer, ClientWorld } from '@millrace/client'
 import { type CopiedPartition, type CopyStatus, PartitionCopy } from './partition-copy.ts'
+import { SourceOffsets } from './source-offsets.ts'
+import { SpeedLimit } from './speed-limit.ts'
 
 export interface MirrorParts {
   /** The cluster from which topics are copied. */
@@ -9,6 +11,8 @@ export interface MirrorParts {
   readonly log: Logger
   /** The partitions that this node leads and that copy others. The same object stands for the same leadership. */
   readonly partitions: () => Iterable<CopiedPartition>
+  /** How much all copies together may read now; may be infinite. */
+  readonly bytesPerSecond: () => number
 }
 
 const LOOK_MS = 500
@@ -17,12 +21,16 @@ const LOOK_MS = 500
 export class Mirror {
   private readonly parts: MirrorParts
   private readonly reader: BatchReader
+  private readonly offsets: SourceOffsets
+  private readonly limit: SpeedLimit
   private readonly copies = new Map<CopiedPartition, PartitionCopy>()
   private readonly looking: ClientTimer
 
   constructor(parts: MirrorParts) {
     this.parts = parts
     this.reader = parts.source.batchReader()
+    this.offsets = new SourceOffsets(parts.source.admin, parts.clock)
+    this.limit = new SpeedLimit(parts.clock, parts.bytesPerSecond)
     this.looking = parts.clock.every(LOOK_MS, () => this.look())
     this.look()
   }
@@ -49,16 +57,14 @@ export class Mirror {
   }
 
   private begin(local: CopiedPartition): void {
-    const { source, clock, log } = this.parts
-    const copy = new PartitionCopy({
-      local,
-      clock,
-      reader: this.reader,
-      range: ({ topic, partition }) => source.admin.offsets(topic, partition),
-    })
+    const { reader, offsets, limit } = this
+    const { clock, log } = this.parts
+    const { topic, partition } = local
+    const warn = (warning: string): void => log.warn({ topic, partition }, `copy of ${topic}-${partition}: ${warning}`)
+    const copy = new PartitionCopy({ local, clock, reader, offsets, limit, warn })
     this.copies.set(local, copy)
     void copy.run().then(() => {
-      const { topic, partition, state, endOffset, problem } = copy.status
+      const { state, endOffset, problem } = copy.status
       if (state === 'stopped')
         log.error({ topic, partition, endOffset, problem }, `the copy of ${topic}-${partition} has stopped: ${problem}`)
     })

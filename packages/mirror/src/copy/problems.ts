@@ -1,9 +1,11 @@
+import { baseOffset, crcMatches } from '@millrace/records'
+
 /** The copy of a partition must not go on by itself, because the source does not continue it. */
 export class CopyStopped extends Error {
   override readonly name = 'CopyStopped'
 }
 
-/** An answer of the source was damaged on its way. It is asked for again. */
-export class DamagedAnswer extends Error {
-  override readonly name = 'DamagedAnswer'
+/** Throws if a batch of the source was damaged on its way. It is asked for again. */
+export function checkCrc(batch: Uint8Array): void {
+  if (!crcMatches(batch, 0)) throw new Error(`the batch at offset ${baseOffset(batch, 0)} does not match its CRC`)
 }

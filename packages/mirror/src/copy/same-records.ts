@@ -1,14 +1,18 @@
 import {
   baseOffset,
+  baseTimestamp,
   type BatchRecord,
   codec,
   inflate,
+  isGap,
   lastOffset,
+  maxTimestamp,
   readRecords,
   recordCount,
   recordsSection,
   wholeBatchBytes,
 } from '@millrace/records'
+import { checkCrc } from './problems.ts'
 
 const LARGEST_BYTES = 256 * 1024 * 1024
 
@@ -24,7 +28,8 @@ export function hasSameRecords(copied: Uint8Array, bytes: Uint8Array): boolean {
     if (size <= 0 || baseOffset(bytes, at) > last) return true
     const batch = bytes.subarray(at, at + size)
     at += size
-    if (hasEqualBytes(batch, copied)) continue
+    checkCrc(batch)
+    if (isGap(batch, 0) || hasEqualBytes(batch, copied)) continue
     if (own.size === 0) for (const record of recordsOf(copied)) own.set(record.offset, record)
     const theirs = recordsOf(batch).filter(({ offset }) => offset >= baseOffset(copied, 0) && offset <= last)
     if (!theirs.every((record) => isEqual(record, own.get(record.offset)))) return false
@@ -39,6 +44,8 @@ function hasEqualBytes(one: Uint8Array, other: Uint8Array): boolean {
     baseOffset(one, 0) === baseOffset(other, 0) &&
     lastOffset(one, 0) === lastOffset(other, 0) &&
     recordCount(one, 0) === recordCount(other, 0) &&
+    baseTimestamp(one, 0) === baseTimestamp(other, 0) &&
+    maxTimestamp(one, 0) === maxTimestamp(other, 0) &&
     areEqual(recordsSection(one, 0), recordsSection(other, 0))
   )
 }

@@ -1,7 +1,7 @@
 import {
   baseOffset,
-  crcMatches,
   encodeGap,
+  isGap,
   isTransactional,
   leaderEpoch,
   MALFORMED,
@@ -10,16 +10,15 @@ import {
   baseSequence,
   producerEpoch,
   producerId,
+  restOfGap,
   setProducer,
   wholeBatchBytes,
 } from '@millrace/records'
-import { CopyStopped, DamagedAnswer } from './problems.ts'
+import { checkCrc, CopyStopped } from './problems.ts'
 
 /** Where a copy ends. */
 export interface CopiedEnd {
   readonly endOffset: number
-  /** Nothing was copied yet, so the source may begin anywhere. */
-  readonly isEmpty: boolean
   /** The leader epoch of the last batch at the source; null if the next batch may have any. */
   readonly sourceEpoch: number | null
 }
@@ -28,8 +27,8 @@ export interface TakenBatches {
   /** They continue the copy without a hole. */
   readonly batches: readonly Uint8Array[]
   readonly sourceEpoch: number | null
-  /** The next batch has another leader epoch. Before it is taken, the source must show that it still has what was copied: an election may have made its log shorter. */
-  readonly hasNewEpoch: boolean
+  /** The leader epoch of the next batch, if it is another one. Before it is taken, the source must show that it still has what was copied: an election may have made its log shorter. */
+  readonly nextEpoch: number | null
 }
 
 /**
@@ -41,7 +40,7 @@ export const COPIED_IDS = 2 ** 52
 const LONGEST_GAP = 2 ** 31 - 1
 
 /** The batches of an answer of the source that continue a copy. Throws `CopyStopped` if the source has other records than the copy. */
-export function takeBatches(bytes: Uint8Array, { endOffset, isEmpty, sourceEpoch }: CopiedEnd): TakenBatches {
+export function takeBatches(bytes: Uint8Array, { endOffset, sourceEpoch }: CopiedEnd): TakenBatches {
   const batches: Uint8Array[] = []
   let end = endOffset
   let epoch = sourceEpoch
@@ -50,7 +49,7 @@ export function takeBatches(bytes: Uint8Array, { endOffset, isEmpty, sourceEpoch
   for (let at = 0; ;) {
     const size = wholeBatchBytes(bytes, at)
     if (size === MALFORMED) throw new CopyStopped(OLD_FORMAT)
-    if (size === 0) return { batches, sourceEpoch: epoch ?? copiedEpoch, hasNewEpoch: false }
+    if (size === 0) return { batches, sourceEpoch: epoch ?? copiedEpoch, nextEpoch: null }
     const batch = bytes.subarray(at, at + size)
     at += size
     const base = baseOffset(batch, 0)
@@ -59,13 +58,13 @@ export function takeBatches(bytes: Uint8Array, { endOffset, isEmpty, sourceEpoch
       copiedEpoch = leaderEpoch(batch, 0)
       continue
     }
-    const isBeginning = isEmpty && batches.length === 0
-    if (base < end && !isBeginning)
+    checkCrc(batch)
+    // Compaction in Millrace joins what it removes to one gap, which may begin within the copy.
+    if (base < end && !isGap(batch, 0))
       throw new CopyStopped(`the source has other records: a batch from ${base} to ${nextOffset(batch, 0) - 1}`)
     const next = leaderEpoch(batch, 0)
-    if (epoch !== null && next !== epoch) return { batches, sourceEpoch: epoch, hasNewEpoch: true }
-    if (!crcMatches(batch, 0)) throw new DamagedAnswer(`the batch at offset ${base} does not match its CRC`)
-    batches.push(...gaps(end, base), withCopiedProducer(batch))
+    if (epoch !== null && next !== epoch) return { batches, sourceEpoch: epoch, nextEpoch: next }
+    batches.push(...gaps(end, base), base < end ? restOfGap(batch, 0, end) : withCopiedProducer(batch))
     end = nextOffset(batch, 0)
     epoch = next
   }

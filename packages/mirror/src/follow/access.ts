@@ -7,30 +7,34 @@ export interface SeenAccess {
   readonly quotas: readonly ClientQuotas[]
 }
 
+export interface CopiedAccess extends SeenAccess {
+  /** What this cluster has refused. */
+  readonly problems: readonly string[]
+}
+
 /**
  * Copies rules and quotas. Those that only this cluster has stay, unless they were there at the last look (`before`) and were removed at the source since.
- * Returns what the source has now.
+ * What is refused does not hold up the rest. Returns `before` for the next look.
  */
 export async function copyAccess(
   source: Client,
   target: Client,
   before: SeenAccess = { acls: [], quotas: [] },
-): Promise<SeenAccess> {
-  const acls = await aclsOf(source)
-  const own = await aclsOf(target)
+): Promise<CopiedAccess> {
+  const problems: string[] = []
+  const failed = (error: Error): void => void problems.push(error.message)
+  const [wanted, own] = [await aclsOf(source), await aclsOf(target)]
   // A cluster without access control has no rules to follow, or cannot have any.
-  if (acls !== null && own !== null) await followAcls(target, { wanted: acls, own, before: before.acls })
-  const quotas = await source.admin.quotas.list()
-  await followQuotas(target, { wanted: quotas, own: await target.admin.quotas.list(), before: before.quotas })
-  return { acls: acls ?? [], quotas }
+  const acls =
+    wanted === null || own === null ? [] : await followAcls(target, { wanted, own, before: before.acls }, failed)
+  const quotas = await followQuotas(source, target, before.quotas).catch((error: Error) => failed(error))
+  return { acls, quotas: quotas ?? before.quotas, problems }
 }
 
 /** The same for commands, which go on without rules and quotas. Returns why these could not be copied, or null. */
 export async function tryCopyAccess(source: Client, target: Client): Promise<string | null> {
-  return copyAccess(source, target).then(
-    () => null,
-    (error: Error) => `Rules and quotas were not copied: ${error.message}`,
-  )
+  const { problems } = await copyAccess(source, target).catch((error: Error) => ({ problems: [error.message] }))
+  return problems.length === 0 ? null : `Rules and quotas were not copied: ${problems.join('; ')}`
 }
 
 async function aclsOf({ admin }: Client): Promise<readonly Acl[] | null> {
@@ -46,14 +50,31 @@ interface Lists<T> {
   readonly before: readonly T[]
 }
 
-async function followAcls({ admin }: Client, { wanted, own, before }: Lists<Acl>): Promise<void> {
+/** Returns the rules of the source, and those that could not be removed yet. */
+async function followAcls(
+  { admin }: Client,
+  { wanted, own, before }: Lists<Acl>,
+  failed: (error: Error) => void,
+): Promise<readonly Acl[]> {
   const missing = without(wanted, own)
   const removed = without(before, wanted)
-  if (missing.length > 0) await admin.acls.create(missing)
-  if (removed.length > 0) await admin.acls.delete(removed)
+  if (missing.length > 0) await admin.acls.create(missing).catch(failed)
+  try {
+    if (removed.length > 0) await admin.acls.delete(removed)
+    return wanted
+  } catch (error) {
+    failed(error as Error)
+    return [...wanted, ...removed]
+  }
 }
 
-async function followQuotas({ admin }: Client, { wanted, own, before }: Lists<ClientQuotas>): Promise<void> {
+/** Returns the quotas of the source. */
+async function followQuotas(
+  source: Client,
+  { admin }: Client,
+  before: readonly ClientQuotas[],
+): Promise<readonly ClientQuotas[]> {
+  const [wanted, own] = [await source.admin.quotas.list(), await admin.quotas.list()]
   const [now, here, last] = [wanted, own, before].map(
     (all) => new Map(all.map(({ entity, quotas }) => [textOf(entity), quotas])),
   )
@@ -70,6 +91,7 @@ async function followQuotas({ admin }: Client, { wanted, own, before }: Lists<Cl
     return Object.keys(quotas).length === 0 ? [] : [{ entity, quotas }]
   })
   if (changes.length > 0) await admin.quotas.alter(changes)
+  return wanted
 }
 
 /** What the first list has and the second one lacks. */

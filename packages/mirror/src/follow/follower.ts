@@ -1,4 +1,6 @@
-import type { ClientTimer, ClientWorld } from '@millrace/client'
+import { ZERO_UUID } from '@millrace/base'
+import type { Client, ClientTimer, ClientWorld } from '@millrace/client'
+import type { MirrorSource } from '@millrace/settings'
 import type { Clusters } from '../clusters.ts'
 import { copyAccess, type SeenAccess } from './access.ts'
 import { copyOffsets } from './groups.ts'
@@ -6,8 +8,10 @@ import { copySettings } from './settings.ts'
 
 export interface FollowerParts {
   readonly clock: ClientWorld
-  /** Null while another node of the cluster does this. */
-  readonly clusters: () => Clusters | null
+  readonly source: Client
+  readonly target: Client
+  /** What each copy copies, by its name here; null while another node of the cluster does this. */
+  readonly copies: () => ReadonlyMap<string, MirrorSource> | null
 }
 
 const GROUPS_MS = 5_000
@@ -47,26 +51,29 @@ export class Follower {
   private async look(): Promise<void> {
     const { clock } = this.parts
     const began = clock.now()
-    const clusters = this.parts.clusters()
-    if (clusters === null) {
+    const copies = this.parts.copies()
+    if (copies === null) {
       this.seen = undefined
       this.problems.clear()
-    } else await this.follow(clusters)
+    } else await this.follow(copies)
     // Who moves a group waits for the next look, however long one takes.
     if (!this.isOver) this.timer = this.later(Math.max(SHORTEST_PAUSE_MS, GROUPS_MS - (clock.now() - began)))
   }
 
   /** What fails does not hold up the rest. */
-  private async follow(clusters: Clusters): Promise<void> {
+  private async follow(copies: ReadonlyMap<string, MirrorSource>): Promise<void> {
+    const { source, target } = this.parts
+    const clusters = async (): Promise<Clusters> => ({ source, target, topics: await stillAtSource(source, copies) })
     await this.attempt('groups', async () => {
-      const { failed } = await copyOffsets(clusters)
+      const { failed } = await copyOffsets(await clusters())
       return failed.map(({ group, problem }) => `group ${group}: ${problem}`)
     })
     if (this.looks++ % SETTINGS_EVERY !== 0) return
-    await this.attempt('settings', () => copySettings(clusters))
-    await this.attempt('access', async () => {
-      this.seen = await copyAccess(clusters.source, clusters.target, this.seen)
-      return []
+    await this.attempt('settings', async () => copySettings(await clusters()))
+    await this.attempt('rules and quotas', async () => {
+      const { problems, ...seen } = await copyAccess(source, target, this.seen)
+      this.seen = seen
+      return problems.map((problem) => `rules and quotas: ${problem}`)
     })
   }
 
@@ -75,4 +82,15 @@ export class Follower {
     if (problem === undefined) this.problems.delete(what)
     else this.problems.set(what, problem)
   }
+}
+
+/** The copies by the names of their sources. Another topic that has got such a name is left out: its offsets and its retention are not those of the copy. */
+export async function stillAtSource(
+  source: Client,
+  copies: ReadonlyMap<string, MirrorSource>,
+): Promise<Clusters['topics']> {
+  const ids = new Map((await source.admin.listTopics()).map(({ name, topicId }) => [name, topicId]))
+  const present = [...copies].filter(([, { topic, topicId }]) => topicId === ZERO_UUID || ids.get(topic) === topicId)
+  const bySource = Map.groupBy(present, ([, { topic }]) => topic)
+  return new Map([...bySource].map(([topic, all]) => [topic, all.map(([name]) => name)]))
 }

@@ -16,7 +16,7 @@ export interface CopiedGroups {
 
 /**
  * Gives groups the offsets that they have at the source, but none above the end of a copy. A group that has had a member here is left alone for ever, whatever
- * its members at the source still commit.
+ * its members at the source still commit. So is each offset that a consumer without membership has committed here.
  */
 export async function copyOffsets({ source, target, topics }: Clusters): Promise<CopiedGroups> {
   const [theirs, own] = await Promise.all([source.admin.groups.list({ types: TYPES }), target.admin.groups.list()])
@@ -35,6 +35,9 @@ export async function copyOffsets({ source, target, topics }: Clusters): Promise
     const [there, here] = [wanted[at] ?? [], committed[at] ?? []]
     const failure = [there, here].find((one) => one instanceof Error)
     if (failure !== undefined) failed.push({ group, problem: failure.message })
+    const left = withoutEnd(offsets[at] ?? [], limited[at] ?? [])
+    if (left !== undefined)
+      failed.push({ group, problem: `${left.topic}-${left.partition} has no leader here, or was not created yet` })
     const changed = here instanceof Error ? [] : changedOffsets(limited[at] ?? [], here)
     return changed.length === 0 ? [] : [{ group, changed }]
   })
@@ -42,7 +45,7 @@ export async function copyOffsets({ source, target, topics }: Clusters): Promise
     await Promise.all(
       changes.slice(from, from + AT_ONCE).map(({ group, changed }) =>
         // A member may just have joined.
-        target.admin.groups.alterOffsets(group, changed).catch((error: Error) => {
+        target.admin.groups.copyOffsets(group, changed).catch((error: Error) => {
           failed.push({ group, problem: error.message })
         }),
       ),
@@ -80,12 +83,18 @@ export async function upToEnds(
   )
 }
 
+function withoutEnd(all: readonly NewOffset[], limited: readonly NewOffset[]): NewOffset | undefined {
+  if (limited.length === all.length) return undefined
+  const known = new Set(limited.map(placeOf))
+  return all.find((one) => !known.has(placeOf(one)))
+}
+
 function changedOffsets(wanted: readonly NewOffset[], committed: readonly CommittedOffset[]): readonly NewOffset[] {
   const now = new Map(committed.map((one) => [placeOf(one), one]))
   return wanted.filter((one) => {
     const own = now.get(placeOf(one))
     if (own === undefined) return true
-    // Consumers that choose their partitions themselves are no members. Only what they commit has a leader epoch.
+    // Copied offsets have no leader epoch. Many clients commit none either: then the coordinator knows the difference.
     return own.leaderEpoch < 0 && (own.offset !== one.offset || own.metadata !== (one.metadata ?? ''))
   })
 }

@@ -2,8 +2,8 @@ import type { ConfigChange, ConfigEntry } from '@millrace/client'
 import { topicConfigProblem, topicConfigsProblem } from '@millrace/settings'
 import { type Clusters, outcomes } from '../clusters.ts'
 
-/** Settings of the copy itself, which the source does not have. */
-const OWN = /^mirror\./
+/** Settings of the copy itself, and those that name brokers while replicas move. Each cluster has its own. */
+const OWN = /^mirror\.|\.replication\.throttled\.replicas$/
 /** What decides which records stay and which are accepted. After the promotion the brokers here would else delete what those of the source have kept. */
 const KEEPING: ReadonlySet<string> = new Set(['cleanup.policy', 'retention.ms', 'retention.bytes', 'max.message.bytes'])
 /** Topics in one request. */

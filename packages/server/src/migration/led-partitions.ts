@@ -64,6 +64,10 @@ class LedPartition implements CopiedPartition {
     return this.replica.copied.isCompacted
   }
 
+  get deleteRetentionMs(): number {
+    return this.replica.copied.deleteRetentionMs
+  }
+
   get logStart(): number {
     return this.replica.earliestOffset(this.leaderEpoch).offset
   }
@@ -87,6 +91,7 @@ class LedPartition implements CopiedPartition {
   }
 
   deleteBefore(offset: number): void {
-    this.replica.deleteRecords(offset, () => {})
+    // After the promotion these offsets may belong to records that clients have written here.
+    if (this.replica.copied.source !== null) this.replica.deleteRecords(offset, () => {}).cancel()
   }
 }

@@ -1,8 +1,8 @@
-import type { World } from '@millrace/base'
+import type { Timer, World } from '@millrace/base'
 import type { BrokerContext } from '@millrace/broker'
 import type { Client } from '@millrace/client'
-import type { Clusters, Follower, Mirror } from '@millrace/mirror'
-import { mirrorSource } from '@millrace/settings'
+import type { CopyStatus, Follower, Mirror } from '@millrace/mirror'
+import { copyBytesPerSecond, layered, type MirrorSource, mirrorSource } from '@millrace/settings'
 import type { NodeCluster } from '../cluster/node-cluster.ts'
 import type { HealthReason } from '../http/health.ts'
 import { mirrorModule } from '../inside.ts'
@@ -36,6 +36,8 @@ export class NodeMigration {
   private problem: string | null = null
   private isStopped = false
   private looking: Promise<void> = Promise.resolve()
+  private timer: Timer | null = null
+  private bytesPerSecond = Number.POSITIVE_INFINITY
 
   constructor(parts: NodeMigrationParts) {
     this.parts = parts
@@ -53,12 +55,14 @@ export class NodeMigration {
   }
 
   get problems(): readonly HealthReason[] {
-    const { problem } = this.view()
-    return problem === null ? [] : [{ reason: 'migration', message: problem }]
+    const { problem, copies } = this.view()
+    const messages = [problem, aboutCopies(copies)].filter((message) => message !== null)
+    return messages.map((message) => ({ reason: 'migration', message }))
   }
 
   async stop(): Promise<void> {
     this.isStopped = true
+    this.timer?.cancel()
     await this.looking
     await this.end()
   }
@@ -70,33 +74,37 @@ export class NodeMigration {
   }
 
   private get hasCopies(): boolean {
-    return this.topics.size > 0
+    return this.copies.size > 0
   }
 
-  /** The names of the copied topics at the source, each with those of its copies here. */
-  private get topics(): Clusters['topics'] {
-    const names = new Map<string, string[]>()
+  /** What each copy copies, by its name here. */
+  private get copies(): ReadonlyMap<string, MirrorSource> {
+    const copies = new Map<string, MirrorSource>()
     for (const [name, settings] of this.parts.broker.image.configured('topic')) {
       const source = settings.has('mirror.source') ? mirrorSource(settings) : null
-      if (source !== null) names.set(source.topic, [...(names.get(source.topic) ?? []), name])
+      if (source !== null) copies.set(name, source)
     }
-    return names
+    return copies
   }
 
   private look(): void {
-    if (this.isStopped) return
+    const { log, timers } = this.parts.world
     this.looking = this.follow().then(
       () => void (this.problem = null),
       (error: Error) => {
-        this.problem = `This node cannot copy topics: ${error.message}`
-        this.parts.world.log.error({ error }, 'cannot copy topics of the other cluster; trying again')
+        const problem = `This node cannot copy topics: ${error.message}`
+        if (problem !== this.problem) log.error({ error }, 'cannot copy topics of the other cluster; trying again')
+        this.problem = problem
       },
     )
-    void this.looking.then(() => this.parts.world.timers.after(LOOK_US, () => this.look()))
+    void this.looking.then(() => (this.timer = this.isStopped ? null : timers.after(LOOK_US, () => this.look())))
   }
 
   private async follow(): Promise<void> {
     if (!this.hasCopies) return this.end()
+    const { image, config } = this.parts.broker
+    const changed = [String(config.nodeId), ''].map((name) => image.configs({ kind: 'broker', name }))
+    this.bytesPerSecond = copyBytesPerSecond(layered(...changed, config.properties))
     this.running ??= await this.begin()
   }
 
@@ -106,16 +114,19 @@ export class NodeMigration {
     const source = await (openSource as () => Promise<Client>)()
     const target = cluster.client({ clientId: 'migration' })
     const { clock } = cluster
-    const mirror = new Mirror({ source, clock, log: world.log, partitions: () => this.led.all() })
-    const clusters = (): Clusters | null => (this.follows ? { source, target, topics: this.topics } : null)
-    return { source, target, mirror, follower: new Follower({ clock, clusters }) }
+    const bytesPerSecond = (): number => this.bytesPerSecond
+    const mirror = new Mirror({ source, clock, log: world.log, partitions: () => this.led.all(), bytesPerSecond })
+    const follower = new Follower({ clock, source, target, copies: () => (this.follows ? this.copies : null) })
+    return { source, target, mirror, follower }
   }
 
-  /** The leader of the first partition of the first topic does what only one node should do. */
+  /** The leader of the first partition that has one does what only one node should do. */
   private get follows(): boolean {
     const { image, config } = this.parts.broker
-    const [first] = [...this.topics.values()].flat().toSorted()
-    return first !== undefined && image.topicByName(first)?.partitions[0]?.leader === config.nodeId
+    for (const name of [...this.copies.keys()].toSorted())
+      for (const { leader } of image.topicByName(name)?.partitions ?? [])
+        if (leader !== -1) return leader === config.nodeId
+    return false
   }
 
   private async end(): Promise<void> {
@@ -126,6 +137,16 @@ export class NodeMigration {
     running.follower.stop()
     await Promise.all([running.source.close({ timeoutMs: 0 }), running.target.close({ timeoutMs: 0 })])
   }
+}
+
+/** Names one of the copies that have stopped or lack records; null if there is none. What fails for a moment is left to `/migration`. */
+function aboutCopies(copies: readonly CopyStatus[]): string | null {
+  const stopped = copies.filter(({ state }) => state === 'stopped')
+  const [first, ...others] = [...stopped, ...copies.filter(({ state, warning }) => state !== 'stopped' && warning !== null)]
+  if (first === undefined) return null
+  const { topic, partition, state, problem, warning } = first
+  const what = state === 'stopped' ? `has stopped: ${problem}` : `goes on, but ${warning}`
+  return `The copy of ${topic}-${partition} ${what}.${others.length === 0 ? '' : ' /migration shows more such copies.'}`
 }
 
 /** How to open the client of the source that this file of client settings describes; null without a file. */

@@ -1,0 +1,52 @@
+import { baseOffset, nextOffset, recordCount } from '@millrace/records'
+
+const TOMBSTONES =
+  'the copy was behind for longer than delete.retention.ms while the source was compacted, so it may still have keys that were deleted there: run "millrace migrate verify"'
+
+/** What the source removed before a copy could read it. The copy goes on, because nothing brings it back, but its readers should know. */
+export class Losses {
+  private readonly warn: (warning: string) => void
+  /** What was deleted before the copy began is no loss. Null until the source has told where it begins. */
+  private countsFrom: number | null
+  private deleted: { readonly from: number; readonly to: number; readonly count: number } | null = null
+  private mayLackTombstones = false
+
+  constructor(endOffset: number, warn: (warning: string) => void) {
+    this.countsFrom = endOffset > 0 ? 0 : null
+    this.warn = warn
+  }
+
+  get warning(): string | null {
+    const { deleted, mayLackTombstones } = this
+    const all = [...(deleted === null ? [] : [deletedText(deleted)]), ...(mayLackTombstones ? [TOMBSTONES] : [])]
+    return all.length === 0 ? null : all.join('; ')
+  }
+
+  sourceBeginsAt(offset: number): void {
+    this.countsFrom ??= offset
+  }
+
+  /** The copy has passed the offsets from `first` to the one before `to`, which are below the start of the source. */
+  passedDeleted(first: number, to: number): void {
+    const from = Math.max(first, this.countsFrom ?? to)
+    if (from >= to) return
+    const count = to - from
+    this.deleted = { from: this.deleted?.from ?? from, to, count: (this.deleted?.count ?? 0) + count }
+    this.warn(deletedText({ from, to, count }))
+  }
+
+  /** These batches came so late that compaction may have removed tombstones from them, whose keys were copied before. */
+  cameLate(batches: readonly Uint8Array[]): void {
+    const isCompacted = (batch: Uint8Array): boolean =>
+      recordCount(batch, 0) < nextOffset(batch, 0) - baseOffset(batch, 0)
+    if (this.mayLackTombstones || !batches.some(isCompacted)) return
+    this.mayLackTombstones = true
+    this.warn(TOMBSTONES)
+  }
+}
+
+function deletedText({ from, to, count }: NonNullable<Losses['deleted']>): string {
+  return count === 1
+    ? `the source deleted offset ${from} before it was copied`
+    : `the source deleted ${count} offsets between ${from} and ${to - 1} before they were copied`
+}

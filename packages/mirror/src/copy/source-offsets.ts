@@ -1,0 +1,53 @@
+import { ErrorCode } from '@millrace/base'
+import { type Client, type ClientWorld, KafkaError, type TopicPartition } from '@millrace/client'
+
+type Place = 'earliest' | 'latest' | 'max-timestamp'
+
+interface Question {
+  readonly partitions: TopicPartition[]
+  readonly answer: Promise<readonly (number | null)[]>
+}
+
+/** Asks the source for offsets. Thousands of copies may begin at once, so their questions share requests. */
+export class SourceOffsets {
+  private readonly admin: Pick<Client['admin'], 'partitionOffsets'>
+  private readonly clock: ClientWorld
+  private readonly unsent = new Map<Place, Question>()
+
+  constructor(admin: Pick<Client['admin'], 'partitionOffsets'>, clock: ClientWorld) {
+    this.admin = admin
+    this.clock = clock
+  }
+
+  /** The first offset and the end. */
+  async range(place: TopicPartition): Promise<{ readonly earliest: number; readonly latest: number }> {
+    const [earliest, latest] = await Promise.all([this.ask(place, 'earliest'), this.ask(place, 'latest')])
+    if (earliest === null || latest === null)
+      throw new Error(`topic ${place.topic} partition ${place.partition} has no leader at the source`)
+    return { earliest, latest }
+  }
+
+  /** The offset of the record with the highest timestamp; null if there is none, or if the source is too old to tell. */
+  async newestRecord(place: TopicPartition): Promise<number | null> {
+    return this.ask(place, 'max-timestamp').catch((error: unknown) => {
+      if (error instanceof KafkaError && error.code === ErrorCode.UNSUPPORTED_VERSION) return null
+      throw error
+    })
+  }
+
+  private async ask({ topic, partition }: TopicPartition, at: Place): Promise<number | null> {
+    const { partitions, answer } = this.unsent.get(at) ?? this.begin(at)
+    const index = partitions.push({ topic, partition }) - 1
+    return (await answer)[index] ?? null
+  }
+
+  private begin(at: Place): Question {
+    const partitions: TopicPartition[] = []
+    const answer = new Promise<void>((resolve) => void this.clock.afterReading(resolve)).then(() => {
+      this.unsent.delete(at)
+      return this.admin.partitionOffsets(partitions, at)
+    })
+    this.unsent.set(at, { partitions, answer })
+    return { partitions, answer }
+  }
+}

@@ -1,0 +1,138 @@
+import { ErrorCode } from '@millrace/base'
+import type { BatchPlace, ClientTimer, ClientWorld, StoredBatches } from '@millrace/client'
+import { encodeBatch, nextOffset } from '@millrace/records'
+import { onTestFinished } from 'vitest'
+import { type CopiedPartition, PartitionCopy } from '../src/copy/partition-copy.ts'
+import { SpeedLimit } from '../src/copy/speed-limit.ts'
+
+interface Made {
+  readonly text?: string
+  readonly records?: number
+  readonly epoch?: number
+  readonly timestamp?: number
+}
+
+export function batch(at: number, { text, records = 1, epoch = 0, timestamp = 1_000 }: Made = {}): Uint8Array {
+  const all = Array.from({ length: records }, (_, number) => ({
+    timestamp,
+    key: null,
+    value: Buffer.from(text ?? `record ${at + number}`),
+    headers: [],
+  }))
+  return encodeBatch(all, { baseOffset: at, leaderEpoch: epoch })
+}
+
+/** Time that passes only when a test says so. */
+export class Time {
+  private nowMs = 0
+  private timers: { readonly atMs: number; readonly run: () => void }[] = []
+
+  readonly clock = {
+    now: () => this.nowMs,
+    random: () => 0,
+    after: (ms: number, run: () => void) => this.after(ms, run),
+    afterReading: (run: () => void) => this.after(0, run),
+  } as unknown as ClientWorld
+
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => void this.after(ms, resolve))
+  }
+
+  async pass(ms: number): Promise<void> {
+    const endMs = this.nowMs + ms
+    for (;;) {
+      await new Promise((resolve) => void setImmediate(resolve))
+      const [next] = this.timers
+      if (next === undefined || next.atMs > endMs) break
+      this.timers.shift()
+      this.nowMs = next.atMs
+      next.run()
+    }
+    this.nowMs = endMs
+  }
+
+  private after(ms: number, run: () => void): ClientTimer {
+    const due = { atMs: this.nowMs + ms, run }
+    this.timers = [...this.timers, due].toSorted((one, other) => one.atMs - other.atMs)
+    const timer = { cancel: () => void (this.timers = this.timers.filter((one) => one !== due)), unref: () => timer }
+    return timer
+  }
+}
+
+export class Copied implements CopiedPartition {
+  readonly topic = 'orders'
+  readonly partition = 0
+  readonly source = { topic: 'orders', topicId: 'hSsoLmkSRlCYXSPjO1mLDw' }
+  readonly deleteRetentionMs = 60_000
+  readonly isCompacted: boolean
+  readonly batches: Uint8Array[]
+  logStart = 0
+  /** The followers have nothing above this offset. */
+  replicated = Number.POSITIVE_INFINITY
+
+  constructor({ batches = [], isCompacted = false }: { batches?: Uint8Array[]; isCompacted?: boolean } = {}) {
+    this.batches = batches
+    this.isCompacted = isCompacted
+  }
+
+  get endOffset(): number {
+    const last = this.batches.at(-1)
+    return last === undefined ? 0 : nextOffset(last, 0)
+  }
+
+  get highWatermark(): number {
+    return Math.min(this.endOffset, this.replicated)
+  }
+
+  lastBatch(): Promise<Uint8Array | null> {
+    return Promise.resolve(this.logStart === this.endOffset ? null : (this.batches.at(-1) ?? null))
+  }
+
+  append(batches: readonly Uint8Array[]): ErrorCode {
+    this.batches.push(...batches)
+    return ErrorCode.NONE
+  }
+
+  deleteBefore(offset: number): void {
+    this.logStart = offset
+  }
+}
+
+type Answer = Partial<StoredBatches> | Error
+
+/** Where a source begins and ends, and its record with the highest timestamp. A test may change them. */
+export interface Offsets {
+  earliest?: number
+  latest?: number
+  newest?: number
+}
+
+const ANSWER_MS = 100
+
+/** Copies from a source that answers like this, until the test ends. */
+export function copying(local: Copied, answer: (place: BatchPlace, calls: number) => Answer, offsets: Offsets = {}) {
+  const time = new Time()
+  const warnings: string[] = []
+  const speed = { bytesPerSecond: Number.POSITIVE_INFINITY }
+  let calls = 0
+  const range = () => ({ earliest: offsets.earliest ?? 0, latest: offsets.latest ?? 3 })
+  const read = async (place: BatchPlace): Promise<StoredBatches> => {
+    const found = answer(place, calls++)
+    const { earliest: logStart, latest: highWatermark } = range()
+    await time.sleep(ANSWER_MS)
+    if (found instanceof Error) throw found
+    const usual = { bytes: new Uint8Array(), wasFirst: true, highWatermark, lastStableOffset: highWatermark, logStart }
+    return { ...usual, ...found }
+  }
+  const copy = new PartitionCopy({
+    local,
+    reader: { read },
+    clock: time.clock,
+    offsets: { range: async () => range(), newestRecord: async () => offsets.newest ?? null },
+    limit: new SpeedLimit(time.clock, () => speed.bytesPerSecond),
+    warn: (warning) => void warnings.push(warning),
+  })
+  onTestFinished(() => copy.end())
+  void copy.run()
+  return { copy, time, warnings, speed }
+}
