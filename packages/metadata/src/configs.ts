@@ -10,6 +10,7 @@ import {
   isBrokerKey,
   isMeantForSecurity,
   layered,
+  mirrorSource,
   parseList,
   TOPIC_KEYS,
   topicConfigProblem,
@@ -83,7 +84,7 @@ export function alterConfigs(
     const next = new Map<string, string>()
     for (const { name, value } of configs) applyOperation(context, resource, next, { name, operation: 'set', value })
     // A client that replaces all settings may not know these, and does not mean to remove them.
-    const kept = isClusterWide(resource) ? [MIN_ISR] : resource.kind === 'topic' ? MIRROR_SETTINGS : []
+    const kept = isClusterWide(resource) ? [MIN_ISR, 'producer.id.first'] : resource.kind === 'topic' ? MIRROR_SETTINGS : []
     const stored = context.state.configs(resource)
     for (const name of kept) {
       const value = stored.get(name)
@@ -117,6 +118,7 @@ function alterEach<T extends ConfigTarget & (HasOperations | HasConfigs)>(
       const next =
         resource.kind === 'topic' ? withCompaction(resource.name, wanted, context.state.configs(resource)) : wanted
       checkTogether(context, resource, next)
+      if (resource.kind === 'topic') checkBecomesNoCopy(context.state.configs(resource), next)
       altered.set(`${resource.kind}/${resource.name}`, { resource, next })
       return { ...succeeded, kind, name }
     } catch (error) {
@@ -124,6 +126,15 @@ function alterEach<T extends ConfigTarget & (HasOperations | HasConfigs)>(
     }
   })
   return { records: validateOnly ? [] : recordsFor(context, altered), response }
+}
+
+/** A copy deletes what its source has deleted, and would do so to the records that clients have written at these offsets. */
+function checkBecomesNoCopy(old: Properties, next: Properties): void {
+  if (mirrorSource(old) === null && mirrorSource(next) !== null)
+    throw new Refused(
+      ErrorCode.INVALID_CONFIG,
+      'only a new topic can be a copy of another one, and a promotion cannot be undone: delete the topic and copy it again',
+    )
 }
 
 interface HasOperations {

@@ -41,6 +41,8 @@ export class TransactionalAppends implements ReplicaTransactions, CoordinatedTra
 
   // oxlint-disable-next-line max-params -- the parameters of an append, and the transaction.
   append(batch: Uint8Array, acks: 0 | 1 | -1, answer: AppendAnswer, transaction: ProducedTransaction): void {
+    // A copy refuses the batch. It must not become part of the transaction, whose marker it would refuse, too.
+    if (this.replica.copied.source !== null) return this.appends.append(batch, acks, answer)
     const producer = { producerId: producerId(batch, 0), producerEpoch: producerEpoch(batch, 0) }
     const origin = transaction.raisesEpoch ? 'transaction' : 'client'
     this.confirm(producer, transaction, (error) => {

@@ -23,7 +23,7 @@ export const createTopicsAccess: Access<CreateTopicsRequest, CreateTopicsRespons
     request.topics,
     ({ name, configs }) =>
       (mayCreateAll || rights.mayTopic(Operation.CREATE, name)) &&
-      (!copies(configs) || rights.mayCluster(Operation.ALTER)),
+      (!changesCopy(configs, new Map()) || rights.mayCluster(Operation.ALTER)),
   )
   const denied = topics === null ? [] : createTopicsError({ ...request, topics: topics.denied }, TOPIC_DENIED).topics
   const withoutConfigs = (topic: CreateTopicsResponse['topics'][number]): CreateTopicsResponse['topics'][number] =>
@@ -99,11 +99,25 @@ export const createPartitionsAccess: Access<CreatePartitionsRequest, CreateParti
   }
 }
 
-/** Whoever may set these could read any topic of the cluster from which topics are copied. */
-const MIRROR_SETTINGS: ReadonlySet<string> = new Set(['mirror.source', 'mirror.promoted'])
+/** With their defaults. Whoever may change them could read any topic of the cluster from which topics are copied, or end a copy. */
+const MIRROR_SETTINGS: ReadonlyMap<string, string> = new Map([
+  ['mirror.source', ''],
+  ['mirror.promoted', 'false'],
+])
 
-function copies(configs: readonly { readonly name: string }[]): boolean {
-  return configs.some(({ name }) => MIRROR_SETTINGS.has(name))
+interface GivenSetting {
+  readonly name: string
+  readonly value: string | null
+  /** Only IncrementalAlterConfigs has one. 0 sets the value. */
+  readonly configOperation?: number
+}
+
+/** Tools that clone or edit a topic send all settings that they have read. `present` is null if this node does not know the topic yet. */
+function changesCopy(given: readonly GivenSetting[], present: ReadonlyMap<string, string> | null): boolean {
+  return given.some(({ name, value, configOperation = 0 }) => {
+    if (!MIRROR_SETTINGS.has(name)) return false
+    return present === null || configOperation !== 0 || value !== (present.get(name) ?? MIRROR_SETTINGS.get(name))
+  })
 }
 
 type ConfigResource = 'resourceType' | 'resourceName'
@@ -112,16 +126,19 @@ type ConfigResource = 'resourceType' | 'resourceName'
 export function alterConfigsAccess<
   Request extends {
     readonly resources: readonly (Pick<AlterConfigsRequest['resources'][number], ConfigResource> & {
-      readonly configs: readonly { readonly name: string }[]
+      readonly configs: readonly GivenSetting[]
     })[]
   },
 >(): Access<Request, AlterConfigsResponse> {
-  return ({ request, rights }) => {
+  return ({ request, rights, services }) => {
+    const { image } = services.broker
+    const settingsOf = (name: string): ReadonlyMap<string, string> | null =>
+      image.topicByName(name) === null ? null : image.configs({ kind: 'topic', name })
     const resources = split(
       request.resources,
       (one) =>
         configsError(one, Operation.ALTER_CONFIGS, rights) === null &&
-        (!copies(one.configs) || rights.mayCluster(Operation.ALTER)),
+        (!changesCopy(one.configs, settingsOf(one.resourceName)) || rights.mayCluster(Operation.ALTER)),
     )
     if (resources === null) return null
     const denied = resources.denied.map(({ resourceType, resourceName }) => ({

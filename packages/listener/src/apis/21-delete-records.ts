@@ -14,7 +14,7 @@ const HIGH_WATERMARK = -1
 /**
  * Deletes the records below an offset, or below the high watermark (-1). The response waits until all replicas have
  * done so; after the timeout it is REQUEST_TIMED_OUT, and the deletion goes on. `__consumer_offsets` is refused, and so
- * are topics that are only compacted.
+ * are topics that are only compacted, and copies of topics of another cluster, which begin where their source begins.
  */
 export function deleteRecords(
   exchange: Exchange<DeleteRecordsResponse>,
@@ -74,7 +74,7 @@ class PendingDeleteRecords extends Deadline {
     const replica = this.services.broker.replicas.find(topic, partitionIndex)
     if (typeof replica === 'number') return this.complete(partition, replica)
     const { cleanupPolicy } = this.services.settings.topic(topic).config
-    if (cleanupPolicy.includes('compact') && !cleanupPolicy.includes('delete'))
+    if (replica.copied.source !== null || (cleanupPolicy.includes('compact') && !cleanupPolicy.includes('delete')))
       return this.complete(partition, ErrorCode.POLICY_VIOLATION)
     partition.waiting = replica.deleteRecords(offset, (result, lowWatermark) =>
       this.exchange.connection.guard(() => this.complete(partition, result, lowWatermark)),

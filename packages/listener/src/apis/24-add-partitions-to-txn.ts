@@ -1,6 +1,7 @@
 import { ErrorCode, isInternalTopic } from '@millrace/base'
 import type { AddPartitionsToTxnRequest, AddPartitionsToTxnResponse } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
+import { mirrorSource } from '@millrace/settings'
 import { type Access } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import type { Services } from '../services.ts'
@@ -35,6 +36,9 @@ export function addPartitionsToTxn(
         exists(topic, partition) ? ErrorCode.OPERATION_NOT_ATTEMPTED : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
       ),
     )
+  // A copy takes no marker before its promotion, so the transaction could not end. Clients repeat their request after this error.
+  if (topics.some(({ name }) => mirrorSource(image.configs({ kind: 'topic', name })) !== null))
+    return exchange.respond(respondWith(() => ErrorCode.CONCURRENT_TRANSACTIONS))
   const partitions = topics.map(({ name, partitions: numbers }) => ({ topic: name, partitions: numbers }))
   const producer = { transactionalId, producerId, producerEpoch }
   askTransactionCoordinator<{ readonly error: ErrorCode }, AddPartitionsToTxnResponse>(
