@@ -16,15 +16,20 @@ export const MIGRATION_BUGS: readonly PlantedBug[] = [
       'if (copied !== null && copied.length === 0)',
     ],
   ),
-  bug('a group gets an offset above the end of its copy', [
+  bug('a copied offset is above the end of the copy', [
     'mirror/src/follow/groups.ts',
     'Math.min(one.offset, end)',
     'one.offset',
   ]),
-  bug('a group gets offsets of the source after it has moved', [
+  bug('offsets are copied for a group that has moved', [
     'mirror/src/follow/groups.ts',
     "return protocolType !== ''",
     "return protocolType === 'none'",
+  ]),
+  bug('a copied offset replaces that of a consumer without membership', [
+    'groups/src/offsets/requests.ts',
+    'return epoch !== COPIED_OFFSET_EPOCH ||',
+    'return epoch >= 0 ||',
   ]),
   bug('a copy is promoted with an open transaction', [
     'mirror/src/move/promote.ts',
@@ -46,4 +51,4 @@ export const MIGRATION_BUGS: readonly PlantedBug[] = [
     'const proof = this.isProven ? null : await this.prove()',
     'const proof = null',
   ]),
-].map((one) => rare('migration', one))
+].map((one) => rare('migration', { ...one, name: `migration: ${one.name}` }))

@@ -1,5 +1,6 @@
 import { Draw } from '@millrace/base'
 import { SeededRandom } from '@millrace/host'
+import { trapOf } from '../user/moving-topics.ts'
 import { drawPrograms } from '../workload/programs/plan.ts'
 import type { Plan } from './plan.ts'
 
@@ -50,8 +51,10 @@ export function withPrograms(plan: Plan): Plan {
 
 /** Turns a plan into one in which the cluster copies a topic of its own. Everything that was acknowledged must be found in the copy. */
 export function withMove(plan: Plan): Plan {
+  const brokers = brokersOf(plan)
   return {
     ...plan,
+    ...(trapOf(plan.seed, brokers) === 'source loses an election' ? uncleanElection(brokers) : {}),
     isMoving: true,
     properties: {
       ...plan.properties,
@@ -61,4 +64,17 @@ export function withMove(plan: Plan): Plan {
     },
     clients: { count: 0, topics: [] },
   }
+}
+
+export function brokersOf({ nodes }: Plan): readonly number[] {
+  return nodes.filter(({ broker }) => broker).map(({ id }) => id)
+}
+
+/** The second broker is away for so long that the first one goes on alone, and comes back when that one has just died. */
+function uncleanElection([first = 0, second = 0]: readonly number[]): Pick<Plan, 'acts' | 'horizonUs' | 'lost'> {
+  const acts = [
+    { kind: 'kill', nodes: [second], atUs: 10 * S, forUs: 16 * S },
+    { kind: 'kill', nodes: [first], atUs: 25 * S, forUs: 20 * S },
+  ] as const
+  return { acts, horizonUs: 48 * S, lost: [] }
 }

@@ -1,6 +1,7 @@
 import { loadInside } from '@millrace/server'
 import { movingTopics } from '../user/moving-topics.ts'
 import { drawPlan, type Plan } from './plan.ts'
+import { brokersOf } from './real-clients.ts'
 import type { RunReport } from './report.ts'
 import type { ScenarioName } from './scenarios.ts'
 import { Simulation } from './simulation.ts'
@@ -20,5 +21,5 @@ export function runSeed(seed: number, scenario?: ScenarioName): Promise<RunRepor
 export async function runPlan(plan: Plan, options: RunOptions = {}): Promise<RunReport> {
   if (plan.isMoving !== true) return new Simulation(plan).run(options.storyLines ?? 0)
   await loadInside()
-  return new Simulation(plan, movingTopics(plan.seed)).run(options.storyLines ?? 0)
+  return new Simulation(plan, movingTopics(plan.seed, brokersOf(plan))).run(options.storyLines ?? 0)
 }
