@@ -238,7 +238,12 @@ export class GroupAdmin {
   }
 
   // oxlint-disable-next-line max-params -- a call, and what it commits.
-  private commit({ rules }: AdminCall, groupId: string, offsets: readonly NewOffset[], leaderEpoch = -1): Promise<void> {
+  private commit(
+    { rules }: AdminCall,
+    groupId: string,
+    offsets: readonly NewOffset[],
+    leaderEpoch = -1,
+  ): Promise<void> {
     const usual = commitRequest(groupId, { memberId: '', epoch: -1, instanceId: null }, offsets)
     const topics = usual.topics.map((topic) => ({
       ...topic,

@@ -6,6 +6,7 @@ import { MetadataRefresher } from '../cluster/metadata-refresher.ts'
 import { type FetchPlace, fetchRecords } from '../consumer/fetch-requests.ts'
 import { ClosedError, KafkaError } from '../errors.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
+import type { ClientTimer } from '../world.ts'
 
 /** Where to read batches. */
 export interface BatchPlace extends TopicPartition {
@@ -26,7 +27,12 @@ export interface StoredBatches {
   readonly logStart: number
 }
 
-const RULES = { maxWaitMs: 500, minBytes: 1, committedOnly: false }
+const RULES = { minBytes: 1, committedOnly: false }
+const IDLE_WAIT_MS = 500
+/** Partitions that have just run out of batches must not hold up those that have more. */
+const BUSY_WAIT_MS = 20
+/** One record ends the wait of all quiet partitions. With thousands of them, a request for each record would take all the time of both sides. */
+const REST_FOR_A_PARTITION_MS = 0.25
 const PARTITION_BYTES = 1024 * 1024
 const MAX_BYTES = 8 * 1024 * 1024
 
@@ -38,7 +44,8 @@ interface Wish extends FetchPlace {
 /** Requests that do not wait for others: a broker handles those of a connection one after another. */
 interface Lane {
   readonly pool: ConnectionPool
-  /** Brokers that have not answered yet. */
+  readonly maxWaitMs: number
+  /** Brokers that have not answered yet, or get no request for a moment. */
   readonly asked: Set<number>
 }
 
@@ -55,6 +62,7 @@ export class BatchReader {
   private readonly quiet = new Set<string>()
   private readonly refresher: MetadataRefresher
   private readonly closed: () => void
+  private readonly rests = new Set<ClientTimer>()
   private wishes: Wish[] = []
   private isSending = false
   private isClosed = false
@@ -64,12 +72,12 @@ export class BatchReader {
     this.cluster = cluster
     this.rules = { ...RULES, maxPartitionBytes: partitionBytes }
     this.closed = closed
-    this.busy = { pool: new ConnectionPool(cluster.options), asked: new Set() }
-    this.idle = { pool: new ConnectionPool(cluster.options), asked: new Set() }
+    this.busy = { pool: new ConnectionPool(cluster.options), maxWaitMs: BUSY_WAIT_MS, asked: new Set() }
+    this.idle = { pool: new ConnectionPool(cluster.options), maxWaitMs: IDLE_WAIT_MS, asked: new Set() }
     this.refresher = new MetadataRefresher(cluster, () => undefined)
   }
 
-  /** Waits up to half a second for batches. Rejects with `KafkaError` if the partition has an error, and with other errors if its leader does not answer. */
+  /** Waits up to half a second for batches, but only briefly at the first call and after one that had some. Rejects with `KafkaError` if the partition has an error, and with other errors if its leader does not answer. */
   read({ topic, topicId, partition, offset: next }: BatchPlace): Promise<StoredBatches> {
     return new Promise((resolve, reject) => {
       if (this.isClosed) return reject(new ClosedError('the reader was closed'))
@@ -81,6 +89,7 @@ export class BatchReader {
   close(): void {
     this.isClosed = true
     for (const { pool } of [this.busy, this.idle]) pool.close()
+    for (const rest of this.rests) rest.cancel()
     for (const { reject } of this.wishes) reject(new ClosedError('the reader was closed'))
     this.wishes = []
     this.closed()
@@ -138,18 +147,35 @@ export class BatchReader {
   }
 
   /** Never rejects. */
-  private async ask({ pool, asked }: Lane, leader: number, wishes: readonly Wish[]): Promise<void> {
+  private async ask(lane: Lane, leader: number, wishes: readonly Wish[]): Promise<void> {
+    const { pool, asked, maxWaitMs } = lane
     asked.add(leader)
     const { cluster } = this
+    const beganMs = cluster.world.now()
     // The broker fills its answer in this order, so each partition is the first one now and then.
     const first = Math.floor(cluster.world.random() * wishes.length)
     const positions = [...wishes.slice(first), ...wishes.slice(0, first)]
     const question = { leader, positions, maxBytes: MAX_BYTES }
-    const answer = await fetchRecords({ cluster, pool }, question, this.rules).catch((error: Error) => error)
-    asked.delete(leader)
+    const answer = await fetchRecords({ cluster, pool }, question, { ...this.rules, maxWaitMs }).catch(
+      (error: Error) => error,
+    )
     if (answer instanceof Error) for (const wish of wishes) this.refuse(wish, answer)
     else this.give(answer, positions)
+    const quiet = lane === this.idle ? wishes.length : 0
+    const restMs = Math.min(quiet * REST_FOR_A_PARTITION_MS, IDLE_WAIT_MS) - (cluster.world.now() - beganMs)
+    if (restMs >= 1 && !this.isClosed) await this.rest(restMs)
+    asked.delete(leader)
     if (this.wishes.length > 0) this.sendSoon()
+  }
+
+  private rest(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = this.cluster.world.after(ms, () => {
+        this.rests.delete(timer)
+        resolve()
+      })
+      this.rests.add(timer)
+    })
   }
 
   private give({ responses }: FetchResponse, wishes: readonly Wish[]): void {
