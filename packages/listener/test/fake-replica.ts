@@ -39,7 +39,13 @@ export class FakeReplica implements Replica {
   readonly topic: string
   readonly partition: number
   readonly batches: Uint8Array[] = []
-  copied: Replica['copied'] = { source: null, endOffset: 0, isCompacted: false, deleteRetentionMs: 0, append: () => ErrorCode.POLICY_VIOLATION }
+  copied: Replica['copied'] = {
+    source: null,
+    endOffset: 0,
+    isCompacted: false,
+    deleteRetentionMs: 0,
+    append: () => ErrorCode.POLICY_VIOLATION,
+  }
   inSync: InSyncFollower[] = []
   diverging: EpochEnd | null = null
   highWatermark = 0

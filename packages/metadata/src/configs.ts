@@ -84,7 +84,11 @@ export function alterConfigs(
     const next = new Map<string, string>()
     for (const { name, value } of configs) applyOperation(context, resource, next, { name, operation: 'set', value })
     // A client that replaces all settings may not know these, and does not mean to remove them.
-    const kept = isClusterWide(resource) ? [MIN_ISR, 'producer.id.first'] : resource.kind === 'topic' ? MIRROR_SETTINGS : []
+    const kept = isClusterWide(resource)
+      ? [MIN_ISR, 'producer.id.first']
+      : resource.kind === 'topic'
+        ? MIRROR_SETTINGS
+        : []
     const stored = context.state.configs(resource)
     for (const name of kept) {
       const value = stored.get(name)

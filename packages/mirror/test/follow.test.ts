@@ -3,9 +3,10 @@ import { BatchError, type Client } from '@millrace/client'
 import { createTestCluster } from '@millrace/testing'
 import { expect, test } from 'vitest'
 import { copyAccess } from '../src/follow/access.ts'
-import { stillAtSource } from '../src/follow/follower.ts'
+import { Follower, stillAtSource } from '../src/follow/follower.ts'
 import { copyOffsets } from '../src/follow/groups.ts'
 import { copySettings, settingChanges } from '../src/follow/settings.ts'
+import { Time } from './copying.ts'
 
 test('copies keep what the brokers of the source keep, and one that fails does not hold up the others', async () => {
   await using source = await createTestCluster({ properties: { 'log.retention.hours': '-1' } })
@@ -79,6 +80,23 @@ test('a rule that is refused here keeps neither a revoked rule alive nor quotas 
   const { problems } = await copyAccess(cluster(['refused'], [quota]), cluster(['revoked'], []), before)
   expect(problems).toEqual(['unknown type of resource'])
   expect(done).toEqual([['revoked'], [quota]])
+})
+
+test('a revoked rule is removed also by a node that does not follow groups, because the one that does may be new', async () => {
+  const deleted: unknown[] = []
+  const cluster = (rules: readonly string[]): Client => {
+    const acls = { list: async () => [...rules], delete: async (all: unknown) => void deleted.push(all) }
+    return { admin: { acls, quotas: { list: async () => [] } } } as unknown as Client
+  }
+  const theirs = ['revoked']
+  const time = new Time()
+  const clusters = { source: cluster(theirs), target: cluster(['own', 'revoked']) }
+  const follower = new Follower({ ...clusters, clock: time.clock, copies: () => null })
+  await time.pass(10_000)
+  theirs.pop()
+  await time.pass(30_000)
+  follower.stop()
+  expect(deleted).toEqual([['revoked']])
 })
 
 test('a quota that was removed at the source is removed here, and others of the same user stay', async () => {

@@ -30,8 +30,14 @@ test('a transaction that gives up on a copy ends, and leaves no marker for it', 
   await using cluster = await createTestCluster()
   const { admin } = cluster.client
   await admin.createTopics([COPY, { name: 'own' }])
-  const impatient = cluster.client.producer({ transactionalId: 'billing', deliveryTimeoutMs: 2_000, requestTimeoutMs: 1_000 })
-  await expect(impatient.transaction((one) => one.send({ topic: 'orders', value: 'early' }))).rejects.toThrow(/./)
+  const impatient = cluster.client.producer({
+    transactionalId: 'billing',
+    deliveryTimeoutMs: 2_000,
+    requestTimeoutMs: 1_000,
+  })
+  await expect(impatient.transaction((one) => one.send({ topic: 'orders', value: 'early' }))).rejects.toBeInstanceOf(
+    Error,
+  )
   const next = cluster.client.producer({ transactionalId: 'billing' })
   await next.transaction((one) => one.send({ topic: 'own', value: 'goes on' }))
   const waiting = next.transaction((one) => one.send({ topic: 'orders', value: 'first' }))

@@ -57,6 +57,20 @@ describe('the coordinator of a transactional id', () => {
     ])
   })
 
+  test('adds no partition of a copy before its promotion, and lets the client try again', () => {
+    const { client, broker } = transactionHarness()
+    broker.image.set({ kind: 'topic', name: 't' }, 'mirror.source', 'hSsoLmkSRlCYXSPjO1mLDw:t')
+    client.send(AddPartitionsToTxnApi, 3, {
+      transactions: [],
+      v3AndBelowTransactionalId: 'tx',
+      v3AndBelowProducerId: 7,
+      v3AndBelowProducerEpoch: 2,
+      v3AndBelowTopics: [{ name: 't', partitions: [0] }],
+    })
+    const resultsByPartition = [{ partitionErrorCode: ErrorCode.CONCURRENT_TRANSACTIONS }]
+    expect(client.receive()).toMatchObject([{ value: { resultsByTopicV3AndBelow: [{ resultsByPartition }] } }])
+  })
+
   test('tells old clients of a fenced producer with the error that they know', () => {
     const { client, transactions } = transactionHarness()
     for (const version of [1, 2]) {

@@ -10,7 +10,7 @@ export interface FollowerParts {
   readonly clock: ClientWorld
   readonly source: Client
   readonly target: Client
-  /** What each copy copies, by its name here; null while another node of the cluster does this. */
+  /** What each copy copies, by its name here; null while another node of the cluster follows groups and settings. */
   readonly copies: () => ReadonlyMap<string, MirrorSource> | null
 }
 
@@ -19,7 +19,7 @@ const SHORTEST_PAUSE_MS = 1_000
 /** So many looks at groups come between two looks at settings, rules and quotas. */
 const SETTINGS_EVERY = 6
 
-/** Keeps the offsets of groups, the settings of topics, rules and quotas as they are at the source. One node of the cluster does it. */
+/** Keeps the offsets of groups, the settings of topics, rules and quotas as they are at the source. */
 export class Follower {
   private readonly parts: FollowerParts
   private timer: ClientTimer
@@ -52,31 +52,38 @@ export class Follower {
     const { clock } = this.parts
     const began = clock.now()
     const copies = this.parts.copies()
-    if (copies === null) {
-      this.seen = undefined
-      this.problems.clear()
-    } else await this.follow(copies)
+    const isThorough = this.looks++ % SETTINGS_EVERY === 0
+    if (copies === null) for (const what of ['groups', 'settings']) this.problems.delete(what)
+    else await this.followGroups(copies)
+    if (isThorough && copies !== null)
+      await this.attempt('settings', async () => copySettings(await this.clusters(copies)))
+    if (isThorough) await this.followAccess()
     // Who moves a group waits for the next look, however long one takes.
     if (!this.isOver) this.timer = this.later(Math.max(SHORTEST_PAUSE_MS, GROUPS_MS - (clock.now() - began)))
   }
 
-  /** What fails does not hold up the rest. */
-  private async follow(copies: ReadonlyMap<string, MirrorSource>): Promise<void> {
-    const { source, target } = this.parts
-    const clusters = async (): Promise<Clusters> => ({ source, target, topics: await stillAtSource(source, copies) })
-    await this.attempt('groups', async () => {
-      const { failed } = await copyOffsets(await clusters())
+  private followGroups(copies: ReadonlyMap<string, MirrorSource>): Promise<void> {
+    return this.attempt('groups', async () => {
+      const { failed } = await copyOffsets(await this.clusters(copies))
       return failed.map(({ group, problem }) => `group ${group}: ${problem}`)
     })
-    if (this.looks++ % SETTINGS_EVERY !== 0) return
-    await this.attempt('settings', async () => copySettings(await clusters()))
-    await this.attempt('rules and quotas', async () => {
-      const { problems, ...seen } = await copyAccess(source, target, this.seen)
+  }
+
+  /** Every node does this. Only one that has seen a rule at the source can tell that it was revoked, and any single node may be restarted just then. */
+  private followAccess(): Promise<void> {
+    return this.attempt('rules and quotas', async () => {
+      const { problems, ...seen } = await copyAccess(this.parts.source, this.parts.target, this.seen)
       this.seen = seen
       return problems.map((problem) => `rules and quotas: ${problem}`)
     })
   }
 
+  private async clusters(copies: ReadonlyMap<string, MirrorSource>): Promise<Clusters> {
+    const { source, target } = this.parts
+    return { source, target, topics: await stillAtSource(source, copies) }
+  }
+
+  /** What fails does not hold up the rest. */
   private async attempt(what: string, run: () => Promise<readonly string[]>): Promise<void> {
     const [problem] = await run().catch((error: Error) => [`${what} cannot be copied: ${error.message}`])
     if (problem === undefined) this.problems.delete(what)

@@ -142,7 +142,10 @@ export class NodeMigration {
 /** Names one of the copies that have stopped or lack records; null if there is none. What fails for a moment is left to `/migration`. */
 function aboutCopies(copies: readonly CopyStatus[]): string | null {
   const stopped = copies.filter(({ state }) => state === 'stopped')
-  const [first, ...others] = [...stopped, ...copies.filter(({ state, warning }) => state !== 'stopped' && warning !== null)]
+  const [first, ...others] = [
+    ...stopped,
+    ...copies.filter(({ state, warning }) => state !== 'stopped' && warning !== null),
+  ]
   if (first === undefined) return null
   const { topic, partition, state, problem, warning } = first
   const what = state === 'stopped' ? `has stopped: ${problem}` : `goes on, but ${warning}`

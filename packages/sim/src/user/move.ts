@@ -55,16 +55,26 @@ export class Move {
       left -= count
       const batch = Array.from({ length: count }, () => this.record(topic))
       if (this.transactional !== null && draw.chance(30)) await this.inTransaction(batch)
-      else {
-        const told = this.acked.get(topic) as Acked
-        // What is refused may be in the log all the same.
-        const results = await Promise.allSettled(batch.map((record) => this.producer.send(record)))
-        for (const [at, result] of results.entries())
-          if (result.status === 'fulfilled')
-            told.set(`${result.value.partition}/${result.value.offset}`, batch[at]?.value as string)
-      }
+      else await this.send(topic, batch)
       await mover.sleep(pauseMs ?? draw.pick([0, 10, 300]))
     }
+  }
+
+  /** Writes one record to each partition, outside of transactions. */
+  async writeToEach(topic: string): Promise<void> {
+    await this.send(
+      topic,
+      places(topic).map((place) => ({ ...this.record(topic), ...place })),
+    )
+  }
+
+  private async send(topic: string, records: readonly ProducerRecord[]): Promise<void> {
+    const told = this.acked.get(topic) as Acked
+    // What is refused may be in the log all the same.
+    const results = await Promise.allSettled(records.map((record) => this.producer.send(record)))
+    for (const [at, result] of results.entries())
+      if (result.status === 'fulfilled')
+        told.set(`${result.value.partition}/${result.value.offset}`, records[at]?.value as string)
   }
 
   private async inTransaction(batch: readonly ProducerRecord[]): Promise<void> {

@@ -4,7 +4,7 @@ import { broken, COPY, LOOKED_MS, Move, partitionOf, SOURCE } from './move.ts'
 import { moveConsumer, moveMember } from './moving-groups.ts'
 import type { SimulatedCluster } from './user-workload.ts'
 
-/** The ways in which a move can lose records. Seeds take them in turn, and those that end with a promotion may have the others, too. */
+/** The ways in which a move can lose records. Seeds take them in turn, and each of the last four may come with the other three. */
 const TRAPS = [
   'source is replaced',
   'producers have the same ids',
@@ -38,8 +38,9 @@ export function movingTopics(seed: number, brokers: readonly number[]): (cluster
       const client = mover.client()
       const move = new Move({ draw, mover, client, cluster })
       if (trap === 'source loses an election') await loseElection(move, brokers)
+      else if (trap === 'producers have the same ids') await repeatSequences(move)
       else {
-        await begin(move, trap)
+        await begin(move)
         await (trap === 'source is replaced' ? replaceSource(move) : finish(move, trap))
       }
       await client.close()
@@ -47,14 +48,23 @@ export function movingTopics(seed: number, brokers: readonly number[]): (cluster
   }
 }
 
-async function begin(move: Move, trap: Trap): Promise<void> {
+/** The first batches that a producer writes to the copy have the id, the epoch and the sequence numbers of those that it wrote to the source. */
+async function repeatSequences(move: Move): Promise<void> {
+  await move.create({ name: SOURCE })
+  await move.writeToEach(SOURCE)
+  await move.begin()
+  await move.promote(0, null)
+  await move.writeToEach(COPY)
+  await move.write(COPY, move.draw.between(5, 40))
+  await move.cluster.healed
+  await move.check()
+}
+
+async function begin(move: Move): Promise<void> {
   const { draw } = move
   await move.create({ name: SOURCE })
-  // A leader takes a batch for a repetition only if it is one of the last five of its producer.
-  const isShort = trap === 'producers have the same ids'
-  await move.write(SOURCE, draw.pick(isShort ? [2, 3] : [1, 3, 60]))
+  await move.write(SOURCE, draw.pick([1, 3, 60]))
   await move.begin()
-  if (isShort) return
   if (draw.chance(60)) await move.write(SOURCE, draw.between(1, 80))
   if (draw.chance(40)) await move.deleteSome()
   if (draw.chance(40)) await move.write(SOURCE, draw.between(1, 40))

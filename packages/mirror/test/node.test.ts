@@ -1,0 +1,35 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { createTestCluster } from '@millrace/testing'
+import { expect, onTestFinished, test } from 'vitest'
+import { startMove } from '../src/index.ts'
+
+const PATIENT = { timeout: 30_000 }
+const LIMIT = 'migration.max.bytes.per.second'
+
+test('a node keeps to its speed limit, and tells what the source has deleted meanwhile', async () => {
+  await using source = await createTestCluster()
+  const folder = mkdtempSync(join(tmpdir(), 'millrace-copy-'))
+  onTestFinished(() => rmSync(folder, { recursive: true }))
+  const file = join(folder, 'source.properties')
+  writeFileSync(file, `bootstrap.servers=${source.bootstrap.join()}\n`)
+  const properties = { 'migration.source.config': file, [LIMIT]: '1' }
+  await using target = await createTestCluster({ http: true, properties })
+  const page = async (path: string): Promise<unknown> => (await fetch(`${target.http[0]}${path}`)).json()
+  await source.client.admin.createTopic({ name: 'orders' })
+  await source.send('orders', [{ value: 'It takes hours to pay for this record. '.repeat(500) }])
+  await startMove(source.client, target.client, { topics: [] })
+  await expect.poll(() => page('/migration'), PATIENT).toMatchObject({ copies: [{ endOffset: 1, warning: null }] })
+
+  for (const value of ['lost', 'lost, too', 'kept']) await source.send('orders', [{ value }])
+  await source.client.admin.deleteRecords('orders', 0, 3)
+  await target.client.admin.configs.alter([{ type: 'broker', changes: { [LIMIT]: '1000000' } }])
+  const warning = 'the source deleted 2 offsets between 1 and 2 before they were copied'
+  await expect.poll(() => page('/migration'), PATIENT).toMatchObject({ copies: [{ endOffset: 4, warning }] })
+  expect(await page('/readyz')).toMatchObject({
+    warnings: expect.arrayContaining([
+      { reason: 'migration', message: `The copy of orders-0 goes on, but ${warning}.` },
+    ]),
+  })
+})
