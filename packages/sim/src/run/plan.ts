@@ -4,7 +4,7 @@ import type { DiskFaults, NetworkFaults } from '@millrace/virtual-world'
 import { type Act, type ActKind, FAULT_KINDS } from './act.ts'
 import type { TransactionsShape, WorkloadOptions, WorkloadRates } from '../workload/shape.ts'
 import { drawAct, drawFaultSequence, type FaultSequenceOptions } from './fault-sequence.ts'
-import { withMove, withPrograms } from './real-clients.ts'
+import { losesElection, withMove, withPrograms } from './real-clients.ts'
 import { drawOperation, type ScenarioName } from './scenarios.ts'
 import { drawWrongClocks, hasGoodClocks } from './wrong-clocks.ts'
 import type { ProgramPlan } from '../workload/programs/plan.ts'
@@ -109,6 +109,7 @@ const CLIENTS_OF: Partial<Record<ScenarioName, Pick<ClientsPlan, 'recurring' | '
 /** How often each kind of cluster is chosen. */
 const SHAPES = { one: 6, three: 70, five: 14, split: 10 }
 /** A broker can be removed only if there are more than a topic needs. The real client meets the same in small clusters, which run faster. */
+const ONLY_THREE = { one: 0, three: 100, five: 0, split: 0 }
 const SHAPES_OF: Partial<Record<ScenarioName | 'random', typeof SHAPES>> = {
   operations: { one: 0, three: 40, five: 45, split: 15 },
   'real-clients': { one: 5, three: 85, five: 5, split: 5 },
@@ -125,7 +126,8 @@ export function drawPlan(seed: number, scenario?: ScenarioName): Plan {
 /** A plan without programs that use the real client. */
 function drawWithoutPrograms(seed: number, scenario?: ScenarioName): Plan {
   const random = new SeededRandom(`plan/${seed}`)
-  const machines = drawNodes(new Draw(random.fork('nodes')), SHAPES_OF[scenario ?? 'random'])
+  const shapes = scenario === 'migration' && losesElection(seed) ? ONLY_THREE : SHAPES_OF[scenario ?? 'random']
+  const machines = drawNodes(new Draw(random.fork('nodes')), shapes)
   const ids = machines.map(({ id }) => id)
   const corrections = scenario === undefined ? drawWrongClocks(new Draw(random.fork('clocks')), ids) : []
   const nodes = machines.map((machine) => {

@@ -51,10 +51,9 @@ export function withPrograms(plan: Plan): Plan {
 
 /** Turns a plan into one in which the cluster copies a topic of its own. Everything that was acknowledged must be found in the copy. */
 export function withMove(plan: Plan): Plan {
-  const brokers = brokersOf(plan)
   return {
     ...plan,
-    ...(trapOf(plan.seed, brokers) === 'source loses an election' ? uncleanElection(brokers) : {}),
+    ...(losesElection(plan.seed) ? uncleanElection(brokersOf(plan)) : {}),
     isMoving: true,
     properties: {
       ...plan.properties,
@@ -64,6 +63,11 @@ export function withMove(plan: Plan): Plan {
     },
     clients: { count: 0, topics: [] },
   }
+}
+
+/** Whether the source of this seed's move loses records in an election, which needs three brokers. */
+export function losesElection(seed: number): boolean {
+  return trapOf(seed) === 'source loses an election'
 }
 
 export function brokersOf({ nodes }: Plan): readonly number[] {

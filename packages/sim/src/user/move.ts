@@ -118,6 +118,11 @@ export class Move {
     this.ends = last
   }
 
+  limitSpeed(bytesPerSecond: string | null): Promise<void> {
+    const changes = { 'migration.max.bytes.per.second': bytesPerSecond }
+    return this.repeat('the speed is set', () => this.client.admin.configs.alter([{ type: 'broker', changes }]))
+  }
+
   async caughtUp(): Promise<void> {
     await this.until('the copy is complete', async () => {
       const [source, copy] = await Promise.all([this.endsOf(SOURCE), this.endsOf(COPY)])

@@ -15,12 +15,13 @@ const TRAPS = [
   'copy is slow',
 ] as const
 
+/** Shortly before the plan kills the leader of the source. */
+const BEFORE_ELECTION_MS = 19_000
+
 export type Trap = (typeof TRAPS)[number]
 
-/** An election loses records only if another broker is left for the copy. */
-export function trapOf(seed: number, brokers: readonly number[]): Trap {
-  const trap = TRAPS[seed % TRAPS.length] as Trap
-  return trap === 'source loses an election' && brokers.length < 3 ? 'source is replaced' : trap
+export function trapOf(seed: number): Trap {
+  return TRAPS[seed % TRAPS.length] as Trap
 }
 
 /**
@@ -29,7 +30,7 @@ export function trapOf(seed: number, brokers: readonly number[]): Trap {
  */
 export function movingTopics(seed: number, brokers: readonly number[]): (cluster: SimulatedCluster) => Promise<void> {
   const draw = new Draw(new SeededRandom(`migration/${seed}`))
-  const trap = trapOf(seed, brokers)
+  const trap = trapOf(seed)
   return async (cluster) => {
     const mover = cluster.startProcess('mover')
     await cluster.createTopic('others')
@@ -92,9 +93,8 @@ async function finish(move: Move, trap: Trap): Promise<void> {
 
 /** The speed limit holds the copy back, and the source may delete what was not copied yet. */
 async function fallBehind(move: Move): Promise<void> {
-  const { client, draw, mover } = move
-  const changes = { 'migration.max.bytes.per.second': '200' }
-  await move.repeat('the copy is slow', () => client.admin.configs.alter([{ type: 'broker', changes }]))
+  const { draw, mover } = move
+  await move.limitSpeed('200')
   await mover.sleep(2_000)
   await move.write(SOURCE, 120, 0)
   if (draw.chance(50)) await move.deleteSome()
@@ -165,10 +165,12 @@ async function loseElection(move: Move, [first = 0, second = 0, third = 0]: read
     if (!lostAt.has(partitionOf(place)) && !copy.has(place)) broken(`${place} is not copied, although nothing is lost`)
 }
 
-/** In half of the runs the source is longer than the copy again at once. In the others it is so in the end. */
-async function writeThroughElection({ client, cluster, draw, mover }: Move): Promise<void> {
+/** One partition of the source is longer than its copy again at once, the other one only in the end. Mostly the speed limit hides the moment in which both are shorter. */
+async function writeThroughElection(move: Move): Promise<void> {
+  const { client, cluster, draw, mover } = move
   const producer = client.producer({ idempotent: false, deliveryTimeoutMs: 120_000 })
-  const growsAtOnce = draw.chance(50)
+  const quick = draw.pick([0, 1])
+  const slowed = draw.chance(25) ? null : mover.sleep(BEFORE_ELECTION_MS).then(() => move.limitSpeed('1'))
   let [sent, highest, isHealed] = [0, -1, false]
   void cluster.healed.then(() => (isHealed = true))
   const send = (partition: number): Promise<number> =>
@@ -176,14 +178,18 @@ async function writeThroughElection({ client, cluster, draw, mover }: Move): Pro
       ({ offset }) => offset,
       () => highest + 1,
     )
-  const grow = async (): Promise<void> => {
-    for (let rounds = 0; rounds < 100; rounds++) await Promise.all([send(0), send(1)])
+  const grow = async (partition: number): Promise<void> => {
+    for (let records = 0; records < 70; records++) await send(partition)
   }
   for (;;) {
     const [offset] = await Promise.all([send(0), send(1)])
-    if (offset < highest && growsAtOnce) await grow()
+    if (offset < highest) await grow(quick)
     highest = offset
-    if (isHealed) return grow()
+    if (isHealed) break
     await mover.sleep(300)
   }
+  await slowed
+  await move.limitSpeed(null)
+  await mover.sleep(LOOKED_MS)
+  await grow(1 - quick)
 }

@@ -1,18 +1,10 @@
 import { describe, expect, inject, it } from 'vitest'
-import { drawPlan } from '../../src/run/plan.ts'
-import { brokersOf } from '../../src/run/real-clients.ts'
 import { runSeed } from '../../src/run/run.ts'
-import { trapOf } from '../../src/user/moving-topics.ts'
 
 const ALL_TRAPS = [1, 2, 3, 4, 5, 6, 7]
 const ELECTION = 2
 
 describe('a cluster that copies a topic', () => {
-  it('meets another trap with each of the first seeds', () => {
-    const traps = ALL_TRAPS.map((seed) => trapOf(seed, brokersOf(drawPlan(seed, 'migration'))))
-    expect(new Set(traps).size).toBe(ALL_TRAPS.length)
-  })
-
   it('does not continue records that its source has lost in an election', async () => {
     const { violation, paths } = await runSeed(ELECTION, 'migration')
     expect(violation).toBeNull()
