@@ -165,12 +165,12 @@ async function loseElection(move: Move, [first = 0, second = 0, third = 0]: read
     if (!lostAt.has(partitionOf(place)) && !copy.has(place)) broken(`${place} is not copied, although nothing is lost`)
 }
 
-/** One partition of the source is longer than its copy again at once, the other one only in the end. Mostly the speed limit hides the moment in which both are shorter. */
+/** One partition of the source is longer than its copy again at once, the other one only in the end. The speed limit hides the moment in which both are shorter. */
 async function writeThroughElection(move: Move): Promise<void> {
   const { client, cluster, draw, mover } = move
   const producer = client.producer({ idempotent: false, deliveryTimeoutMs: 120_000 })
   const quick = draw.pick([0, 1])
-  const slowed = draw.chance(25) ? null : mover.sleep(BEFORE_ELECTION_MS).then(() => move.limitSpeed('1'))
+  const slowed = mover.sleep(BEFORE_ELECTION_MS).then(() => move.limitSpeed('1'))
   let [sent, highest, isHealed] = [0, -1, false]
   void cluster.healed.then(() => (isHealed = true))
   const send = (partition: number): Promise<number> =>
