@@ -1,4 +1,6 @@
-import type { ClientTimer, ClientWorld } from '@millrace/client'
+import { ZERO_UUID } from '@millrace/base'
+import type { Client, ClientTimer, ClientWorld } from '@millrace/client'
+import type { MirrorSource } from '@millrace/settings'
 import type { Clusters } from '../clusters.ts'
 import { copyAccess, type SeenAccess } from './access.ts'
 import { copyOffsets } from './groups.ts'
@@ -6,8 +8,10 @@ import { copySettings } from './settings.ts'
 
 export interface FollowerParts {
   readonly clock: ClientWorld
-  /** Null while another node of the cluster does this. */
-  readonly clusters: () => Clusters | null
+  readonly source: Client
+  readonly target: Client
+  /** What each copy copies, by its name here; null while another node of the cluster follows groups and settings. */
+  readonly copies: () => ReadonlyMap<string, MirrorSource> | null
 }
 
 const GROUPS_MS = 5_000
@@ -15,7 +19,7 @@ const SHORTEST_PAUSE_MS = 1_000
 /** So many looks at groups come between two looks at settings, rules and quotas. */
 const SETTINGS_EVERY = 6
 
-/** Keeps the offsets of groups, the settings of topics, rules and quotas as they are at the source. One node of the cluster does it. */
+/** Keeps the offsets of groups, the settings of topics, rules and quotas as they are at the source. */
 export class Follower {
   private readonly parts: FollowerParts
   private timer: ClientTimer
@@ -47,32 +51,53 @@ export class Follower {
   private async look(): Promise<void> {
     const { clock } = this.parts
     const began = clock.now()
-    const clusters = this.parts.clusters()
-    if (clusters === null) {
-      this.seen = undefined
-      this.problems.clear()
-    } else await this.follow(clusters)
+    const copies = this.parts.copies()
+    const isThorough = this.looks++ % SETTINGS_EVERY === 0
+    if (copies === null) for (const what of ['groups', 'settings']) this.problems.delete(what)
+    else await this.followGroups(copies)
+    if (isThorough && copies !== null)
+      await this.attempt('settings', async () => copySettings(await this.clusters(copies)))
+    if (isThorough) await this.followAccess()
     // Who moves a group waits for the next look, however long one takes.
     if (!this.isOver) this.timer = this.later(Math.max(SHORTEST_PAUSE_MS, GROUPS_MS - (clock.now() - began)))
   }
 
-  /** What fails does not hold up the rest. */
-  private async follow(clusters: Clusters): Promise<void> {
-    await this.attempt('groups', async () => {
-      const { failed } = await copyOffsets(clusters)
+  private followGroups(copies: ReadonlyMap<string, MirrorSource>): Promise<void> {
+    return this.attempt('groups', async () => {
+      const { failed } = await copyOffsets(await this.clusters(copies))
       return failed.map(({ group, problem }) => `group ${group}: ${problem}`)
-    })
-    if (this.looks++ % SETTINGS_EVERY !== 0) return
-    await this.attempt('settings', () => copySettings(clusters))
-    await this.attempt('access', async () => {
-      this.seen = await copyAccess(clusters.source, clusters.target, this.seen)
-      return []
     })
   }
 
+  /** Every node does this. Only one that has seen a rule at the source can tell that it was revoked, and any single node may be restarted just then. */
+  private followAccess(): Promise<void> {
+    return this.attempt('rules and quotas', async () => {
+      const { problems, ...seen } = await copyAccess(this.parts.source, this.parts.target, this.seen)
+      this.seen = seen
+      return problems.map((problem) => `rules and quotas: ${problem}`)
+    })
+  }
+
+  private async clusters(copies: ReadonlyMap<string, MirrorSource>): Promise<Clusters> {
+    const { source, target } = this.parts
+    return { source, target, topics: await stillAtSource(source, copies) }
+  }
+
+  /** What fails does not hold up the rest. */
   private async attempt(what: string, run: () => Promise<readonly string[]>): Promise<void> {
     const [problem] = await run().catch((error: Error) => [`${what} cannot be copied: ${error.message}`])
     if (problem === undefined) this.problems.delete(what)
     else this.problems.set(what, problem)
   }
+}
+
+/** The copies by the names of their sources. Another topic that has got such a name is left out: its offsets and its retention are not those of the copy. */
+export async function stillAtSource(
+  source: Client,
+  copies: ReadonlyMap<string, MirrorSource>,
+): Promise<Clusters['topics']> {
+  const ids = new Map((await source.admin.listTopics()).map(({ name, topicId }) => [name, topicId]))
+  const present = [...copies].filter(([, { topic, topicId }]) => topicId === ZERO_UUID || ids.get(topic) === topicId)
+  const bySource = Map.groupBy(present, ([, { topic }]) => topic)
+  return new Map([...bySource].map(([topic, all]) => [topic, all.map(([name]) => name)]))
 }

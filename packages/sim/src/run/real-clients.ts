@@ -1,5 +1,6 @@
 import { Draw } from '@millrace/base'
 import { SeededRandom } from '@millrace/host'
+import { trapOf } from '../user/moving-topics.ts'
 import { drawPrograms } from '../workload/programs/plan.ts'
 import type { Plan } from './plan.ts'
 
@@ -52,6 +53,7 @@ export function withPrograms(plan: Plan): Plan {
 export function withMove(plan: Plan): Plan {
   return {
     ...plan,
+    ...(losesElection(plan.seed) ? uncleanElection(brokersOf(plan)) : {}),
     isMoving: true,
     properties: {
       ...plan.properties,
@@ -61,4 +63,22 @@ export function withMove(plan: Plan): Plan {
     },
     clients: { count: 0, topics: [] },
   }
+}
+
+/** Whether the source of this seed's move loses records in an election, which needs three brokers. */
+export function losesElection(seed: number): boolean {
+  return trapOf(seed) === 'source loses an election'
+}
+
+export function brokersOf({ nodes }: Plan): readonly number[] {
+  return nodes.filter(({ broker }) => broker).map(({ id }) => id)
+}
+
+/** The second broker is away for so long that the first one goes on alone, and comes back when that one has just died. */
+function uncleanElection([first = 0, second = 0]: readonly number[]): Pick<Plan, 'acts' | 'horizonUs' | 'lost'> {
+  const acts = [
+    { kind: 'kill', nodes: [second], atUs: 10 * S, forUs: 16 * S },
+    { kind: 'kill', nodes: [first], atUs: 25 * S, forUs: 20 * S },
+  ] as const
+  return { acts, horizonUs: 48 * S, lost: [] }
 }
