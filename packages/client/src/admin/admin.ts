@@ -33,6 +33,7 @@ import {
   type PartitionProducer,
   producers,
   type RecordDeletion,
+  writeBatch,
 } from './records.ts'
 import { ScramAdmin } from './scram.ts'
 import { deleteTopics } from './topic-deletion.ts'
@@ -275,6 +276,15 @@ export class Admin {
   async deleteRecordsOf(deletions: readonly RecordDeletion[], options: CallOptions = {}): Promise<readonly number[]> {
     check('admin.deleteRecordsOf', ADMIN.deleteRecordsOf, { deletions, options })
     return all('partitions', await this.calls.run(options, (call) => deleteRecords(call, deletions)))
+  }
+
+  /**
+   * Writes an encoded batch as it is, for programs that copy topics, and resolves with its first offset when all in-sync replicas have it. A request whose answer is
+   * lost is repeated, so only a batch with a producer id and a sequence number is written exactly once.
+   */
+  async writeBatch(place: TopicPartition, batch: Uint8Array, options: CallOptions = {}): Promise<number> {
+    check('admin.writeBatch', ADMIN.writeBatch, { place, batch, options })
+    return only(await this.calls.run(options, (call) => writeBatch(call, place, batch)))
   }
 
   /** The idempotent and transactional producers that wrote to a partition recently. */

@@ -125,6 +125,11 @@ export const ADMIN = {
   offsetsAt: argumentsOf({ topic: text, timestamp: wholeFrom(0), options }),
   deleteRecords: argumentsOf({ ...topicPartition, before: whole, options }),
   deleteRecordsOf: argumentsOf({ deletions, options }),
+  writeBatch: argumentsOf({
+    place: PARTITION,
+    batch: { expected: 'bytes', fits: (value) => value instanceof Uint8Array },
+    options,
+  }),
   producers: argumentsOf({ ...topicPartition, options }),
 }
 

@@ -1,7 +1,7 @@
-import { ErrorCode, isRetriable } from '@millrace/base'
-import { DeleteRecordsApi, DescribeProducersApi, WriteTxnMarkersApi } from '@millrace/protocol'
+import { ErrorCode, isRetriable, ZERO_UUID } from '@millrace/base'
+import { DeleteRecordsApi, DescribeProducersApi, ProduceApi, WriteTxnMarkersApi } from '@millrace/protocol'
 import { type Answered, checkAnswer } from '../cluster/check-answer.ts'
-import type { Connection } from '../cluster/connection.ts'
+import { type Connection, upTo } from '../cluster/connection.ts'
 import { EARLIEST, type FoundOffset, LATEST, listOffsets, listOffsetsWhereLed } from '../cluster/list-offsets.ts'
 import { KafkaError } from '../errors.ts'
 import { byTopic, nameOf, type TopicPartition } from '../records/topic-partition.ts'
@@ -97,6 +97,28 @@ export function deleteRecords(
       timeoutMs: call.requestTimeoutMs,
     })
     return outcomesOf(asked, topics, ({ lowWatermark }) => lowWatermark)
+  })
+}
+
+/** Later versions name topics by their ids. */
+const ProduceByNameApi = upTo(12, ProduceApi)
+
+/** Writes a batch as it is. Resolves with the offset of its first record, when all in-sync replicas have it. */
+export function writeBatch(call: AdminCall, place: TopicPartition, batch: Uint8Array): Promise<readonly Outcome<number>[]> {
+  return atLeaders(call, 'batch', [place], async (connection) => {
+    const { responses } = await connection.send(ProduceByNameApi, {
+      transactionalId: null,
+      acks: -1,
+      timeoutMs: call.requestTimeoutMs,
+      topicData: [{ name: place.topic, topicId: ZERO_UUID, partitionData: [{ index: place.partition, records: batch }] }],
+    })
+    const result = responses[0]?.partitionResponses[0]
+    return [
+      outcomeOf(() => {
+        checkAnswer(result, textOf(place))
+        return result?.baseOffset ?? -1
+      }),
+    ]
   })
 }
 
