@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { ZERO_UUID } from '@millrace/base'
-import { createTestCluster, type TestCluster } from '@millrace/testing'
+import { createTestCluster, freePorts, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { type Ended, jsonLines, runHere } from './command.ts'
 
@@ -24,9 +24,20 @@ afterAll(async () => {
   rmSync(folder, { recursive: true })
 })
 
-function migrate(...args: string[]): Promise<Ended> {
-  return runHere(['migrate', ...args, '--from', from, '-b', target.bootstrap.join()])
+/** With the exit code that the process would have. */
+async function without(...args: string[]): Promise<Ended> {
+  process.exitCode = undefined
+  const ended = await runHere(['migrate', ...args, '-b', target.bootstrap.join()])
+  return { ...ended, code: ended.code || Number(process.exitCode ?? 0) }
 }
+
+function migrate(...args: string[]): Promise<Ended> {
+  return without(...args, '--from', from)
+}
+
+it.for(['verify', 'promote', 'back'])('%s fails in a cluster without copies', async (command) => {
+  expect(await migrate(command)).toMatchObject({ code: 1, stdout: '', stderr: expect.stringContaining('No topic here') })
+})
 
 it('moves topics and groups, verifies them, and brings new records back', async () => {
   await source.client.admin.createTopic({ name: 'orders', partitions: 2 })
@@ -43,15 +54,19 @@ it('moves topics and groups, verifies them, and brings new records back', async 
   await source.client.admin.groups.alterOffsets('billing', [{ topic: 'orders', partition: 0, offset: 5 }])
 
   expect((await migrate('plan')).stdout).toMatch(/^2 topics, 3 partitions, .*\n/)
+  expect((await migrate('plan', '--prefix', 'eu.', 'ord*')).stderr).toBe("Next: millrace migrate start --prefix eu. 'ord*'\n")
+  expect((await migrate('plan', '--json', 'orders', 'ordres')).code).toBe(1)
   expect((await migrate('start')).stdout).toBe('2 copies created, 0 there already.\n')
   expect((await migrate('start', 'ord*')).stdout).toBe('0 copies created, 1 there already.\n')
   await expect
-    .poll(async () => (await migrate('status')).stdout, { timeout: 20_000 })
-    .toMatch(/orders +orders +2 +0 +in step\nprices/)
+    .poll(async () => (await migrate('status')).stdout)
+    .toMatch(/orders +orders +2 +0 +\S+ +in step\nprices .* in step\n\nGROUP +STATE\nbilling +ready/)
+  await expect.poll(async () => (await without('status')).stderr).toMatch(/^Move the groups/)
   expect((await migrate('verify')).stdout).toBe('3 partitions with 43 records compared: all are the same.\n')
 
   expect((await migrate('promote', '--dry-run')).stdout).toBe('Nothing is in the way.\n')
   expect((await migrate('promote')).stdout).toBe('Promoted 2 topics. 1 group can go on here.\n')
+  expect((await migrate('promote', 'ord*')).stdout).toBe('1 topic had been promoted before.\n')
   expect((await migrate('status')).stdout).toContain('promoted')
   const read: string[] = []
   for await (const { partition, offset } of target.client.consumer({ group: 'billing', topics: ['orders'] })) {
@@ -62,7 +77,7 @@ it('moves topics and groups, verifies them, and brings new records back', async 
   expect(read).not.toContain('0/4')
 
   await target.send('orders', [{ value: 'new', partition: 1 }])
-  expect(jsonLines(await migrate('back', '--json'))).toEqual([{ records: 1, groups: ['billing'], problems: [] }])
+  expect(jsonLines(await migrate('back', '--json'))).toEqual([{ records: 1, groups: ['billing'], reading: [], problems: [] }])
   expect(await source.client.admin.offsets('orders', 1)).toEqual({ earliest: 0, latest: 21 })
   expect((await migrate('verify', 'orders')).code).toBe(0)
 })
@@ -71,11 +86,37 @@ it('promotes only the named copy when the source is lost, however often the comm
   await source.client.admin.createTopics([{ name: 'lost-1' }, { name: 'lost-2' }])
   await migrate('start', 'lost-*')
   for (let times = 0; times < 2; times++) await migrate('promote', '--source-is-lost', 'lost-1')
-  const copies = jsonLines<{ name: string; isPromoted: boolean }>(await migrate('status', '--json'))
-  expect(copies.filter(({ name }) => name.startsWith('lost')).map(({ isPromoted }) => isPromoted)).toEqual([
-    true,
-    false,
+  const { stdout } = await migrate('status')
+  expect(stdout).toMatch(/lost-1 .* promoted\n/)
+  expect(stdout).toMatch(/lost-2 .* (copying|in step|unknown)\n/)
+})
+
+it('prints where the copies end when the source is lost, and does not make up what no node has told', async () => {
+  await source.client.admin.createTopic({ name: 'ends', partitions: 2 })
+  await source.send('ends', [{ value: 'one', partition: 1 }])
+  await migrate('start', 'ends')
+  await expect.poll(async () => (await without('status')).stdout).toMatch(/ends .* in step/)
+  await expect.poll(() => target.client.admin.offsets('ends', 1)).toMatchObject({ latest: 1 })
+  const lost = ['promote', '--source-is-lost', '--dry-run', 'ends']
+  expect(jsonLines(await without(...lost, '--json'))).toEqual([
+    { topic: 'ends', ends: [0, 1], missing: 0, since: expect.stringMatching(/^\d{4}-.*Z$/) },
   ])
+  const [unused] = await freePorts(1)
+  expect((await without(...lost, '--http', `127.0.0.1:${unused}`)).stdout).toBe(
+    'ends: the nodes do not know how much is missing. The partitions have all records below these offsets: 0:0 1:1\n',
+  )
+})
+
+it('shows what the nodes know when the source does not answer', async () => {
+  await source.client.admin.createTopic({ name: 'alone' })
+  await migrate('start', 'alone')
+  const [unused] = await freePorts(1)
+  const down = join(folder, 'down.properties')
+  writeFileSync(down, `bootstrap.servers=127.0.0.1:${unused}\n`)
+  expect(await without('status', '--from', down)).toMatchObject({
+    code: 1,
+    stdout: expect.stringMatching(/\nalone [^]*\nThe source at .* does not answer/),
+  })
 })
 
 it('says what to do with a copy that its source does not continue', async () => {
@@ -83,13 +124,14 @@ it('says what to do with a copy that its source does not continue', async () => 
   await admin.createTopic({ name: 'shorter' })
   await source.send('shorter', [{ value: 'one' }, { value: 'two' }])
   await migrate('start', 'shorter')
-  await expect.poll(async () => (await migrate('status')).stdout, { timeout: 20_000 }).toMatch(/shorter .* in step/)
+  await expect.poll(async () => (await migrate('status')).stdout).toMatch(/shorter .* in step/)
   // Kafka before 2.8 gives topics no ids.
   await target.client.admin.alterTopicConfigs('shorter', { 'mirror.source': `${ZERO_UUID}:shorter` })
   await admin.deleteTopic('shorter')
   await admin.createTopic({ name: 'shorter' })
-  await expect.poll(async () => (await migrate('status')).stdout, { timeout: 20_000 }).toMatch(/shorter .* stopped/)
-  const { stdout, stderr } = await migrate('status')
+  await expect.poll(async () => (await migrate('status')).stdout).toMatch(/shorter .* stopped/)
+  const { code, stdout, stderr } = await migrate('status')
+  expect(code).toBe(1)
   expect(stdout).toContain('the source ends at offset 0, but was copied up to 2: it has lost records')
   expect(stdout + stderr).toContain('Delete the copies that have stopped')
 })

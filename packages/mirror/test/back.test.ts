@@ -1,54 +1,156 @@
-import { createTestCluster } from '@millrace/testing'
+import type { Client } from '@millrace/client'
 import { expect, test } from 'vitest'
-import { moveBack, movedTopics, startMove } from '../src/index.ts'
+import { type GoneBack, moveBack, movedTopics } from '../src/index.ts'
+import { before, ORDERS, record, Sites } from './sites.ts'
 
-test('a group never goes back to an offset that the source does not have', async () => {
-  await using source = await createTestCluster()
-  await using target = await createTestCluster()
-  await source.client.admin.createTopic({ name: 'orders' })
-  await startMove(source.client, target.client, { topics: [] })
-  await target.client.admin.alterTopicConfigs('orders', { 'mirror.promoted': 'true' })
+async function back({ source, target }: { readonly source: Client; readonly target: Client }): Promise<GoneBack> {
+  return moveBack({ source, target }, await movedTopics(target))
+}
+
+async function endOf({ admin }: Client): Promise<number> {
+  return (await admin.offsets('orders', 0)).latest
+}
+
+/** The group has a member here once, and then this offset. */
+async function moveGroup({ target }: Sites, offset: number): Promise<void> {
+  for await (const _ of target.consumer({ group: 'billing', topics: ['orders'], from: 'earliest' })) break
+  await target.admin.groups.alterOffsets('billing', [{ ...ORDERS, offset }])
+}
+
+test('a group never goes back to an offset that the source does not have, nor behind its offset there', async () => {
+  await using sites = await Sites.create()
+  const { source, target } = sites
+  await sites.link('promoted')
+  await sites.write('target', 'a=1')
   // The marker of a transaction has an offset, which the source cannot leave out.
-  await target.client.producer({ transactionalId: 'new' }).transaction(async (transaction) => {
+  await target.producer({ transactionalId: 'new' }).transaction(async (transaction) => {
     await transaction.send({ topic: 'orders', value: 'in a transaction' })
   })
-  await target.send('orders', [{ value: 'after it' }])
-  const reader = target.client.consumer({ group: 'billing', topics: ['orders'], from: 'earliest' })
-  for await (const { offset } of reader) if (offset === 2) break
-  await expect.poll(() => target.client.admin.groups.offsets('billing')).toMatchObject([{ offset: 2 }])
+  await expect.poll(() => endOf(target)).toBe(3)
+  await moveGroup(sites, 3)
+  expect(await back(sites)).toEqual({
+    records: 1,
+    groups: ['billing'],
+    reading: [],
+    problems: ['orders-0: the source ends at offset 1 and not at 3, because the batch there belongs to a transaction'],
+  })
+  expect(await source.admin.groups.offsets('billing')).toMatchObject([{ offset: 1 }])
 
-  const { groups, problems } = await moveBack(source.client, target.client, await movedTopics(target.client))
-  expect(groups).toEqual(['billing'])
-  expect(problems).toHaveLength(1)
-  const { latest } = await source.client.admin.offsets('orders', 0)
-  expect(await source.client.admin.groups.offsets('billing')).toMatchObject([{ offset: latest }])
-
-  await source.send('orders', [{ value: 'read' }, { value: 'by the group' }, { value: 'that has gone back' }])
-  await source.client.admin.groups.alterOffsets('billing', [{ topic: 'orders', partition: 0, offset: latest + 3 }])
-  await moveBack(source.client, target.client, await movedTopics(target.client))
-  expect(await source.client.admin.groups.offsets('billing')).toMatchObject([{ offset: latest + 3 }])
+  await sites.write('source', 'b=2', 'c=3', 'd=4')
+  await source.admin.groups.alterOffsets('billing', [{ ...ORDERS, offset: 4 }])
+  await back(sites)
+  expect(await source.admin.groups.offsets('billing')).toMatchObject([{ offset: 4 }])
 })
 
-test('records go back until the producers do, but never to a source that clients have written to meanwhile', async () => {
-  await using source = await createTestCluster()
-  await using target = await createTestCluster()
-  await source.client.admin.createTopic({ name: 'orders', partitions: 2 })
-  await startMove(source.client, target.client, { topics: [] })
-  await target.client.admin.alterTopicConfigs('orders', { 'mirror.promoted': 'true' })
-  const back = async (): Promise<object> => moveBack(source.client, target.client, await movedTopics(target.client))
-
-  await target.send('orders', [{ value: 'new', partition: 0 }])
-  expect(await back()).toMatchObject({ records: 1, problems: [] })
-  await source.send('orders', [{ value: 'of a producer that has gone back', partition: 0 }])
-  expect(await back()).toMatchObject({ records: 0, problems: [] })
-
-  await source.send('orders', [{ value: 'of a forgotten producer', partition: 1 }])
-  await target.send('orders', [
-    { value: 'one', partition: 1 },
-    { value: 'two', partition: 1 },
-  ])
-  expect(await back()).toMatchObject({
-    records: 0,
-    problems: ['orders-1: clients have written to both sides: offset 0 is not the same record'],
+test('records of a transaction that is aborted do not go back as usual ones', async () => {
+  await using sites = await Sites.create()
+  await sites.link('promoted')
+  const aborted = sites.target.producer({ transactionalId: 'new' }).transaction(async (transaction) => {
+    await transaction.send({ topic: 'orders', value: 'never committed' })
+    await back(sites)
+    throw new Error('changed my mind')
   })
+  await expect(aborted).rejects.toThrow('changed my mind')
+  await back(sites)
+  expect(await endOf(sites.source)).toBe(0)
+})
+
+test('records go back with their headers and times until the producers do', async () => {
+  await using sites = await Sites.create()
+  await sites.write('both', 'a=1')
+  await sites.link('promoted')
+  await sites.write('target', record('b=2', { timestamp: 7, headers: [{ key: 'trace', value: Buffer.from('t') }] }))
+  expect(await back(sites)).toMatchObject({ records: 1, problems: [] })
+  await sites.write('target', 'c=')
+  await sites.write('target', 'd=4')
+  expect(await back(sites)).toMatchObject({ records: 2, problems: [] })
+  expect(await sites.theirs.records('orders')).toEqual(await sites.ours.records('orders'))
+  await sites.write('source', 'e=of a producer that has gone back')
+  expect(await back(sites)).toMatchObject({ records: 0, problems: [] })
+})
+
+test.for([
+  ['fewer', ['b=forgotten'], 1],
+  ['as many', ['b=forgotten', 'c=forgotten'], 2],
+  ['the same values at other times in', [record('b=2', { timestamp: 5 })], 1],
+] as const)('neither records nor offsets go back to a source that has got %s records meanwhile', async ([, got, at]) => {
+  await using sites = await Sites.create()
+  await sites.write('both', 'a=1')
+  await sites.link('promoted')
+  await sites.write('source', ...got)
+  await sites.write('target', 'b=2', 'c=3')
+  await moveGroup(sites, 3)
+  expect(await back(sites)).toMatchObject({
+    records: 0,
+    groups: [],
+    problems: [
+      `orders-0: the two sides have gone apart: offset ${at} is not the same record`,
+      'group billing: the source keeps its own offsets for orders-0',
+    ],
+  })
+  expect(await sites.source.admin.groups.offsets('billing')).toEqual([])
+})
+
+test('a transaction of a forgotten producer at the source is noticed', async () => {
+  await using sites = await Sites.create()
+  await sites.link('promoted')
+  await sites.source.producer({ transactionalId: 'old' }).transaction(async (transaction) => {
+    await transaction.send({ topic: 'orders', value: 'forgotten' })
+  })
+  await expect.poll(() => endOf(sites.source)).toBe(2)
+  await sites.write('target', 'a=1', 'b=2', 'c=3')
+  expect(await back(sites)).toMatchObject({ records: 0, problems: [expect.stringContaining('gone apart')] })
+})
+
+test('nothing goes back to another topic with the name of the source', async () => {
+  await using sites = await Sites.create()
+  await sites.link('promoted')
+  await sites.write('target', 'a=1')
+  await sites.source.admin.deleteTopic('orders')
+  await sites.source.admin.createTopic({ name: 'orders' })
+  expect((await back(sites)).problems).toEqual([expect.stringContaining('is not the one that was copied')])
+  expect(await endOf(sites.source)).toBe(0)
+})
+
+test('two commands at once write each record once', async () => {
+  await using sites = await Sites.create()
+  await sites.link('promoted')
+  await sites.write('target', 'a=1', 'b=2')
+  const source = before(sites.source, 'writeBatch', () => back(sites))
+  expect((await back({ source, target: sites.target })).problems).toEqual([])
+  expect(await endOf(sites.source)).toBe(2)
+})
+
+test('a command that another one has overtaken writes nothing, and says that a producer still writes here', async () => {
+  await using sites = await Sites.create()
+  await sites.link('promoted')
+  await sites.write('target', 'a=1')
+  const source = before(sites.source, 'writeBatch', async () => {
+    await sites.write('target', 'b=2')
+    await back(sites)
+  })
+  expect((await back({ source, target: sites.target })).problems).toEqual([
+    'orders-0: another command has written offset 0 to the source meanwhile: run this one again',
+    'orders-0: a producer still writes here: stop it, and run this again',
+  ])
+  expect(await endOf(sites.source)).toBe(2)
+})
+
+test('records go back in batches that the topic accepts', async () => {
+  await using sites = await Sites.create({ 'max.message.bytes': '2000' })
+  await sites.link('promoted')
+  for (let at = 0; at < 10; at++) await sites.write('target', `${at}=${'x'.repeat(400)}`)
+  expect(await back(sites)).toMatchObject({ records: 10, problems: [] })
+})
+
+test('a group that still reads here is not said to go on at the source', async () => {
+  await using sites = await Sites.create()
+  await sites.write('both', 'a=1', 'b=2')
+  await sites.link('copied')
+  await moveGroup(sites, 1)
+  for await (const _ of sites.target.consumer({ group: 'billing', topics: ['orders'] })) {
+    expect(await back(sites)).toMatchObject({ groups: [], reading: ['billing'] })
+    break
+  }
+  expect(await back(sites)).toMatchObject({ groups: ['billing'], reading: [] })
 })

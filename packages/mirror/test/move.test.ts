@@ -1,18 +1,7 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { createTestCluster, type TestCluster } from '@millrace/testing'
-import { expect, onTestFinished, test } from 'vitest'
+import { createTestCluster } from '@millrace/testing'
+import { expect, test } from 'vitest'
 import { movedTopics, moveProgress, promote, promoteWithoutSource, startMove, verifyMove } from '../src/index.ts'
-
-/** A cluster whose nodes can copy topics of another one. */
-async function besides(source: TestCluster, nodes = 1): Promise<TestCluster> {
-  const folder = mkdtempSync(join(tmpdir(), 'millrace-migration-'))
-  onTestFinished(() => rmSync(folder, { recursive: true }))
-  const file = join(folder, 'source.properties')
-  writeFileSync(file, `bootstrap.servers=${source.bootstrap.join()}\n`)
-  return createTestCluster({ nodes, properties: { 'migration.source.config': file } })
-}
+import { besides } from './sites.ts'
 
 test('a topic comes over with its offsets, and clients can write once it was promoted', async () => {
   await using source = await createTestCluster()
@@ -30,10 +19,10 @@ test('a topic comes over with its offsets, and clients can write once it was pro
   const started = await startMove(source.client, target.client, { topics: ['ord*'] })
   expect(started).toEqual({ created: ['orders'], known: [], refused: [], note: null })
   await expect
-    .poll(() => moveProgress(source.client, target.client), { timeout: 20_000 })
+    .poll(() => moveProgress(source.client, target.client))
     .toMatchObject([{ name: 'orders', missing: 0 }])
   const places = [0, 1].map((partition) => ({ topic: 'orders', partition }))
-  await expect.poll(() => target.client.admin.partitionOffsets(places, 'earliest'), { timeout: 5_000 }).toEqual([0, 10])
+  await expect.poll(() => target.client.admin.partitionOffsets(places, 'earliest')).toEqual([0, 10])
 
   const waiting = target.client.producer().send({ topic: 'orders', value: 'new', partition: 0 })
   expect(await promote(source.client, target.client, { topics: [], quietMs: 100 })).toEqual({
@@ -56,9 +45,10 @@ test('a topic whose source has got more partitions is not promoted without them'
   await source.client.admin.createPartitions('orders', 2)
   await source.send('orders', [{ value: 'new', partition: 1 }])
   expect(await moveProgress(source.client, target.client)).toMatchObject([{ name: 'orders', missing: null }])
-  expect((await promote(source.client, target.client, { topics: [], quietMs: 0 })).problems).toEqual([
-    'orders-1 has no leader here, or was not created yet',
-  ])
+  expect(await promote(source.client, target.client, { topics: [], quietMs: 0 })).toMatchObject({
+    problems: [expect.stringMatching(/^orders-1/)],
+    promoted: [],
+  })
 })
 
 test('a promotion without the source ends the copied transactions only, also after an attempt that was cut off', async () => {
@@ -73,7 +63,7 @@ test('a promotion without the source ends the copied transactions only, also aft
   })
   const { admin } = target.client
   const places = [{ topic: 'orders', partition: 0 }]
-  await expect.poll(() => admin.partitionOffsets(places, 'latest'), { timeout: 20_000 }).toEqual([1])
+  await expect.poll(() => admin.partitionOffsets(places, 'latest')).toEqual([1])
   await admin.alterTopicConfigs('orders', { 'mirror.promoted': 'true' })
 
   await target.client.producer({ transactionalId: 'new' }).transaction(async (transaction) => {
@@ -109,7 +99,7 @@ test('a topic that was deleted at the source does not end the comparison of the 
   await source.client.admin.deleteTopic('a')
   const found: unknown[] = []
   const topics = await movedTopics(target.client)
-  for await (const { topic, difference } of verifyMove(source.client, target.client, topics))
+  for await (const { topic, difference } of verifyMove({ source: source.client, target: target.client }, topics))
     found.push([topic, difference])
   expect(found).toEqual([
     ['a', expect.stringMatching(/^it cannot be compared: /)],

@@ -15,7 +15,7 @@ const copied = (name: string, promoted = false) =>
 function ask(answers: readonly object[], names: readonly string[], promoted = false): Promise<string> {
   const copies = answers.map((one, at) => ({ topic: names[at], partition: 0, behindMs: 0, problem: null, ...one }))
   const nodes = { get: async () => JSON.stringify({ node: 1, problem: null, copies }) }
-  const request = requestFor(snapshot({ brokers: [broker(1)], topics: names.map((name) => copied(name, promoted)) }))
+  const request = requestFor(snapshot({ brokers: [broker(1)], topics: [...new Set(names)].map((name) => copied(name, promoted)) }))
   return migrationPage.show({ ...request, cluster: { ...request.cluster, nodes } }).then(textOf)
 }
 
@@ -26,10 +26,17 @@ it('says how far the copies are, the worst first, and what comes next', async ()
   expect(text).toMatch(
     /^1 copy of 2 stopped\. .*prices old-prices stopped Partition 0: the source has lost records 0 .*orders old-orders in step 0/,
   )
+  expect(text).toContain('Delete the copies that have stopped')
   expect(await ask([inStep], ['orders'])).toContain('All copies are in step. Next: move the consumers')
   expect(await ask([{ ...inStep, state: 'copying', sourceEnd: 1_070 }], ['orders'])).toMatch(
     /^1 of 1 copies are not in step yet.*copying 1,000/,
   )
   expect(await ask([], ['orders'], true)).toContain('All copies are promoted.')
   expect(await ask([], [])).toContain('No topic is copied from another cluster.')
+})
+
+it('counts a partition once while its former leader still reports it', async () => {
+  const leader = { state: 'in step', endOffset: 70, sourceEnd: 70 }
+  const former = { state: 'copying', endOffset: 20, sourceEnd: 60 }
+  expect(await ask([leader, former], ['orders', 'orders'])).toContain('orders old-orders in step 0')
 })

@@ -1,7 +1,11 @@
-import type { Client, ConsumedRecord, TopicPartition } from '@millrace/client'
-import { hasHadMembers, upToEnds } from '../follow/groups.ts'
+import type { Client, NewOffset } from '@millrace/client'
+import { outcomes } from '../clusters.ts'
+import { hasHadMembers } from '../follow/groups.ts'
+import { endsOf, nameOf, ownPlace, type PartitionEnds } from './ends.ts'
 import type { MovedTopic } from './moved-topics.ts'
-import { endsOf } from './status.ts'
+import { returnRecords } from './return-records.ts'
+import { Sides } from './sides.ts'
+import { GROUPS_WITH_OFFSETS, hasMembers } from './status.ts'
 
 /** What went back to the source. */
 export interface GoneBack {
@@ -9,134 +13,126 @@ export interface GoneBack {
   readonly records: number
   /** Groups that go on at the source where they were here. */
   readonly groups: readonly string[]
+  /** Groups that still have members here. Their offsets stay here until these have stopped. */
+  readonly reading: readonly string[]
   readonly problems: readonly string[]
 }
 
-const AT_ONCE = 500
+export interface BackOptions {
+  /** Is told the number of records each time that some have gone back. */
+  readonly onRecords?: (records: number) => void
+}
+
+const AT_ONCE = 16
 
 /**
- * Brings a move back: the source gets the records that were written here after the promotion, and the offsets of the groups that have moved. Nothing may write to
- * the source meanwhile. It can be repeated until the producers have gone back, too.
+ * Brings a move back: the source gets the records that were written here after the promotion, and the offsets of the groups that have moved. No producer may write
+ * to the source meanwhile. It can be repeated, also after the producers have gone back.
  */
-export async function moveBack(source: Client, target: Client, topics: readonly MovedTopic[]): Promise<GoneBack> {
-  const promoted = topics.filter(({ isPromoted }) => isPromoted)
-  const byName = new Map(promoted.map((topic) => [topic.name, topic]))
-  const problems: string[] = []
-  let records = 0
-  for (const end of await endsOf(source, target, promoted)) {
-    const topic = byName.get(end.topic) as MovedTopic
-    const name = `${end.topic}-${end.partition}`
-    if (end.source === null || end.own === null) problems.push(`${name} has no leader`)
-    else if (end.source !== end.own)
-      try {
-        const place = { topic: topic.source, partition: end.partition }
-        const last = Math.min(end.source, end.own) - 1
-        const [theirs, ours] = await Promise.all([
-          recordAt(source, place, last),
-          recordAt(target, { ...place, topic: topic.name }, last),
-        ])
-        if (theirs !== null && ours !== null && !isSame(theirs, ours))
-          throw new Error(`clients have written to both sides: offset ${last} is not the same record`)
-        // Producers that have gone back write there already.
-        if (end.source < end.own)
-          records += await returnRecords(source, target, { topic, place, from: end.source, to: end.own })
-      } catch (error) {
-        problems.push(`${name}: ${(error as Error).message}`)
-      }
-  }
-  const { groups, problems: refused } = await returnOffsets(source, target, topics)
-  return { records, groups, problems: [...problems, ...refused] }
-}
-
-/** Null if the offset has no record. */
-async function recordAt(client: Client, place: TopicPartition, offset: number): Promise<ConsumedRecord | null> {
-  if (offset < 0) return null
-  const assign = [{ ...place, from: { offset }, to: offset + 1 }]
-  for await (const record of client.consumer({ assign, until: 'end', committedOnly: false }))
-    return record.offset === offset ? record : null
-  return null
-}
-
-/** A source can give returned records times of its own. */
-function isSame(one: ConsumedRecord, other: ConsumedRecord): boolean {
-  const bytes = ({ key, value }: ConsumedRecord): Buffer[] => [Buffer.from(key ?? ''), Buffer.from(value ?? '')]
-  const ours = bytes(other)
-  return bytes(one).every((part, at) => part.equals(ours[at] as Buffer))
-}
-
-interface Returned {
-  readonly topic: MovedTopic
-  readonly place: TopicPartition
-  readonly from: number
-  readonly to: number
-}
-
-/** A single writer keeps the order, so each record gets the offset that it has here. */
-async function returnRecords(source: Client, target: Client, { topic, place, from, to }: Returned): Promise<number> {
-  if (from >= to) return 0
-  const assign = [{ topic: topic.name, partition: place.partition, from: { offset: from }, to }]
-  await using producer = source.producer({ acks: 'all' })
-  let next = from
-  let waiting: ConsumedRecord[] = []
-  const send = async (): Promise<void> => {
-    const sent = await producer.sendAll(
-      waiting.map(({ key, value, headers, timestamp }) => ({ ...place, key, value, headers, timestamp })),
-    )
-    const taken = waiting.find(({ offset }, at) => sent[at]?.offset !== offset)
-    waiting = []
-    if (taken !== undefined)
-      throw new Error(`another producer writes to the source: offset ${taken.offset} is taken there`)
-  }
-  for await (const record of target.consumer({ assign, until: 'end', committedOnly: false })) {
-    if (record.offset !== next)
-      throw new Error(
-        `offsets ${next} to ${record.offset - 1} have no records, as after a transaction, so the source cannot continue`,
-      )
-    next++
-    waiting.push(record)
-    if (waiting.length >= AT_ONCE) await send()
-  }
-  if (waiting.length > 0) await send()
-  if (next < to)
-    throw new Error(
-      `offsets ${next} to ${to - 1} have no records, as after a transaction, so the source cannot continue`,
-    )
-  return next - from
-}
-
-async function returnOffsets(
-  source: Client,
-  target: Client,
+export async function moveBack(
+  { source, target }: { readonly source: Client; readonly target: Client },
   topics: readonly MovedTopic[],
-): Promise<Pick<GoneBack, 'groups' | 'problems'>> {
-  const names = new Map(topics.map((topic) => [topic.name, topic.source]))
-  const moved = (await target.admin.groups.list({ types: ['classic', 'consumer'] })).filter(hasHadMembers)
-  const offsets = await target.admin.groups.offsetsOfAll(moved.map(({ groupId }) => groupId))
-  const wanted = offsets.map((all) =>
-    all.flatMap(({ topic, partition, offset, metadata }) => {
-      const name = names.get(topic)
-      return name === undefined ? [] : [{ topic: name, partition, offset, metadata }]
-    }),
-  )
-  // Records that could not go back are missing there.
-  const limited = await upToEnds(source, wanted)
-  const present = await source.admin.groups.offsetsOfAll(moved.map(({ groupId }) => groupId))
-  const groups: string[] = []
-  const problems: string[] = []
-  for (const [at, { groupId }] of moved.entries()) {
-    const all = limited[at] ?? []
-    if (all.length === 0) continue
-    // Since an earlier call the group may have gone on at the source.
-    const there = new Map((present[at] ?? []).map((one) => [`${one.topic}/${one.partition}`, one.offset]))
-    const back = all.filter(({ topic, partition, offset }) => offset > (there.get(`${topic}/${partition}`) ?? -1))
-    if (back.length === 0) {
-      groups.push(groupId)
-      continue
-    }
-    await source.admin.groups.alterOffsets(groupId, back).then(
-      () => groups.push(groupId),
-      (error: Error) => problems.push(`group ${groupId}: ${error.message}`),
-    )
+  { onRecords = () => undefined }: BackOptions = {},
+): Promise<GoneBack> {
+  using sides = new Sides(source, target)
+  const { ends, orphans } = await endsOf(source, target, topics)
+  const back = new WayBack({ source, target, sides, onRecords })
+  for (const [{ name }, problem] of orphans) back.problems.push(`${name}: ${problem}`)
+  for (let from = 0; from < ends.length; from += AT_ONCE)
+    await Promise.all(ends.slice(from, from + AT_ONCE).map((one) => back.returnPartition(one)))
+  await back.findProducers(ends.filter(({ topic }) => topic.isPromoted))
+  await back.returnGroups(topics)
+  const { records, groups, reading, problems } = back
+  return { records, groups, reading, problems }
+}
+
+interface WayBackParts extends Required<BackOptions> {
+  readonly source: Client
+  readonly target: Client
+  readonly sides: Sides
+}
+
+class WayBack implements GoneBack {
+  records = 0
+  readonly groups: string[] = []
+  readonly reading: string[] = []
+  readonly problems: string[] = []
+  private readonly parts: WayBackParts
+  /** Up to where both sides have the same records, by the names of partitions here. A partition that has gone apart is not among them. */
+  private readonly common = new Map<string, number>()
+
+  constructor(parts: WayBackParts) {
+    this.parts = parts
   }
-  return { groups, problems }
+
+  async returnPartition(ends: PartitionEnds): Promise<void> {
+    await this.continueSource(ends).catch(({ message }: Error) => this.problems.push(`${nameOf(ends)}: ${message}`))
+  }
+
+  private async continueSource(ends: PartitionEnds): Promise<void> {
+    const { source, sides, onRecords } = this.parts
+    const { topic, partition, source: from, own: to } = ends
+    if (partition >= topic.partitions) return
+    if (from === null || to === null) throw new Error(`it has no leader ${from === null ? 'at the source' : 'here'}`)
+    if (ends.isOnlyHere && to > 0) throw new Error('the source does not have this partition: add it there')
+    let common = Math.min(from, to)
+    if (!(await sides.agreeBefore(ends, common)))
+      throw new Error(`the two sides have gone apart: offset ${common - 1} is not the same record`)
+    this.common.set(nameOf(ends), common)
+    if (from >= to) return
+    if (!topic.isPromoted) throw new Error(`the source has lost ${to - from} records that were copied`)
+    for await (const records of returnRecords(source, { topic, partition, own: sides.own(ends), from, to })) {
+      common += records
+      this.common.set(nameOf(ends), common)
+      this.records += records
+      onRecords(records)
+    }
+  }
+
+  /** Whoever started the producers at the source now would leave their last records here. */
+  async findProducers(before: readonly PartitionEnds[]): Promise<void> {
+    const now = await this.parts.target.admin.partitionOffsets(before.map(ownPlace), 'latest')
+    for (const [at, ends] of before.entries())
+      if ((now[at] ?? 0) > (ends.own ?? Infinity))
+        this.problems.push(`${nameOf(ends)}: a producer still writes here: stop it, and run this again`)
+  }
+
+  async returnGroups(topics: readonly MovedTopic[]): Promise<void> {
+    const { admin } = this.parts.target
+    const names = new Map(topics.map(({ name, source }) => [name, source]))
+    const groups = await admin.groups.list({ types: GROUPS_WITH_OFFSETS })
+    const committed = await outcomes(admin.groups.offsetsOfAll(groups.map(({ groupId }) => groupId)))
+    for (const [at, group] of groups.entries()) {
+      const { groupId } = group
+      const all = committed[at] ?? []
+      try {
+        if (all instanceof Error) throw all
+        // Consumers that choose their partitions themselves are no members. Only what they commit has a leader epoch.
+        const own = all.filter(({ topic, leaderEpoch }) => names.has(topic) && (hasHadMembers(group) || leaderEpoch >= 0))
+        if (own.length === 0) continue
+        if (hasMembers(group)) this.reading.push(groupId)
+        else await this.returnOffsets(groupId, own, names)
+      } catch (error) {
+        this.problems.push(`group ${groupId}: ${(error as Error).message}`)
+      }
+    }
+  }
+
+  private async returnOffsets(group: string, own: readonly NewOffset[], names: ReadonlyMap<string, string>): Promise<void> {
+    const { groups } = this.parts.source.admin
+    const there = new Map((await groups.offsets(group)).map((one) => [`${one.topic}/${one.partition}`, one.offset]))
+    const left: string[] = []
+    const offsets = own.flatMap(({ topic: name, partition, offset: wanted, metadata = '' }) => {
+      const common = this.common.get(`${name}-${partition}`)
+      if (common === undefined) left.push(`${name}-${partition}`)
+      const topic = names.get(name) ?? name
+      // Above the common records the group would skip others of the source.
+      const offset = Math.min(wanted, common ?? -1)
+      // Since an earlier call the group may have gone on at the source.
+      return offset > (there.get(`${topic}/${partition}`) ?? -1) ? [{ topic, partition, offset, metadata }] : []
+    })
+    if (offsets.length > 0) await groups.alterOffsets(group, offsets)
+    if (left.length > 0) throw new Error(`the source keeps its own offsets for ${left.join(', ')}`)
+    this.groups.push(group)
+  }
 }

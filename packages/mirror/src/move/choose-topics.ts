@@ -1,30 +1,35 @@
-import type { Client, ConfigEntry, TopicMetadata } from '@millrace/client'
+import type { Client } from '@millrace/client'
+import { type TopicWithSettings, withSettings } from './moved-topics.ts'
 
-export interface ChosenTopic extends TopicMetadata {
-  readonly settings: readonly ConfigEntry[]
+/** What some names and patterns stand for. */
+export interface Chosen<T> {
+  readonly topics: readonly T[]
+  /** The names and patterns that stand for nothing. */
+  readonly unknown: readonly string[]
 }
 
 /** Topics that belong to their cluster: of Kafka and Millrace, and of Confluent's tools. */
 const OF_CLUSTERS = /^(__|_confluent)/
-const AT_ONCE = 500
 
-/** The topics of the source whose names match one of the patterns, such as `orders*`, with their settings. Without patterns all but those of the cluster itself. */
-export async function chooseTopics({ admin }: Client, patterns: readonly string[]): Promise<readonly ChosenTopic[]> {
-  const rules = patterns.map(ruleOf)
-  const topics = (await admin.listTopics()).filter(
-    ({ name, internal }) =>
-      !internal && !OF_CLUSTERS.test(name) && (rules.length === 0 || rules.some((rule) => rule.test(name))),
-  )
-  const chosen: ChosenTopic[] = []
-  for (let from = 0; from < topics.length; from += AT_ONCE) {
-    const some = topics.slice(from, from + AT_ONCE)
-    const settings = await admin.configs.describe(
-      some.map(({ name }) => ({ type: 'topic', name })),
-      { documentation: false },
-    )
-    chosen.push(...some.map((topic, at) => ({ ...topic, settings: settings[at] ?? [] })))
+/** The topics of the source that the patterns stand for, with their settings; never those of the cluster itself. */
+export async function chooseTopics(source: Client, patterns: readonly string[]): Promise<Chosen<TopicWithSettings>> {
+  const all = (await source.admin.listTopics()).filter(({ name, internal }) => !internal && !OF_CLUSTERS.test(name))
+  const { topics, unknown } = matchingTopics(all, patterns)
+  return { topics: await withSettings(source, topics), unknown }
+}
+
+/** The topics whose names match one of the patterns, such as `orders` or `orders*`. Without patterns all. */
+export function matchingTopics<T extends { readonly name: string }>(
+  all: readonly T[],
+  patterns: readonly string[],
+): Chosen<T> {
+  if (patterns.length === 0) return { topics: all, unknown: [] }
+  const found = patterns.map(ruleOf).map((rule) => all.filter(({ name }) => rule.test(name)))
+  const chosen = new Set(found.flat())
+  return {
+    topics: all.filter((topic) => chosen.has(topic)),
+    unknown: patterns.filter((_, at) => found[at]?.length === 0),
   }
-  return chosen
 }
 
 function ruleOf(pattern: string): RegExp {

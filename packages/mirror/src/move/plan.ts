@@ -1,9 +1,9 @@
 import { type Client, KafkaError } from '@millrace/client'
 import { MALFORMED, wholeBatchBytes } from '@millrace/records'
 import { isAccepted, settingsOf } from '../follow/settings.ts'
-import { type ChosenTopic, chooseTopics } from './choose-topics.ts'
-import { movedTopics, valuesOf } from './moved-topics.ts'
-import type { StartOptions } from './start.ts'
+import { chooseTopics } from './choose-topics.ts'
+import { movedTopics, type TopicWithSettings, valuesOf } from './moved-topics.ts'
+import { mostReplicas, type StartOptions } from './start.ts'
 
 /** What somebody should know before a move. */
 export interface PlanNote {
@@ -35,16 +35,15 @@ export async function planMove(
   target: Client,
   { topics: patterns, prefix = '' }: StartOptions,
 ): Promise<MovePlan> {
-  const topics = await chooseTopics(source, patterns)
-  const { brokers } = await target.admin.describeCluster()
+  const { topics, unknown } = await chooseTopics(source, patterns)
+  const { brokers } = await target.admin.describeCluster({ includeFenced: true })
+  const ids = Object.groupBy(brokers, ({ fenced }) => (fenced ? 'down' : 'up'))
   const bytes = await bytesOf(source, topics)
   const seconds = bytes === null ? null : Math.ceil(bytes / (BYTES_PER_SECOND * Math.max(1, brokers.length)))
   const notes = [
-    ...(topics.length === 0 ? [blocks('The source has no such topics.', 'List them: millrace topic list')] : []),
-    ...(await withoutSource(
-      target,
-      brokers.map(({ id }) => id),
-    )),
+    ...withoutTopics(topics, unknown),
+    ...(ids.down ?? []).map(({ id }) => attend(`Broker ${id} is down, so its settings and disks were not looked at.`, 'Start it.')),
+    ...(await withoutSource(target, (ids.up ?? []).map(({ id }) => id))),
     ...(await takenNames(target, topics, prefix)),
     ...(await oldFormats(source, topics)),
     ...withoutRoom(bytes, await roomOf(target), topics),
@@ -63,7 +62,13 @@ function attend(message: string, fix: string | null = null): PlanNote {
   return { kind: 'attend', message, fix }
 }
 
-async function bytesOf({ admin }: Client, topics: readonly ChosenTopic[]): Promise<number | null> {
+function withoutTopics(topics: readonly TopicWithSettings[], unknown: readonly string[]): readonly PlanNote[] {
+  if (topics.length > 0 && unknown.length === 0) return []
+  const which = unknown.length === 0 ? 'topics' : `topic ${named(unknown)}`
+  return [blocks(`The source has no ${which}.`, 'Correct the names, or the file of --from.')]
+}
+
+async function bytesOf({ admin }: Client, topics: readonly TopicWithSettings[]): Promise<number | null> {
   const dirs = await admin.logDirs.describe().catch(() => null)
   if (dirs === null) return null
   const names = new Set(topics.map(({ name }) => name))
@@ -81,8 +86,8 @@ async function roomOf({ admin }: Client): Promise<number | null> {
   return free.length === 0 ? null : free.reduce((sum, one) => sum + one, 0)
 }
 
-function withoutRoom(bytes: number | null, room: number | null, topics: readonly ChosenTopic[]): readonly PlanNote[] {
-  const replicas = Math.max(1, ...topics.flatMap(({ partitions }) => partitions.map((one) => one.replicas.length)))
+function withoutRoom(bytes: number | null, room: number | null, topics: readonly TopicWithSettings[]): readonly PlanNote[] {
+  const replicas = mostReplicas(topics)
   if (bytes === null || room === null || bytes * replicas < room) return []
   const needed = Math.ceil((bytes * replicas) / 1e9)
   return [
@@ -112,7 +117,7 @@ async function withoutSource({ admin }: Client, ids: readonly number[]): Promise
 
 async function takenNames(
   target: Client,
-  topics: readonly ChosenTopic[],
+  topics: readonly TopicWithSettings[],
   prefix: string,
 ): Promise<readonly PlanNote[]> {
   const own = new Set((await target.admin.listTopics()).map(({ name }) => name))
@@ -126,7 +131,7 @@ async function takenNames(
 }
 
 /** Reads the first batch of each partition. */
-async function oldFormats(source: Client, topics: readonly ChosenTopic[]): Promise<readonly PlanNote[]> {
+async function oldFormats(source: Client, topics: readonly TopicWithSettings[]): Promise<readonly PlanNote[]> {
   const reader = source.batchReader(USUAL_BATCH_BYTES)
   try {
     const places = topics.flatMap(({ name, topicId, partitions }) =>
@@ -158,7 +163,7 @@ async function oldFormats(source: Client, topics: readonly ChosenTopic[]): Promi
 }
 
 function aboutSettings(
-  topics: readonly ChosenTopic[],
+  topics: readonly TopicWithSettings[],
   { seconds, brokers }: { readonly seconds: number; readonly brokers: number },
 ): readonly PlanNote[] {
   const notes: PlanNote[] = []
@@ -179,7 +184,7 @@ function aboutSettings(
         'Raise their delete.retention.ms at the source until the copy is in step.',
       ),
     )
-  const replicas = Math.max(0, ...topics.flatMap(({ partitions }) => partitions.map((one) => one.replicas.length)))
+  const replicas = mostReplicas(topics)
   if (replicas > brokers)
     notes.push(
       attend(

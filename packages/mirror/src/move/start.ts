@@ -1,9 +1,10 @@
-import { BatchError, type Client, type NewTopic } from '@millrace/client'
+import type { Client, NewTopic } from '@millrace/client'
 import { firstProducerId, mirrorSourceText } from '@millrace/settings'
+import { outcomes } from '../clusters.ts'
 import { tryCopyAccess } from '../follow/access.ts'
 import { isAccepted, settingsOf } from '../follow/settings.ts'
-import { type ChosenTopic, chooseTopics } from './choose-topics.ts'
-import { movedTopics, valuesOf } from './moved-topics.ts'
+import { chooseTopics } from './choose-topics.ts'
+import { movedTopics, type TopicWithSettings, valuesOf } from './moved-topics.ts'
 
 export interface StartOptions {
   /** Names or patterns such as `orders*`; none for all topics. */
@@ -26,6 +27,7 @@ export interface Started {
 const IDS_OF_A_CLUSTER = 2 ** 40
 const TAKEN =
   'there is another topic with this name, or a copy of one that was deleted at the source: delete it, or give the copies a prefix'
+const UNKNOWN = 'the source has no such topic, or it belongs to the cluster itself'
 /** Topics in one request. */
 const AT_ONCE = 200
 
@@ -35,42 +37,49 @@ export async function startMove(
   target: Client,
   { topics, prefix = '' }: StartOptions,
 ): Promise<Started> {
-  const chosen = await chooseTopics(source, topics)
-  const [own, moved, { brokers }] = await Promise.all([
-    target.admin.listTopics(),
-    movedTopics(target),
-    target.admin.describeCluster(),
-  ])
-  const names = new Set(own.map(({ name }) => name))
-  const sources = new Map(moved.map(({ name, sourceId, source: topic }) => [name, `${sourceId}:${topic}`]))
-  const isKnown = (topic: ChosenTopic): boolean =>
-    sources.get(prefix + topic.name) === mirrorSourceText(identity(topic))
-  const taken = chosen.filter((topic) => names.has(prefix + topic.name) && !isKnown(topic))
+  const { topics: chosen, unknown } = await chooseTopics(source, topics)
+  const names = new Set((await target.admin.listTopics()).map(({ name }) => name))
   const missing = chosen.filter(({ name }) => !names.has(prefix + name))
   if (missing.length > 0) await raiseProducerIds(source, target)
-  const refused = taken.map(({ name }) => ({ topic: prefix + name, problem: TAKEN }))
-  const created: string[] = []
-  for (let from = 0; from < missing.length; from += AT_ONCE) {
-    const some = missing.slice(from, from + AT_ONCE).map((topic) => copyOf(topic, prefix, brokers.length))
-    const outcomes = await target.admin.createTopics(some).then(
-      () => some.map(() => null),
-      (error: unknown) => {
-        if (error instanceof BatchError) return error.outcomes.map((one) => (one instanceof Error ? one : null))
-        throw error
-      },
-    )
-    for (const [at, { name }] of some.entries()) {
-      const failure = outcomes[at] ?? null
-      if (failure === null) created.push(name)
-      else refused.push({ topic: name, problem: failure.message })
-    }
+  const failures = await create(target, missing, prefix)
+  const created = new Set(missing.map(({ name }) => prefix + name).filter((name) => !failures.has(name)))
+  // Only now: a second command may have created a copy meanwhile, or this one with a request whose answer was lost.
+  const sources = new Map((await movedTopics(target)).map((one) => [one.name, `${one.sourceId}:${one.source}`]))
+  const known: string[] = []
+  const refused = unknown.map((topic) => ({ topic, problem: UNKNOWN }))
+  for (const one of chosen) {
+    const topic = prefix + one.name
+    if (created.has(topic)) continue
+    if (sources.get(topic) === mirrorSourceText(identity(one))) known.push(topic)
+    else refused.push({ topic, problem: failures.get(topic) ?? TAKEN })
   }
-  const note = await tryCopyAccess(source, target)
-  return { note, created, known: chosen.filter(isKnown).map(({ name }) => prefix + name), refused }
+  // A wrong source has none of the topics, and its rules must not get here.
+  const note = created.size + known.length === 0 ? null : await tryCopyAccess(source, target)
+  return { note, created: [...created], known, refused }
 }
 
-function copyOf(topic: ChosenTopic, prefix: string, brokers: number): NewTopic {
-  const replicas = Math.max(...topic.partitions.map((one) => one.replicas.length))
+/** Returns why copies were not created, by their names. */
+async function create(
+  { admin }: Client,
+  topics: readonly TopicWithSettings[],
+  prefix: string,
+): Promise<ReadonlyMap<string, string>> {
+  // A broker that is down at this moment must not cost the copies a replica for ever.
+  const { brokers } = await admin.describeCluster({ includeFenced: true })
+  const failures = new Map<string, string>()
+  for (let from = 0; from < topics.length; from += AT_ONCE) {
+    const some = topics.slice(from, from + AT_ONCE).map((topic) => copyOf(topic, prefix, brokers.length))
+    const results = await outcomes(admin.createTopics(some).then(() => []))
+    for (const [at, { name }] of some.entries()) {
+      const result = results[at]
+      if (result instanceof Error) failures.set(name, result.message)
+    }
+  }
+  return failures
+}
+
+function copyOf(topic: TopicWithSettings, prefix: string, brokers: number): NewTopic {
+  const replicas = mostReplicas([topic])
   const accepted = [...settingsOf(topic.settings)].filter(([name, value]) => isAccepted(name, value))
   return {
     name: prefix + topic.name,
@@ -80,7 +89,11 @@ function copyOf(topic: ChosenTopic, prefix: string, brokers: number): NewTopic {
   }
 }
 
-function identity({ topicId, name }: ChosenTopic): { readonly topicId: string; readonly topic: string } {
+export function mostReplicas(topics: readonly TopicWithSettings[]): number {
+  return topics.flatMap(({ partitions }) => partitions).reduce((most, one) => Math.max(most, one.replicas.length), 1)
+}
+
+function identity({ topicId, name }: TopicWithSettings): { readonly topicId: string; readonly topic: string } {
   return { topicId, topic: name }
 }
 

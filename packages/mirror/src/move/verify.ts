@@ -1,16 +1,17 @@
-import { type BatchReader, type Client, KafkaError, type TopicPartition } from '@millrace/client'
+import { hash } from 'node:crypto'
+import type { Client, ConsumedRecord, TopicPartition } from '@millrace/client'
 import {
+  attributes,
   baseOffset,
-  crc32c,
-  isControl,
+  baseTimestamp,
   lastOffset,
-  nextOffset,
+  maxTimestamp,
   recordCount,
   recordsSection,
-  wholeBatchBytes,
 } from '@millrace/records'
-import { recordsOf } from '../copy/same-records.ts'
+import { endsOf, type MovedPartition, ownPlace, partitionsOf, sourcePlace } from './ends.ts'
 import type { MovedTopic } from './moved-topics.ts'
+import { isSameRecord, Sides, type Sleep, type StoredRecord, storedRecords } from './sides.ts'
 
 /** What the comparison of a partition has shown. */
 export interface Verified extends TopicPartition {
@@ -22,172 +23,207 @@ export interface Verified extends TopicPartition {
   readonly records: number
 }
 
+export interface VerifyOptions {
+  /** Is told the number of records each time that some were compared. */
+  readonly onRecords?: (records: number) => void
+  /** Waits in another way than with a timer of this process. */
+  readonly sleep?: Sleep
+}
+
 const AT_ONCE = 4
-/** A read that finds nothing although there should be something is repeated so often. */
-const EMPTY_READS = 20
+/** A copy of a topic that is being written to gets so many chances to reach the end that its source had. */
+const LOOKS = 20
+const LOOK_MS = 250
 
-/** Compares every copied partition with the source: where it begins and ends, and all records; of compacted topics the last one of each key. */
+/**
+ * Compares every copied partition with the source: where it begins and ends, and all records; of compacted topics the last committed one of each key. What was
+ * written here after the promotion is not compared, unless it has gone back.
+ */
 export async function* verifyMove(
-  source: Client,
-  target: Client,
+  { source, target }: { readonly source: Client; readonly target: Client },
   topics: readonly MovedTopic[],
+  { onRecords = () => undefined, sleep }: VerifyOptions = {},
 ): AsyncGenerator<Verified, void, undefined> {
-  const [theirs, own] = [source.batchReader(), target.batchReader()]
-  const ids = new Map(
-    (await target.admin.describeTopics(topics.map(({ name }) => name))).map((one) => [one.name, one.topicId]),
-  )
-  try {
-    const places = topics.flatMap((topic) =>
-      Array.from({ length: topic.partitions }, (_, partition) => ({ topic, partition })),
+  using sides = new Sides(source, target, sleep)
+  const { ends, orphans } = await endsOf(source, target, topics)
+  for (const [topic, problem] of orphans) yield* partitionsOf([topic]).map((place) => notCompared(place, problem))
+  const places = ends.filter(({ isOnlyHere }) => !isOnlyHere)
+  for (let from = 0; from < places.length; from += AT_ONCE)
+    yield* await Promise.all(
+      places.slice(from, from + AT_ONCE).map(async (place) => {
+        if (place.partition >= place.topic.partitions) return notCompared(place, 'only the source has this partition')
+        const comparison = new Comparison({ source, target, sides, place, onRecords })
+        return comparison.run().catch(({ message }: Error) => notCompared(place, message))
+      }),
     )
-    const verify = async ({ topic, partition }: (typeof places)[number]): Promise<Verified> => {
-      const [at, to] = await Promise.all([
-        source.admin.offsets(topic.source, partition),
-        target.admin.offsets(topic.name, partition),
-      ])
-      const sides: Sides = {
-        source: new Side(theirs, { topic: topic.source, topicId: topic.sourceId, partition }),
-        own: new Side(own, { topic: topic.name, topicId: ids.get(topic.name) ?? '', partition }),
-        start: Math.max(at.earliest, to.earliest),
-        end: at.latest,
-      }
-      const { difference, records } = await compare(sides, { isCompacted: topic.isCompacted, ownEnd: to.latest })
-      return { topic: topic.name, partition, start: sides.start, end: sides.end, difference, records }
+}
+
+function notCompared(place: MovedPartition, reason: string): Verified {
+  return { ...ownPlace(place), start: 0, end: 0, records: 0, difference: `it cannot be compared: ${reason}` }
+}
+
+interface ComparisonParts {
+  readonly source: Client
+  readonly target: Client
+  readonly sides: Sides
+  readonly place: MovedPartition
+  readonly onRecords: (records: number) => void
+}
+
+/** The comparison of one partition. Its steps return what differs, or null. */
+class Comparison {
+  private readonly parts: ComparisonParts
+  private start = 0
+  private end = 0
+  private records = 0
+
+  constructor(parts: ComparisonParts) {
+    this.parts = parts
+  }
+
+  async run(): Promise<Verified> {
+    const { place } = this.parts
+    const difference =
+      (await this.compareRanges()) ?? (await (place.topic.isCompacted ? this.compareKeys() : this.compareRecords()))
+    return { ...ownPlace(place), start: this.start, end: this.end, records: this.records, difference }
+  }
+
+  private count(records: number): void {
+    this.records += records
+    this.parts.onRecords(records)
+  }
+
+  private async compareRanges(): Promise<string | null> {
+    const { source, target, sides, place } = this.parts
+    const { topic, partition } = place
+    this.end = (await source.admin.offsets(topic.source, partition)).latest
+    let own = await target.admin.offsets(topic.name, partition)
+    for (let looks = 0; own.latest < this.end && !topic.isPromoted && looks < LOOKS; looks++) {
+      await sides.sleep(LOOK_MS)
+      own = await target.admin.offsets(topic.name, partition)
     }
-    for (let from = 0; from < places.length; from += AT_ONCE)
-      yield* await Promise.all(
-        places.slice(from, from + AT_ONCE).map((place) =>
-          // Such as a topic that was deleted at the source. The others are compared all the same.
-          verify(place).catch(({ message }: Error) => ({
-            topic: place.topic.name,
-            partition: place.partition,
-            start: 0,
-            end: 0,
-            records: 0,
-            difference: `it cannot be compared: ${message}`,
-          })),
-        ),
-      )
-  } finally {
-    theirs.close()
-    own.close()
+    // Both ends of the source move before those of the copy do.
+    const theirs = await source.admin.offsets(topic.source, partition)
+    this.start = theirs.earliest
+    if (own.latest < this.end) return `${this.end - own.latest} records are missing at the end`
+    if (own.earliest > this.start) return `${own.earliest - this.start} records are missing at the beginning`
+    const lost = topic.isPromoted ? 0 : own.latest - theirs.latest
+    return lost > 0 ? `the source has lost ${lost} records that were copied` : null
+  }
+
+  /** Equal batches need not be opened. Records that have gone back are in other batches at the source. */
+  private async compareRecords(): Promise<string | null> {
+    const { sides, place } = this.parts
+    const range = { start: this.start, end: this.end }
+    const theirs = new Cursor(sides.source(place).batches(this.start, this.end), range)
+    const ours = new Cursor(sides.own(place).batches(this.start, this.end), range)
+    for (;;) {
+      const [batch, copy] = await Promise.all([theirs.wholeBatch(), ours.wholeBatch()])
+      if (batch !== null && copy !== null && isSameBatch(batch, copy)) {
+        this.count(recordCount(batch, 0))
+        theirs.skipBatch()
+        ours.skipBatch()
+        continue
+      }
+      const [record, own] = await Promise.all([theirs.record(), ours.record()])
+      if (record === null && own === null) return null
+      if (record === null || own === null || !isSameRecord(record, own, place.topic))
+        return `the records at offset ${Math.min(record?.offset ?? Infinity, own?.offset ?? Infinity)} are not the same`
+      this.count(1)
+    }
+  }
+
+  /** Each side compacts when it likes, and removes aborted records and old deletions then. */
+  private async compareKeys(): Promise<string | null> {
+    const { source, target, place } = this.parts
+    const [stable = null] = await source.admin.partitionOffsets([sourcePlace(place)], 'last-stable')
+    this.end = Math.min(this.end, stable ?? this.end)
+    const [theirs, ours] = await Promise.all([
+      this.lastValues(source, sourcePlace(place)),
+      this.lastValues(target, ownPlace(place)),
+    ])
+    const differing = new Set([...theirs].flatMap(([key, value]) => (ours.get(key) === value ? [] : [key])))
+    for (const key of ours.keys()) if (!theirs.has(key)) differing.add(key)
+    if (differing.size === 0) return null
+    // A side that has a newer value of a key may have removed the compared one, but cannot have another.
+    for await (const record of committed(source, sourcePlace(place), this.end))
+      if (!theirs.has(keyOf(record))) differing.delete(keyOf(record))
+    for await (const record of committed(target, ownPlace(place), this.end))
+      if (!ours.has(keyOf(record))) differing.delete(keyOf(record))
+    const [key] = differing
+    if (key === undefined) return null
+    return `the last value of key ${JSON.stringify(Buffer.from(key, 'latin1').toString())} is not the same`
+  }
+
+  /** The offset and a checksum for each key that is not deleted. */
+  private async lastValues(client: Client, place: TopicPartition): Promise<ReadonlyMap<string, string>> {
+    const last = new Map<string, string>()
+    if (this.start >= this.end) return last
+    for await (const record of committed(client, place, this.start, this.end)) {
+      if (client === this.parts.target) this.count(1)
+      if (record.key === null) continue
+      if (record.value === null) last.delete(keyOf(record))
+      else last.set(keyOf(record), `${record.offset} ${checksumOf(record.value, record.headers)}`)
+    }
+    return last
   }
 }
 
-interface Sides {
-  readonly source: Side
-  readonly own: Side
-  readonly start: number
-  readonly end: number
+// oxlint-disable-next-line max-params -- a partition of a cluster, and a range in it.
+function committed(client: Client, place: TopicPartition, offset: number, to?: number): AsyncIterable<ConsumedRecord> {
+  return client.consumer({ assign: [{ ...place, from: { offset }, ...(to === undefined ? {} : { to }) }], until: 'end' })
 }
 
-type Comparison = Pick<Verified, 'difference' | 'records'>
-
-async function compare(
-  sides: Sides,
-  { isCompacted, ownEnd }: { readonly isCompacted: boolean; readonly ownEnd: number },
-): Promise<Comparison> {
-  if (ownEnd < sides.end) return { difference: `${sides.end - ownEnd} records are missing at the end`, records: 0 }
-  return isCompacted ? compareLastValues(sides) : compareBatches(sides)
+function keyOf({ key }: ConsumedRecord): string {
+  return Buffer.from(key ?? []).toString('latin1')
 }
 
-async function compareBatches({ source, own, start, end }: Sides): Promise<Comparison> {
-  const ours = own.batches(start, end)
-  let records = 0
-  for await (const batch of source.batches(start, end)) {
-    const { value: copy } = await ours.next()
-    if (copy === undefined || !isEqual(batch, copy))
-      return { difference: `the records from offset ${baseOffset(batch, 0)} on are not the same`, records }
-    records += recordCount(batch, 0)
-  }
-  const { value: more } = await ours.next()
-  if (more === undefined) return { difference: null, records }
-  return { difference: `the source has no records at offset ${baseOffset(more, 0)}`, records }
+function checksumOf(value: Uint8Array, headers: ConsumedRecord['headers']): string {
+  const texts = headers.map((one) => [one.key, one.value === null ? null : Buffer.from(one.value).toString('latin1')])
+  return hash('sha256', Buffer.concat([Buffer.from(JSON.stringify(texts)), value]), 'base64').slice(0, 12)
 }
 
-function isEqual(one: Uint8Array, other: Uint8Array): boolean {
+/** The producer and the leader epoch of a copied batch are others. */
+function isSameBatch(one: Uint8Array, other: Uint8Array): boolean {
   return (
-    baseOffset(one, 0) === baseOffset(other, 0) &&
-    lastOffset(one, 0) === lastOffset(other, 0) &&
+    [baseOffset, lastOffset, attributes, baseTimestamp, maxTimestamp].every((of) => of(one, 0) === of(other, 0)) &&
     Buffer.compare(recordsSection(one, 0), recordsSection(other, 0)) === 0
   )
 }
 
-/** Both sides may have compacted differently. */
-async function compareLastValues({ source, own, start, end }: Sides): Promise<Comparison> {
-  const [theirs, ours] = await Promise.all([lastValues(source, start, end), lastValues(own, start, end)])
-  for (const [key, value] of theirs.last)
-    if (ours.last.get(key) !== value)
-      return { difference: `the last value of key ${keyText(key)} is not the same`, records: ours.records }
-  const extra = [...ours.last].find(([key, value]) => !theirs.last.has(key) && value !== DELETED)
-  const difference = extra === undefined ? null : `the source has no key ${keyText(extra[0])}`
-  return { difference, records: ours.records }
-}
+/** Goes through a range of a partition, by batches or by records. */
+class Cursor {
+  private readonly batches: AsyncIterator<Uint8Array, void>
+  private readonly range: { readonly start: number; readonly end: number }
+  private batch: Uint8Array | null = null
+  /** What is left of the batch that was opened, the last record first. */
+  private opened: StoredRecord[] = []
 
-const DELETED = 'deleted'
+  constructor(batches: Cursor['batches'], range: Cursor['range']) {
+    this.batches = batches
+    this.range = range
+  }
 
-async function lastValues(
-  side: Side,
-  start: number,
-  end: number,
-): Promise<{ readonly last: ReadonlyMap<string, string>; readonly records: number }> {
-  const last = new Map<string, string>()
-  let records = 0
-  for await (const batch of side.batches(start, end)) {
-    if (isControl(batch, 0)) continue
-    for (const { offset, key, value } of recordsOf(batch)) {
-      records++
-      if (key !== null)
-        last.set(
-          Buffer.from(key).toString('latin1'),
-          value === null ? DELETED : `${offset} ${value.length} ${crc32c(value)}`,
-        )
+  /** The batch that comes next; null in the middle of one, and at the end. */
+  async wholeBatch(): Promise<Uint8Array | null> {
+    if (this.opened.length > 0) return null
+    this.batch ??= (await this.batches.next()).value ?? null
+    return this.batch
+  }
+
+  skipBatch(): void {
+    this.batch = null
+  }
+
+  /** Takes the next record; null at the end. */
+  async record(): Promise<StoredRecord | null> {
+    const { start, end } = this.range
+    for (let batch = await this.wholeBatch(); batch !== null; batch = await this.wholeBatch()) {
+      this.opened = storedRecords(batch)
+        .filter(({ offset }) => offset >= start && offset < end)
+        .toReversed()
+      this.skipBatch()
     }
-  }
-  return { last, records }
-}
-
-function keyText(key: string): string {
-  return JSON.stringify(Buffer.from(key, 'latin1').toString())
-}
-
-/** A partition on one of the two sides. */
-class Side {
-  private readonly reader: BatchReader
-  private readonly place: TopicPartition & { readonly topicId: string }
-
-  constructor(reader: BatchReader, place: Side['place']) {
-    this.reader = reader
-    this.place = place
-  }
-
-  /** All batches with records that begin below `end`. */
-  async *batches(start: number, end: number): AsyncGenerator<Uint8Array, void, undefined> {
-    let next = start
-    for (let empty = 0; next < end && empty < EMPTY_READS;) {
-      const { bytes, wasFirst } = await this.read(next)
-      let at = 0
-      for (let size = wholeBatchBytes(bytes, 0); size > 0; size = wholeBatchBytes(bytes, at)) {
-        const batch = bytes.subarray(at, at + size)
-        at += size
-        if (baseOffset(batch, 0) >= end) return
-        next = Math.max(next, nextOffset(batch, 0))
-        if (recordCount(batch, 0) > 0) yield batch
-      }
-      // What compaction has removed at the end of a log is no batch.
-      if (at > 0) empty = 0
-      else if (wasFirst) empty++
-    }
-  }
-
-  private async read(offset: number): ReturnType<BatchReader['read']> {
-    for (let tries = 0; ; tries++)
-      try {
-        return await this.reader.read({ ...this.place, offset })
-      } catch (error) {
-        const isTemporary = !(error instanceof KafkaError) || error.retriable
-        if (!isTemporary || tries >= EMPTY_READS) throw error
-        await new Promise((resolve) => void setTimeout(resolve, 250))
-      }
+    return this.opened.pop() ?? null
   }
 }

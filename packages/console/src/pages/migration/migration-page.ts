@@ -87,10 +87,13 @@ async function nodesOf({ cluster, snapshot }: PageRequest): Promise<readonly Nod
   return answers.filter((answer) => answer !== null)
 }
 
-function copyOf({ name, settings, partitions }: TopicState, own: readonly CopyStatus[] = []): Copy {
+function copyOf({ name, settings, partitions }: TopicState, reported: readonly CopyStatus[] = []): Copy {
   const source = (settings.get('mirror.source') ?? '').replace(/^[^:]*:/, '')
   if (settings.get('mirror.promoted') === 'true')
     return { name, source, state: 'promoted', missing: null, behindMs: 0, problem: null }
+  // For a moment the former leader of a partition reports it, too. It has less.
+  const ordered = reported.toSorted((one, other) => one.endOffset - other.endOffset)
+  const own = [...new Map(ordered.map((one) => [one.partition, one])).values()]
   const isWhole = own.length >= partitions.length
   const stopped = own.find(({ state }) => state === 'stopped')
   const failing = stopped ?? own.find(({ problem }) => problem !== null)
@@ -126,9 +129,11 @@ function nextStep(copies: readonly Copy[], problems: readonly string[]): Markup 
     return html`<p class="gap">To begin: <code>millrace migrate plan --from kafka.properties</code></p>`
   if (open.length === 0)
     return html`<p class="gap">To compare them with the source: <code>millrace migrate verify</code></p>`
+  if (open.some(({ state }) => state === 'stopped'))
+    return html`<p class="gap">Delete the copies that have stopped, and begin anew: <code>millrace migrate start</code></p>`
   if (problems.length > 0 || open.some(({ state }) => state !== 'in step')) return null
   return html`<p class="gap">
-    Next: move the consumers, stop the producers at the source, and then <code>millrace migrate promote</code>
+    Next: move the consumers, give the producers the new address, and then <code>millrace migrate promote</code>
   </p>`
 }
 

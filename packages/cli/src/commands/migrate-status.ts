@@ -1,0 +1,114 @@
+import { MillraceError } from '@millrace/base'
+import type { Client } from '@millrace/client'
+import { type GroupProgress, groupProgress, moveProgress, type TopicProgress } from '@millrace/mirror'
+import { withClient } from '../connect.ts'
+import { type MigrateOptions, openSource } from '../migration/clusters.ts'
+import { type LeadersView, leadersViews, nodeViews } from '../migration/node-views.ts'
+import { note, print, printJson, printTable } from '../output.ts'
+import { durationText } from '../times.ts'
+
+interface StatusOptions extends MigrateOptions {
+  readonly http?: string
+}
+
+interface CopyLine {
+  readonly topic: string
+  readonly source: string
+  readonly partitions: number
+  readonly state: 'copying' | 'in step' | 'stopped' | 'promoted' | 'unknown'
+  readonly missing: number | null
+  readonly behindSeconds: number | null
+  readonly problems: readonly string[]
+}
+
+interface Status {
+  readonly copies: readonly CopyLine[]
+  /** Null without the source. */
+  readonly groups: readonly GroupProgress[] | null
+  /** Those of the source and the nodes. */
+  readonly problems: readonly string[]
+}
+
+/** Shows how far copies and groups are. Ends with exit code 1 if something is wrong. */
+export async function status(options: StatusOptions): Promise<void> {
+  await withClient(options, async (target, connection) => {
+    const problems: string[] = []
+    await using source = await sourceOf(options, problems)
+    const topics = await moveProgress(source, target)
+    const nodes = await nodeViews(target, connection, options.http)
+    problems.push(...nodes.flatMap(({ node, problem }) => (problem === null ? [] : `Node ${node}: ${problem}`)))
+    const viewOf = leadersViews(nodes)
+    const copies = topics.map((topic) => lineOf(topic, viewOf(topic), source))
+    const groups = source === null ? null : await groupProgress(source, target, topics)
+    const found = { copies, groups, problems }
+    if (problemsIn(found).length > 0) process.exitCode = 1
+    if (options.json === true) printJson(found)
+    else show(found)
+  })
+}
+
+/** When the source is down, what the nodes know matters most. */
+async function sourceOf({ from }: StatusOptions, problems: string[]): Promise<Client | null> {
+  if (from === undefined) return null
+  return openSource(from).catch((error: unknown) => {
+    if (!(error instanceof MillraceError && error.code === 'UNREACHABLE')) throw error
+    problems.push(error.message)
+    return null
+  })
+}
+
+function lineOf(topic: TopicProgress, leaders: LeadersView, source: Client | null): CopyLine {
+  const line = { topic: topic.name, source: topic.source, partitions: topic.partitions }
+  if (topic.isPromoted) return { ...line, state: 'promoted', missing: null, behindSeconds: null, problems: [] }
+  const missing = source === null ? leaders.missing : topic.missing
+  const problems = [...leaders.problems, ...topic.problems]
+  // While producers write, some records are always on their way.
+  const isInStep = problems.length === 0 && missing !== null && (topic.missing === 0 || leaders.isInStep)
+  const state = leaders.isStopped ? 'stopped' : isInStep ? 'in step' : missing === null ? 'unknown' : 'copying'
+  const behindSeconds = leaders.behindMs === null ? null : Math.floor(leaders.behindMs / 1_000)
+  return { ...line, state, missing, behindSeconds, problems }
+}
+
+function problemsIn({ copies, problems }: Status): readonly string[] {
+  return [...problems, ...copies.flatMap((copy) => copy.problems)]
+}
+
+function show(found: Status): void {
+  const { copies, groups } = found
+  if (copies.length > 0)
+    printTable(
+      ['TOPIC', 'COPY OF', 'PARTITIONS', 'MISSING', 'BEHIND', 'STATE'],
+      copies.map(({ topic, source, partitions, missing, behindSeconds, state }) => [
+        topic,
+        source,
+        partitions,
+        missing ?? '-',
+        durationText(behindSeconds),
+        state,
+      ]),
+    )
+  if (groups !== null && groups.length > 0) {
+    print('\n')
+    printTable(
+      ['GROUP', 'STATE'],
+      groups.map(({ group, state }) => [group, state]),
+    )
+  }
+  for (const problem of problemsIn(found)) print(`${problem}\n`)
+  note(nextStep(found))
+}
+
+function nextStep(found: Status): string {
+  const states = new Set(found.copies.map(({ state }) => state))
+  if (states.size === 0) return 'No topic is copied from another cluster. To begin: millrace migrate start'
+  if (states.has('stopped')) return 'Delete the copies that have stopped, and begin anew: millrace migrate start'
+  if (states.size === 1 && states.has('promoted'))
+    return 'All copies are promoted. To compare them with the source: millrace migrate verify'
+  if (problemsIn(found).length > 0) return 'Correct this first. The copies go on by themselves.'
+  if (states.has('unknown') && found.groups === null)
+    return 'Not all nodes tell how far they are. To ask the source: millrace migrate status --from kafka.properties'
+  if (states.has('copying') || states.has('unknown')) return 'Wait until all copies are in step.'
+  if (found.groups?.every(({ state }) => state === 'moved') === true)
+    return 'Give the producers the new address, and then: millrace migrate promote'
+  return 'Move the groups: stop one, wait until it is ready, and start it here. Then the producers, and: millrace migrate promote'
+}

@@ -1,0 +1,65 @@
+import { MillraceError } from '@millrace/base'
+import { type Client, clientConfig, createClient } from '@millrace/client'
+import { matchingTopics, type MovedTopic, movedTopics } from '@millrace/mirror'
+import { type ClusterOptions, withClient } from '../connect.ts'
+import { UsageError } from '../failure.ts'
+
+export interface MigrateOptions extends ClusterOptions {
+  /** The client settings of the source. */
+  readonly from?: string
+}
+
+/** A source that is lost must not hold up a command for long. Once it has answered, calls may wait for an election. */
+const FIRST_ANSWER_MS = 5_000
+
+export async function withBoth(
+  options: MigrateOptions,
+  use: (source: Client, target: Client) => Promise<void>,
+): Promise<void> {
+  const { from } = options
+  if (from === undefined)
+    throw new UsageError(
+      'The source is missing.',
+      'Give a properties file with its bootstrap.servers: --from kafka.properties',
+    )
+  await withClient(options, async (target) => {
+    await using source = await openSource(from)
+    await use(source, target)
+  })
+}
+
+/** The environment has settings for the cluster here, so only those of the file count. Throws UNREACHABLE if the source does not answer. */
+export async function openSource(file: string): Promise<Client> {
+  const { bootstrap, ...config } = await clientConfig(file)
+  if (bootstrap === undefined)
+    throw new MillraceError('CONFIG_INVALID', `${file} has no bootstrap.servers.`, {
+      fix: 'Add host:port of a broker of the source.',
+    })
+  const source = createClient({ clientId: 'millrace-migrate', ...config, bootstrap })
+  try {
+    await source.admin.describeCluster({ timeoutMs: FIRST_ANSWER_MS })
+    return source
+  } catch (error) {
+    await source.close({ timeoutMs: 0 })
+    const message = `The source at ${bootstrap.join()} does not answer: ${(error as Error).message}`
+    throw new MillraceError('UNREACHABLE', message, {
+      cause: error,
+      fix: `Correct ${file}. If the source is lost for good: millrace migrate promote --source-is-lost`,
+    })
+  }
+}
+
+/** The copies that these names and patterns stand for, or all. Throws if there is none: a command that has nothing to do must not look like a success. */
+export async function namedCopies(target: Client, patterns: readonly string[]): Promise<readonly MovedTopic[]> {
+  const { topics, unknown } = matchingTopics(await movedTopics(target), patterns)
+  if (unknown.length > 0)
+    throw new UsageError(
+      `There is no copy with the name ${unknown.join(', ')} here.`,
+      'List the copies: millrace migrate status',
+    )
+  if (topics.length === 0)
+    throw new MillraceError('REQUEST_REFUSED', 'No topic here is a copy of one of another cluster.', {
+      fix: 'Check that --bootstrap names the new cluster. To begin: millrace migrate start',
+    })
+  return topics
+}

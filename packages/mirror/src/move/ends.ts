@@ -1,0 +1,73 @@
+import { ZERO_UUID } from '@millrace/base'
+import type { Client, TopicMetadata, TopicPartition } from '@millrace/client'
+import type { MovedTopic } from './moved-topics.ts'
+
+/** A partition of a copy, or of its source. */
+export interface MovedPartition {
+  readonly topic: MovedTopic
+  readonly partition: number
+}
+
+/** Where a partition ends at the source and here; null without a leader, or if the copy does not have it yet. */
+export interface PartitionEnds extends MovedPartition {
+  readonly source: number | null
+  readonly own: number | null
+  /** Somebody gave the copy more partitions than the source has. This one counts as empty there. */
+  readonly isOnlyHere: boolean
+}
+
+export interface Ends {
+  readonly ends: readonly PartitionEnds[]
+  /** The copies whose topic the source does not have, each with the reason. They have no ends. */
+  readonly orphans: ReadonlyMap<MovedTopic, string>
+}
+
+/** The ends of all partitions that the topics have here or at the source, which may have got more since. */
+export async function endsOf(source: Client, target: Client, topics: readonly MovedTopic[]): Promise<Ends> {
+  const theirs = new Map((await source.admin.listTopics()).map((one) => [one.name, one]))
+  const orphans = new Map<MovedTopic, string>()
+  const places = topics.flatMap((topic) => {
+    const found = theirs.get(topic.source)
+    const problem = identityProblem(topic, found)
+    if (problem !== null) orphans.set(topic, problem)
+    if (found === undefined || problem !== null) return []
+    const { length } = found.partitions
+    return Array.from({ length: Math.max(length, topic.partitions) }, (_, partition) => ({
+      topic,
+      partition,
+      isOnlyHere: partition >= length,
+    }))
+  })
+  // The copy first: it can be further than the source was a moment ago, but not further than it is a moment later.
+  const own = await target.admin.partitionOffsets(places.map(ownPlace), 'latest')
+  const there = await source.admin.partitionOffsets(places.map(sourcePlace), 'latest')
+  const ends = places.map((one, at) => ({
+    ...one,
+    own: own[at] ?? null,
+    source: one.isOnlyHere ? 0 : (there[at] ?? null),
+  }))
+  return { ends, orphans }
+}
+
+/** A name alone does not say that a topic is the one that was copied. Kafka before 2.8 gives topics no ids. */
+function identityProblem({ source, sourceId }: MovedTopic, found: TopicMetadata | undefined): string | null {
+  if (found === undefined) return `the source has no topic ${source}: it was deleted, or --from names another cluster`
+  if (sourceId === ZERO_UUID || found.topicId === sourceId) return null
+  return `topic ${source} of the source is not the one that was copied: it was created again, or --from names another cluster`
+}
+
+export function partitionsOf(topics: readonly MovedTopic[]): readonly MovedPartition[] {
+  return topics.flatMap((topic) => Array.from({ length: topic.partitions }, (_, partition) => ({ topic, partition })))
+}
+
+export function ownPlace({ topic, partition }: MovedPartition): TopicPartition {
+  return { topic: topic.name, partition }
+}
+
+export function sourcePlace({ topic, partition }: MovedPartition): TopicPartition {
+  return { topic: topic.source, partition }
+}
+
+export function nameOf({ topic, partition }: MovedPartition): string {
+  return `${topic.name}-${partition}`
+}

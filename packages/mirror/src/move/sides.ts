@@ -1,0 +1,149 @@
+import { setTimeout } from 'node:timers/promises'
+import { ErrorCode } from '@millrace/base'
+import { type BatchReader, type Client, KafkaError, type TopicPartition } from '@millrace/client'
+import {
+  baseOffset,
+  type BatchRecord,
+  isControl,
+  isLogAppendTime,
+  isTransactional,
+  nextOffset,
+  recordCount,
+  wholeBatchBytes,
+} from '@millrace/records'
+import { recordsOf } from '../copy/same-records.ts'
+import { type MovedPartition, ownPlace, sourcePlace } from './ends.ts'
+import type { MovedTopic } from './moved-topics.ts'
+
+export type Sleep = (ms: number) => Promise<unknown>
+
+/** A record, with what its batch says about it. */
+export interface StoredRecord extends BatchRecord {
+  readonly kind: 'plain' | 'in a transaction' | 'marker'
+  readonly hasBrokerTime: boolean
+}
+
+/** A read that finds nothing although there should be something is repeated so often. */
+const EMPTY_READS = 5
+/** Enough for the election of a leader after its broker has died. */
+const FAILED_READS = 60
+const PAUSE_MS = 250
+
+/** Reads the partitions of copies and of their sources as they are stored. */
+export class Sides implements Disposable {
+  private readonly theirs: BatchReader
+  private readonly ours: BatchReader
+  readonly sleep: Sleep
+
+  constructor(source: Client, target: Client, sleep: Sleep = setTimeout) {
+    this.theirs = source.batchReader()
+    this.ours = target.batchReader()
+    this.sleep = sleep
+  }
+
+  source(place: MovedPartition): Side {
+    return new Side(this.theirs, { ...sourcePlace(place), topicId: place.topic.sourceId }, this.sleep)
+  }
+
+  own(place: MovedPartition): Side {
+    return new Side(this.ours, { ...ownPlace(place), topicId: place.topic.topicId }, this.sleep)
+  }
+
+  /** Whether both sides have the same record before `end`, as far as they still have it. Logs that have gone apart do not meet again. */
+  async agreeBefore(place: MovedPartition, end: number): Promise<boolean> {
+    if (end === 0) return true
+    const [theirs, ours] = await Promise.all([this.source(place).recordAt(end - 1), this.own(place).recordAt(end - 1)])
+    if (theirs === 'deleted' || ours === 'deleted') return true
+    if (theirs === null || ours === null) return theirs === ours || place.topic.isCompacted
+    return isSameRecord(theirs, ours, place.topic)
+  }
+
+  [Symbol.dispose](): void {
+    this.theirs.close()
+    this.ours.close()
+  }
+}
+
+/** A partition on one of the two sides. */
+export class Side {
+  private readonly reader: BatchReader
+  private readonly place: TopicPartition & { readonly topicId: string }
+  private readonly sleep: Sleep
+
+  constructor(reader: BatchReader, place: Side['place'], sleep: Sleep) {
+    this.reader = reader
+    this.place = place
+    this.sleep = sleep
+  }
+
+  /** All batches with records from the one that has `start` to the last that begins below `end`. */
+  async *batches(start: number, end: number): AsyncGenerator<Uint8Array, void, undefined> {
+    let next = start
+    for (let empty = 0; next < end && empty < EMPTY_READS;) {
+      const { bytes, wasFirst } = await this.read(next)
+      let at = 0
+      for (let size = wholeBatchBytes(bytes, 0); size > 0; size = wholeBatchBytes(bytes, at)) {
+        const batch = bytes.subarray(at, at + size)
+        at += size
+        if (baseOffset(batch, 0) >= end) return
+        next = Math.max(next, nextOffset(batch, 0))
+        if (recordCount(batch, 0) > 0) yield batch
+      }
+      // What compaction has removed at the end of a log is no batch.
+      if (at > 0) empty = 0
+      else if (wasFirst) empty++
+    }
+  }
+
+  /** Null if the offset has no record; `deleted` if the log begins after it. */
+  async recordAt(offset: number): Promise<StoredRecord | 'deleted' | null> {
+    try {
+      for await (const batch of this.batches(offset, offset + 1)) {
+        const found = storedRecords(batch).find((record) => record.offset === offset)
+        if (found !== undefined) return found
+      }
+      return null
+    } catch (error) {
+      if (error instanceof KafkaError && error.code === ErrorCode.OFFSET_OUT_OF_RANGE) return 'deleted'
+      throw error
+    }
+  }
+
+  private async read(offset: number): ReturnType<BatchReader['read']> {
+    for (let tries = 0; ; tries++)
+      try {
+        return await this.reader.read({ ...this.place, offset })
+      } catch (error) {
+        const isTemporary = !(error instanceof KafkaError) || error.retriable
+        if (!isTemporary || tries >= FAILED_READS) throw error
+        await this.sleep(PAUSE_MS)
+      }
+  }
+}
+
+export function storedRecords(batch: Uint8Array): readonly StoredRecord[] {
+  const kind = isControl(batch, 0) ? 'marker' : isTransactional(batch, 0) ? 'in a transaction' : 'plain'
+  const hasBrokerTime = isLogAppendTime(batch, 0)
+  return recordsOf(batch).map((record) => ({ ...record, kind, hasBrokerTime }))
+}
+
+export function isSameRecord(theirs: StoredRecord, ours: StoredRecord, { isPromoted }: MovedTopic): boolean {
+  // Such a source gives a time of its own to the records that go back to it.
+  const hasOwnTime = isPromoted && theirs.hasBrokerTime
+  return (
+    theirs.offset === ours.offset &&
+    theirs.kind === ours.kind &&
+    (hasOwnTime || theirs.timestamp === ours.timestamp) &&
+    areEqual(theirs.key, ours.key) &&
+    areEqual(theirs.value, ours.value) &&
+    theirs.headers.length === ours.headers.length &&
+    theirs.headers.every(({ key, value }, at) => {
+      const own = ours.headers[at]
+      return key === own?.key && areEqual(value, own.value)
+    })
+  )
+}
+
+function areEqual(one: Uint8Array | null, other: Uint8Array | null): boolean {
+  return one === null || other === null ? one === other : Buffer.compare(one, other) === 0
+}

@@ -1,0 +1,74 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { Client } from '@millrace/client'
+import { encodeBatch, type NewRecord } from '@millrace/records'
+import { createTestCluster, type TestCluster } from '@millrace/testing'
+import { onTestFinished } from 'vitest'
+
+/** A cluster whose nodes can copy topics of another one. */
+export async function besides(source: TestCluster, nodes = 1): Promise<TestCluster> {
+  const folder = mkdtempSync(join(tmpdir(), 'millrace-migration-'))
+  onTestFinished(() => rmSync(folder, { recursive: true }))
+  const file = join(folder, 'source.properties')
+  writeFileSync(file, `bootstrap.servers=${source.bootstrap.join()}\n`)
+  return createTestCluster({ nodes, properties: { 'migration.source.config': file } })
+}
+
+/** A record as `key=value`, as `key=` for a deletion, or whole. */
+type Given = string | NewRecord
+
+/** Two clusters with a topic `orders` of one partition, which a test fills on each side as it likes. Nothing is copied. */
+export class Sites implements AsyncDisposable {
+  readonly theirs: TestCluster
+  readonly ours: TestCluster
+  readonly source: Client
+  readonly target: Client
+
+  private constructor(theirs: TestCluster, ours: TestCluster) {
+    this.theirs = theirs
+    this.ours = ours
+    this.source = theirs.client
+    this.target = ours.client
+  }
+
+  static async create(configs: Readonly<Record<string, string>> = {}): Promise<Sites> {
+    const topics = { orders: { partitions: 1, configs: { 'retention.ms': '-1', ...configs } } }
+    return new Sites(await createTestCluster({ topics }), await createTestCluster({ topics }))
+  }
+
+  /** Makes the topic here a copy. */
+  async link(state: 'copied' | 'promoted'): Promise<void> {
+    const { topicId } = await this.source.admin.describeTopic('orders')
+    const changes = { 'mirror.source': `${topicId}:orders`, 'mirror.promoted': String(state === 'promoted') }
+    await this.target.admin.alterTopicConfigs('orders', changes)
+  }
+
+  /** Writes one batch to each of these sides. */
+  async write(sides: 'source' | 'target' | 'both', ...records: readonly Given[]): Promise<void> {
+    const batch = encodeBatch(records.map((one) => (typeof one === 'string' ? record(one) : one)))
+    for (const side of ['source', 'target'] as const)
+      if (sides === side || sides === 'both') await this[side].admin.writeBatch(ORDERS, batch)
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all([this.theirs.close(), this.ours.close()])
+  }
+}
+
+export const ORDERS = { topic: 'orders', partition: 0 }
+
+export function record(text: string, more: Partial<NewRecord> = {}): NewRecord {
+  const [key = '', value = ''] = text.split('=')
+  return { timestamp: 1_700_000_000_000, key: Buffer.from(key), value: value === '' ? null : Buffer.from(value), ...more }
+}
+
+/** The client, but something happens before each call of one of its admin's functions. */
+export function before(client: Client, name: keyof Client['admin'], happen: () => Promise<unknown>): Client {
+  const call = client.admin[name] as (...args: unknown[]) => unknown
+  const value = async (...args: unknown[]): Promise<unknown> => {
+    await happen()
+    return call.apply(client.admin, args)
+  }
+  return Object.create(client, { admin: { value: Object.create(client.admin, { [name]: { value } }) } }) as Client
+}

@@ -1,0 +1,97 @@
+import { expect, test } from 'vitest'
+import { movedTopics, verifyMove, type VerifyOptions } from '../src/index.ts'
+import { record, Sites } from './sites.ts'
+
+const COMPACTED = { 'cleanup.policy': 'compact' }
+
+async function differences(sites: Sites, sleep: VerifyOptions['sleep'] = async () => undefined): Promise<unknown[]> {
+  const found: unknown[] = []
+  for await (const one of verifyMove(sites, await movedTopics(sites.target), { sleep })) found.push(one.difference)
+  return found
+}
+
+test.for([
+  ['value', record('b=3')],
+  ['key', record('c=2')],
+  ['timestamp', record('b=2', { timestamp: 5 })],
+  ['header', record('b=2', { headers: [{ key: 'trace', value: null }] })],
+] as const)('a record with another %s is a difference', async ([, other]) => {
+  await using sites = await Sites.create()
+  await sites.write('both', 'a=1')
+  await sites.write('source', 'b=2')
+  await sites.write('target', other)
+  await sites.link('copied')
+  expect(await differences(sites)).toEqual(['the records at offset 1 are not the same'])
+})
+
+test('the same records in other batches are no difference, nor are those that only the source has deleted', async () => {
+  await using sites = await Sites.create()
+  await sites.write('source', 'a=1', 'b=2', 'c=3')
+  await sites.write('target', 'a=1', 'b=2')
+  await sites.write('target', 'c=3')
+  await sites.write('both', 'd=4')
+  await sites.source.admin.deleteRecords('orders', 0, 1)
+  await sites.link('promoted')
+  expect(await differences(sites)).toEqual([null])
+})
+
+test('a copy that lacks the first records differs', async () => {
+  await using sites = await Sites.create()
+  await sites.write('both', 'a=1', 'b=2', 'c=3')
+  await sites.target.admin.deleteRecords('orders', 0, 2)
+  await sites.link('copied')
+  expect(await differences(sites)).toEqual(['2 records are missing at the beginning'])
+})
+
+test('a copy that is longer than its source differs until it is promoted', async () => {
+  await using sites = await Sites.create()
+  await sites.write('both', 'a=1')
+  await sites.write('target', 'b=2', 'c=3')
+  await sites.link('copied')
+  expect(await differences(sites)).toEqual(['the source has lost 2 records that were copied'])
+  await sites.link('promoted')
+  expect(await differences(sites)).toEqual([null])
+})
+
+test('a copy gets time for the records that are on their way', async () => {
+  await using sites = await Sites.create()
+  await sites.write('source', 'a=1')
+  await sites.link('copied')
+  expect(await differences(sites)).toEqual(['1 records are missing at the end'])
+  const arrive = async (): Promise<void> => {
+    await sites.link('promoted')
+    await sites.write('target', 'a=1')
+  }
+  expect(await differences(sites, arrive)).toEqual([null])
+})
+
+test('a partition that only the source has is a difference', async () => {
+  await using sites = await Sites.create()
+  await sites.link('promoted')
+  await sites.source.admin.createPartitions('orders', 2)
+  expect(await differences(sites)).toEqual([null, 'it cannot be compared: only the source has this partition'])
+})
+
+test('an empty topic that was created again at the source is not the same', async () => {
+  await using sites = await Sites.create()
+  await sites.link('copied')
+  await sites.source.admin.deleteTopic('orders')
+  await sites.source.admin.createTopic({ name: 'orders' })
+  expect(await differences(sites)).toEqual([expect.stringContaining('is not the one that was copied')])
+})
+
+// A record that the other side has in its place, and that a later one replaces, stands for one that compaction has removed.
+test.for([
+  ['a deletion that only the source still has', ['a=', 'z=1'], ['z=0', 'z=1'], null],
+  ['a deletion that only the copy still has', ['z=0', 'z=1'], ['a=', 'z=1'], null],
+  ['a deletion that the copy has missed', ['a=1', 'a=', 'z=1'], ['a=1', 'z=0', 'z=1'], 'a'],
+  ['a value that the copy has replaced since', ['a=1', 'z=1'], ['z=0', 'z=1', 'a=2'], null],
+  ['another value, although the copy has replaced it since', ['a=1'], ['a=0', 'a=2'], 'a'],
+  ['other headers', ['a=1'], [record('a=1', { headers: [{ key: 'trace', value: null }] })], 'a'],
+] as const)('compacted topics are compared by their last values: %s', async ([, theirs, ours, key]) => {
+  await using sites = await Sites.create(COMPACTED)
+  await sites.write('source', ...theirs)
+  await sites.write('target', ...ours)
+  await sites.link('promoted')
+  expect(await differences(sites)).toEqual([key === null ? null : `the last value of key "${key}" is not the same`])
+})
