@@ -1,0 +1,145 @@
+import { createReadStream } from 'node:fs'
+import { MillraceError } from '@millrace/base'
+import type { ScramMechanism, StoredScramCredential } from '@millrace/client'
+
+/** What the metadata log of a cluster says at its end about users with SCRAM. */
+export interface DumpedUsers {
+  readonly credentials: readonly StoredScramCredential[]
+  /** Credentials that it once had. */
+  readonly removed: readonly Pick<StoredScramCredential, 'user' | 'mechanism'>[]
+}
+
+export const DUMP_FIX =
+  'Print the newest snapshot of the metadata log and its segments: kafka-dump-log.sh --cluster-metadata-decoder --files …'
+
+const MECHANISMS: Readonly<Record<number, ScramMechanism>> = { 1: 'SCRAM-SHA-256', 2: 'SCRAM-SHA-512' }
+const SCRAM_RECORD = /payload: (\{"type":"(?:REMOVE_)?USER_SCRAM_CREDENTIAL_RECORD".*)/
+
+interface DumpedRecord {
+  readonly type: string
+  readonly data: {
+    readonly name: string
+    readonly mechanism: number
+    readonly salt: string
+    readonly storedKey: string
+    readonly serverKey: string
+    readonly iterations: number
+  }
+}
+
+/** The text of one file of the log. A snapshot stands for all records before its `end`. */
+interface Part {
+  readonly isSnapshot: boolean
+  readonly start: number
+  end: number
+  isWhole: boolean
+  readonly records: (DumpedRecord & { readonly offset: number })[]
+}
+
+/** Reads what `kafka-dump-log --cluster-metadata-decoder` has printed, whatever the order of its files. Throws if a part of the log is missing. */
+export async function readDump(file: string): Promise<DumpedUsers> {
+  try {
+    return usersIn(await partsOf(file))
+  } catch (error) {
+    throw new MillraceError('CONFIG_INVALID', `${file} cannot be used: ${(error as Error).message}`, { fix: DUMP_FIX })
+  }
+}
+
+async function partsOf(file: string): Promise<readonly Part[]> {
+  const parts: Part[] = []
+  let number = 0
+  for await (const line of linesOf(file)) {
+    number++
+    const [, kind, at] = /^(Log starting|Snapshot end) offset: (\d+)/.exec(line) ?? []
+    if (kind !== undefined) parts.push(partOf(kind === 'Snapshot end' ? 'snapshot' : 'segment', Number(at)))
+    const [, offset] = /^\| offset: (\d+) /.exec(line) ?? []
+    if (offset === undefined) continue
+    const part = parts.at(-1)
+    if (part === undefined) throw new Error('its first lines are missing: give the whole text, not only the users')
+    if (!part.isSnapshot) part.end = Number(offset) + 1
+    else if (line.includes('] SnapshotFooter')) part.isWhole = true
+    const [, json] = SCRAM_RECORD.exec(line) ?? []
+    if (json !== undefined) part.records.push({ ...parsed(json, number), offset: Number(offset) })
+  }
+  return parts
+}
+
+function partOf(kind: 'snapshot' | 'segment', offset: number): Part {
+  const isSnapshot = kind === 'snapshot'
+  return { isSnapshot, start: isSnapshot ? 0 : offset, end: offset, isWhole: !isSnapshot, records: [] }
+}
+
+/** The message of the parser would show keys. */
+function parsed(json: string, line: number): DumpedRecord {
+  try {
+    return JSON.parse(json) as DumpedRecord
+  } catch {
+    throw new Error(`line ${line} is cut off`)
+  }
+}
+
+/** PowerShell writes UTF-16 with a byte order mark, and editors on Windows end lines with CR LF. */
+async function* linesOf(file: string): AsyncGenerator<string, void, undefined> {
+  let decoder: InstanceType<typeof TextDecoder> | null = null
+  let rest = ''
+  for await (const chunk of createReadStream(file) as AsyncIterable<Buffer>) {
+    decoder ??= new TextDecoder(chunk[0] === 0xff ? 'utf-16le' : chunk[0] === 0xfe ? 'utf-16be' : 'utf-8')
+    const lines = (rest + decoder.decode(chunk, { stream: true })).split('\n')
+    rest = lines.pop() ?? ''
+    yield* lines
+  }
+  yield rest
+}
+
+function usersIn(parts: readonly Part[]): DumpedUsers {
+  const credentials = new Map<string, StoredScramCredential>()
+  const seen = new Map<string, DumpedUsers['removed'][number]>()
+  const current = new Set(currentRecords(parts))
+  for (const record of [...parts.flatMap(({ records }) => records).filter((one) => !current.has(one)), ...current]) {
+    const { type, data } = record
+    const mechanism = MECHANISMS[data.mechanism]
+    if (mechanism === undefined) continue
+    const key = `${mechanism}/${data.name}`
+    seen.set(key, { user: data.name, mechanism })
+    if (!current.has(record)) continue
+    if (type.startsWith('REMOVE')) credentials.delete(key)
+    else credentials.set(key, credentialOf(data, mechanism))
+  }
+  const removed = [...seen].flatMap(([key, one]) => (credentials.has(key) ? [] : one))
+  return { credentials: [...credentials.values()], removed }
+}
+
+/** Those of the newest snapshot, and then those of the log after it, in their order. */
+function currentRecords(parts: readonly Part[]): readonly Part['records'][number][] {
+  const snapshot = parts
+    .filter(({ isSnapshot }) => isSnapshot)
+    .toSorted((one, other) => one.end - other.end)
+    .at(-1)
+  if (snapshot?.isWhole === false) throw new Error('its snapshot is cut off')
+  const segments = parts.filter(({ isSnapshot }) => !isSnapshot).toSorted((one, other) => one.start - other.start)
+  if (snapshot !== undefined && segments.length === 0)
+    throw new Error('it has only a snapshot, so later changes of users are missing')
+  const records = [...(snapshot?.records ?? [])]
+  let next = snapshot?.end ?? 0
+  for (const { start, end, records: own } of segments) {
+    if (start > next) throw new Error(`offsets ${next} to ${start - 1} of the log are missing, and may have users`)
+    for (const record of own) if (record.offset >= next) records.push(record)
+    next = Math.max(next, end)
+  }
+  return records
+}
+
+function credentialOf(
+  { name, iterations, ...keys }: DumpedRecord['data'],
+  mechanism: ScramMechanism,
+): StoredScramCredential {
+  const bytes = (text: string): Uint8Array => Buffer.from(text, 'base64')
+  return {
+    user: name,
+    mechanism,
+    iterations,
+    salt: bytes(keys.salt),
+    storedKey: bytes(keys.storedKey),
+    serverKey: bytes(keys.serverKey),
+  }
+}

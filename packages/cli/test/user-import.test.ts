@@ -1,0 +1,82 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { createTestCluster } from '@millrace/testing'
+import { afterAll, expect, it } from 'vitest'
+import { readDump } from '../src/migration/metadata-dump.ts'
+import { runHere } from './command.ts'
+
+const folder = mkdtempSync(join(tmpdir(), 'millrace-dump-'))
+afterAll(() => rmSync(folder, { recursive: true }))
+
+// The lines have the form that Apache Kafka 4.3.1 prints. The number of iterations stands for the password.
+const KEY = Buffer.alloc(32, 7).toString('base64')
+const set = (name: string, iterations = 4_096): string =>
+  `payload: {"type":"USER_SCRAM_CREDENTIAL_RECORD","version":0,"data":{"name":"${name}","mechanism":1,"salt":"${KEY}","storedKey":"${KEY}","serverKey":"${KEY}","iterations":${iterations}}}`
+const remove = (name: string): string =>
+  `payload: {"type":"REMOVE_USER_SCRAM_CREDENTIAL_RECORD","version":0,"data":{"name":"${name}","mechanism":1}}`
+const lines = (start: number, records: readonly string[]): string[] =>
+  records.map((one, at) => `| offset: ${start + at} CreateTime: 1 keySize: -1 valueSize: 8 sequence: -1 headerKeys: [] ${one}`)
+const segment = (start: number, ...records: string[]): string[] => [
+  `Dumping ${start}.log`,
+  `Log starting offset: ${start}`,
+  ...lines(start, records),
+]
+const snapshot = (end: number, ...records: string[]): string[] => [
+  `Dumping ${end}-1.checkpoint`,
+  `Snapshot end offset: ${end}, epoch: 1`,
+  ...lines(0, [...records, 'SnapshotFooter {"version":0}']),
+]
+
+const FIRST = segment(0, set('ann'), set('bob'), set('cyd'))
+const SECOND = segment(3, remove('cyd'), set('ann', 5_000), remove('bob'), set('dörte'))
+const OLD = snapshot(3, set('ann'), set('bob'), set('cyd'))
+const NEW = snapshot(4, set('ann'), set('bob'))
+
+function saved(content: string | Buffer): string {
+  const file = join(folder, 'users.txt')
+  writeFileSync(file, content)
+  return file
+}
+
+async function usersIn(content: string | Buffer): Promise<string[]> {
+  return (await readDump(saved(content))).credentials.map(({ user, iterations }) => `${user} ${iterations}`)
+}
+
+it.for([
+  ['the snapshot first', [NEW, FIRST, SECOND]],
+  ['the snapshots last', [FIRST, SECOND, NEW, OLD]],
+  ['the segments in the wrong order', [SECOND, FIRST]],
+  ['the oldest segment deleted', [NEW, SECOND]],
+] as const)('a dump with %s gives the last passwords, and no removed user', async ([, parts]) => {
+  expect(await usersIn(parts.flat().join('\n'))).toEqual(['ann 5000', 'dörte 4096'])
+})
+
+const WINDOWS = `\uFEFF${[...FIRST, ...SECOND].join('\r\n')}\r\n`
+
+it.for([
+  ['UTF-8', Buffer.from(WINDOWS)],
+  ['UTF-16', Buffer.from(WINDOWS, 'utf16le')],
+  ['big-endian UTF-16', Buffer.from(WINDOWS, 'utf16le').swap16()],
+] as const)('a dump that Windows has saved in %s is read', async ([, bytes]) => {
+  expect(await usersIn(bytes)).toEqual(['ann 5000', 'dörte 4096'])
+})
+
+it.for([
+  ['offsets 0 to 2 of the log are missing, and may have users', SECOND],
+  ['it has only a snapshot, so later changes of users are missing', NEW],
+  ['its snapshot is cut off', [...SECOND, ...NEW.slice(0, -1)]],
+  ['line 6 is cut off', [...FIRST, ...lines(3, [set('eve').slice(0, -30)])]],
+  ['its first lines are missing: give the whole text, not only the users', FIRST.slice(2)],
+] as const)('a dump is refused if %s', async ([problem, text]) => {
+  await expect(usersIn(text.join('\n'))).rejects.toThrow(new RegExp(`users.txt cannot be used: ${problem}$`))
+})
+
+it('a second import names the users that the source has removed since the first', async () => {
+  await using cluster = await createTestCluster()
+  const run = (text: readonly string[]) => runHere(['user', 'import', saved(text.join('\n')), '-b', cluster.bootstrap.join()])
+  expect((await run(FIRST)).stdout).toBe('Took over 3 users: ann, bob, cyd\n')
+  const { stdout, stderr } = await run([...FIRST, ...SECOND])
+  expect(stdout).toBe('Took over 2 users: ann, dörte\n')
+  expect(stderr).toMatch(/^bob was removed at the source, but can log in here.*\ncyd was removed/)
+})
