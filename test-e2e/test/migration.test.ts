@@ -1,13 +1,13 @@
 // Topics, groups, rules and users move here from Apache Kafka. Needs Java and Kafka's jars.
 import { execFile } from 'node:child_process'
-import { readdirSync, writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { type Client, createClient, text } from '@millrace/client'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { hasKafka, kafkaTool } from '../src/cluster/clients/kafka-tools.ts'
-import { apacheKafka, MAIN } from '../src/cluster/node-program.ts'
+import { hasKafka } from '../src/cluster/clients/kafka-tools.ts'
+import { apacheKafka, MAIN, pathWithMillrace } from '../src/cluster/node-program.ts'
 import { ProcessCluster } from '../src/cluster/process-cluster.ts'
 
 const SOURCE = [
@@ -17,7 +17,11 @@ const SOURCE = [
   'group.initial.rebalance.delay.ms=0',
   'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',
   'super.users=User:ANONYMOUS',
+  'metadata.log.max.record.bytes.between.snapshots=2000',
 ]
+const PAGE = join(import.meta.dirname, '../../docs/migration.md')
+/** Tells a hang, and nothing about speed. */
+const PATIENT = { timeout: 120_000, interval: 500 }
 const run = promisify(execFile)
 
 describe.skipIf(!hasKafka)('from Apache Kafka', () => {
@@ -67,7 +71,7 @@ describe.skipIf(!hasKafka)('from Apache Kafka', () => {
     return stdout
   }
 
-  it('topics come with their transactions, compaction and groups', async () => {
+  it('topics come with their transactions, compaction and groups, and new records go back', async () => {
     await source.admin.createTopics([
       { name: 'payments', partitions: 2, replicationFactor: 1 },
       { name: 'prices', replicationFactor: 1, configs: { 'cleanup.policy': 'compact', 'segment.ms': '100' } },
@@ -85,14 +89,15 @@ describe.skipIf(!hasKafka)('from Apache Kafka', () => {
           if (isAborted) throw new Error('no')
         })
         .catch(() => undefined)
+    // A transaction has ended for its producer before its markers are written.
+    const places = [0, 1].map((partition) => ({ topic: 'payments', partition }))
+    await expect.poll(() => source.admin.partitionOffsets(places, 'last-stable'), PATIENT).toEqual([6, 6])
     await source.producer().sendAll(['1', '2', '3'].map((value) => ({ topic: 'prices', key: 'apple', value })))
     await source.admin.groups.alterOffsets('billing', [{ topic: 'payments', partition: 0, offset: 2 }])
 
     expect(await millrace('migrate', 'start', '--from', from)).toBe('2 copies created, 0 there already.\n')
     const status = (): Promise<string> => millrace('migrate', 'status', '--from', from)
-    await expect
-      .poll(status, { timeout: 30_000 })
-      .toMatch(/payments +payments +2 +0 +in step\nprices +prices +1 +0 +in step/)
+    await expect.poll(status, PATIENT).toMatch(/payments +payments +2 +0 .*in step\nprices +prices +1 +0 .*in step/)
     expect(await millrace('migrate', 'verify', '--from', from)).toContain('all are the same')
     expect(await millrace('migrate', 'promote', '--from', from)).toContain('Promoted 2 topics. 1 group can go on here.')
 
@@ -107,26 +112,29 @@ describe.skipIf(!hasKafka)('from Apache Kafka', () => {
     expect(read).toEqual(['0 aborted: false', '4 aborted: false'])
     expect(await client.admin.groups.offsets('billing')).toMatchObject([{ partition: 0, offset: 2 }])
     await expect
-      .poll(() => client.admin.acls.list({ resourceType: 'topic' }), { timeout: 40_000 })
+      .poll(() => client.admin.acls.list({ resourceType: 'topic' }), PATIENT)
       .toMatchObject([{ resourceName: 'prices', principal: 'User:alice' }])
+
+    await target.send('prices', [{ key: 'pear', value: '4' }])
+    await target.send('prices', [{ key: 'plum', value: '5' }])
+    expect(await millrace('migrate', 'back', '--from', from)).toContain('2 records went back.')
+    expect(await millrace('migrate', 'verify', '--from', from)).toContain('all are the same')
+    expect(await source.admin.offsets('prices', 0)).toMatchObject({ latest: 5 })
   })
 
-  it('users keep their passwords', async () => {
-    const change = ['--alter', '--add-config', 'SCRAM-SHA-256=[iterations=8192,password=alice-secret]']
-    const user = ['--entity-type', 'users', '--entity-name', 'alice']
-    expect(
-      await kafkaTool('configs', ['--bootstrap-server', kafka.bootstrap.join(), ...change, ...user]),
-    ).toMatchObject({ status: 0 })
-    const log = join(kafka.node(1).data, '__cluster_metadata-0')
-    const files = readdirSync(log).filter((name) => name.endsWith('.log'))
-    const dump = await kafkaTool('dump-log', [
-      '--cluster-metadata-decoder',
-      '--files',
-      files.map((name) => join(log, name)).join(),
-    ])
-    const file = join(kafka.folder, 'users.txt')
-    writeFileSync(file, dump.out)
-    expect(await millrace('user', 'import', file)).toBe('Took over 1 user: alice\n')
+  it('users keep their passwords by the commands of the manual', async () => {
+    const { scram } = source.admin
+    const mechanism = 'SCRAM-SHA-256'
+    await scram.set(['alice', 'bob'].map((user) => ({ user, mechanism, password: 'first-secret' })))
+    await scram.set([{ user: 'alice', mechanism, password: 'alice-secret', iterations: 8_192 }])
+    await scram.delete([{ user: 'bob', mechanism }])
+    const [, commands = ''] =
+      /```sh\ncd \/var\/kafka\/(__cluster_metadata-0\n[^`]*)```/.exec(readFileSync(PAGE, 'utf8')) ?? []
+    const tool = 'exec java -XX:TieredStopAtLevel=1 -cp "$KAFKA_LIBS/*" org.apache.kafka.tools.DumpLogSegments "$@"'
+    writeFileSync(join(kafka.folder, 'kafka-dump-log.sh'), `#!/bin/sh\n${tool}\n`, { mode: 0o755 })
+    const script = `cd ${kafka.node(1).data}/${commands.trim()} --command-config ${to}`
+    const env = { ...process.env, PATH: pathWithMillrace(kafka.folder) }
+    expect((await run('bash', ['-ec', script], { env })).stdout).toBe('Took over 1 user: alice\n')
     const { bootstrap, authority } = target
     const login = (password: string): Client =>
       createClient({

@@ -36,7 +36,11 @@ function migrate(...args: string[]): Promise<Ended> {
 }
 
 it.for(['verify', 'promote', 'back'])('%s fails in a cluster without copies', async (command) => {
-  expect(await migrate(command)).toMatchObject({ code: 1, stdout: '', stderr: expect.stringContaining('No topic here') })
+  expect(await migrate(command)).toMatchObject({
+    code: 1,
+    stdout: '',
+    stderr: expect.stringContaining('No topic here'),
+  })
 })
 
 it('moves topics and groups, verifies them, and brings new records back', async () => {
@@ -54,7 +58,9 @@ it('moves topics and groups, verifies them, and brings new records back', async 
   await source.client.admin.groups.alterOffsets('billing', [{ topic: 'orders', partition: 0, offset: 5 }])
 
   expect((await migrate('plan')).stdout).toMatch(/^2 topics, 3 partitions, .*\n/)
-  expect((await migrate('plan', '--prefix', 'eu.', 'ord*')).stderr).toBe("Next: millrace migrate start --prefix eu. 'ord*'\n")
+  expect((await migrate('plan', '--prefix', 'eu.', 'ord*')).stderr).toBe(
+    "Next: millrace migrate start --prefix eu. 'ord*'\n",
+  )
   expect((await migrate('plan', '--json', 'orders', 'ordres')).code).toBe(1)
   expect((await migrate('start')).stdout).toBe('2 copies created, 0 there already.\n')
   expect((await migrate('start', 'ord*')).stdout).toBe('0 copies created, 1 there already.\n')
@@ -77,7 +83,9 @@ it('moves topics and groups, verifies them, and brings new records back', async 
   expect(read).not.toContain('0/4')
 
   await target.send('orders', [{ value: 'new', partition: 1 }])
-  expect(jsonLines(await migrate('back', '--json'))).toEqual([{ records: 1, groups: ['billing'], reading: [], problems: [] }])
+  expect(jsonLines(await migrate('back', '--json'))).toEqual([
+    { records: 1, groups: ['billing'], reading: [], problems: [] },
+  ])
   expect(await source.client.admin.offsets('orders', 1)).toEqual({ earliest: 0, latest: 21 })
   expect((await migrate('verify', 'orders')).code).toBe(0)
 })

@@ -16,7 +16,9 @@ const set = (name: string, iterations = 4_096): string =>
 const remove = (name: string): string =>
   `payload: {"type":"REMOVE_USER_SCRAM_CREDENTIAL_RECORD","version":0,"data":{"name":"${name}","mechanism":1}}`
 const lines = (start: number, records: readonly string[]): string[] =>
-  records.map((one, at) => `| offset: ${start + at} CreateTime: 1 keySize: -1 valueSize: 8 sequence: -1 headerKeys: [] ${one}`)
+  records.map(
+    (one, at) => `| offset: ${start + at} CreateTime: 1 keySize: -1 valueSize: 8 sequence: -1 headerKeys: [] ${one}`,
+  )
 const segment = (start: number, ...records: string[]): string[] => [
   `Dumping ${start}.log`,
   `Log starting offset: ${start}`,
@@ -74,7 +76,8 @@ it.for([
 
 it('a second import names the users that the source has removed since the first', async () => {
   await using cluster = await createTestCluster()
-  const run = (text: readonly string[]) => runHere(['user', 'import', saved(text.join('\n')), '-b', cluster.bootstrap.join()])
+  const run = (text: readonly string[]) =>
+    runHere(['user', 'import', saved(text.join('\n')), '-b', cluster.bootstrap.join()])
   expect((await run(FIRST)).stdout).toBe('Took over 3 users: ann, bob, cyd\n')
   const { stdout, stderr } = await run([...FIRST, ...SECOND])
   expect(stdout).toBe('Took over 2 users: ann, dörte\n')

@@ -73,23 +73,26 @@ test.for([
   ['fewer', ['b=forgotten'], 1],
   ['as many', ['b=forgotten', 'c=forgotten'], 2],
   ['the same values at other times in', [record('b=2', { timestamp: 5 })], 1],
-] as const)('neither records nor offsets go back to a source that has got %s records meanwhile', async ([, got, at]) => {
-  await using sites = await Sites.create()
-  await sites.write('both', 'a=1')
-  await sites.link('promoted')
-  await sites.write('source', ...got)
-  await sites.write('target', 'b=2', 'c=3')
-  await moveGroup(sites, 3)
-  expect(await back(sites)).toMatchObject({
-    records: 0,
-    groups: [],
-    problems: [
-      `orders-0: the two sides have gone apart: offset ${at} is not the same record`,
-      'group billing: the source keeps its own offsets for orders-0',
-    ],
-  })
-  expect(await sites.source.admin.groups.offsets('billing')).toEqual([])
-})
+] as const)(
+  'neither records nor offsets go back to a source that has got %s records meanwhile',
+  async ([, got, at]) => {
+    await using sites = await Sites.create()
+    await sites.write('both', 'a=1')
+    await sites.link('promoted')
+    await sites.write('source', ...got)
+    await sites.write('target', 'b=2', 'c=3')
+    await moveGroup(sites, 3)
+    expect(await back(sites)).toMatchObject({
+      records: 0,
+      groups: [],
+      problems: [
+        `orders-0: the two sides have gone apart: offset ${at} is not the same record`,
+        'group billing: the source keeps its own offsets for orders-0',
+      ],
+    })
+    expect(await sites.source.admin.groups.offsets('billing')).toEqual([])
+  },
+)
 
 test('a transaction of a forgotten producer at the source is noticed', async () => {
   await using sites = await Sites.create()

@@ -60,7 +60,12 @@ export const ORDERS = { topic: 'orders', partition: 0 }
 
 export function record(text: string, more: Partial<NewRecord> = {}): NewRecord {
   const [key = '', value = ''] = text.split('=')
-  return { timestamp: 1_700_000_000_000, key: Buffer.from(key), value: value === '' ? null : Buffer.from(value), ...more }
+  return {
+    timestamp: 1_700_000_000_000,
+    key: Buffer.from(key),
+    value: value === '' ? null : Buffer.from(value),
+    ...more,
+  }
 }
 
 /** The client, but something happens before each call of one of its admin's functions. */

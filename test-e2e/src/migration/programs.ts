@@ -2,144 +2,175 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { createClient } from '@millrace/client'
 import { Kafka, logLevel } from 'kafkajs'
 
 export const KINDS = ['java', 'librdkafka', 'kafkajs'] as const
 export type Kind = (typeof KINDS)[number]
 
+export const TOPIC = 'orders'
+export const PARTITIONS = 6
+/** A value is an id, a space, and this. */
+export const PADDING = 'x'.repeat(200)
+
 const JAVA = ['-Xmx256m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-cp', `${process.env['KAFKA_LIBS'] ?? ''}/*`]
 const WRITE_MS = 20
-const END_MS = 60_000
+const END_MS = 120_000
+/** The manual asks for so much patience of kafkajs. */
+const RETRY = { retries: 300, maxRetryTime: 1_000 }
 
-/** A program that runs until it is stopped. Then it has written or committed everything. */
-export interface Running {
-  stop(): Promise<void>
+export function idOf(value: string): string {
+  return value.slice(0, value.indexOf(' '))
 }
 
-/** Writes numbered lines into a topic, and goes on with the next number after it was started again. */
-export class Writer {
+/** A program that can be stopped, and started again with another cluster. */
+class Program {
   readonly kind: Kind
-  sent = 0
-  private readonly topic: string
+  /** Of the records that it has written or read, in all its runs. */
+  readonly ids: string[] = []
+  protected end: () => Promise<void> = async () => undefined
+  private child: ChildProcessWithoutNullStreams | null = null
 
-  constructor(kind: Kind, topic: string) {
+  constructor(kind: Kind) {
     this.kind = kind
-    this.topic = topic
+    process.once('exit', () => this.kill())
   }
 
-  async start(bootstrap: readonly string[]): Promise<Running> {
+  /** Resolves when it has written or committed everything. */
+  async stop(): Promise<void> {
+    const timeout = once(AbortSignal.timeout(END_MS), 'abort').then(() => {
+      throw new Error(`a program with the client of ${this.kind} does not end`)
+    })
+    await Promise.race([this.end(), timeout])
+  }
+
+  /** For a run that has failed. */
+  kill(): void {
+    this.child?.kill('SIGKILL')
+  }
+
+  /** `ended` has the exit code, and the last of the error output. */
+  protected spawn(command: string, args: readonly string[]) {
+    const child = (this.child = spawn(command, args))
+    let errors = ''
+    child.stderr.on('data', (chunk: Buffer) => (errors = `${errors}${chunk.toString()}`.slice(-2_000)))
+    child.stdin.on('error', () => undefined)
+    return { child, ended: once(child, 'close').then(([code]) => ({ code: code as number | null, errors })) }
+  }
+}
+
+/** Writes numbered records as an idempotent producer, and goes on with the next number after it was started again. */
+export class Writer extends Program {
+  async start(bootstrap: readonly string[]): Promise<void> {
     if (this.kind === 'kafkajs') return this.startKafkajs(bootstrap)
-    const child = spawn(...this.command(bootstrap.join()))
-    const ended = watched(child)
+    const { child, ended } = this.spawn(...this.command(bootstrap.join()))
     const timer = setInterval(() => child.stdin.write(`${this.next()}\n`), WRITE_MS)
-    return {
-      stop: async () => {
-        clearInterval(timer)
-        child.stdin.end()
-        await inTime(ended)
-      },
+    this.end = async () => {
+      clearInterval(timer)
+      child.stdin.end()
+      const { code, errors } = await ended
+      if (code !== 0) throw new Error(`the producer of ${this.kind} ended with exit code ${code}: ${errors}`)
     }
   }
 
   private next(): string {
-    return `${this.kind}-${++this.sent}`
+    const id = `${this.kind}-${this.ids.length + 1}`
+    this.ids.push(id)
+    return `${id} ${PADDING}`
   }
 
   private command(bootstrap: string): [string, string[]] {
+    // Without -E kcat ends when it has lost its connections, which librdkafka would open again.
     if (this.kind === 'librdkafka')
-      return ['kcat', ['-P', '-b', bootstrap, '-t', this.topic, '-X', 'acks=all', '-X', 'enable.idempotence=true']]
-    const properties = ['--command-property', 'acks=all', '--command-property', 'linger.ms=5']
-    const tool = ['org.apache.kafka.tools.ConsoleProducer', '--bootstrap-server', bootstrap, '--topic', this.topic]
-    return ['java', [...JAVA, ...tool, ...properties]]
+      return ['kcat', ['-P', '-E', '-b', bootstrap, '-t', TOPIC, '-X', 'enable.idempotence=true']]
+    // The tool gives up after three tries, unlike the producer in a program.
+    const settings = ['acks=all', 'linger.ms=5', 'retries=2147483647', 'request.timeout.ms=30000']
+    const tool = ['org.apache.kafka.tools.ConsoleProducer', '--bootstrap-server', bootstrap, '--topic', TOPIC]
+    return ['java', [...JAVA, ...tool, ...settings.flatMap((one) => ['--command-property', one])]]
   }
 
-  private async startKafkajs(bootstrap: readonly string[]): Promise<Running> {
-    const producer = new Kafka({ brokers: [...bootstrap], logLevel: logLevel.NOTHING }).producer({
-      retry: { retries: 50, maxRetryTime: 1_000 },
-    })
-    await producer.connect()
+  private async startKafkajs(bootstrap: readonly string[]): Promise<void> {
+    const kafka = new Kafka({ brokers: [...bootstrap], logLevel: logLevel.NOTHING, retry: RETRY })
+    const producer = kafka.producer({ idempotent: true, maxInFlightRequests: 1, retry: RETRY })
     const over = new AbortController()
     const writing = (async () => {
+      await producer.connect()
       while (!over.signal.aborted) {
-        await producer.send({ topic: this.topic, acks: -1, messages: [{ value: this.next() }] })
-        await new Promise((resolve) => void setTimeout(resolve, WRITE_MS))
+        // It would choose another partition for each try.
+        await producer.send({
+          topic: TOPIC,
+          messages: [{ partition: this.ids.length % PARTITIONS, value: this.next() }],
+        })
+        await sleep(WRITE_MS)
       }
     })()
-    return {
-      stop: async () => {
-        over.abort()
-        await writing
-        await producer.disconnect()
-      },
+    // It is thrown at the stop.
+    writing.catch(() => undefined)
+    this.end = async () => {
+      over.abort()
+      await writing
+      await producer.disconnect()
     }
   }
 }
 
-/** Reads a topic as the only member of a group, and remembers every line. */
-export class Reader {
-  readonly kind: Kind
-  readonly group: string
-  readonly lines: string[] = []
-  /** kcat drops the record that it is about to print when it is stopped. */
-  readonly mayDrop: number
-  private readonly topic: string
+/** Reads the topic as the only member of a group. */
+export class Reader extends Program {
+  readonly group = `readers-${this.kind}`
+  /** For each partition the offset after the last record that kcat has printed. */
+  private readonly printed = new Map<number, number>()
 
-  constructor(kind: Kind, topic: string) {
-    this.kind = kind
-    this.topic = topic
-    this.group = `readers-${kind}`
-    this.mayDrop = kind === 'librdkafka' ? 1 : 0
-  }
-
-  async start(bootstrap: readonly string[]): Promise<Running> {
+  async start(bootstrap: readonly string[]): Promise<void> {
     if (this.kind === 'kafkajs') return this.startKafkajs(bootstrap)
-    const child = spawn(...this.command(bootstrap.join()))
-    const ended = watched(child)
-    createInterface({ input: child.stdout }).on('line', (line) => this.lines.push(line))
-    return {
-      stop: async () => {
-        child.kill('SIGTERM')
-        await inTime(ended.catch(() => undefined))
-      },
+    const { child, ended } = this.spawn(...this.command(bootstrap.join()))
+    createInterface({ input: child.stdout }).on('line', (line) => this.heard(line))
+    this.end = async () => {
+      if (child.exitCode !== null) throw new Error(`the consumer of ${this.kind} has ended: ${(await ended).errors}`)
+      child.kill('SIGTERM')
+      await ended
+      if (this.kind === 'librdkafka') await this.takeBackUnprinted(bootstrap)
     }
   }
 
+  private heard(line: string): void {
+    if (this.kind === 'java') return void this.ids.push(idOf(line))
+    const [id = '', , partition, offset] = line.split(' ')
+    this.ids.push(id)
+    this.printed.set(Number(partition), Number(offset) + 1)
+  }
+
+  /**
+   * kcat commits the record that it gets at the moment of a signal, but does not print it. That one is taken back in the cluster that kcat has just left, so the
+   * group must still read it in the next.
+   */
+  private async takeBackUnprinted(bootstrap: readonly string[]): Promise<void> {
+    await using client = createClient({ bootstrap: [...bootstrap] })
+    const { groups } = client.admin
+    const found = (await groups.offsets(this.group)).find(
+      ({ partition, offset }) => offset === (this.printed.get(partition) ?? 0) + 1,
+    )
+    if (found !== undefined)
+      await groups.alterOffsets(this.group, [{ topic: TOPIC, partition: found.partition, offset: found.offset - 1 }])
+  }
+
   private command(bootstrap: string): [string, string[]] {
-    const { group, topic } = this
+    const { group } = this
+    const output = ['-u', '-q', '-E', '-f', String.raw`%s %p %o\n`]
     if (this.kind === 'librdkafka')
-      return ['kcat', ['-G', group, '-b', bootstrap, '-u', '-q', '-X', 'auto.offset.reset=earliest', topic]]
-    const tool = ['org.apache.kafka.tools.consumer.ConsoleConsumer', '--bootstrap-server', bootstrap, '--topic', topic]
+      return ['kcat', ['-G', group, '-b', bootstrap, ...output, '-X', 'auto.offset.reset=earliest', TOPIC]]
+    const tool = ['org.apache.kafka.tools.consumer.ConsoleConsumer', '--bootstrap-server', bootstrap, '--topic', TOPIC]
     return ['java', [...JAVA, ...tool, '--group', group, '--from-beginning']]
   }
 
-  private async startKafkajs(bootstrap: readonly string[]): Promise<Running> {
-    const consumer = new Kafka({ brokers: [...bootstrap], logLevel: logLevel.NOTHING }).consumer({
-      groupId: this.group,
-    })
+  private async startKafkajs(bootstrap: readonly string[]): Promise<void> {
+    const kafka = new Kafka({ brokers: [...bootstrap], logLevel: logLevel.NOTHING, retry: RETRY })
+    const consumer = kafka.consumer({ groupId: this.group, retry: RETRY })
     await consumer.connect()
-    await consumer.subscribe({ topic: this.topic, fromBeginning: true })
-    await consumer.run({ eachMessage: async ({ message }) => void this.lines.push(message.value?.toString() ?? '') })
-    return { stop: () => consumer.disconnect() }
+    await consumer.subscribe({ topic: TOPIC, fromBeginning: true })
+    await consumer.run({
+      eachMessage: async ({ message }) => void this.ids.push(idOf(message.value?.toString() ?? '')),
+    })
+    this.end = () => consumer.disconnect()
   }
-}
-
-/** Resolves when the process has ended well. */
-function watched(child: ChildProcessWithoutNullStreams): Promise<void> {
-  let errors = ''
-  child.stderr.on('data', (chunk: Buffer) => (errors = `${errors}${chunk.toString()}`.slice(-2_000)))
-  child.stdin.on('error', () => undefined)
-  const ended = once(child, 'close').then(([code]) => {
-    if (code !== 0) throw new Error(`${child.spawnargs[0]} ended with exit code ${code}: ${errors}`)
-  })
-  ended.catch(() => undefined)
-  return ended
-}
-
-/** Rejects if a program that was stopped does not end. */
-async function inTime(ended: Promise<void>): Promise<void> {
-  const late = AbortSignal.timeout(END_MS)
-  const timeout = once(late, 'abort').then(() => {
-    throw new Error('a program does not end')
-  })
-  await Promise.race([ended, timeout])
 }

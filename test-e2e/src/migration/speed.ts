@@ -6,71 +6,74 @@ import { type Client, createClient } from '@millrace/client'
 import { startMove } from '../../../packages/mirror/src/index.ts'
 import { apacheKafka } from '../cluster/node-program.ts'
 import { cpuMs } from '../cluster/proc.ts'
-import { ProcessCluster } from '../cluster/process-cluster.ts'
+import type { ProcessCluster } from '../cluster/process-cluster.ts'
 import { produce } from '../versus/load.ts'
+import { startClusters } from './clusters.ts'
 
 const TOPIC = 'orders'
 const BYTES = 1_000
-const LOOK_MS = 200
+const LOOK_MS = 50
 const LONGEST_MS = 900_000
-const ONE_NODE = [
-  'offsets.topic.replication.factor=1',
-  'transaction.state.log.replication.factor=1',
-  'transaction.state.log.min.isr=1',
-]
+const SEND_MS = 1
+const QUIET_MS = 10_000
 
-interface Copied {
-  readonly seconds: number
-  /** Processor time of everything that copies: the nodes, and MirrorMaker. */
-  readonly cpuSeconds: number
-  /** How long clients of another topic waited meanwhile, and without a copy. */
+/** How long a producer of another topic waits for its acknowledgements. */
+interface Waits {
   readonly medianMs: number
   readonly worstMs: number
 }
 
-/** Copies a topic of Apache Kafka into three nodes, once by MirrorMaker 2 and once by Millrace itself, while a producer writes to another topic. */
-export async function compareSpeed(records: number, say: (text: string) => void): Promise<boolean> {
-  const source = await ProcessCluster.start(1, ONE_NODE, apacheKafka())
-  const file = join(source.folder, 'source.properties')
-  writeFileSync(file, `bootstrap.servers=${source.bootstrap.join()}\n`)
-  const target = await ProcessCluster.start(3, [`migration.source.config=${file}`])
-  try {
-    await using theirs = createClient({ bootstrap: source.bootstrap })
-    await using own = createClient({ bootstrap: target.bootstrap })
-    await theirs.admin.createTopic({ name: TOPIC, partitions: 6, replicationFactor: 1 })
-    await own.admin.createTopic({ name: 'busy', partitions: 6 })
-    await produce({ bootstrap: source.bootstrap }, { topic: TOPIC, records, recordBytes: BYTES, rate: null })
-    const quiet = await latency(target, 10)
-    say(`without a copy: median ${quiet.medianMs} ms, 99 % ${quiet.worstMs} ms`)
-    const mine = await measured({ target, records, topic: `copy.${TOPIC}`, own, others: () => 0 }, async () => {
-      await startMove(theirs, own, { topics: [TOPIC], prefix: 'copy.' })
-    })
-    tell('Millrace', mine, records, say)
-    const mirrorMaker = startMirrorMaker(source, target)
-    try {
-      const others = (): number => cpuMs(mirrorMaker.pid as number)
-      const parts = { target, records, topic: `source.${TOPIC}`, own, others }
-      tell('MirrorMaker 2', await measured(parts, async () => undefined), records, say)
-    } finally {
-      mirrorMaker.kill('SIGKILL')
-    }
-    return true
-  } finally {
-    await Promise.all([source.stop(), target.stop()])
-  }
+/** All but `startSeconds` is measured from the first copied record to the last. */
+interface Copied extends Waits {
+  readonly startSeconds: number
+  readonly seconds: number
+  readonly records: number
+  /** Processor time of the nodes, which also serve the other producer, and of MirrorMaker. */
+  readonly cpuSeconds: number
 }
 
-function tell(
-  who: string,
-  { seconds, cpuSeconds, medianMs, worstMs }: Copied,
-  records: number,
+/** Copies a topic of Apache Kafka into Millrace, once by MirrorMaker 2 and once by Millrace itself, while a producer writes to another topic. */
+export async function compareSpeed(
+  { records, nodes }: { readonly records: number; readonly nodes: number },
   say: (text: string) => void,
-): void {
+): Promise<boolean> {
+  await using clusters = await startClusters({ sourceNodes: 1, targetNodes: nodes, program: apacheKafka() })
+  const { source, target } = clusters
+  await using theirs = createClient({ bootstrap: source.bootstrap })
+  await using own = createClient({ bootstrap: target.bootstrap })
+  await theirs.admin.createTopic({ name: TOPIC, partitions: 6, replicationFactor: 1 })
+  await own.admin.createTopic({ name: 'busy', partitions: 6 })
+  await produce({ bootstrap: source.bootstrap }, { topic: TOPIC, records, recordBytes: BYTES, rate: null })
+  // The first time warms the nodes up.
+  await waitsDuring(own, () => sleep(QUIET_MS))
+  const quiet = await waitsDuring(own, () => sleep(QUIET_MS))
+  say(`without a copy: ${waitsText(quiet)}`)
+  const mine = await measured({ target, records, topic: `copy.${TOPIC}`, own, others: () => 0 }, async () => {
+    await startMove(theirs, own, { topics: [TOPIC], prefix: 'copy.' })
+  })
+  say(`Millrace: ${copiedText(mine)}`)
+  const mirrorMaker = startMirrorMaker(source, target)
+  process.once('exit', () => mirrorMaker.kill('SIGKILL'))
+  try {
+    const others = (): number => cpuMs(mirrorMaker.pid as number)
+    const parts = { target, records, topic: `source.${TOPIC}`, own, others }
+    say(`MirrorMaker 2: ${copiedText(await measured(parts, async () => undefined))}`)
+  } finally {
+    mirrorMaker.kill('SIGKILL')
+  }
+  return true
+}
+
+function copiedText(copied: Copied): string {
+  const { startSeconds, seconds, records, cpuSeconds } = copied
   const speed = ((records * BYTES) / 1e6 / seconds).toFixed(1)
   const cost = ((cpuSeconds * 1e9) / (records * BYTES)).toFixed(1)
-  say(
-    `${who}: ${speed} MB/s, ${cost} processor seconds for each GB; other clients meanwhile: median ${medianMs} ms, 99 % ${worstMs} ms`,
-  )
+  const times = `first record after ${startSeconds.toFixed(1)} s, then ${speed} MB/s for ${seconds.toFixed(1)} s`
+  return `${times}, ${cost} processor seconds for each GB; ${waitsText(copied)}`
+}
+
+function waitsText({ medianMs, worstMs }: Waits): string {
+  return `another producer waits ${medianMs.toFixed(1)} ms in the median, ${worstMs.toFixed(1)} ms at 99 %`
 }
 
 interface MeasuredParts {
@@ -87,16 +90,25 @@ async function measured(
   begin: () => Promise<void>,
 ): Promise<Copied> {
   const cpu = (): number => target.nodes.reduce((sum, { pid }) => sum + cpuMs(pid), 0) + others()
-  const [startMs, beforeMs] = [performance.now(), cpu()]
-  await begin()
-  const busy = latency(target, 10)
-  while ((await copiedOf(own, topic)) < records) {
-    if (performance.now() - startMs > LONGEST_MS) throw new Error(`${topic} was not copied in time`)
-    await sleep(LOOK_MS)
+  const copied = async (least: number): Promise<number> => {
+    for (const endMs = performance.now() + LONGEST_MS; performance.now() < endMs; await sleep(LOOK_MS)) {
+      const count = await copiedOf(own, topic)
+      if (count >= least) return count
+    }
+    throw new Error(`${topic} was not copied in time`)
   }
-  const [seconds, cpuSeconds] = [(performance.now() - startMs) / 1_000, (cpu() - beforeMs) / 1_000]
-  const { medianMs, worstMs } = await busy
-  return { seconds, cpuSeconds, medianMs, worstMs }
+  const beganMs = performance.now()
+  await begin()
+  const early = await copied(1)
+  if (early >= records) throw new Error('the copy is too short to be measured: give more --records')
+  const [firstMs, beforeMs] = [performance.now(), cpu()]
+  const figures = { startSeconds: (firstMs - beganMs) / 1_000, records: records - early, seconds: 0, cpuSeconds: 0 }
+  const waits = await waitsDuring(own, async () => {
+    await copied(records)
+    figures.seconds = (performance.now() - firstMs) / 1_000
+    figures.cpuSeconds = (cpu() - beforeMs) / 1_000
+  })
+  return { ...figures, ...waits }
 }
 
 async function copiedOf({ admin }: Client, topic: string): Promise<number> {
@@ -105,8 +117,18 @@ async function copiedOf({ admin }: Client, topic: string): Promise<number> {
   return ends.reduce<number>((sum, end) => sum + (end ?? 0), 0)
 }
 
-function latency({ bootstrap }: ProcessCluster, seconds: number): ReturnType<typeof produce> {
-  return produce({ bootstrap }, { topic: 'busy', records: 1_000 * seconds, recordBytes: 100, rate: 1_000 })
+/** Sends about 1,000 records a second as long as `work` takes. */
+async function waitsDuring(client: Client, work: () => Promise<unknown>): Promise<Waits> {
+  await using producer = client.producer({ lingerMs: 0 })
+  const sent: Promise<number>[] = []
+  const timer = setInterval(() => {
+    const sentMs = performance.now()
+    sent.push(producer.send({ topic: 'busy', value: 'x'.repeat(100) }).then(() => performance.now() - sentMs))
+  }, SEND_MS)
+  await work().finally(() => clearInterval(timer))
+  const waits = (await Promise.all(sent)).toSorted((one, other) => one - other)
+  const at = (share: number): number => waits[Math.floor(waits.length * share)] ?? Number.NaN
+  return { medianMs: at(0.5), worstMs: at(0.99) }
 }
 
 function startMirrorMaker(source: ProcessCluster, target: ProcessCluster): ReturnType<typeof spawn> {
@@ -119,7 +141,7 @@ function startMirrorMaker(source: ProcessCluster, target: ProcessCluster): Retur
     `source->target.topics=${TOPIC}`,
     'source->target.sync.topic.acls.enabled=false',
     'tasks.max=6',
-    'replication.factor=3',
+    `replication.factor=${Math.min(3, target.nodes.length)}`,
     ...['offset-syncs', 'heartbeats', 'checkpoints'].map((name) => `${name}.topic.replication.factor=1`),
     ...['offset', 'status', 'config'].map((name) => `${name}.storage.replication.factor=1`),
     'target.producer.acks=all',

@@ -52,7 +52,9 @@ export function leadersViews(nodes: readonly NodeView[]): (topic: MovedTopic) =>
       isInStep: isKnown && copies.every(({ state }) => state === 'in step'),
       missing: isKnown ? missing : null,
       behindMs: isKnown ? copies.reduce((most, one) => Math.max(most, one.behindMs), 0) : null,
-      problems: copies.flatMap(({ partition, problem }) => (problem === null ? [] : `${name}-${partition}: ${problem}`)),
+      problems: copies.flatMap(({ partition, problem }) =>
+        problem === null ? [] : `${name}-${partition}: ${problem}`,
+      ),
     }
   }
 }

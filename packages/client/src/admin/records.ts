@@ -104,13 +104,19 @@ export function deleteRecords(
 const ProduceByNameApi = upTo(12, ProduceApi)
 
 /** Writes a batch as it is. Resolves with the offset of its first record, when all in-sync replicas have it. */
-export function writeBatch(call: AdminCall, place: TopicPartition, batch: Uint8Array): Promise<readonly Outcome<number>[]> {
+export function writeBatch(
+  call: AdminCall,
+  place: TopicPartition,
+  batch: Uint8Array,
+): Promise<readonly Outcome<number>[]> {
   return atLeaders(call, 'batch', [place], async (connection) => {
     const { responses } = await connection.send(ProduceByNameApi, {
       transactionalId: null,
       acks: -1,
       timeoutMs: call.requestTimeoutMs,
-      topicData: [{ name: place.topic, topicId: ZERO_UUID, partitionData: [{ index: place.partition, records: batch }] }],
+      topicData: [
+        { name: place.topic, topicId: ZERO_UUID, partitionData: [{ index: place.partition, records: batch }] },
+      ],
     })
     const result = responses[0]?.partitionResponses[0]
     return [

@@ -108,7 +108,9 @@ class WayBack implements GoneBack {
       try {
         if (all instanceof Error) throw all
         // Consumers that choose their partitions themselves are no members. Only what they commit has a leader epoch.
-        const own = all.filter(({ topic, leaderEpoch }) => names.has(topic) && (hasHadMembers(group) || leaderEpoch >= 0))
+        const own = all.filter(
+          ({ topic, leaderEpoch }) => names.has(topic) && (hasHadMembers(group) || leaderEpoch >= 0),
+        )
         if (own.length === 0) continue
         if (hasMembers(group)) this.reading.push(groupId)
         else await this.returnOffsets(groupId, own, names)
@@ -118,7 +120,11 @@ class WayBack implements GoneBack {
     }
   }
 
-  private async returnOffsets(group: string, own: readonly NewOffset[], names: ReadonlyMap<string, string>): Promise<void> {
+  private async returnOffsets(
+    group: string,
+    own: readonly NewOffset[],
+    names: ReadonlyMap<string, string>,
+  ): Promise<void> {
     const { groups } = this.parts.source.admin
     const there = new Map((await groups.offsets(group)).map((one) => [`${one.topic}/${one.partition}`, one.offset]))
     const left: string[] = []

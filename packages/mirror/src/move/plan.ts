@@ -42,8 +42,13 @@ export async function planMove(
   const seconds = bytes === null ? null : Math.ceil(bytes / (BYTES_PER_SECOND * Math.max(1, brokers.length)))
   const notes = [
     ...withoutTopics(topics, unknown),
-    ...(ids.down ?? []).map(({ id }) => attend(`Broker ${id} is down, so its settings and disks were not looked at.`, 'Start it.')),
-    ...(await withoutSource(target, (ids.up ?? []).map(({ id }) => id))),
+    ...(ids.down ?? []).map(({ id }) =>
+      attend(`Broker ${id} is down, so its settings and disks were not looked at.`, 'Start it.'),
+    ),
+    ...(await withoutSource(
+      target,
+      (ids.up ?? []).map(({ id }) => id),
+    )),
     ...(await takenNames(target, topics, prefix)),
     ...(await oldFormats(source, topics)),
     ...withoutRoom(bytes, await roomOf(target), topics),
@@ -86,7 +91,11 @@ async function roomOf({ admin }: Client): Promise<number | null> {
   return free.length === 0 ? null : free.reduce((sum, one) => sum + one, 0)
 }
 
-function withoutRoom(bytes: number | null, room: number | null, topics: readonly TopicWithSettings[]): readonly PlanNote[] {
+function withoutRoom(
+  bytes: number | null,
+  room: number | null,
+  topics: readonly TopicWithSettings[],
+): readonly PlanNote[] {
   const replicas = mostReplicas(topics)
   if (bytes === null || room === null || bytes * replicas < room) return []
   const needed = Math.ceil((bytes * replicas) / 1e9)

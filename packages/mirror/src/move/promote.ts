@@ -112,10 +112,13 @@ async function obstacles({ source, target, topics }: Move, first: Ends, wait: Sl
   // A source that has lost records may have got as many new ones.
   const agree = await Promise.all(ends.map((now) => sides.agreeBefore(now, Math.min(now.own ?? 0, now.source ?? 0))))
   return ends.flatMap((now, at) => {
-    if (agree[at] === false) return [`${nameOf(now)}: the source has other records than the copy: delete the copy, and begin anew`]
+    if (agree[at] === false)
+      return [`${nameOf(now)}: the source has other records than the copy: delete the copy, and begin anew`]
     // After the promotion they would be here for ever.
     const hasDeleted = (ownStarts[at] ?? 0) < (starts[at] ?? 0)
-    return hasDeleted ? [`${nameOf(now)}: records that the source has deleted are still here; try again in a second`] : []
+    return hasDeleted
+      ? [`${nameOf(now)}: records that the source has deleted are still here; try again in a second`]
+      : []
   })
 }
 
@@ -123,7 +126,11 @@ async function obstacles({ source, target, topics }: Move, first: Ends, wait: Sl
 function endProblems(before: Ends, after: Ends, stable: readonly (number | null)[] = []): readonly string[] {
   const seen = new Map(before.ends.map((one) => [nameOf(one), one.source]))
   const problems = after.ends.flatMap((now, at) =>
-    problemOf(now, seen.get(nameOf(now)) ?? null, now.isOnlyHere || stable.length === 0 ? now.source : (stable[at] ?? null)),
+    problemOf(
+      now,
+      seen.get(nameOf(now)) ?? null,
+      now.isOnlyHere || stable.length === 0 ? now.source : (stable[at] ?? null),
+    ),
   )
   return [...orphanProblems(after), ...problems]
 }

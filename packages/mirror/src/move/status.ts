@@ -85,7 +85,8 @@ export async function groupProgress(
     )
     if (leads.length === 0) return []
     if (hasMembers(listing)) return [{ group, state: 'at the source' }]
-    if (leads.some(({ lead, isFollowed }) => lead > 0 && !isFollowed)) return [{ group, state: 'further at the source' }]
+    if (leads.some(({ lead, isFollowed }) => lead > 0 && !isFollowed))
+      return [{ group, state: 'further at the source' }]
     if (leads.some(({ lead, isFollowed }) => lead !== 0 && isFollowed)) return [{ group, state: 'copying' }]
     return [{ group, state: moved.has(group) ? 'moved' : 'ready' }]
   })

@@ -171,7 +171,10 @@ class Comparison {
 
 // oxlint-disable-next-line max-params -- a partition of a cluster, and a range in it.
 function committed(client: Client, place: TopicPartition, offset: number, to?: number): AsyncIterable<ConsumedRecord> {
-  return client.consumer({ assign: [{ ...place, from: { offset }, ...(to === undefined ? {} : { to }) }], until: 'end' })
+  return client.consumer({
+    assign: [{ ...place, from: { offset }, ...(to === undefined ? {} : { to }) }],
+    until: 'end',
+  })
 }
 
 function keyOf({ key }: ConsumedRecord): string {

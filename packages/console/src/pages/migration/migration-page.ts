@@ -130,7 +130,9 @@ function nextStep(copies: readonly Copy[], problems: readonly string[]): Markup 
   if (open.length === 0)
     return html`<p class="gap">To compare them with the source: <code>millrace migrate verify</code></p>`
   if (open.some(({ state }) => state === 'stopped'))
-    return html`<p class="gap">Delete the copies that have stopped, and begin anew: <code>millrace migrate start</code></p>`
+    return html`<p class="gap">
+      Delete the copies that have stopped, and begin anew: <code>millrace migrate start</code>
+    </p>`
   if (problems.length > 0 || open.some(({ state }) => state !== 'in step')) return null
   return html`<p class="gap">
     Next: move the consumers, give the producers the new address, and then <code>millrace migrate promote</code>

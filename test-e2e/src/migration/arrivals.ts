@@ -1,0 +1,47 @@
+import { type Client, text } from '@millrace/client'
+import { idOf, type Kind, TOPIC } from './programs.ts'
+
+/** Notes when the records of each writer can first be read, in whichever cluster. Their timestamps would only tell when they were made. */
+export class Arrivals implements AsyncDisposable {
+  private readonly seen = new Set<string>()
+  private readonly times = new Map<string, number[]>()
+  private readonly consumers
+  private readonly reading: Promise<unknown>
+
+  constructor(clients: readonly Client[]) {
+    this.consumers = clients.map((client) =>
+      client.consumer({ assign: [{ topic: TOPIC, from: 'latest' }], value: text }),
+    )
+    this.reading = Promise.all(
+      this.consumers.map(async (consumer) => {
+        for await (const { value } of consumer) this.note(idOf(value ?? ''))
+      }),
+    )
+    // It is thrown at the end.
+    this.reading.catch(() => undefined)
+  }
+
+  private note(id: string): void {
+    if (this.seen.has(id)) return
+    this.seen.add(id)
+    const kind = id.replace(/-\d+$/, '')
+    if (!this.times.has(kind)) this.times.set(kind, [])
+    this.times.get(kind)?.push(performance.now())
+  }
+
+  has(id: string): boolean {
+    return this.seen.has(id)
+  }
+
+  /** The longest time between two records of a writer, from the last one before this moment on. */
+  pauseSeconds(kind: Kind, sinceMs: number): number {
+    const times = this.times.get(kind) ?? []
+    const pauses = times.map((ms, at) => (ms < sinceMs ? 0 : ms - (times[at - 1] ?? sinceMs)))
+    return Math.round(pauses.reduce((most, one) => Math.max(most, one), 0) / 100) / 10
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.consumers.map((consumer) => consumer.close()))
+    await this.reading
+  }
+}
