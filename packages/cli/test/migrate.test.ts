@@ -28,7 +28,7 @@ afterAll(async () => {
 async function without(...args: string[]): Promise<Ended> {
   process.exitCode = undefined
   const ended = await runHere(['migrate', ...args, '-b', target.bootstrap.join()])
-  return { ...ended, code: ended.code || Number(process.exitCode ?? 0) }
+  return { ...ended, code: ended.code || (process.exitCode ?? 0) }
 }
 
 function migrate(...args: string[]): Promise<Ended> {

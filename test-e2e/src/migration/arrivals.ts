@@ -41,7 +41,7 @@ export class Arrivals implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all(this.consumers.map((consumer) => consumer.close()))
+    for (const consumer of this.consumers) consumer.close()
     await this.reading
   }
 }

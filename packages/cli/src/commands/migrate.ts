@@ -99,7 +99,10 @@ export async function promoteTopics(names: readonly string[], options: PromoteOp
     else if (promoted.length === 0) print(`${counted(topics.length, 'topic')} had been promoted before.\n`)
     else print(`Promoted ${counted(promoted.length, 'topic')}. ${counted(groups.length, 'group')} can go on here.\n`)
     if (left !== null) note(left)
-    if (problems.length > 0) return void (process.exitCode = 1)
+    if (problems.length > 0) {
+      process.exitCode = 1
+      return
+    }
     await warnOfGroups(source, target, topics)
     if (!isDryRun) note('Clients can write now. To compare the copies with the source: millrace migrate verify')
   })
