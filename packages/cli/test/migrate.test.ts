@@ -125,6 +125,7 @@ it('shows what the nodes know when the source does not answer', async () => {
     code: 1,
     stdout: expect.stringMatching(/\nalone [^]*\nThe source at .* does not answer/),
   })
+  expect((await without('promote', '--from', down)).stderr).toContain('millrace migrate promote --source-is-lost')
 })
 
 it('says what to do with a copy that its source does not continue', async () => {

@@ -89,8 +89,8 @@ export class Commands {
       await sleep(draw.between(100, 2_000))
       node.start()
       await node.listening(START_MS)
-      // A promotion needs a leader for every partition for some seconds.
-      for (let looks = draw.between(20, 60); looks > 0 && this.isKilling; looks--) await sleep(LOOK_MS)
+      // A promotion needs a leader for every partition for some seconds, and for longer on a slow machine.
+      for (let looks = killed * draw.between(20, 60); looks > 0 && this.isKilling; looks--) await sleep(LOOK_MS)
     }
     return killed
   }

@@ -22,10 +22,9 @@ export async function withBoth(
       'The source is missing.',
       'Give a properties file with its bootstrap.servers: --from kafka.properties',
     )
-  await withClient(options, async (target) => {
-    await using source = await openSource(from)
-    await use(source, target)
-  })
+  // Inside withClient a source that does not answer would get the advice for the cluster here.
+  await using source = await openSource(from)
+  await withClient(options, (target) => use(source, target))
 }
 
 /** The environment has settings for the cluster here, so only those of the file count. Throws UNREACHABLE if the source does not answer. */
