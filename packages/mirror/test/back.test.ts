@@ -157,3 +157,15 @@ test('a group that still reads here is not said to go on at the source', async (
   }
   expect(await back(sites)).toMatchObject({ groups: ['billing'], reading: [] })
 })
+
+test('offsets of a consumer without membership go back, and copied ones are left alone', async () => {
+  await using sites = await Sites.create()
+  const { source, target } = sites
+  await sites.write('both', 'a=1', 'b=2')
+  await sites.link('promoted')
+  for (const group of ['reports', 'archive']) await source.admin.groups.alterOffsets(group, [{ ...ORDERS, offset: 1 }])
+  await target.admin.groups.copyOffsets('archive', [{ ...ORDERS, offset: 1 }])
+  await target.admin.groups.alterOffsets('reports', [{ ...ORDERS, offset: 2 }])
+  expect(await back(sites)).toMatchObject({ groups: ['reports'], problems: [] })
+  expect(await source.admin.groups.offsets('reports')).toMatchObject([{ offset: 2 }])
+})

@@ -19,6 +19,7 @@ interface CopyLine {
   readonly missing: number | null
   readonly behindSeconds: number | null
   readonly problems: readonly string[]
+  readonly warnings: readonly string[]
 }
 
 interface Status {
@@ -58,7 +59,7 @@ async function sourceOf({ from }: StatusOptions, problems: string[]): Promise<Cl
 }
 
 function lineOf(topic: TopicProgress, leaders: LeadersView, source: Client | null): CopyLine {
-  const line = { topic: topic.name, source: topic.source, partitions: topic.partitions }
+  const line = { topic: topic.name, source: topic.source, partitions: topic.partitions, warnings: leaders.warnings }
   if (topic.isPromoted) return { ...line, state: 'promoted', missing: null, behindSeconds: null, problems: [] }
   const missing = source === null ? leaders.missing : topic.missing
   const problems = [...leaders.problems, ...topic.problems]
@@ -95,6 +96,7 @@ function show(found: Status): void {
     )
   }
   for (const problem of problemsIn(found)) print(`${problem}\n`)
+  for (const warning of copies.flatMap(({ warnings }) => warnings)) print(`Warning: ${warning}\n`)
   note(nextStep(found))
 }
 

@@ -20,6 +20,8 @@ export interface LeadersView {
   /** How long ago the copy had all that the source had; null as above. */
   readonly behindMs: number | null
   readonly problems: readonly string[]
+  /** What the source removed before it was copied. The copy goes on. */
+  readonly warnings: readonly string[]
 }
 
 /** Nodes whose HTTP endpoint does not answer are left out. */
@@ -47,14 +49,15 @@ export function leadersViews(nodes: readonly NodeView[]): (topic: MovedTopic) =>
     const copies = [...new Map(reported.map((one) => [one.partition, one])).values()]
     const isKnown = copies.length >= partitions && copies.every(({ sourceEnd }) => sourceEnd !== null)
     const missing = copies.reduce((sum, one) => sum + Math.max(0, (one.sourceEnd ?? 0) - one.endOffset), 0)
+    const texts = (kind: 'problem' | 'warning'): readonly string[] =>
+      copies.flatMap((one) => (one[kind] === null ? [] : `${name}-${one.partition}: ${one[kind]}`))
     return {
       isStopped: copies.some(({ state }) => state === 'stopped'),
       isInStep: isKnown && copies.every(({ state }) => state === 'in step'),
       missing: isKnown ? missing : null,
       behindMs: isKnown ? copies.reduce((most, one) => Math.max(most, one.behindMs), 0) : null,
-      problems: copies.flatMap(({ partition, problem }) =>
-        problem === null ? [] : `${name}-${partition}: ${problem}`,
-      ),
+      problems: texts('problem'),
+      warnings: texts('warning'),
     }
   }
 }

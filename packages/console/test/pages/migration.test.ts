@@ -13,7 +13,7 @@ const copied = (name: string, promoted = false) =>
   })
 
 function ask(answers: readonly object[], names: readonly string[], promoted = false): Promise<string> {
-  const copies = answers.map((one, at) => ({ topic: names[at], partition: 0, behindMs: 0, problem: null, ...one }))
+  const copies = answers.map((one, at) => ({ topic: names[at], partition: 0, behindMs: 0, problem: null, warning: null, ...one }))
   const nodes = { get: async () => JSON.stringify({ node: 1, problem: null, copies }) }
   const request = requestFor(
     snapshot({ brokers: [broker(1)], topics: [...new Set(names)].map((name) => copied(name, promoted)) }),
@@ -35,6 +35,12 @@ it('says how far the copies are, the worst first, and what comes next', async ()
   )
   expect(await ask([], ['orders'], true)).toContain('All copies are promoted.')
   expect(await ask([], [])).toContain('No topic is copied from another cluster.')
+})
+
+it('names the records that the source deleted before they were copied', async () => {
+  const warning = 'the source deleted offset 7 before it was copied'
+  const text = await ask([{ state: 'in step', endOffset: 70, sourceEnd: 70, warning }], ['orders'])
+  expect(text).toContain(`in step Partition 0: ${warning}`)
 })
 
 it('counts a partition once while its former leader still reports it', async () => {

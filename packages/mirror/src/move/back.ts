@@ -1,4 +1,4 @@
-import type { Client, NewOffset } from '@millrace/client'
+import type { Client, GroupListing, NewOffset } from '@millrace/client'
 import { outcomes } from '../clusters.ts'
 import { hasHadMembers } from '../follow/groups.ts'
 import { endsOf, nameOf, ownPlace, type PartitionEnds } from './ends.ts'
@@ -107,13 +107,10 @@ class WayBack implements GoneBack {
       const all = committed[at] ?? []
       try {
         if (all instanceof Error) throw all
-        // Consumers that choose their partitions themselves are no members. Only what they commit has a leader epoch.
-        const own = all.filter(
-          ({ topic, leaderEpoch }) => names.has(topic) && (hasHadMembers(group) || leaderEpoch >= 0),
-        )
+        const own = all.filter(({ topic }) => names.has(topic))
         if (own.length === 0) continue
         if (hasMembers(group)) this.reading.push(groupId)
-        else await this.returnOffsets(groupId, own, names)
+        else await this.returnOffsets(group, own, names)
       } catch (error) {
         this.problems.push(`group ${groupId}: ${(error as Error).message}`)
       }
@@ -121,12 +118,17 @@ class WayBack implements GoneBack {
   }
 
   private async returnOffsets(
-    group: string,
+    listing: GroupListing,
     own: readonly NewOffset[],
     names: ReadonlyMap<string, string>,
   ): Promise<void> {
     const { groups } = this.parts.source.admin
+    const { groupId: group } = listing
     const there = new Map((await groups.offsets(group)).map((one) => [`${one.topic}/${one.partition}`, one.offset]))
+    // Consumers that choose their partitions themselves are no members. Unlike copied offsets, theirs can be further than at the source.
+    const isFurther = ({ topic, partition, offset }: NewOffset): boolean =>
+      offset > (there.get(`${names.get(topic)}/${partition}`) ?? -1)
+    if (!hasHadMembers(listing) && !own.some(isFurther)) return
     const left: string[] = []
     const offsets = own.flatMap(({ topic: name, partition, offset: wanted, metadata = '' }) => {
       const common = this.common.get(`${name}-${partition}`)

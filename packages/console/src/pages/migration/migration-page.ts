@@ -14,6 +14,7 @@ interface CopyStatus {
   readonly sourceEnd: number | null
   readonly behindMs: number
   readonly problem: string | null
+  readonly warning: string | null
 }
 
 interface NodeAnswer {
@@ -30,6 +31,8 @@ interface Copy {
   readonly missing: number | null
   readonly behindMs: number
   readonly problem: string | null
+  /** What the source removed before it was copied. */
+  readonly warning: string | null
 }
 
 /** Worst first. */
@@ -90,13 +93,14 @@ async function nodesOf({ cluster, snapshot }: PageRequest): Promise<readonly Nod
 function copyOf({ name, settings, partitions }: TopicState, reported: readonly CopyStatus[] = []): Copy {
   const source = (settings.get('mirror.source') ?? '').replace(/^[^:]*:/, '')
   if (settings.get('mirror.promoted') === 'true')
-    return { name, source, state: 'promoted', missing: null, behindMs: 0, problem: null }
+    return { name, source, state: 'promoted', missing: null, behindMs: 0, problem: null, warning: null }
   // For a moment the former leader of a partition reports it, too. It has less.
   const ordered = reported.toSorted((one, other) => one.endOffset - other.endOffset)
   const own = [...new Map(ordered.map((one) => [one.partition, one])).values()]
   const isWhole = own.length >= partitions.length
   const stopped = own.find(({ state }) => state === 'stopped')
   const failing = stopped ?? own.find(({ problem }) => problem !== null)
+  const warned = own.find(({ warning }) => warning !== null)
   const state =
     stopped?.state ?? (!isWhole ? 'unknown' : own.every((one) => one.state === 'in step') ? 'in step' : 'copying')
   const isKnown = isWhole && own.every(({ sourceEnd }) => sourceEnd !== null)
@@ -108,6 +112,7 @@ function copyOf({ name, settings, partitions }: TopicState, reported: readonly C
     missing: isKnown ? missing : null,
     behindMs: Math.max(0, ...own.map((one) => one.behindMs)),
     problem: failing === undefined ? null : `Partition ${failing.partition}: ${failing.problem}`,
+    warning: warned === undefined ? null : `Partition ${warned.partition}: ${warned.warning}`,
   }
 }
 
@@ -167,13 +172,14 @@ function table(copies: readonly Copy[]): Markup {
     </thead>
     <tbody>
       ${copies.map(
-        ({ name, source, state, missing, behindMs, problem }) =>
+        ({ name, source, state, missing, behindMs, problem, warning }) =>
           html`<tr>
             <th scope="row"><a href="${addressOf(['topics', name])}">${name}</a></th>
             <td class="wide">${source}</td>
             <td>
               ${state === 'stopped' ? html`<span class="err is">stopped</span>` : state}
               ${problem !== null && html`<br /><small>${problem}</small>`}
+              ${warning !== null && html`<br /><small class="warn is">${warning}</small>`}
             </td>
             <td class="r">${missing === null ? '' : countText(missing)}</td>
             <td class="r wide">${behindMs < 1_000 ? '' : durationText(behindMs)}</td>
