@@ -11,7 +11,7 @@ export interface DiskHost extends ContractHost {
 
 /** The tests that every implementation of {@link Disk} must pass. */
 export function diskContract(make: () => Promise<DiskHost>): ContractCase[] {
-  return contractCases(make, { ...APPENDING, ...OVERWRITING, ...READING, ...AT_ONCE, ...CLOSING, ...NAMES, ...FOLDERS })
+  return contractCases(make, { ...APPENDING, ...OVERWRITING, ...BLOCKING, ...READING, ...AT_ONCE, ...CLOSING, ...NAMES, ...FOLDERS })
 }
 
 const APPENDING: Readonly<Record<string, (host: DiskHost) => Promise<void>>> = {
@@ -139,6 +139,46 @@ const OVERWRITING: Readonly<Record<string, (host: DiskHost) => Promise<void>>> =
     file.close(() => void order.push('closed'))
     await host.until(() => order.length === 2, 'both answers')
     assert.deepEqual(order, ['written', 'closed'])
+  },
+}
+
+const BLOCK = 4096
+
+const BLOCKING: Readonly<Record<string, (host: DiskHost) => Promise<void>>> = {
+  'blocking and ordinary writes can follow each other, and a reader sees the last of them': async (host) => {
+    const file = await open(host, 'a', 'overwrite')
+    await writeAt(host, file, 0, [bytes('a'.repeat(4 * BLOCK))])
+    const reader = await open(host, 'a', 'read')
+    assert.equal(await content(host, reader), 'a'.repeat(4 * BLOCK))
+    await writeBlocking(host, file, BLOCK, [bytes('b'), bytes(''), bytes('c'.repeat(2 * BLOCK - 1))])
+    await writeAt(host, file, 2 * BLOCK + 1, [bytes('d')])
+    await writeBlocking(host, file, 0, [bytes('e'.repeat(BLOCK))])
+    const middle = `b${'c'.repeat(BLOCK)}d${'c'.repeat(BLOCK - 2)}`
+    assert.equal(await content(host, reader), 'e'.repeat(BLOCK) + middle + 'a'.repeat(BLOCK))
+  },
+  'a blocking write that is not whole blocks inside of the file is an ordinary one': async (host) => {
+    const file = await open(host, 'a', 'overwrite')
+    assert.equal(await writeBlocking(host, file, 0, [bytes('a'.repeat(2 * BLOCK))]), null)
+    assert.equal(await writeBlocking(host, file, 1, [bytes('b'.repeat(BLOCK))]), null)
+    assert.equal(await writeBlocking(host, file, 0, [bytes('cc')]), null)
+    assert.equal(await content(host, file), `cc${'b'.repeat(BLOCK - 1)}${'a'.repeat(BLOCK - 1)}`)
+  },
+  'a close waits for an earlier blocking write, and a later one is refused': async (host) => {
+    const file = await open(host, 'a', 'overwrite')
+    await writeAt(host, file, 0, [new Uint8Array(BLOCK)])
+    const order: string[] = []
+    blocking(file)(0, [bytes('a'.repeat(BLOCK))], (error) => void order.push(error === null ? 'written' : error.code))
+    file.close(() => void order.push('closed'))
+    assert.equal(order.length, 0)
+    await host.until(() => order.length === 2, 'both answers')
+    assert.deepEqual(order, ['written', 'closed'])
+    await assert.rejects(() => writeBlocking(host, file, 0, [new Uint8Array(BLOCK)]), withCode('ECLOSED'))
+    assert.equal(await content(host, await open(host, 'a', 'read')), 'a'.repeat(BLOCK))
+  },
+  'a blocking write needs a file opened with overwrite': async (host) => {
+    await write(host, 'a', 'a'.repeat(BLOCK))
+    const file = await open(host, 'a', 'read')
+    await assert.rejects(() => writeBlocking(host, file, 0, [new Uint8Array(BLOCK)]), withCode('EACCES'))
   },
 }
 
@@ -330,6 +370,15 @@ function open(host: DiskHost, name: string, how: OpenHow): Promise<File> {
 
 function writeAt(host: DiskHost, file: File, at: number, parts: readonly Uint8Array[]): Promise<void> {
   return ask<void>(host, (done) => file.writeAt(at, parts, done))
+}
+
+/** Callers use `writeAt` on a disk without blocking writes. */
+function blocking(file: File): NonNullable<File['writeBlocking']> {
+  return file.writeBlocking?.bind(file) ?? ((at, parts, done) => file.writeAt(at, parts, (error) => done(error, null)))
+}
+
+function writeBlocking(host: DiskHost, file: File, at: number, parts: readonly Uint8Array[]): Promise<number | null> {
+  return ask<number | null>(host, (done) => blocking(file)(at, parts, done))
 }
 
 async function write(host: DiskHost, name: string, text: string): Promise<void> {

@@ -22,6 +22,12 @@ interface InFlight {
   readonly abandon: (random: Random) => void
 }
 
+/** What a call does when it ends, and when its process dies before. */
+export interface Call<T> {
+  readonly work: () => T
+  readonly abandon: InFlight['abandon']
+}
+
 /** A full disk has room again after at most this time. */
 const FULL_MAX_US = 20_000_000
 
@@ -67,14 +73,32 @@ export class Machine extends FaultyDisk {
   }
 
   /** Like `answer`, for calls that may take effect even if the process dies before the answer. */
-  begin<T>(life: Life, done: Done<T>, call: { work: () => T; abandon: (random: Random) => void }): void {
+  begin<T>(life: Life, done: Done<T>, call: Call<T>): void {
+    this.answer(life, done, this.underWay(life, call))
+  }
+
+  /** Like `begin`, but the process does nothing else from its next event until the answer. The value is the length of that time. */
+  beginBlocking(life: Life, done: Done<number>, call: Call<void>): void {
+    const work = this.underWay(life, call)
+    this.schedule.post(0, life, () => {
+      const delayUs = this.delayUs()
+      const timed = (): number => {
+        work()
+        return delayUs
+      }
+      this.schedule.block(delayUs, life, () => answerWith(done, timed))
+    })
+  }
+
+  /** Returns what ends the call. Until then the death of the process abandons it. */
+  private underWay<T>(life: Life, call: Call<T>): () => T {
     this.watch(life)
     const inFlight = { life, abandon: call.abandon }
     this.inFlight.add(inFlight)
-    this.answer(life, done, () => {
+    return () => {
       this.inFlight.delete(inFlight)
       return call.work()
-    })
+    }
   }
 
   /** Takes `bytes` of space, or frees them if negative. Throws ENOSPC if the disk is full. */

@@ -1,9 +1,9 @@
-import { gathered, IoError } from '@millrace/base'
+import { gathered, IoError, MAX_BLOCKING_BYTES } from '@millrace/base'
 import type { Done, File, OpenHow, Random } from '@millrace/base'
 import { closedError } from '@millrace/host'
 import type { Life } from '../interfaces.ts'
 import { type FileContent, PAGE_BYTES } from './file-content.ts'
-import type { Machine } from './machine.ts'
+import type { Call, Machine } from './machine.ts'
 
 /** The file that is opened, and how. */
 export interface Opened {
@@ -88,12 +88,18 @@ export class SimFile implements File {
   writeAt(at: number, parts: readonly Uint8Array[], done: Done<void>): void {
     const refusal = this.overwriteRefusal()
     if (refusal !== null) return this.machine.answer(this.life, done, () => throwing(refusal))
-    const call = {
-      work: () => this.writeThrough(at, gathered(parts)),
-      abandon: (random: Random) => this.writeSome(at, gathered(parts), random),
-    }
     this.inFlight++
-    this.machine.begin(this.life, this.ending(done), call)
+    this.machine.begin(this.life, this.ending(done), this.writing(at, parts))
+  }
+
+  /** The process stands still during the write. A power cut tears it like any other. */
+  writeBlocking(at: number, parts: readonly Uint8Array[], done: Done<number | null>): void {
+    const bytes = parts.reduce((sum, part) => sum + part.length, 0)
+    const whole = bytes > 0 && at % PAGE_BYTES === 0 && bytes % PAGE_BYTES === 0
+    if (!whole || bytes > MAX_BLOCKING_BYTES || at + bytes > this.length || this.overwriteRefusal() !== null)
+      return this.writeAt(at, parts, (error) => done(error, null))
+    this.inFlight++
+    this.machine.beginBlocking(this.life, this.ending(done), this.writing(at, parts))
   }
 
   sync(done: Done<void>): void {
@@ -132,6 +138,13 @@ export class SimFile implements File {
     if (this.closing !== null) return this.refuse(done)
     this.closing = done
     if (this.inFlight === 0) this.closed()
+  }
+
+  private writing(at: number, parts: readonly Uint8Array[]): Call<void> {
+    return {
+      work: () => this.writeThrough(at, gathered(parts)),
+      abandon: (random) => this.writeSome(at, gathered(parts), random),
+    }
   }
 
   private writeThrough(at: number, bytes: Uint8Array): void {

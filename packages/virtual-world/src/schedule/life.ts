@@ -15,7 +15,9 @@ export class SimLife implements Life {
   readonly mark: number
   over = false
   paused = false
-  /** Events that became due while the life was paused, in order. */
+  /** The event that ends a synchronous call. No other runs before it. */
+  blocker: SimEvent | null = null
+  /** Events that became due while the life was paused or blocked, in order. */
   waiting: SimEvent[] = []
   /** Callbacks for the end of the turn. */
   ends: (() => void)[] = []
