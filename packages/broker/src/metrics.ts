@@ -1,4 +1,4 @@
-import type { CompactionCounts } from '@millrace/storage'
+import type { CompactionCounts, JournalWrites } from '@millrace/storage'
 
 /** Counters since the start of the broker. Bytes are those of record batches. */
 export interface BrokerCounters {
@@ -68,6 +68,8 @@ export interface DirectoryStatus {
   /** The size of the disk. */
   readonly totalBytes: number | null
   readonly compaction: CompactionCounts
+  /** Null without a journal. */
+  readonly journalWrites: JournalWrites | null
 }
 
 /** The state of a broker, for health checks and metrics. */

@@ -9,7 +9,7 @@ import {
   type SimSchedule,
   VirtualMachine,
 } from '@millrace/virtual-world'
-import { type Broker, type BrokerConfig, createBroker, type Replica } from '../src/index.ts'
+import { type Broker, type BrokerConfig, type BrokerStatus, createBroker, type Replica } from '../src/index.ts'
 import { SETTINGS } from './cluster.ts'
 import { FakeController } from './fake-controller.ts'
 import { brokerConfig } from './broker-config.ts'
@@ -30,6 +30,8 @@ export class VirtualCluster {
   private readonly machines: readonly Machine[]
   private readonly properties: BrokerConfig['properties']
   private starts = 0
+  /** The log directories of brokers that start from now on, besides `/data`. */
+  moreLogDirs: BrokerConfig['logDirs'] = []
 
   constructor(seed: string, brokers: number, properties: BrokerConfig['properties'] = new Map()) {
     const random = new SeededRandom(seed)
@@ -84,6 +86,10 @@ export class VirtualCluster {
     return broker?.context.replicas.findById(topicId, partition) ?? ErrorCode.BROKER_NOT_AVAILABLE
   }
 
+  directories(id: number): BrokerStatus['directories'] {
+    return this.machine(id).broker?.status().directories ?? []
+  }
+
   async pass(ms: number): Promise<void> {
     await drive(this.schedule, { untilUs: this.schedule.nowUs + ms * 1000 })
   }
@@ -121,7 +127,7 @@ export class VirtualCluster {
     return brokerConfig(id, {
       incarnationId: randomUuid(world.random),
       controllers: [{ id: 100, address: { host: 'c0', port: 1 } }],
-      logDirs: [{ path: '/data', directoryId }],
+      logDirs: [{ path: '/data', directoryId }, ...this.moreLogDirs],
       properties: this.properties,
       ...SETTINGS,
     })

@@ -78,6 +78,8 @@ type Tree = Map<string, Node | 'folder'>
 export class CrashDisk implements Disk {
   /** Called with each operation and its path. Returns an error code to make it fail. */
   fault: (operation: string, path: string) => IoErrorCode | undefined = () => undefined
+  /** What blocking writes report as their time; null as on a system that has none. */
+  blockedUs: number | null = 200
   free = 2 ** 40
   opened = 0
   reads = 0
@@ -406,6 +408,12 @@ class SimFile implements File {
       // Read the parts only now, to find code that changes them during the write.
       this.node.overwrite(at, Buffer.concat(parts))
     })
+  }
+
+  /** A power cut tears it like any other write. Its time is whatever the test has set. */
+  writeBlocking(at: number, parts: readonly Uint8Array[], done: Done<number | null>): void {
+    const { blockedUs } = this.disk
+    this.writeAt(at, parts, (error) => done(error, blockedUs))
   }
 
   read(at: number, into: Uint8Array, done: Done<number>): void {

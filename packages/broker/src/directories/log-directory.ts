@@ -41,8 +41,8 @@ export class LogDirectory {
 
   get status(): DirectoryStatus {
     const { path, logs } = this
-    const { usableBytes: freeBytes, totalBytes, neededBytes, compaction } = logs
-    const common = { path, neededBytes, compaction }
+    const { usableBytes: freeBytes, totalBytes, neededBytes, compaction, journalWrites } = logs
+    const common = { path, neededBytes, compaction, journalWrites }
     if (this.failure !== null) return { ...common, state: 'offline', freeBytes: null, totalBytes: null }
     return { ...common, state: logs.full ? 'full' : 'online', freeBytes, totalBytes }
   }

@@ -11,7 +11,16 @@ export interface DiskHost extends ContractHost {
 
 /** The tests that every implementation of {@link Disk} must pass. */
 export function diskContract(make: () => Promise<DiskHost>): ContractCase[] {
-  return contractCases(make, { ...APPENDING, ...OVERWRITING, ...BLOCKING, ...READING, ...AT_ONCE, ...CLOSING, ...NAMES, ...FOLDERS })
+  return contractCases(make, {
+    ...APPENDING,
+    ...OVERWRITING,
+    ...BLOCKING,
+    ...READING,
+    ...AT_ONCE,
+    ...CLOSING,
+    ...NAMES,
+    ...FOLDERS,
+  })
 }
 
 const APPENDING: Readonly<Record<string, (host: DiskHost) => Promise<void>>> = {

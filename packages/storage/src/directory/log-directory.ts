@@ -5,6 +5,7 @@ import type {
   CompactionSettings,
   CreateLog,
   FlushMode,
+  JournalWrites,
   LogDirectory,
   LogDirectoryOptions,
   OpenedLogs,
@@ -109,6 +110,10 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
     return this.compactor.counts
   }
 
+  get journalWrites(): JournalWrites | null {
+    return this.journal?.writer ?? null
+  }
+
   get full(): boolean {
     return this.space.full
   }
@@ -165,6 +170,7 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
       lacks: (error) => this.lacks(error),
       caughtUp: () => this.caughtUp(),
       fileBytes: options.journalFileBytes ?? JOURNAL_FILE_BYTES,
+      loopLimitUs: options.journalLoopLimitUs ?? 0,
       failed: (error) => this.fail(error),
       groupEnded: () => options.roundEnded?.(),
       checkpoint: (done, covered) => {
