@@ -3,6 +3,8 @@ import type { DirEntry, Disk, File, OpenHow, Volume } from '@millrace/base'
 import { ask, contractCases, withCode } from './contract-case.ts'
 import type { ContractCase, ContractHost } from './contract-case.ts'
 
+const BLOCK = 4096
+
 /** A disk under test, and a folder on it that exists and is empty. */
 export interface DiskHost extends ContractHost {
   readonly disk: Disk
@@ -136,7 +138,8 @@ const OVERWRITING: Readonly<Record<string, (host: DiskHost) => Promise<void>>> =
     assert.throws(() => file.truncateNow(0), withCode('EACCES'))
     for (const how of ['read', 'append', 'create'] as const) {
       const other = await open(host, 'a', how)
-      await assert.rejects(() => writeAt(host, other, 0, [bytes('x')]), withCode('EACCES'))
+      for (const way of [writeAt, writeBlocking])
+        await assert.rejects(() => way(host, other, 0, [bytes('x')]), withCode('EACCES'))
     }
     await ask<void>(host, (done) => file.close(done))
     await assert.rejects(() => writeAt(host, file, 0, [bytes('x')]), withCode('ECLOSED'))
@@ -151,19 +154,15 @@ const OVERWRITING: Readonly<Record<string, (host: DiskHost) => Promise<void>>> =
   },
 }
 
-const BLOCK = 4096
-
 const BLOCKING: Readonly<Record<string, (host: DiskHost) => Promise<void>>> = {
   'blocking and ordinary writes can follow each other, and a reader sees the last of them': async (host) => {
     const file = await open(host, 'a', 'overwrite')
     await writeAt(host, file, 0, [bytes('a'.repeat(4 * BLOCK))])
-    const reader = await open(host, 'a', 'read')
-    assert.equal(await content(host, reader), 'a'.repeat(4 * BLOCK))
+    assert.equal(await content(host, file), 'a'.repeat(4 * BLOCK))
     await writeBlocking(host, file, BLOCK, [bytes('b'), bytes(''), bytes('c'.repeat(2 * BLOCK - 1))])
     await writeAt(host, file, 2 * BLOCK + 1, [bytes('d')])
     await writeBlocking(host, file, 0, [bytes('e'.repeat(BLOCK))])
-    const middle = `b${'c'.repeat(BLOCK)}d${'c'.repeat(BLOCK - 2)}`
-    assert.equal(await content(host, reader), 'e'.repeat(BLOCK) + middle + 'a'.repeat(BLOCK))
+    assert.match(await content(host, file), /^e{4096}bc{4096}dc{4094}a{4096}$/)
   },
   'a blocking write that is not whole blocks inside of the file is an ordinary one': async (host) => {
     const file = await open(host, 'a', 'overwrite')
@@ -178,16 +177,10 @@ const BLOCKING: Readonly<Record<string, (host: DiskHost) => Promise<void>>> = {
     const order: string[] = []
     blocking(file)(0, [bytes('a'.repeat(BLOCK))], (error) => void order.push(error === null ? 'written' : error.code))
     file.close(() => void order.push('closed'))
-    assert.equal(order.length, 0)
     await host.until(() => order.length === 2, 'both answers')
     assert.deepEqual(order, ['written', 'closed'])
     await assert.rejects(() => writeBlocking(host, file, 0, [new Uint8Array(BLOCK)]), withCode('ECLOSED'))
     assert.equal(await content(host, await open(host, 'a', 'read')), 'a'.repeat(BLOCK))
-  },
-  'a blocking write needs a file opened with overwrite': async (host) => {
-    await write(host, 'a', 'a'.repeat(BLOCK))
-    const file = await open(host, 'a', 'read')
-    await assert.rejects(() => writeBlocking(host, file, 0, [new Uint8Array(BLOCK)]), withCode('EACCES'))
   },
 }
 

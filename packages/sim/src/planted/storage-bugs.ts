@@ -17,6 +17,14 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     'journal.appended(log, from, batches, copy)',
     'journal.appended(log, from, batches, copy)\n      log.services.world.timers.endOfTurn(() => log.becameDurable(log.endOffset))',
   ]),
+  rare(
+    'power-cut-of-all',
+    bug('a write on the event loop leaves out the last block of its group', [
+      'storage/src/journal/group-writer.ts',
+      'file.writeBlocking(at, parts, (error',
+      'file.writeBlocking(at, [Buffer.concat(parts).fill(0, group.bytes - 4096)], (error',
+    ]),
+  ),
   bug('a file of the journal is used again before a checkpoint', [
     'storage/src/journal/files.ts',
     'while ((this.full[0]?.last ?? firstNeeded) < firstNeeded) {',
