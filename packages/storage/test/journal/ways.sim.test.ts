@@ -38,7 +38,7 @@ class Written {
   goTo(way: 'loop' | 'pool'): void {
     this.world.disk.blockedUs = way === 'loop' ? FAST_US : SLOW_US
     for (let count = 0; this.writes.onLoop !== (way === 'loop'); count++) {
-      expect(count).toBeLessThan(1_000)
+      if (count === 1_000) throw new Error(`the journal never went to the ${way}`)
       this.write()
       this.world.run(10_000)
     }
