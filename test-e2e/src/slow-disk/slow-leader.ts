@@ -88,6 +88,8 @@ export class SlowLeader {
   }
 
   async untilOnLoop(): Promise<void> {
+    // After a time without writes the metric still shows the way of the last one.
+    await progress(this.writer, 3, PATIENCE_MS)
     await waitFor('a journal on the event loop', PATIENCE_MS, async () => ((await this.journal()).onLoop ? true : null))
   }
 
