@@ -1,7 +1,9 @@
+import type { Http2Stream } from 'node:http2'
 import { status } from '@grpc/grpc-js'
 import type { ServerDuplexStream } from '@grpc/grpc-js'
 import type { AcceptPeer, Lane, PeerHandler, PeerStream } from '@millrace/base'
 import { FrameQueue } from './frame-queue.ts'
+import { arrivingStream, takeMessages } from './http2-streams.ts'
 import { runCallback } from './run-callback.ts'
 
 /** A stream without a hello is closed after this time. */
@@ -13,6 +15,8 @@ export class AcceptedStream implements PeerStream {
   private readonly lane: Lane
   private readonly accept: AcceptPeer
   private readonly queue: FrameQueue
+  /** The call's HTTP/2 stream, if its messages bypass grpc-js. */
+  private readonly stream: Http2Stream | null
   private readonly timeout: NodeJS.Timeout
   private handler: PeerHandler | null = null
   private over = false
@@ -29,6 +33,7 @@ export class AcceptedStream implements PeerStream {
       () => this.end(status.DEADLINE_EXCEEDED, `no hello within ${HELLO_TIMEOUT_MS} ms`),
       HELLO_TIMEOUT_MS,
     )
+    this.stream = lane === 'replication' ? this.takeStream() : null
     call.on('data', this.received)
     call.on('end', () => setImmediate(() => this.halfClosed()))
     call.on('cancelled', () => this.closed('broken', 'the connection to the peer broke'))
@@ -58,6 +63,12 @@ export class AcceptedStream implements PeerStream {
     setImmediate(() => this.handler?.closed('local', reason))
   }
 
+  private takeStream(): Http2Stream | null {
+    const stream = arrivingStream()
+    const invalid = (code: status, details: string): void => this.closed('broken', details, code)
+    return stream !== null && takeMessages(stream, { message: this.received, invalid }) ? stream : null
+  }
+
   private readonly received = (frame: Uint8Array): void => {
     if (this.over) return
     if (this.handler === null) runCallback(() => this.handleHello(frame))
@@ -71,6 +82,7 @@ export class AcceptedStream implements PeerStream {
     this.handler = answer.handler
     if (this.over) return
     this.queue.send(answer.hello)
+    if (this.stream !== null) this.queue.useStream(this.stream)
     for (const frame of this.early ?? []) this.queue.send(frame)
     this.early = null
     this.earlyBytes = 0
@@ -82,10 +94,10 @@ export class AcceptedStream implements PeerStream {
     else this.closed('remote', 'the peer closed the stream')
   }
 
-  private closed(why: 'remote' | 'broken', detail: string): void {
+  private closed(why: 'remote' | 'broken', detail: string, code = status.OK): void {
     if (this.over) return
     const { handler } = this
-    this.end(status.OK, '')
+    this.end(code, code === status.OK ? '' : detail)
     if (handler !== null) setImmediate(() => handler.closed(why, detail))
   }
 

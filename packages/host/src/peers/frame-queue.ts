@@ -1,5 +1,6 @@
+import type { Writable } from 'node:stream'
 import { assert } from '@millrace/base'
-import { FrameParts } from './frame-parts.ts'
+import { PREFIX_BYTES, writeMessage } from './grpc-messages.ts'
 import { MAX_FRAME_BYTES } from './peer-service.ts'
 
 /**
@@ -9,10 +10,12 @@ import { MAX_FRAME_BYTES } from './peer-service.ts'
 export const HIGH_WATER_BYTES = 256 * 1024
 /** At or below this many queued bytes `drained` is called. */
 export const LOW_WATER_BYTES = 32 * 1024
+/** The size of the buffer that a stream uses again and again. A larger message gets its own. */
+const REUSED_BYTES = 256 * 1024
 
 /** The gRPC call that sends the frames. */
 export interface FrameSink {
-  write(frame: Uint8Array | FrameParts, written: () => void): boolean
+  write(frame: Uint8Array, written: () => void): boolean
 }
 
 /** Counts the frames that a stream has accepted and not written to the network yet. */
@@ -24,28 +27,68 @@ export class FrameQueue {
   private lengths: number[] = []
   private head = 0
   private full = false
+  /** The call's HTTP/2 stream, and whether frames are written to it yet. */
+  private stream: Writable | null = null
+  private isDirect = false
+  private reused: Buffer | null = null
 
   constructor(call: FrameSink, drained: () => void) {
     this.call = call
     this.drained = drained
   }
 
+  /** Writes frames to the HTTP/2 stream of the call, as soon as none can overtake a frame in grpc-js. The call must have had its first frame. */
+  useStream(stream: Writable): void {
+    this.stream = stream
+  }
+
   /** Queues a frame; false when the sender must wait for `drained`. */
-  send(frame: Uint8Array | FrameParts): boolean {
-    assert(frame.length <= MAX_FRAME_BYTES, `a frame of ${frame.length} bytes is larger than ${MAX_FRAME_BYTES}`)
-    this.queuedBytes += frame.length
-    this.lengths.push(frame.length)
+  send(frame: Uint8Array): boolean {
+    const stream = this.directStream()
+    if (stream !== null) return this.writeDirectly(stream, [frame])
+    this.count(frame.length)
     this.call.write(frame, this.written)
-    if (this.queuedBytes >= HIGH_WATER_BYTES) this.full = true
     return !this.full
   }
 
   /** The same for a frame in several parts. The sender may reuse their memory when this returns. */
   sendParts(parts: readonly Uint8Array[]): boolean {
-    const frame = new FrameParts(parts)
-    const goOn = this.send(frame)
-    frame.settle()
-    return goOn
+    const stream = this.directStream()
+    return stream === null ? this.send(Buffer.concat(parts)) : this.writeDirectly(stream, parts)
+  }
+
+  private get isEmpty(): boolean {
+    return this.lengths.length === 0
+  }
+
+  private directStream(): Writable | null {
+    this.isDirect ||= this.stream !== null && this.isEmpty
+    return this.isDirect ? this.stream : null
+  }
+
+  private writeDirectly(stream: Writable, parts: readonly Uint8Array[]): boolean {
+    // grpc-js has ended the stream, and is about to report the end of the call.
+    if (!stream.writable) return false
+    let length = 0
+    for (const part of parts) length += part.length
+    const memory = this.memoryFor(PREFIX_BYTES + length)
+    this.count(length)
+    stream.write(writeMessage(memory, parts), this.written)
+    return !this.full
+  }
+
+  /** Node reads a message until it is written, so the buffer is free only while the queue is empty. */
+  private memoryFor(bytes: number): Buffer {
+    if (!this.isEmpty || bytes > REUSED_BYTES) return Buffer.allocUnsafe(bytes)
+    this.reused ??= Buffer.allocUnsafeSlow(REUSED_BYTES)
+    return this.reused.subarray(0, bytes)
+  }
+
+  private count(length: number): void {
+    assert(length <= MAX_FRAME_BYTES, `a frame of ${length} bytes is larger than ${MAX_FRAME_BYTES}`)
+    this.queuedBytes += length
+    this.lengths.push(length)
+    if (this.queuedBytes >= HIGH_WATER_BYTES) this.full = true
   }
 
   private readonly written = (): void => {

@@ -12,6 +12,7 @@ import type {
 } from '@millrace/base'
 import { addressProblem } from '../address-problem.ts'
 import type { PeerSecurity } from '../tls/peer-security.ts'
+import { watchHttp2Streams } from './http2-streams.ts'
 import { OpenedStream } from './opened-stream.ts'
 import { PeerListener } from './peer-listener.ts'
 import { peerService } from './peer-service.ts'
@@ -34,6 +35,7 @@ export class GrpcPeers implements Peers {
   constructor(log: RateLimitedLog | null = null, security: PeerSecurity | null = null) {
     this.log = log
     this.security = security
+    watchHttp2Streams()
   }
 
   listen(at: Address, accept: AcceptPeer, done: Done<Listener>): void {
@@ -43,7 +45,8 @@ export class GrpcPeers implements Peers {
   open(to: Address, lane: Lane, hello: Uint8Array, handler: PeerHandler): PeerStream {
     const problem = addressProblem(to)
     if (problem !== null) return brokenStream(problem, handler)
-    return new OpenedStream({ to, method: this.service[lane], security: this.security?.channelTo(to) }, hello, handler)
+    const security = this.security?.channelTo(to)
+    return new OpenedStream({ to, lane, method: this.service[lane], security }, hello, handler)
   }
 
   probe(to: Address, done: (seen: 'refused' | 'alive' | 'unknown') => void): void {

@@ -1,8 +1,10 @@
-import { Client, credentials, status } from '@grpc/grpc-js'
+import type { Http2Stream } from 'node:http2'
+import { Client, credentials, Metadata, status } from '@grpc/grpc-js'
 import type { ClientDuplexStream, StatusObject } from '@grpc/grpc-js'
-import { type Address, addressText, type PeerHandler, type PeerStream } from '@millrace/base'
+import { type Address, addressText, type Lane, type PeerHandler, type PeerStream } from '@millrace/base'
 import type { ChannelSecurity } from '../tls/peer-security.ts'
 import { FrameQueue } from './frame-queue.ts'
+import { type ExpectedStream, expectStream, takeMessages } from './http2-streams.ts'
 import { CHANNEL_OPTIONS } from './peer-service.ts'
 import type { FrameMethod } from './peer-service.ts'
 import { runCallback } from './run-callback.ts'
@@ -14,6 +16,7 @@ const CLOSE_TIMEOUT_MS = 1000
 /** Where a stream leads, and how it is protected. */
 export interface StreamTarget {
   readonly to: Address
+  readonly lane: Lane
   readonly method: FrameMethod
   readonly security: ChannelSecurity | undefined
 }
@@ -27,22 +30,26 @@ export class OpenedStream implements PeerStream {
   private readonly call: ClientDuplexStream<Uint8Array, Uint8Array>
   private readonly queue: FrameQueue
   private readonly handler: PeerHandler
+  private readonly expected: ExpectedStream | null
   private timeout: NodeJS.Timeout
-  private timedOut = false
+  /** Why this side has cancelled the call, if something was wrong with it. */
+  private problem: string | null = null
   private opened = false
   private over = false
 
-  constructor({ to, method, security }: StreamTarget, hello: Uint8Array, handler: PeerHandler) {
+  constructor({ to, lane, method, security }: StreamTarget, hello: Uint8Array, handler: PeerHandler) {
     this.handler = handler
     const options = { ...CHANNEL_OPTIONS, ...security?.options }
     this.client = new Client(target(to), security?.credentials ?? credentials.createInsecure(), options)
     const { path, requestSerialize, responseDeserialize } = method
-    this.call = this.client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize)
+    this.expected = lane === 'replication' ? expectStream((stream) => this.takeStream(stream)) : null
+    const metadata = this.expected?.metadata ?? new Metadata()
+    this.call = this.client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize, metadata)
     this.queue = new FrameQueue(this.call, () => this.notify(() => handler.drained()))
     this.call.on('data', this.received)
     this.call.on('error', () => {})
     this.call.on('status', (end: StatusObject) => setImmediate(() => this.ended(end)))
-    this.timeout = setTimeout(() => this.cancelOpening(), OPEN_TIMEOUT_MS)
+    this.timeout = setTimeout(() => this.fail(`no answer within ${OPEN_TIMEOUT_MS} ms`), OPEN_TIMEOUT_MS)
     this.queue.send(hello)
   }
 
@@ -54,9 +61,8 @@ export class OpenedStream implements PeerStream {
     return !this.over && this.queue.send(frame)
   }
 
-  /** The parts are copied here, because gRPC's client reads a frame only in a later turn. */
   sendParts(parts: readonly Uint8Array[]): boolean {
-    return !this.over && this.queue.send(Buffer.concat(parts))
+    return !this.over && this.queue.sendParts(parts)
   }
 
   close(reason: string): void {
@@ -70,26 +76,32 @@ export class OpenedStream implements PeerStream {
     setImmediate(() => this.handler.closed('local', reason))
   }
 
+  private takeStream(stream: Http2Stream): void {
+    const invalid = (code: status, details: string): void => this.fail(`${details} (${status[code]})`)
+    if (takeMessages(stream, { message: this.received, invalid })) this.queue.useStream(stream)
+  }
+
   private readonly received = (frame: Uint8Array): void => {
-    if (this.over) return
+    if (this.over || this.problem !== null) return
     if (this.opened) return runCallback(() => this.handler.frame(frame))
     this.opened = true
     clearTimeout(this.timeout)
     runCallback(() => this.handler.opened(frame))
   }
 
-  private cancelOpening(): void {
-    this.timedOut = true
+  private fail(problem: string): void {
+    this.problem ??= problem
     this.call.cancel()
   }
 
   /** Called when either side has ended the call. */
   private ended(end: StatusObject): void {
     clearTimeout(this.timeout)
+    this.expected?.forget()
     this.client.close()
     if (this.over) return
     this.over = true
-    if (this.timedOut) this.handler.closed('broken', `no answer within ${OPEN_TIMEOUT_MS} ms`)
+    if (this.problem !== null) this.handler.closed('broken', this.problem)
     else if (end.code === status.OK) this.handler.closed('remote', end.details)
     else if (end.code === status.FAILED_PRECONDITION) this.handler.closed('refused', end.details)
     else this.handler.closed('broken', `${end.details} (${status[end.code]})`)

@@ -5,7 +5,6 @@ import type { ChannelOptions, MethodDefinition, ServiceClientConstructor, Servic
 import { loadSync } from '@grpc/proto-loader'
 import { assert } from '@millrace/base'
 import type { Lane } from '@millrace/base'
-import { FrameParts } from './frame-parts.ts'
 
 /** The largest frame, in both directions. */
 export const MAX_FRAME_BYTES = 16 * 1024 * 1024
@@ -67,7 +66,7 @@ export function peerService(): Record<Lane, FrameMethod> & ServiceDefinition {
     ...(service[METHODS[lane]] as FrameMethod),
     requestSerialize: asBuffer,
     requestDeserialize: asIs,
-    responseSerialize: asSent,
+    responseSerialize: asBuffer,
     responseDeserialize: asIs,
   })
   return { control: method('control'), replication: method('replication'), bulk: method('bulk') }
@@ -84,11 +83,6 @@ export function peerProtoPath(): string {
 
 function asBuffer(frame: Uint8Array): Buffer {
   return Buffer.isBuffer(frame) ? frame : Buffer.from(frame.buffer, frame.byteOffset, frame.byteLength)
-}
-
-/** `FrameParts` can be passed as a `Buffer`, because gRPC's server only uses its length and `copy`. */
-function asSent(frame: Uint8Array | FrameParts): Buffer {
-  return frame instanceof FrameParts ? (frame as unknown as Buffer) : asBuffer(frame)
 }
 
 function asIs(bytes: Buffer): Uint8Array {

@@ -1,0 +1,79 @@
+// gRPC's messages on an HTTP/2 stream: a byte that says whether the message is compressed, four bytes with its length, and its content.
+import { status } from '@grpc/grpc-js'
+import { gatherInto } from '@millrace/base'
+import { MAX_FRAME_BYTES } from './peer-service.ts'
+
+export const PREFIX_BYTES = 5
+
+/** Writes the message of a frame in several parts. `into` must have its exact size. */
+export function writeMessage(into: Buffer, parts: readonly Uint8Array[]): Buffer {
+  into[0] = 0
+  into.writeUInt32BE(into.length - PREFIX_BYTES, 1)
+  return gatherInto(into, parts, PREFIX_BYTES)
+}
+
+/** Receives the messages of a stream. */
+export interface MessageReceiver {
+  /** The receiver may keep and change the bytes. */
+  message(bytes: Uint8Array): void
+  /** The stream must be ended with this status. Nothing follows. */
+  invalid(code: status, details: string): void
+}
+
+/** Cuts the bytes of a stream without compression into messages. A message within one chunk is not copied, any other one once. */
+export class MessageReader {
+  private readonly receiver: MessageReceiver
+  private prefixBytes = 0
+  private length = 0
+  /** The chunks are kept until the message is complete, so that a length alone takes no memory. */
+  private pieces: Buffer[] = []
+  private piecesBytes = 0
+  private failed = false
+
+  constructor(receiver: MessageReceiver) {
+    this.receiver = receiver
+  }
+
+  /** The chunk must not be used for anything else afterwards. */
+  read(chunk: Buffer): void {
+    for (let at = 0; at < chunk.length && !this.failed;) {
+      if (this.prefixBytes < PREFIX_BYTES) this.readPrefix(chunk[at++] as number)
+      else at = this.readContent(chunk, at)
+    }
+  }
+
+  private readPrefix(byte: number): void {
+    if (this.prefixBytes++ === 0) {
+      if (byte !== 0) this.fail(status.INTERNAL, 'a message is compressed, but its stream names no compression')
+      return
+    }
+    this.length = this.length * 256 + byte
+    if (this.prefixBytes < PREFIX_BYTES) return
+    if (this.length > MAX_FRAME_BYTES)
+      this.fail(status.RESOURCE_EXHAUSTED, `a message of ${this.length} bytes is larger than ${MAX_FRAME_BYTES}`)
+    else if (this.length === 0) this.deliver(Buffer.alloc(0))
+  }
+
+  /** Returns the position after what it has read. */
+  private readContent(chunk: Buffer, at: number): number {
+    const piece = chunk.subarray(at, at + this.length - this.piecesBytes)
+    if (piece.length === this.length) this.deliver(piece)
+    else {
+      this.pieces.push(piece)
+      this.piecesBytes += piece.length
+      if (this.piecesBytes === this.length) this.deliver(gatherInto(Buffer.allocUnsafe(this.length), this.pieces))
+    }
+    return at + piece.length
+  }
+
+  private deliver(message: Buffer): void {
+    this.prefixBytes = this.length = this.piecesBytes = 0
+    this.pieces = []
+    this.receiver.message(message)
+  }
+
+  private fail(code: status, details: string): void {
+    this.failed = true
+    this.receiver.invalid(code, details)
+  }
+}

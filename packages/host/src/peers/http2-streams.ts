@@ -1,0 +1,85 @@
+// Finds the HTTP/2 stream of a replication call, so that its messages need not pass the streams, filters and promises of grpc-js. Connections,
+// TLS, keepalive, headers and the status stay with grpc-js. It does not offer its HTTP/2 streams, but Node reports them on diagnostics
+// channels. If Node does not, or grpc-js uses a stream in another way than expected, all messages go through grpc-js.
+import { subscribe } from 'node:diagnostics_channel'
+import type { Http2Session, Http2Stream, IncomingHttpHeaders } from 'node:http2'
+import { Metadata } from '@grpc/grpc-js'
+import { MessageReader, type MessageReceiver } from './grpc-messages.ts'
+
+/** A request header by which the opener recognizes the stream of its call. The other node ignores it. */
+const CALL_HEADER = 'millrace-call'
+
+interface Created {
+  readonly stream: Http2Stream
+  readonly headers: IncomingHttpHeaders
+}
+
+/** The calls that wait for their streams, by the value of their header. */
+const expected = new Map<unknown, (stream: Http2Stream) => void>()
+/** The stream whose `stream` event is being handled. */
+let arriving: Http2Stream | null = null
+const watched = new WeakSet<Http2Session>()
+let isSubscribed = false
+
+/** Call this before the first connection. */
+export function watchHttp2Streams(): void {
+  if (isSubscribed) return
+  isSubscribed = true
+  subscribe('http2.client.stream.created', (created) => requested(created as Created))
+  subscribe('http2.server.stream.created', (created) => watchSession((created as Created).stream.session))
+}
+
+/** The stream of a call that is about to be made. */
+export interface ExpectedStream {
+  /** The metadata with which the call must be made. */
+  readonly metadata: Metadata
+  /** Call this when the call has ended. */
+  forget(): void
+}
+
+/** `found` is called when the other node answers the call, before the first message. */
+export function expectStream(found: (stream: Http2Stream) => void): ExpectedStream {
+  // Random, because a process may have loaded several copies of this module.
+  const id = crypto.randomUUID()
+  const metadata = new Metadata()
+  metadata.set(CALL_HEADER, id)
+  expected.set(id, found)
+  return { metadata, forget: () => void expected.delete(id) }
+}
+
+/** The stream of the call whose handler is being called by a server of grpc-js. */
+export function arrivingStream(): Http2Stream | null {
+  return arriving
+}
+
+/** Reads the messages of the stream instead of grpc-js. Returns false, and changes nothing, unless grpc-js is waiting for the first `data` event. */
+export function takeMessages(stream: Http2Stream, receiver: MessageReceiver): boolean {
+  if (stream.readableDidRead || stream.listenerCount('data') !== 1 || stream.listenerCount('readable') > 0) return false
+  const reader = new MessageReader(receiver)
+  stream.removeAllListeners('data')
+  stream.on('data', (chunk: Buffer) => reader.read(chunk))
+  stream.resume()
+  return true
+}
+
+function requested({ stream, headers }: Created): void {
+  const found = expected.get(headers?.[CALL_HEADER])
+  if (found === undefined) return
+  stream.once('response', (response: IncomingHttpHeaders) => {
+    if (Number(response[':status']) === 200 && isUncompressed(response)) found(stream)
+  })
+}
+
+function watchSession(session: Http2Session | undefined): void {
+  if (session === undefined || watched.has(session)) return
+  watched.add(session)
+  session.prependListener('stream', (stream: Http2Stream, headers: IncomingHttpHeaders) => {
+    arriving = isUncompressed(headers) ? stream : null
+  })
+  session.on('stream', () => (arriving = null))
+}
+
+/** Nodes do not compress their messages. Those of other programs are left to grpc-js. */
+function isUncompressed(headers: IncomingHttpHeaders): boolean {
+  return (headers['grpc-encoding'] ?? 'identity') === 'identity'
+}

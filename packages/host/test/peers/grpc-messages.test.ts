@@ -1,0 +1,114 @@
+import { Writable } from 'node:stream'
+import { status } from '@grpc/grpc-js'
+import { Draw } from '@millrace/base'
+import { describe, expect, test } from 'vitest'
+import { MAX_FRAME_BYTES, SeededRandom } from '../../src/index.ts'
+import { FrameQueue, HIGH_WATER_BYTES } from '../../src/peers/frame-queue.ts'
+import { MessageReader } from '../../src/peers/grpc-messages.ts'
+
+/** What a reader makes of the chunks: messages in hexadecimal digits, and statuses. */
+function readAll(chunks: readonly Buffer[]): string[] {
+  const found: (Uint8Array | status)[] = []
+  const reader = new MessageReader({ message: (bytes) => found.push(bytes), invalid: (code) => found.push(code) })
+  for (const chunk of chunks) reader.read(chunk)
+  return found.map((one) => (typeof one === 'number' ? status[one] : Buffer.from(one).toString('hex')))
+}
+
+const hex = (digits: string): Buffer => Buffer.from(digits.replaceAll(' ', ''), 'hex')
+
+describe('the reader of messages', () => {
+  test('finds the same messages wherever two cuts divide the bytes', () => {
+    const bytes = hex('0000000003 a1a2a3 0000000000 0000000001 00 0000000006 010000000002 0000000000')
+    for (let first = 0; first <= bytes.length; first++)
+      for (let second = first; second <= bytes.length; second++) {
+        const chunks = [bytes.subarray(0, first), bytes.subarray(first, second), bytes.subarray(second)]
+        expect(readAll(chunks)).toEqual(['a1a2a3', '', '00', '010000000002', ''])
+      }
+  })
+
+  test('finds messages of many sizes in chunks of many sizes', () => {
+    const random = new SeededRandom(process.env['MILLRACE_SEED'] ?? 'messages')
+    const draw = new Draw(random)
+    const messages = Array.from({ length: 200 }, () => Buffer.alloc(draw.rate(5, 70_000)))
+    for (const message of messages) random.fill(message)
+    const prefixOf = ({ length }: Buffer): Buffer => hex(length.toString(16).padStart(10, '0'))
+    const bytes = Buffer.concat(messages.flatMap((message) => [prefixOf(message), message]))
+    const chunks: Buffer[] = []
+    for (let at = 0; at < bytes.length; at += chunks.at(-1)?.length ?? 0)
+      chunks.push(bytes.subarray(at, at + draw.rate(5, 16_384)))
+    expect(readAll(chunks)).toEqual(messages.map((message) => message.toString('hex')))
+  })
+
+  test('accepts a message of the largest size', () => {
+    const [message] = readAll([hex('0001000000'), Buffer.alloc(MAX_FRAME_BYTES)])
+    expect(message?.length).toBe(2 * MAX_FRAME_BYTES)
+  })
+
+  test.each([
+    ['is one byte too large', '0001000001', 'RESOURCE_EXHAUSTED'],
+    ['has 4 GB', '00ffffffff', 'RESOURCE_EXHAUSTED'],
+    ['is compressed', '0100000001', 'INTERNAL'],
+    ['has an unknown flag', '8000000001', 'INTERNAL'],
+  ])('reads nothing after a message that %s', (_what, prefix, code) => {
+    expect(readAll([hex(`0000000001 aa ${prefix} 0000000001 bb`), hex('0000000001 cc')])).toEqual(['aa', code])
+  })
+})
+
+describe('the queue of frames', () => {
+  /** A queue whose call and stream read a frame only when `writeOne` is called. */
+  function slowQueue() {
+    const sent: string[] = []
+    const waiting: (() => void)[] = []
+    const later = (way: string, bytes: Uint8Array, written: () => void): boolean => {
+      waiting.push(() => {
+        sent.push(`${way} ${Buffer.from(bytes).toString('hex')}`)
+        written()
+      })
+      return true
+    }
+    const stream = new Writable({ write: (bytes: Buffer, _encoding, written) => void later('stream', bytes, written) })
+    const call = { write: (frame: Uint8Array, written: () => void) => later('call', frame, written) }
+    const queue = new FrameQueue(call, () => sent.push('drained'))
+    return { queue, stream, sent, writeOne: () => waiting.shift()?.() }
+  }
+
+  test('writes to the HTTP/2 stream only when the call has written its frames', () => {
+    const { queue, stream, sent, writeOne } = slowQueue()
+    queue.send(hex('01'))
+    queue.useStream(stream)
+    queue.sendParts([hex('02'), hex('03')])
+    writeOne()
+    writeOne()
+    queue.sendParts([hex('04'), hex('05')])
+    writeOne()
+    expect(sent).toEqual(['call 01', 'call 0203', 'stream 00000000020405'])
+  })
+
+  test('does not reuse the memory of a message before it is written', () => {
+    const { queue, stream, sent, writeOne } = slowQueue()
+    queue.useStream(stream)
+    queue.send(hex('01'))
+    queue.send(hex('02'))
+    writeOne()
+    queue.send(hex('03'))
+    writeOne()
+    writeOne()
+    queue.send(hex('04'))
+    writeOne()
+    expect(sent).toEqual([1, 2, 3, 4].map((byte) => `stream 00000000010${byte}`))
+  })
+
+  test('makes the sender wait while the HTTP/2 stream does not write', () => {
+    const { queue, stream, sent, writeOne } = slowQueue()
+    queue.useStream(stream)
+    expect([queue.send(new Uint8Array(HIGH_WATER_BYTES)), queue.queuedBytes]).toEqual([false, HIGH_WATER_BYTES])
+    writeOne()
+    expect([sent.at(-1), queue.queuedBytes]).toEqual(['drained', 0])
+  })
+
+  test('writes nothing to an HTTP/2 stream that has ended', () => {
+    const { queue, stream } = slowQueue()
+    queue.useStream(stream.end())
+    expect([queue.send(hex('01')), queue.queuedBytes, stream.errored]).toEqual([false, 0, null])
+  })
+})

@@ -1,0 +1,258 @@
+// The messages of the replication lane bypass grpc-js. Here the other side is grpc-js as it comes, or an HTTP/2 server that follows a script.
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { once } from 'node:events'
+import { connect, constants, createServer, type Http2Stream, type ServerHttp2Stream } from 'node:http2'
+import type { AddressInfo } from 'node:net'
+import { Client, compressionAlgorithms, credentials, Server, ServerCredentials, status } from '@grpc/grpc-js'
+import type { ChannelOptions, ServerDuplexStream, StatusObject } from '@grpc/grpc-js'
+import { type Address, type Listener, type PeerHandler, type Peers, RateLimitedLog } from '@millrace/base'
+import { TestAuthority } from '@millrace/test-servers'
+import { afterAll, afterEach, describe, expect, test } from 'vitest'
+import { ask, GrpcPeers, MemoryLogger, NodeTls, SeededRandom, SystemClock, untilReal } from '../../src/index.ts'
+import { store, tlsSettings } from '../tls/settings.ts'
+
+const host = { until: untilReal, end: async () => {} }
+const PATH = '/millrace.Peer/Replication'
+const same = (bytes: Buffer): Buffer => bytes
+const HELLO = Buffer.from('hi')
+
+const random = new SeededRandom('frames')
+const FRAMES = [1, 0, 5, 16_379, 16_380, 70_000, 262_139, 262_140, 3, 1_100_000, 9].map((size) => {
+  const frame = Buffer.alloc(size)
+  random.fill(frame)
+  return frame
+})
+const digits = (frames: readonly Uint8Array[]): string[] => frames.map((one) => Buffer.from(one).toString('hex'))
+
+const authority = new TestAuthority()
+const node = authority.issue('/O=Example/CN=node')
+const [ca, key, certificate] = [authority.certificate, node.key, node.certificate].map((pem) => Buffer.from(pem))
+afterAll(() => authority.remove())
+
+const PLAIN = {
+  name: 'without TLS',
+  peers: async (): Promise<Peers> => new GrpcPeers(),
+  client: credentials.createInsecure(),
+  server: ServerCredentials.createInsecure(),
+}
+const SECURE = {
+  name: 'with TLS',
+  peers: (): Promise<Peers> => {
+    const log = new MemoryLogger()
+    const settings = tlsSettings(store('keystore', 'PEM', node.path), store('truststore', 'PEM', authority.path))
+    const tls = new NodeTls(log, new RateLimitedLog(log, new SystemClock()))
+    return tls.peers(settings, { isNode: () => true, checkHost: true })
+  },
+  client: credentials.createSsl(ca, key, certificate, { checkServerIdentity: () => undefined }),
+  server: ServerCredentials.createSsl(ca ?? null, [{ private_key: key as Buffer, cert_chain: certificate as Buffer }], true),
+}
+
+const cleanUps: (() => unknown)[] = []
+afterEach(async () => {
+  for (const cleanUp of cleanUps.splice(0)) await cleanUp()
+})
+
+/** Keeps the frames themselves, so that a later change of their memory would show. */
+class Recorder implements PeerHandler {
+  readonly frames: Uint8Array[] = []
+  isOpen = false
+  end = ''
+
+  opened(): void {
+    this.isOpen = true
+  }
+
+  frame(bytes: Uint8Array): void {
+    this.frames.push(bytes)
+  }
+
+  drained(): void {}
+
+  closed(why: string, detail: string): void {
+    this.end = `${why}: ${detail}`
+  }
+
+  async ended(): Promise<string> {
+    await untilReal(() => this.end !== '', 'the end')
+    return this.end
+  }
+}
+
+/** A node that sends every frame back. */
+async function echoingNode(peers: Peers): Promise<{ port: number; far: Recorder }> {
+  const far = new Recorder()
+  const listener = await ask<Listener>(host, (done) =>
+    peers.listen(
+      { host: '127.0.0.1', port: 0 },
+      (hello, _lane, stream) => {
+        const frame = (bytes: Uint8Array): void => {
+          far.frame(bytes)
+          stream.sendParts([bytes.subarray(0, 2), bytes.subarray(2)])
+        }
+        return { hello, handler: { opened() {}, drained() {}, frame, closed: (why, detail) => far.closed(why, detail) } }
+      },
+      done,
+    ),
+  )
+  cleanUps.push(() => ask<void>(host, (done) => listener.close(done)))
+  return { port: listener.address.port, far }
+}
+
+/** Sends the frames to a node with grpc-js, and returns the answers. */
+async function callWithGrpc(way: typeof PLAIN, options: ChannelOptions = {}): Promise<string[]> {
+  const { port, far } = await echoingNode(await way.peers())
+  const client = new Client(`127.0.0.1:${port}`, way.client, { 'grpc.ssl_target_name_override': 'node', ...options })
+  cleanUps.push(() => client.close())
+  const call = client.makeBidiStreamRequest(PATH, same, same)
+  const answers: Buffer[] = []
+  call.on('data', (answer: Buffer) => answers.push(answer))
+  for (const frame of [HELLO, ...FRAMES]) call.write(frame)
+  await untilReal(() => answers.length > FRAMES.length, 'all answers')
+  const [end] = (await once(call.end(), 'status')) as [StatusObject]
+  expect([end.code, await far.ended()]).toEqual([status.OK, 'remote: the peer closed the stream'])
+  expect(digits(far.frames)).toEqual(digits(FRAMES))
+  return digits(answers)
+}
+
+/** Sends the frames twice from a node to a server of grpc-js, before and after the hello, and returns the answers. */
+async function answerWithGrpc(way: typeof PLAIN): Promise<string[]> {
+  const server = new Server()
+  const echo = (call: ServerDuplexStream<Buffer, Buffer>): void => void call.pipe(call)
+  server.register(PATH, echo, same, same, 'bidi')
+  const port = await new Promise<number>((bound) => server.bindAsync('127.0.0.1:0', way.server, (_, at) => bound(at)))
+  cleanUps.push(() => server.forceShutdown())
+  const near = new Recorder()
+  const stream = (await way.peers()).open({ host: '127.0.0.1', port }, 'replication', HELLO, near)
+  for (const round of [1, 2]) {
+    for (const frame of FRAMES) stream.sendParts([frame])
+    await untilReal(() => near.frames.length === round * FRAMES.length, 'all answers')
+  }
+  stream.close('seen')
+  return digits(near.frames)
+}
+
+describe.each([PLAIN, SECURE])('$name', (way) => {
+  test('a client of grpc-js and a node understand each other', async () => {
+    expect(await callWithGrpc(way)).toEqual(digits([HELLO, ...FRAMES]))
+  })
+
+  test('a node and a server of grpc-js understand each other', async () => {
+    expect(await answerWithGrpc(way)).toEqual(digits([...FRAMES, ...FRAMES]))
+  })
+})
+
+test('a node understands a client that compresses its messages', async () => {
+  const options = { 'grpc.default_compression_algorithm': compressionAlgorithms.gzip }
+  expect(await callWithGrpc(PLAIN, options)).toEqual(digits([HELLO, ...FRAMES]))
+})
+
+test('messages go through grpc-js when HTTP/2 streams are read in an unexpected way', async () => {
+  const readToo = (created: unknown): void => void (created as { stream: Http2Stream }).stream.pause().on('data', same)
+  for (const side of ['client', 'server']) {
+    subscribe(`http2.${side}.stream.created`, readToo)
+    cleanUps.push(() => unsubscribe(`http2.${side}.stream.created`, readToo))
+  }
+  expect(await callWithGrpc(PLAIN)).toEqual(digits([HELLO, ...FRAMES]))
+  expect(await answerWithGrpc(PLAIN)).toEqual(digits([...FRAMES, ...FRAMES]))
+})
+
+const hex = (text: string): Buffer => Buffer.from(text.replaceAll(' ', ''), 'hex')
+/** A hello, a frame, and the beginning of another frame. */
+const BEGINNING = hex('0000000002 6869 0000000001 aa 0000000009 bb')
+/** The texts are those of the node's own reader, so they also show that grpc-js is bypassed. */
+const INVALID = [
+  ['too large', '0001000001', status.RESOURCE_EXHAUSTED, 'a message of 16777217 bytes is larger than 16777216'],
+  ['compressed', '0100000001 cc', status.INTERNAL, 'a message is compressed, but its stream names no compression'],
+] as const
+
+describe('a node that accepts a stream', () => {
+  async function request(): Promise<{ far: Recorder; stream: Http2Stream }> {
+    const { port, far } = await echoingNode(new GrpcPeers())
+    const session = connect(`http://127.0.0.1:${port}`).on('error', () => {})
+    cleanUps.push(() => session.destroy())
+    const headers = { ':method': 'POST', 'content-type': 'application/grpc', te: 'trailers' }
+    // A stream of the same connection that grpc-js refuses must not be taken for that of the call.
+    session.request({ ...headers, ':path': '/millrace.Peer/Unknown' }).end(BEGINNING)
+    const stream = session.request({ ...headers, ':path': PATH }).on('error', () => {})
+    stream.resume().write(BEGINNING)
+    await untilReal(() => far.frames.length > 0, 'the frame')
+    return { far, stream }
+  }
+
+  test.each(INVALID)('ends it with a status after a message that is %s', async (_what, bytes, code, details) => {
+    const { far, stream } = await request()
+    stream.write(hex(`${'bb'.repeat(8)} ${bytes}`))
+    const [trailers] = (await once(stream, 'trailers')) as [Record<string, string>]
+    expect([trailers['grpc-status'], await far.ended()]).toEqual([String(code), `broken: ${details}`])
+    expect(digits(far.frames)).toEqual(['aa', 'bb'.repeat(9)])
+  })
+
+  test.each([
+    ['the stream is reset', (stream: Http2Stream) => stream.destroy(new Error('reset'))],
+    ['the connection ends', (stream: Http2Stream) => stream.session?.destroy()],
+  ])('sees it broken, without the incomplete frame, when %s', async (_what, end) => {
+    const { far, stream } = await request()
+    end(stream)
+    expect(await far.ended()).toMatch(/^broken/)
+    expect(digits(far.frames)).toEqual(['aa'])
+  })
+})
+
+describe('a node that opens a stream', () => {
+  async function opened(): Promise<{ near: Recorder; stream: ServerHttp2Stream }> {
+    const server = createServer()
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    const address: Address = { host: '127.0.0.1', port: (server.address() as AddressInfo).port }
+    const near = new Recorder()
+    new GrpcPeers().open(address, 'replication', HELLO, near)
+    const [stream] = (await once(server, 'stream')) as [ServerHttp2Stream]
+    const { session } = stream
+    cleanUps.push(() => session?.destroy(), () => server.close())
+    stream.on('error', () => {}).respond({ 'content-type': 'application/grpc' }, { waitForTrailers: true })
+    stream.resume().write(BEGINNING)
+    await untilReal(() => near.frames.length > 0, 'the frame')
+    return { near, stream }
+  }
+
+  function endWith(stream: ServerHttp2Stream, trailers: Record<string, string>): void {
+    stream.once('wantTrailers', () => stream.sendTrailers(trailers)).end(hex('bb'.repeat(8)))
+  }
+
+  test.each(INVALID)('cancels it after a message that is %s', async (_what, bytes, code, details) => {
+    const { near, stream } = await opened()
+    stream.write(hex(`${'bb'.repeat(8)} ${bytes} 0000000001 dd`))
+    expect(await near.ended()).toBe(`broken: ${details} (${status[code]})`)
+    expect(digits(near.frames)).toEqual(['aa', 'bb'.repeat(9)])
+    await untilReal(() => stream.closed, 'the end of the other side')
+  })
+
+  test.each([
+    [{ 'grpc-status': '0', 'grpc-message': 'good%20bye' }, /^remote: good bye$/],
+    [{ 'grpc-status': '14', 'grpc-message': 'busy' }, /^broken: busy \(UNAVAILABLE\)$/],
+    [{ other: 'trailer' }, /^broken/],
+  ])('receives the last frame, and then the trailers %j', async (trailers, end) => {
+    const { near, stream } = await opened()
+    endWith(stream, trailers)
+    expect(await near.ended()).toMatch(end)
+    expect(digits(near.frames)).toEqual(['aa', 'bb'.repeat(9)])
+  })
+
+  test('goes on after a GOAWAY that lets the stream finish', async () => {
+    const { near, stream } = await opened()
+    stream.session?.goaway(constants.NGHTTP2_NO_ERROR, stream.id)
+    await new Promise((answered) => stream.session?.ping(answered))
+    endWith(stream, { 'grpc-status': '0', 'grpc-message': 'done' })
+    expect([await near.ended(), digits(near.frames)]).toEqual(['remote: done', ['aa', 'bb'.repeat(9)]])
+  })
+
+  test.each([
+    ['the stream is reset', (stream: Http2Stream) => stream.destroy(new Error('reset'))],
+    ['a GOAWAY has an error', (stream: Http2Stream) => stream.session?.goaway(constants.NGHTTP2_PROTOCOL_ERROR)],
+    ['the connection ends', (stream: Http2Stream) => stream.session?.destroy()],
+  ])('sees it broken, without the incomplete frame, when %s', async (_what, end) => {
+    const { near, stream } = await opened()
+    end(stream)
+    expect(await near.ended()).toMatch(/^broken/)
+    expect(digits(near.frames)).toEqual(['aa'])
+  })
+})
