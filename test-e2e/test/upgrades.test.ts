@@ -1,15 +1,19 @@
 // Tests upgrades from the released versions: their data and their clients remain usable, and a running cluster can be upgraded node by node.
 import { execFile } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { createClient } from '@millrace/client'
+import { TestAuthority } from '@millrace/test-servers'
 import { type Admin, CompressionTypes, ConfigResourceTypes, Kafka, logLevel } from 'kafkajs'
-import { afterEach, describe, expect, it } from 'vitest'
+import { afterEach, describe, expect, it, onTestFinished } from 'vitest'
 import { ClusterView, waitFor } from '../src/cluster/cluster-view.ts'
 import { MILLRACE } from '../src/cluster/node-program.ts'
 import { ProcessCluster } from '../src/cluster/process-cluster.ts'
 import { readBack } from '../src/cluster/clients/read-back.ts'
 import { FIRST_RELEASE, releasedMain, releasedProgram, releases } from '../src/cluster/released-program.ts'
+import { addLoginListener } from '../src/cluster/secure-listeners.ts'
 import { compare, KafkaJsWriter, progress } from '../src/cluster/clients/writers.ts'
 
 const TOPIC = 'upgraded'
@@ -76,12 +80,33 @@ async function expectNothingLost(): Promise<void> {
   expect(Object.keys(CONFIG).map((key) => [key, set.get(key)])).toEqual(Object.entries(CONFIG))
 }
 
-/** Starts a single node again with today's version. */
+/** Starts node 1 again with today's version. */
 async function upgradeOnly(): Promise<void> {
   const node = cluster.node(1)
   await node.kill('SIGTERM')
   node.start(MILLRACE)
   await node.listening()
+}
+
+/** Starts node 1 with today's version and two nodes of a release. */
+async function startMixed(release: string, protocol: string): Promise<void> {
+  cluster = await ProcessCluster.prepare(3, [], releasedProgram(release))
+  view = new ClusterView(cluster)
+  if (protocol === 'SSL') {
+    const authority = new TestAuthority()
+    onTestFinished(() => authority.remove())
+    for (const node of cluster.nodes) await addLoginListener(node, { authority, tls: false, peers: true })
+  }
+  // The released nodes found the cluster, as they have done before any upgrade.
+  await cluster.startAll()
+  await upgradeOnly()
+}
+
+/** Writes a record with acks=all to the leader of a topic, which must be this node. */
+async function writeTo(id: number, topic: string, value: string): Promise<void> {
+  const write = async (): Promise<true | null> =>
+    (await view.askNode(id, (wire) => wire.produce(topic, value))).error === 0 ? true : null
+  await waitFor(`a write to node ${id}`, 30_000, write)
 }
 
 /** Runs the command line of a release. Returns its output. */
@@ -120,9 +145,7 @@ describe.each(releases)('release %s', { timeout: 240_000 }, (release) => {
       await view.createTopic('mixed', [[3, 1, 2]], { 'min.insync.replicas': '3' })
       expect(await view.inSync('mixed', 3)).toBe(3)
       // The node may learn later than others that it is the leader.
-      const write = async (): Promise<true | null> =>
-        (await view.askNode(3, (wire) => wire.produce('mixed', 'one'))).error === 0 ? true : null
-      await waitFor('a write to the node of the released version', 30_000, write)
+      await writeTo(3, 'mixed', 'one')
       const refusal = await removeAndAdd(3).then(() => '', String)
       expect(refusal).toMatch(release === FIRST_RELEASE ? /upgrade 3/ : /^$/)
     }
@@ -130,6 +153,29 @@ describe.each(releases)('release %s', { timeout: 240_000 }, (release) => {
     await expectNothingLost()
     expect((await readBack(cluster.bootstrap, 'mixed', 0)).values).toEqual(['one'])
   })
+
+  // The first release has no TLS.
+  it.each(release === FIRST_RELEASE ? ['PLAINTEXT'] : ['PLAINTEXT', 'SSL'])(
+    'replicates to and from a node of the present version over %s',
+    async (protocol) => {
+      await startMixed(release, protocol)
+      const replicas = { 'from-present': [1, 2], 'from-released': [2, 1] } as const
+      // Within a frame of HTTP/2, across several, and larger than the window of its flow control.
+      const values = [10, 16_300, 70_000, 900_000, 20].map((size) => `${size} `.padEnd(size, 'abcdefg'))
+      for (const [topic, ids] of Object.entries(replicas)) {
+        await view.createTopic(topic, [ids], { 'min.insync.replicas': '2' })
+        expect(await view.inSync(topic, 2)).toBe(ids[0])
+        for (const value of values) await writeTo(ids[0], topic, value)
+      }
+      await Promise.all([1, 2].map((id) => cluster.node(id).kill('SIGTERM')))
+      for (const topic of Object.keys(replicas)) {
+        const segment = join(`${topic}-0`, '00000000000000000000.log')
+        const [present, released] = [1, 2].map((id) => readFileSync(join(cluster.node(id).data, segment), 'latin1'))
+        expect(values.map((value) => present?.includes(value))).toEqual(values.map(() => true))
+        expect(present === released, `both nodes have the same segment of ${topic}`).toBe(true)
+      }
+    },
+  )
 
   it('leaves data that the new version can use, even after all nodes were killed', async () => {
     await startReleased(release)
