@@ -1,6 +1,6 @@
 import type { Writable } from 'node:stream'
 import { assert } from '@millrace/base'
-import { PREFIX_BYTES, writeMessage } from './grpc-messages.ts'
+import { messageOf, PREFIX_BYTES } from './grpc-messages.ts'
 import { MAX_FRAME_BYTES } from './peer-service.ts'
 
 /**
@@ -10,8 +10,6 @@ import { MAX_FRAME_BYTES } from './peer-service.ts'
 export const HIGH_WATER_BYTES = 256 * 1024
 /** At or below this many queued bytes `drained` is called. */
 export const LOW_WATER_BYTES = 32 * 1024
-/** The size of the buffer that a stream uses again and again. A larger message gets its own. */
-const REUSED_BYTES = 256 * 1024
 
 /** The gRPC call that sends the frames. */
 export interface FrameSink {
@@ -30,7 +28,6 @@ export class FrameQueue {
   /** The call's HTTP/2 stream, and whether frames are written to it yet. */
   private stream: Writable | null = null
   private isDirect = false
-  private reused: Buffer | null = null
 
   constructor(call: FrameSink, drained: () => void) {
     this.call = call
@@ -57,31 +54,18 @@ export class FrameQueue {
     return stream === null ? this.send(Buffer.concat(parts)) : this.writeDirectly(stream, parts)
   }
 
-  private get isEmpty(): boolean {
-    return this.lengths.length === 0
-  }
-
   private directStream(): Writable | null {
-    this.isDirect ||= this.stream !== null && this.isEmpty
+    this.isDirect ||= this.stream !== null && this.lengths.length === 0
     return this.isDirect ? this.stream : null
   }
 
   private writeDirectly(stream: Writable, parts: readonly Uint8Array[]): boolean {
     // grpc-js has ended the stream, and is about to report the end of the call.
     if (!stream.writable) return false
-    let length = 0
-    for (const part of parts) length += part.length
-    const memory = this.memoryFor(PREFIX_BYTES + length)
-    this.count(length)
-    stream.write(writeMessage(memory, parts), this.written)
+    const message = messageOf(parts)
+    this.count(message.length - PREFIX_BYTES)
+    stream.write(message, this.written)
     return !this.full
-  }
-
-  /** Node reads a message until it is written, so the buffer is free only while the queue is empty. */
-  private memoryFor(bytes: number): Buffer {
-    if (!this.isEmpty || bytes > REUSED_BYTES) return Buffer.allocUnsafe(bytes)
-    this.reused ??= Buffer.allocUnsafeSlow(REUSED_BYTES)
-    return this.reused.subarray(0, bytes)
   }
 
   private count(length: number): void {

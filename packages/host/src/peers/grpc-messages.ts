@@ -5,11 +5,14 @@ import { MAX_FRAME_BYTES } from './peer-service.ts'
 
 export const PREFIX_BYTES = 5
 
-/** Writes the message of a frame in several parts. `into` must have its exact size. */
-export function writeMessage(into: Buffer, parts: readonly Uint8Array[]): Buffer {
-  into[0] = 0
-  into.writeUInt32BE(into.length - PREFIX_BYTES, 1)
-  return gatherInto(into, parts, PREFIX_BYTES)
+/** Copies the parts of a frame into a message. */
+export function messageOf(parts: readonly Uint8Array[]): Buffer {
+  let length = 0
+  for (const part of parts) length += part.length
+  const message = Buffer.allocUnsafe(PREFIX_BYTES + length)
+  message[0] = 0
+  message.writeUInt32BE(length, 1)
+  return gatherInto(message, parts, PREFIX_BYTES)
 }
 
 /** Receives the messages of a stream. */

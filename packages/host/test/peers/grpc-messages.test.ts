@@ -84,20 +84,6 @@ describe('the queue of frames', () => {
     expect(sent).toEqual(['call 01', 'call 0203', 'stream 00000000020405'])
   })
 
-  test('does not reuse the memory of a message before it is written', () => {
-    const { queue, stream, sent, writeOne } = slowQueue()
-    queue.useStream(stream)
-    queue.send(hex('01'))
-    queue.send(hex('02'))
-    writeOne()
-    queue.send(hex('03'))
-    writeOne()
-    writeOne()
-    queue.send(hex('04'))
-    writeOne()
-    expect(sent).toEqual([1, 2, 3, 4].map((byte) => `stream 00000000010${byte}`))
-  })
-
   test('makes the sender wait while the HTTP/2 stream does not write', () => {
     const { queue, stream, sent, writeOne } = slowQueue()
     queue.useStream(stream)

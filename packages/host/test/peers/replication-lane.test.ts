@@ -17,7 +17,7 @@ const same = (bytes: Buffer): Buffer => bytes
 const HELLO = Buffer.from('hi')
 
 const random = new SeededRandom('frames')
-const FRAMES = [1, 0, 5, 16_379, 16_380, 70_000, 262_139, 262_140, 3, 1_100_000, 9].map((size) => {
+const FRAMES = [1, 0, 5, 16_379, 16_380, 70_000, 600_000, 3, 1_100_000, 9].map((size) => {
   const frame = Buffer.alloc(size)
   random.fill(frame)
   return frame
@@ -117,7 +117,9 @@ async function callWithGrpc(way: typeof PLAIN, options: ChannelOptions = {}): Pr
 /** Sends the frames twice from a node to a server of grpc-js, before and after the hello, and returns the answers. */
 async function answerWithGrpc(way: typeof PLAIN): Promise<string[]> {
   const server = new Server()
-  const echo = (call: ServerDuplexStream<Buffer, Buffer>): void => void call.pipe(call)
+  const echo = (call: ServerDuplexStream<Buffer, Buffer>): void => {
+ call.on('data', (frame: Buffer) => call.write(frame)).on('end', () => call.end())
+}
   server.register(PATH, echo, same, same, 'bidi')
   const port = await new Promise<number>((bound) => server.bindAsync('127.0.0.1:0', way.server, (_, at) => bound(at)))
   cleanUps.push(() => server.forceShutdown())
