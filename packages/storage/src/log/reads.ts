@@ -24,6 +24,8 @@ const MAX_READ_BYTES = 8 * 1024 * 1024
 const MIN_READ_BYTES = 16 * 1024
 /** The most bytes that are read at once only to find the offset. With a large `index.interval.bytes` that takes several reads. */
 const MAX_SCAN_BYTES = 1024 * 1024
+/** Reading this many bytes in vain costs more than a look into the index. */
+const WASTED_BYTES = 64 * 1024
 /** Number of positions that are remembered for readers that continue where they stopped. */
 const PLACES = 8
 /** How often a read begins again because the log changed meanwhile. */
@@ -173,9 +175,8 @@ export class LogReads {
 
   /** Reads at least `bytes`, if the segment has them. */
   private open(request: ReadRequest, window: Window, bytes = 0): void {
-    const { config, services } = this.log
-    const { files } = services
-    const usual = request.maxBytes + Math.min(config.indexIntervalBytes, MAX_SCAN_BYTES)
+    const { files } = this.log.services
+    const usual = this.usefulBytes(request, window)
     const wanted = Math.min(Math.max(bytes, usual, MIN_READ_BYTES), window.end - window.position)
     if (wanted <= 0) return this.nextSegment(request, window.segment)
     files.later(window.segment, (error, file) => {
@@ -189,6 +190,16 @@ export class LogReads {
     })
   }
 
+  /** What the request allows, without the beginning of a large batch that would not fit and so be read twice. */
+  private usefulBytes({ maxBytes }: ReadRequest, { segment, position }: Window): number {
+    const { indexIntervalBytes } = this.log.config
+    const allowed = maxBytes + Math.min(indexIntervalBytes, MAX_SCAN_BYTES)
+    const last = segment.index.startBefore(position + allowed)
+    // A batch that ends more than an interval after the last entry is followed by the next entry, which is too far.
+    const fitting = last + indexIntervalBytes - position
+    return last >= position && allowed - fitting >= WASTED_BYTES ? fitting : allowed
+  }
+
   private arrived(request: ReadRequest, window: Window, bytes: Uint8Array): void {
     const { log } = this
     // The log may have been truncated during the read.
@@ -196,7 +207,9 @@ export class LogReads {
     const found = this.proven(findBatches(bytes, { window, request, epochs: log.epochs }), bytes, { request, window })
     switch (found.kind) {
       case 'slice':
-        this.remember(found.nextOffset, window.segment, window.position + found.to)
+        // Without a place the next read loads the index, which tells where large batches end.
+        if (bytes.length - found.to < WASTED_BYTES || window.segment.index.isLoaded)
+          this.remember(found.nextOffset, window.segment, window.position + found.to)
         for (let at = found.from; at < found.to; at += batchBytes(bytes, at)) mendCompacted(bytes, at)
         return request.done(null, sliceOf(bytes, found, request.memory))
       case 'more':
@@ -276,7 +289,7 @@ function findBatches(bytes: Uint8Array, { window, request, epochs }: Sought): Fo
     const position = window.position + at
     if (position === window.end) return { kind: 'past' }
     if (!isWholeHeader(at) && window.end - position >= BATCH_HEADER_BYTES)
-      return { kind: 'more', position, bytes: maxBytes }
+      return { kind: 'more', position, bytes: BATCH_HEADER_BYTES }
     const problem = problemAt(at)
     if (at === 0 && window.claimed >= 0 && (problem !== null || lastOffset(bytes, 0) !== window.claimed))
       return { kind: 'wrongIndex' }
@@ -297,7 +310,7 @@ function findBatches(bytes: Uint8Array, { window, request, epochs }: Sought): Fo
   if (wrongEpoch !== null) return { kind: 'damage', position: window.position + at, detail: wrongEpoch }
   const size = batchBytes(bytes, at)
   if (baseOffset(bytes, at) >= below) return { kind: 'slice', from: at, to: at, nextOffset: from }
-  if (at + size > bytes.length) return { kind: 'more', position: window.position + at, bytes: Math.max(size, maxBytes) }
+  if (at + size > bytes.length) return { kind: 'more', position: window.position + at, bytes: size }
   let to = at + size
   let next = nextOffset(bytes, at)
   while (window.position + to < window.end && isWholeHeader(to)) {

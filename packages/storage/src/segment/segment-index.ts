@@ -112,6 +112,17 @@ export class SegmentIndex {
     return count === null ? null : this.entry(count - 1)
   }
 
+  /** Whether searches need no read of the file. */
+  get isLoaded(): boolean {
+    return this.offsets.countUpTo(0, 0) !== null
+  }
+
+  /** The position of the last indexed batch that begins at or before `position`; -1 unless it is in memory, and the index goes on after it. */
+  startBefore(position: number): number {
+    const count = this.offsets.countUpTo(position, 4)
+    return count === null || count === this.offsets.count ? -1 : this.entry(count - 1).position
+  }
+
   /**
    * The last indexed batch that ends at or below the offset and is covered by both indexes. After a crash either file may lack its last
    * entries, but a time entry that exists proves that those before it exist, too. Both files must be loaded.

@@ -1,0 +1,48 @@
+import { Draw } from '@millrace/base'
+import { describe, expect, it } from 'vitest'
+import type { LogSlice, PartitionLog } from '../../src/index.ts'
+import { batchAt, createLog, offsetsOf, openDirectory, SMALL } from '../log-fixture.ts'
+import { SimWorld } from '../sim-world.ts'
+
+const MAX_BYTES = 1024 * 1024
+const CONFIG = { ...SMALL, segmentBytes: 16 * MAX_BYTES, indexIntervalBytes: 4096 }
+
+/** Writes 80 batches, tiny and large ones. Returns the log as it is after a restart, with no index in memory. */
+function backlog(seed: number): { world: SimWorld; log: PartitionLog; sizes: number[] } {
+  const first = openDirectory(new SimWorld(seed), { tailCacheBytes: 0 })
+  const draw = new Draw(first.world.random)
+  const batches = Array.from({ length: 80 }, (_, at) =>
+    batchAt({ at, bytes: draw.chance(40) ? draw.between(1, 3000) : draw.between(100_000, 850_000) }),
+  )
+  const { log: written } = createLog(first, CONFIG)
+  for (const batch of batches) written.append([batch], 0)
+  first.world.ask<void>((done) => first.directory.close(done))
+  const { world, found } = openDirectory(new SimWorld(seed, first.world.disk), { tailCacheBytes: 0 })
+  const log = found.logs[0] as PartitionLog
+  log.configure(CONFIG)
+  return { world, log, sizes: batches.map(({ length }) => length) }
+}
+
+describe.each([1, 2])('a reader of a backlog with large batches, seed %i', (seed) => {
+  it('gets as many batches as fit, and little is read twice', () => {
+    const { world, log, sizes } = backlog(seed)
+    let [readBytes, shortReads] = [0, 0]
+    const take = (bytes: number): Uint8Array => {
+      readBytes += bytes
+      return new Uint8Array(bytes)
+    }
+    for (let from = 0; from < sizes.length;) {
+      const slice = world.ask<LogSlice>((done) => void log.read(from, MAX_BYTES, sizes.length, done, { take }))
+      const offsets = Array.from({ length: slice.nextOffset - from }, (_, at) => from + at)
+      expect(offsets).not.toEqual([])
+      expect(slice.bytes).toBe(offsets.reduce((sum, offset) => sum + (sizes[offset] as number), 0))
+      expect(offsetsOf(slice.parts)[0]).toBe(from)
+      from = slice.nextOffset
+      if (slice.bytes + (sizes[from] ?? Infinity) <= MAX_BYTES) shortReads++
+    }
+    // A read ends with its segment, and the one that loads an index begins a batch too early.
+    const segments = world.disk.paths().filter((path) => path.endsWith('.log')).length
+    expect(shortReads).toBeLessThan(2 * segments)
+    expect(readBytes / sizes.reduce((sum, size) => sum + size)).toBeLessThan(1.15)
+  })
+})
