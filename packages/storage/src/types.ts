@@ -70,6 +70,8 @@ export interface LogEvents {
 export interface ReadMemory {
   /** Returns `bytes` bytes that nothing else uses. */
   take(bytes: number): Uint8Array
+  /** With this method, results may be memory of the tail cache. Do not change it, and call `giveBack` once when it is no longer needed. */
+  borrowed?(giveBack: () => void): void
 }
 
 /**

@@ -44,7 +44,11 @@ const SECURE = {
     return tls.peers(settings, { isNode: () => true, checkHost: true })
   },
   client: credentials.createSsl(ca, key, certificate, { checkServerIdentity: () => undefined }),
-  server: ServerCredentials.createSsl(ca ?? null, [{ private_key: key as Buffer, cert_chain: certificate as Buffer }], true),
+  server: ServerCredentials.createSsl(
+    ca ?? null,
+    [{ private_key: key as Buffer, cert_chain: certificate as Buffer }],
+    true,
+  ),
 }
 
 const cleanUps: (() => unknown)[] = []
@@ -89,7 +93,10 @@ async function echoingNode(peers: Peers): Promise<{ port: number; far: Recorder 
           far.frame(bytes)
           stream.sendParts([bytes.subarray(0, 2), bytes.subarray(2)])
         }
-        return { hello, handler: { opened() {}, drained() {}, frame, closed: (why, detail) => far.closed(why, detail) } }
+        return {
+          hello,
+          handler: { opened() {}, drained() {}, frame, closed: (why, detail) => far.closed(why, detail) },
+        }
       },
       done,
     ),
@@ -118,8 +125,8 @@ async function callWithGrpc(way: typeof PLAIN, options: ChannelOptions = {}): Pr
 async function answerWithGrpc(way: typeof PLAIN): Promise<string[]> {
   const server = new Server()
   const echo = (call: ServerDuplexStream<Buffer, Buffer>): void => {
- call.on('data', (frame: Buffer) => call.write(frame)).on('end', () => call.end())
-}
+    call.on('data', (frame: Buffer) => call.write(frame)).on('end', () => call.end())
+  }
   server.register(PATH, echo, same, same, 'bidi')
   const port = await new Promise<number>((bound) => server.bindAsync('127.0.0.1:0', way.server, (_, at) => bound(at)))
   cleanUps.push(() => server.forceShutdown())
@@ -209,7 +216,10 @@ describe('a node that opens a stream', () => {
     new GrpcPeers().open(address, 'replication', HELLO, near)
     const [stream] = (await once(server, 'stream')) as [ServerHttp2Stream]
     const { session } = stream
-    cleanUps.push(() => session?.destroy(), () => server.close())
+    cleanUps.push(
+      () => session?.destroy(),
+      () => server.close(),
+    )
     stream.on('error', () => {}).respond({ 'content-type': 'application/grpc' }, { waitForTrailers: true })
     stream.resume().write(BEGINNING)
     await untilReal(() => near.frames.length > 0, 'the frame')

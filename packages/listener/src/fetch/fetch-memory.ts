@@ -11,11 +11,14 @@ const ALIGNMENT = 64
 
 /**
  * The memory for the records of one fetch response. Small reads share a buffer of the pool. The buffers are returned as
- * soon as the response is in the kernel or the client has disconnected, but never while a read writes to them.
+ * soon as the response is in the kernel or the client has disconnected, but never while a read writes to them. So
+ * is what the fetch has borrowed from the tail cache.
  */
 export class FetchMemory implements ReadMemory {
   private readonly pool: BufferPool
   private buffers: Uint8Array[] = []
+  /** Each ends a loan of the tail cache. */
+  private loans: (() => void)[] = []
   /** How much of the last buffer is taken. */
   private usedBytes = 0
   private activeReads = 0
@@ -38,6 +41,10 @@ export class FetchMemory implements ReadMemory {
     this.buffers.push(buffer)
     this.usedBytes = 0
     return this.takeFrom(buffer, bytes)
+  }
+
+  borrowed(giveBack: () => void): void {
+    this.loans.push(giveBack)
   }
 
   /** A read writes to this memory until `readEnded`. */
@@ -69,8 +76,10 @@ export class FetchMemory implements ReadMemory {
 
   private returnBuffers(): void {
     if (this.activeReads > 0) return
-    const { buffers } = this
+    const { buffers, loans } = this
     this.buffers = []
+    this.loans = []
+    for (const giveBack of loans) giveBack()
     for (const buffer of buffers) this.pool.giveBack(buffer)
   }
 }

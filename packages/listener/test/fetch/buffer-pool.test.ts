@@ -111,6 +111,16 @@ describe('the memory of a fetch', () => {
     expect(buffers.available).toBe(0)
   })
 
+  test('gives back what it has borrowed from the tail cache once, when it is released', () => {
+    const memory = new FetchMemory(pool(4).pool)
+    let givenBack = 0
+    memory.borrowed(() => givenBack++)
+    expect(givenBack).toBe(0)
+    memory.release()
+    memory.release()
+    expect(givenBack).toBe(1)
+  })
+
   test('returns its buffers only after the last read into them, also when the fetch is cancelled', () => {
     const { pool: buffers, returned } = pool(4)
     const memory = new FetchMemory(buffers)

@@ -6,6 +6,8 @@ import type { LogSlice, ReadMemory } from '../types.ts'
 const SLAB_BYTES = 1024 * 1024
 /** The least number of slabs. */
 const LEAST_SLABS = 8
+/** A reader borrows appends that fill this share of their slabs. Smaller ones would let a slow reader keep much more memory than it has read. */
+const LENT_SHARE = 1 / 4
 /** No append is smaller. */
 const LEAST_BYTES = BATCH_HEADER_BYTES
 
@@ -18,6 +20,8 @@ export interface Slab {
   used: number
   /** Number of its appends that are still cached, plus pins. */
   live: number
+  /** Number of readers that use its bytes. Unlike a pin, a loan does not keep it in the cache. */
+  loans: number
 }
 
 /** The copy of one append, contiguous in a slab. */
@@ -34,8 +38,8 @@ export interface Chunk {
 
 /**
  * Keeps the recent appends of all logs of a directory in memory, so that reads at the end of a log need no disk. The bytes are copied into
- * slabs, which are reused, and copied again for readers. That costs 0.1 s of processor time per GB. Keeping the network buffers instead
- * would cause many full garbage collections. The oldest append of any log is removed first.
+ * slabs, which are reused. Keeping the network buffers instead would cause many full garbage collections. Readers borrow large appends, and
+ * get copies of small ones. The oldest append of any log is removed first.
  */
 export class TailCache {
   private readonly limitBytes: number
@@ -144,7 +148,7 @@ export class TailCache {
 
   private allocate(bytes: number): Slab {
     this.allocated += bytes
-    return { bytes: Buffer.allocUnsafeSlow(bytes), used: 0, live: 0 }
+    return { bytes: Buffer.allocUnsafeSlow(bytes), used: 0, live: 0, loans: 0 }
   }
 
   /** Returns false if the cache is empty. */
@@ -169,13 +173,15 @@ export class TailCache {
   }
 
   private emptied(slab: Slab): void {
-    if (slab === this.current) slab.used = 0
-    else this.giveBack(slab)
+    if (slab !== this.current) this.giveBack(slab)
+    else if (slab.loans === 0) slab.used = 0
   }
 
+  /** A slab that is still borrowed is left to its readers and replaced, so that slow ones do not make the cache smaller. */
   private giveBack(slab: Slab): void {
     slab.used = 0
-    if (slab.bytes.length === this.slabBytes && this.allocated <= this.limitBytes) this.free.push(slab)
+    const isReusable = slab.loans === 0 && slab.bytes.length === this.slabBytes
+    if (isReusable && this.allocated <= this.limitBytes) this.free.push(slab)
     else this.allocated -= slab.bytes.length
   }
 }
@@ -208,15 +214,28 @@ export class LogTail {
     return chunk
   }
 
-  /** Copies the cached batches from `from` on. Returns null if that offset is not cached. */
+  /** Lends or copies the cached batches from `from` on. Returns null if that offset is not cached. */
   // oxlint-disable-next-line max-params -- what, how much, up to where, and where to.
   read(from: number, maxBytes: number, below: number, memory: ReadMemory = OWN_MEMORY): LogSlice | null {
     const slice = this.peek(from, maxBytes, below)
     if (slice === null || slice.bytes === 0) return slice
+    if (this.lend(from, slice.parts, memory)) return slice
     return { ...slice, parts: [gatherInto(memory.take(slice.bytes), slice.parts)] }
   }
 
-  /** The same without a copy. The parts are valid until the next append of any log. */
+  /** Lends the slabs of the parts, which are in consecutive chunks. Returns false if the reader must get a copy. */
+  private lend(from: number, parts: readonly Uint8Array[], memory: ReadMemory): boolean {
+    if (memory.borrowed === undefined) return false
+    if (parts.some(({ length, buffer }) => length < buffer.byteLength * LENT_SHARE)) return false
+    const first = this.chunkOf(from) as number
+    for (const { slab } of this.chunks.slice(first, first + parts.length)) {
+      slab.loans++
+      memory.borrowed(() => slab.loans--)
+    }
+    return true
+  }
+
+  /** The same without a copy or a loan. The parts are valid until the next append of any log. */
   peek(from: number, maxBytes: number, below: number): LogSlice | null {
     this.looked = this.cache.appends
     this.unread = false

@@ -11,6 +11,62 @@ function batches(from: number, count: number, bytes: number): Uint8Array[] {
 
 const DEPTH = inject('depth')
 
+describe('a reader that borrows from the tail cache', () => {
+  /** A cache with slabs of 1,000 bytes, and a reader that notes what it takes. */
+  function borrower() {
+    const cache = new TailCache(8000)
+    const [taken, loans]: [number[], (() => void)[]] = [[], []]
+    const memory = {
+      take: (bytes: number) => {
+        taken.push(bytes)
+        return new Uint8Array(bytes)
+      },
+      borrowed: (giveBack: () => void) => void loans.push(giveBack),
+    }
+    const tail = new LogTail(cache)
+    const add = (from: number, to: number, bytes: number): void => {
+      for (let at = from; at < to; at++) tail.add(batches(at, 1, bytes), at, at + 1)
+    }
+    const read = (from: number, below: number) => tail.read(from, 1 << 20, below, memory)?.parts ?? []
+    return { cache, tail, taken, loans, add, read }
+  }
+
+  it('gets large appends without a copy, and a copy if a small one is among them', () => {
+    const { taken, loans, add, read } = borrower()
+    add(0, 3, 600)
+    add(3, 4, 240)
+    expect([offsetsOf(read(1, 3)), taken, loans.length]).toEqual([[1, 2], [], 2])
+    expect([read(2, 4).map(({ length }) => length), taken, loans.length]).toEqual([[840], [840], 2])
+  })
+
+  it('keeps its bytes while the cache goes on at its usual size', () => {
+    const { cache, add, read } = borrower()
+    add(0, 3, 600)
+    const parts = read(1, 3)
+    add(3, 40, 600)
+    expect(Buffer.concat(parts)).toEqual(Buffer.concat(batches(1, 2, 600)))
+    expect([offsetsOf(read(32, 40)).length, cache.allocatedBytes]).toEqual([8, 8000])
+  })
+
+  it('keeps its bytes when the log is truncated and written again', () => {
+    const { tail, add, read } = borrower()
+    add(0, 1, 400)
+    const parts = read(0, 1)
+    tail.truncate(0)
+    add(0, 1, 500)
+    expect(Buffer.concat(parts)).toEqual(Buffer.concat(batches(0, 1, 400)))
+  })
+
+  it('lets the cache reuse what it has given back', () => {
+    const { loans, add, read } = borrower()
+    add(0, 1, 600)
+    const [first] = read(0, 1)
+    for (const giveBack of loans) giveBack()
+    add(1, 9, 600)
+    expect(read(8, 9)[0]?.buffer).toBe(first?.buffer)
+  })
+})
+
 describe('the tail cache', () => {
   it('removes the oldest append of any log first', () => {
     const cache = new TailCache(8000)
