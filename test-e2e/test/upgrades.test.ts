@@ -100,6 +100,8 @@ async function startMixed(release: string, protocol: string): Promise<void> {
   // The released nodes found the cluster, as they have done before any upgrade.
   await cluster.startAll()
   await upgradeOnly()
+  // A node listens before it may lead. This waits until the cluster has it as a broker again.
+  await cluster.startAll()
 }
 
 /** Writes a record with acks=all to the leader of a topic, which must be this node. */
