@@ -13,7 +13,14 @@ const copied = (name: string, promoted = false) =>
   })
 
 function ask(answers: readonly object[], names: readonly string[], promoted = false): Promise<string> {
-  const copies = answers.map((one, at) => ({ topic: names[at], partition: 0, behindMs: 0, problem: null, warning: null, ...one }))
+  const copies = answers.map((one, at) => ({
+    topic: names[at],
+    partition: 0,
+    behindMs: 0,
+    problem: null,
+    warning: null,
+    ...one,
+  }))
   const nodes = { get: async () => JSON.stringify({ node: 1, problem: null, copies }) }
   const request = requestFor(
     snapshot({ brokers: [broker(1)], topics: [...new Set(names)].map((name) => copied(name, promoted)) }),
