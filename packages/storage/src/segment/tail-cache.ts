@@ -20,8 +20,11 @@ export interface Slab {
   used: number
   /** Number of its appends that are still cached, plus pins. */
   live: number
-  /** Number of readers that use its bytes. Unlike a pin, a loan does not keep it in the cache. */
-  loans: number
+  /**
+   * Counts the readers that use its bytes. Unlike a pin, a loan does not keep it in the cache. The count is an object of its own, so that a
+   * reader who has dropped what it read does not keep the bytes in memory.
+   */
+  readonly loans: { count: number }
 }
 
 /** The copy of one append, contiguous in a slab. */
@@ -148,7 +151,7 @@ export class TailCache {
 
   private allocate(bytes: number): Slab {
     this.allocated += bytes
-    return { bytes: Buffer.allocUnsafeSlow(bytes), used: 0, live: 0, loans: 0 }
+    return { bytes: Buffer.allocUnsafeSlow(bytes), used: 0, live: 0, loans: { count: 0 } }
   }
 
   /** Returns false if the cache is empty. */
@@ -174,13 +177,13 @@ export class TailCache {
 
   private emptied(slab: Slab): void {
     if (slab !== this.current) this.giveBack(slab)
-    else if (slab.loans === 0) slab.used = 0
+    else if (slab.loans.count === 0) slab.used = 0
   }
 
   /** A slab that is still borrowed is left to its readers and replaced, so that slow ones do not make the cache smaller. */
   private giveBack(slab: Slab): void {
     slab.used = 0
-    const isReusable = slab.loans === 0 && slab.bytes.length === this.slabBytes
+    const isReusable = slab.loans.count === 0 && slab.bytes.length === this.slabBytes
     if (isReusable && this.allocated <= this.limitBytes) this.free.push(slab)
     else this.allocated -= slab.bytes.length
   }
@@ -229,8 +232,9 @@ export class LogTail {
     if (parts.some(({ length, buffer }) => length < buffer.byteLength * LENT_SHARE)) return false
     const first = this.chunkOf(from) as number
     for (const { slab } of this.chunks.slice(first, first + parts.length)) {
-      slab.loans++
-      memory.borrowed(() => slab.loans--)
+      const { loans } = slab
+      loans.count++
+      memory.borrowed(() => loans.count--)
     }
     return true
   }

@@ -1,3 +1,6 @@
+import { setImmediate } from 'node:timers/promises'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { describe, expect, inject, it } from 'vitest'
 import { LogTail, TailCache } from '../../src/segment/tail-cache.ts'
 import { batchAt, createLog, offsetsOf, openDirectory, readAll, readLog, SMALL } from '../log-fixture.ts'
@@ -55,6 +58,21 @@ describe('a reader that borrows from the tail cache', () => {
     tail.truncate(0)
     add(0, 1, 500)
     expect(Buffer.concat(parts)).toEqual(Buffer.concat(batches(0, 1, 400)))
+  })
+
+  // A fetch drops the first batch of each partition that no longer fits into its response.
+  it('keeps no memory for what it has read and dropped', async () => {
+    const { loans, add, read } = borrower()
+    add(0, 2, 600)
+    const kept = read(0, 1)
+    const dropped = new WeakRef(read(1, 2)[0]?.buffer as ArrayBuffer)
+    add(2, 40, 600)
+    // A weak reference holds its target until the end of the turn.
+    await setImmediate()
+    setFlagsFromString('--expose-gc')
+    const collect = runInNewContext('gc') as () => void
+    collect()
+    expect([offsetsOf(kept), loans.length, dropped.deref()?.byteLength]).toEqual([[0], 2, undefined])
   })
 
   it('lets the cache reuse what it has given back', () => {
