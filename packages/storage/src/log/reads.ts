@@ -208,7 +208,7 @@ export class LogReads {
     switch (found.kind) {
       case 'slice':
         // Without a place the next read loads the index, which tells where large batches end.
-        if (bytes.length - found.to < WASTED_BYTES || window.segment.index.isLoaded)
+        if (bytes.length - found.to < WASTED_BYTES || isIndexInMemory(window.segment, found.nextOffset))
           this.remember(found.nextOffset, window.segment, window.position + found.to)
         for (let at = found.from; at < found.to; at += batchBytes(bytes, at)) mendCompacted(bytes, at)
         return request.done(null, sliceOf(bytes, found, request.memory))
@@ -278,6 +278,11 @@ export function segmentAt(segments: readonly Segment[], offset: number): Segment
     else high = middle - 1
   }
   return segments[low] as Segment
+}
+
+/** Whether a search for the offset needs no read of the index file. The newest entries are in memory also when the file is not. */
+function isIndexInMemory(segment: Segment, offset: number): boolean {
+  return segment.index.before(segment.relative(offset)) !== null
 }
 
 function findBatches(bytes: Uint8Array, { window, request, epochs }: Sought): Found {

@@ -112,11 +112,6 @@ export class SegmentIndex {
     return count === null ? null : this.entry(count - 1)
   }
 
-  /** Whether searches need no read of the file. */
-  get isLoaded(): boolean {
-    return this.offsets.countUpTo(0, 0) !== null
-  }
-
   /** The position of the last indexed batch that begins at or before `position`; -1 unless it is in memory, and the index goes on after it. */
   startBefore(position: number): number {
     const count = this.offsets.countUpTo(position, 4)

@@ -1,7 +1,7 @@
 import { Draw } from '@millrace/base'
 import { describe, expect, it } from 'vitest'
 import type { LogSlice, PartitionLog } from '../../src/index.ts'
-import { batchAt, createLog, offsetsOf, openDirectory, SMALL } from '../log-fixture.ts'
+import { batchAt, createLog, offsetsOf, openDirectory, readLog, SMALL } from '../log-fixture.ts'
 import { SimWorld } from '../sim-world.ts'
 
 const MAX_BYTES = 1024 * 1024
@@ -44,5 +44,27 @@ describe.each([1, 2])('a reader of a backlog with large batches, seed %i', (seed
     const segments = world.disk.paths().filter((path) => path.endsWith('.log')).length
     expect(shortReads).toBeLessThan(2 * segments)
     expect(readBytes / sizes.reduce((sum, size) => sum + size)).toBeLessThan(1.15)
+  })
+})
+
+describe('a reader of new records in a segment whose older index entries are not in memory', () => {
+  it('continues where it stopped, however far back the last entry is', () => {
+    const config = { ...CONFIG, segmentBytes: 64 * MAX_BYTES, indexIntervalBytes: 4 * MAX_BYTES }
+    const fill = (log: PartitionLog, end: number): void => {
+      while (log.endOffset < end) log.append([batchAt({ at: log.endOffset, bytes: 100_000 })], 0)
+    }
+    const first = openDirectory(new SimWorld(1), { tailCacheBytes: 0 })
+    fill(createLog(first, config).log, 50)
+    first.world.ask<void>((done) => first.directory.close(done))
+    const { world, found } = openDirectory(new SimWorld(2, first.world.disk), { tailCacheBytes: 0 })
+    const log = found.logs[0] as PartitionLog
+    log.configure(config)
+    // The entries are at the offsets 42 and 84, and only the second one is in memory.
+    fill(log, 125)
+    readLog(world, log, 100, 1)
+    let reads = 0
+    world.disk.fault = (operation, path) => void (operation === 'read' && path.endsWith('.log') && reads++)
+    for (let from = 101; from < 121; from++) expect(offsetsOf(readLog(world, log, from, 1).parts)).toEqual([from])
+    expect(reads).toBe(20)
   })
 })
