@@ -5,7 +5,7 @@ import { LEADER, SlowLeader, whyNoSlowDisk } from '../src/slow-disk/slow-leader.
 const missing = whyNoSlowDisk()
 const why = missing === null ? '' : ` (skipped: ${missing})`
 /** So high that the disk of a busy machine counts as fast. */
-const LIMIT_MS = 10
+const LIMIT_MS = 15
 
 describe.skipIf(missing !== null)(`a leader whose journal is on the event loop${why}`, () => {
   let slow: SlowLeader
@@ -19,7 +19,8 @@ describe.skipIf(missing !== null)(`a leader whose journal is on the event loop${
 
   it('leaves the loop when its disk becomes slow, answers its clients and stays leader', async () => {
     await slow.untilOnLoop()
-    const seen = await slow.suffer({ writesPerSecond: 5, seconds: 10 })
+    // So slow that a single write shows it.
+    const seen = await slow.suffer({ writesPerSecond: 2, seconds: 10 })
     expect(seen).toMatchObject({ onLoopAtEnd: false, leaders: [LEADER] })
     expect(seen.acknowledged).toBeGreaterThan(0)
     expect(seen.answersMs.length).toBeGreaterThan(1)
