@@ -66,7 +66,8 @@ describe('the keys of an issuer', () => {
     })
     await new Promise<void>((listening) => server.listen(0, '127.0.0.1', listening))
     reads = 0
-    const start = performance.now()
+    // With a fraction, an hour later minus the start can be less than an hour.
+    const start = Math.ceil(performance.now())
     passedMs = 0
     vi.spyOn(performance, 'now').mockImplementation(() => start + passedMs)
   })
