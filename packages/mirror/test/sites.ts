@@ -24,12 +24,14 @@ export class Sites implements AsyncDisposable {
   readonly ours: TestCluster
   readonly source: Client
   readonly target: Client
+  private isCopied = false
 
   private constructor(theirs: TestCluster, ours: TestCluster) {
     this.theirs = theirs
     this.ours = ours
     this.source = theirs.client
     this.target = ours.client
+    this.hidePromotion()
   }
 
   static async create(configs: Readonly<Record<string, string>> = {}): Promise<Sites> {
@@ -37,11 +39,28 @@ export class Sites implements AsyncDisposable {
     return new Sites(await createTestCluster({ topics }), await createTestCluster({ topics }))
   }
 
-  /** Makes the topic here a copy. */
+  /**
+   * Makes the topic here a copy. No cluster takes a used topic as one, so it is stored as promoted. With `copied` the client of the test is told otherwise, until it
+   * promotes the topic.
+   */
   async link(state: 'copied' | 'promoted'): Promise<void> {
     const { topicId } = await this.source.admin.describeTopic('orders')
-    const changes = { 'mirror.source': `${topicId}:orders`, 'mirror.promoted': String(state === 'promoted') }
-    await this.target.admin.alterTopicConfigs('orders', changes)
+    const { admin } = this.target
+    await admin.alterTopicConfigs('orders', { 'mirror.source': `${topicId}:orders`, 'mirror.promoted': 'true' })
+    this.isCopied = state === 'copied'
+  }
+
+  private hidePromotion(): void {
+    const { configs } = this.target.admin
+    const [describe, alter] = [configs.describe.bind(configs), configs.alter.bind(configs)]
+    configs.describe = async (...args) =>
+      (await describe(...args)).map((entries) =>
+        entries.map((one) => (this.isCopied && one.name === 'mirror.promoted' ? { ...one, value: 'false' } : one)),
+      )
+    configs.alter = (changes, options) => {
+      if (changes.some((one) => 'mirror.promoted' in one.changes)) this.isCopied = false
+      return alter(changes, options)
+    }
   }
 
   /** Writes one batch to each of these sides. */
