@@ -10,6 +10,7 @@ import {
   isBrokerKey,
   isMeantForSecurity,
   layered,
+  MIRROR_SETTINGS,
   mirrorSource,
   parseList,
   TOPIC_KEYS,
@@ -42,8 +43,6 @@ const SHORT_LENGTH = 8192
 const MAX_GROUP_ID_LENGTH = 32767
 const KEYS = { topic: TOPIC_KEYS, broker: BROKER_KEYS, group: GROUP_KEYS } as const
 const CLUSTER_WIDE = { kind: 'broker', name: '' } as const
-/** Without them clients could write to a topic that is still being copied. */
-const MIRROR_SETTINGS: readonly string[] = ['mirror.source', 'mirror.promoted']
 
 /** The settings of a new topic. Throws `Refused` if one is invalid or if they contradict each other. */
 export function topicSettings(

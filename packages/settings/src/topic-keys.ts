@@ -257,3 +257,13 @@ export const DROPPED_TOPIC_KEYS: ReadonlySet<string> = new Set([
 function brokerDefault(synonym: Synonym): BrokerDefault {
   return typeof synonym === 'string' ? { name: synonym, factor: 1 } : { name: synonym[0], factor: synonym[1] }
 }
+
+/** The settings that only copies of topics of another cluster have. */
+export const MIRROR_SETTINGS: readonly string[] = ['mirror.source', 'mirror.promoted']
+
+const KAFKA_TOPIC_KEYS = new Map([...TOPIC_KEYS].filter(([name]) => !MIRROR_SETTINGS.includes(name)))
+
+/** The settings that clients are told of a topic with these own ones. Tools pass them on to Apache Kafka, which refuses those that it does not know. */
+export function listedTopicKeys(own: ReadonlyMap<string, string>): ReadonlyMap<string, ConfigKey> {
+  return MIRROR_SETTINGS.some((name) => own.has(name)) ? TOPIC_KEYS : KAFKA_TOPIC_KEYS
+}

@@ -1,5 +1,5 @@
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
-import { brokerConfigValue, layered, TOPIC_KEYS, topicConfigValue } from '@millrace/settings'
+import { brokerConfigValue, layered, listedTopicKeys, topicConfigValue } from '@millrace/settings'
 import type { Properties } from '@millrace/settings'
 import type { NewTopic, NewTopicResult } from '@millrace/metadata'
 import type {
@@ -86,7 +86,7 @@ function settingsOf(
 ): CreateTopicsResponse['topics'][number]['configs'] {
   const clusterWide = image.configs({ kind: 'broker', name: '' })
   const all = layered(clusterWide, properties)
-  return [...TOPIC_KEYS.values()].map((key) => {
+  return [...listedTopicKeys(own).values()].map((key) => {
     const { value, source } = topicConfigValue(key, own, all)
     const set = key.brokerKeys.some(({ name }) => clusterWide.has(name)) ? SOURCE.clusterWide : SOURCE.file
     return {

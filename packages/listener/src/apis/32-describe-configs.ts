@@ -1,5 +1,5 @@
 import { ErrorCode, topicNameProblem, VERSION } from '@millrace/base'
-import { BROKER_KEYS, GROUP_KEYS, layered, TOPIC_KEYS, topicConfigValue, writtenValue } from '@millrace/settings'
+import { BROKER_KEYS, GROUP_KEYS, layered, listedTopicKeys, topicConfigValue, writtenValue } from '@millrace/settings'
 import type { ConfigKey, ConfigType, Properties } from '@millrace/settings'
 import type { DescribeConfigsRequest, DescribeConfigsResponse } from '@millrace/protocol'
 import { Operation } from '@millrace/security'
@@ -130,7 +130,7 @@ class Describer {
       return failed(resource, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic "${name}" does not exist`)
     }
     const own = { source: Source.TOPIC, values: image.configs({ kind: 'topic', name }) }
-    return described(resource, this.entries(resource, TOPIC_KEYS, own))
+    return described(resource, this.entries(resource, listedTopicKeys(own.values), own))
   }
 
   /** The group need not exist: its settings can be set before its first member joins. */

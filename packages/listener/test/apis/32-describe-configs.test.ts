@@ -1,10 +1,12 @@
 import { ErrorCode, VERSION } from '@millrace/base'
-import { BROKER_KEYS, GROUP_KEYS, TOPIC_KEYS } from '@millrace/settings'
+import { BROKER_KEYS, GROUP_KEYS, MIRROR_SETTINGS, TOPIC_KEYS } from '@millrace/settings'
 import { DescribeConfigsApi } from '@millrace/protocol'
 import type { DescribeConfigsResponse } from '@millrace/protocol'
 import { describe, expect, test } from 'vitest'
 import { harness } from '../harness.ts'
 import type { TestClient } from '../harness.ts'
+
+const KAFKA_SETTINGS = [...TOPIC_KEYS.keys()].filter((name) => !MIRROR_SETTINGS.includes(name))
 
 type Result = DescribeConfigsResponse['results'][number]
 
@@ -29,7 +31,7 @@ describe('DescribeConfigs', () => {
     const { broker, connect } = harness()
     broker.topic('t')
     const result = ask(connect(), 2, 't', { version })
-    expect(result.configs.map(({ name }) => name).sort()).toEqual([...TOPIC_KEYS.keys()].sort())
+    expect(result.configs.map(({ name }) => name).sort()).toEqual(KAFKA_SETTINGS.toSorted())
     expect(entry(result, 'retention.ms')).toMatchObject({ value: '604800000', configSource: 5, isSensitive: false })
   })
 
@@ -129,7 +131,7 @@ describe('DescribeConfigs', () => {
     expect(ask(client, 2, 't', { keys: ['cleanup.policy', 'nonsense'] }).configs.map(({ name }) => name)).toEqual([
       'cleanup.policy',
     ])
-    expect(ask(client, 2, 't', { keys: [] }).configs).toHaveLength(TOPIC_KEYS.size)
+    expect(ask(client, 2, 't', { keys: [] }).configs).toHaveLength(KAFKA_SETTINGS.length)
   })
 
   test('of the cluster-wide defaults returns only what was set', () => {
