@@ -85,7 +85,8 @@ async function upgradeOnly(): Promise<void> {
   const node = cluster.node(1)
   await node.kill('SIGTERM')
   node.start(MILLRACE)
-  await node.listening()
+  // A node listens before it serves clients. This waits until the cluster has it as a broker again.
+  await cluster.startAll()
 }
 
 /** Starts node 1 with today's version and two nodes of a release. */
@@ -100,8 +101,6 @@ async function startMixed(release: string, protocol: string): Promise<void> {
   // The released nodes found the cluster, as they have done before any upgrade.
   await cluster.startAll()
   await upgradeOnly()
-  // A node listens before it may lead. This waits until the cluster has it as a broker again.
-  await cluster.startAll()
 }
 
 /** Writes a record with acks=all to the leader of a topic, which must be this node. */
