@@ -156,9 +156,13 @@ export class Reader extends Program {
 
   private command(bootstrap: string): [string, string[]] {
     const { group } = this
-    const output = ['-u', '-q', '-E', '-f', String.raw`%s %p %o\n`]
+    // Without a buffer kcat makes a system call for each character of its format, and cannot keep up.
+    const output = ['-q', '-E', '-f', String.raw`%s %p %o\n`]
     if (this.kind === 'librdkafka')
-      return ['kcat', ['-G', group, '-b', bootstrap, ...output, '-X', 'auto.offset.reset=earliest', TOPIC]]
+      return [
+        'stdbuf',
+        ['-oL', 'kcat', '-G', group, '-b', bootstrap, ...output, '-X', 'auto.offset.reset=earliest', TOPIC],
+      ]
     const tool = ['org.apache.kafka.tools.consumer.ConsoleConsumer', '--bootstrap-server', bootstrap, '--topic', TOPIC]
     return ['java', [...JAVA, ...tool, '--group', group, '--from-beginning']]
   }
