@@ -12,11 +12,13 @@ const place = (change: Partial<Place>): Place => ({
 })
 
 test('a time, an offset, the start and the end can be written', () => {
-  expect(targetIn(' End ')).toEqual({ kind: 'end' })
-  expect(targetIn('48,211,906')).toEqual({ kind: 'offset', offset: 48_211_906 })
-  expect(targetIn('2026-12-23T14:00Z')).toEqual({ kind: 'time', ms: Date.UTC(2026, 11, 23, 14) })
+  const nowMs = Date.UTC(2026, 11, 23, 16)
+  expect(targetIn(' End ', nowMs)).toEqual({ kind: 'end' })
+  expect(targetIn('48,211,906', nowMs)).toEqual({ kind: 'offset', offset: 48_211_906 })
+  for (const time of ['2026-12-23T14:00Z', '14:00', '2 h ago'])
+    expect(targetIn(time, nowMs)).toEqual({ kind: 'time', ms: Date.UTC(2026, 11, 23, 14) })
   for (const wrong of ['', 'yesterday', '-1', '99999999999999999', '2026-02-30', '1969-01-01'])
-    expect(targetIn(wrong)).toBeNull()
+    expect(targetIn(wrong, nowMs)).toBeNull()
 })
 
 test('a partition that goes back reads records again', () => {

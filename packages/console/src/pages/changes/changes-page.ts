@@ -115,7 +115,7 @@ export function changesTable(
           html`<tr>
             <td class="nb">${momentText(record.atMs, nowMs)}</td>
             <td>${whoText(record)}</td>
-            <td>${linked(changeText(record.change), subjectOf(record.change))}</td>
+            <td class="words">${linked(changeText(record.change), subjectOf(record.change))}</td>
           </tr>`,
       )}
     </tbody>

@@ -1,5 +1,5 @@
 import type { TopicPartition } from '@millrace/client'
-import { timeIn } from '../../text/times.ts'
+import { momentIn } from '../../text/times.ts'
 
 /** Where a group shall go on: the first records, the end, an offset, or the first record from a time on (milliseconds since 1970). */
 export type Target =
@@ -7,15 +7,15 @@ export type Target =
   | { readonly kind: 'offset'; readonly offset: number }
   | { readonly kind: 'time'; readonly ms: number }
 
-/** What a person may write: `start`, `end`, `48211906` or `2026-12-23 14:00`. Null for anything else. */
-export function targetIn(text: string): Target | null {
+/** What a person may write: `start`, `end`, `48211906`, `2026-12-23 14:00`, `14:00` or `2 h ago`. Null for anything else. */
+export function targetIn(text: string, nowMs: number): Target | null {
   const given = text.trim().toLowerCase()
   if (given === 'start' || given === 'end') return { kind: given }
   if (/^\d[\d,]{0,18}$/.test(given)) {
     const offset = Number(given.replaceAll(',', ''))
     return Number.isSafeInteger(offset) ? { kind: 'offset', offset } : null
   }
-  const ms = timeIn(text)
+  const ms = momentIn(text, nowMs)
   return ms >= 0 ? { kind: 'time', ms } : null
 }
 

@@ -23,11 +23,11 @@ export interface Rewind {
 
 /** Finds out where each partition would go on. Nothing is changed. */
 export async function readRewind(
-  { query, visitor }: Pick<PageRequest, 'query' | 'visitor'>,
+  { query, visitor, nowMs }: Pick<PageRequest, 'query' | 'visitor' | 'nowMs'>,
   group: GroupDetails,
 ): Promise<Rewind> {
   const { rewind: given = '', of = '', unread } = query
-  const target = targetIn(given)
+  const target = targetIn(given, nowMs)
   const chosen = group.partitions.filter(
     ({ topic, partition }) => of === '' || of === topic || of === placeText({ topic, partition }),
   )
