@@ -1,3 +1,5 @@
+export { leadersViews, nodeProblems } from './copies.ts'
+export type { LeadersView, NodeCopies } from './copies.ts'
 export { checkAddresses } from './doctor/addresses.ts'
 export { checkCertificates, endingCertificates } from './doctor/certificates.ts'
 export type { CheckResult } from './doctor/check-result.ts'

@@ -33,7 +33,7 @@ it('says how far the copies are, the worst first, and what comes next', async ()
   const inStep = { state: 'in step', endOffset: 70, sourceEnd: 70 }
   const text = await ask([inStep, stopped], ['orders', 'prices'])
   expect(text).toMatch(
-    /^1 copy of 2 stopped\. .*prices old-prices stopped Partition 0: the source has lost records 0 .*orders old-orders in step 0/,
+    /^1 copy of 2 stopped\. .*prices old-prices stopped prices-0: the source has lost records 0 .*orders old-orders in step 0/,
   )
   expect(text).toContain('Delete the copies that have stopped')
   expect(await ask([inStep], ['orders'])).toContain('All copies are in step. Next: move the consumers')
@@ -47,7 +47,7 @@ it('says how far the copies are, the worst first, and what comes next', async ()
 it('names the records that the source deleted before they were copied', async () => {
   const warning = 'the source deleted offset 7 before it was copied'
   const text = await ask([{ state: 'in step', endOffset: 70, sourceEnd: 70, warning }], ['orders'])
-  expect(text).toContain(`in step Partition 0: ${warning}`)
+  expect(text).toContain(`in step orders-0: ${warning}`)
 })
 
 it('counts a partition once while its former leader still reports it', async () => {

@@ -12,6 +12,7 @@ import type {
   DeleteTopicsResponse,
 } from '@millrace/protocol'
 import { Operation, ResourceType } from '@millrace/security'
+import { MIRROR_SETTINGS, TOPIC_KEYS } from '@millrace/settings'
 import { configsError } from '../apis/32-describe-configs.ts'
 import { createPartitionsError, createTopicsError } from '../controller/error-responses.ts'
 import { type Access, CLUSTER_DENIED, split, TOPIC_DENIED } from './access.ts'
@@ -99,12 +100,6 @@ export const createPartitionsAccess: Access<CreatePartitionsRequest, CreateParti
   }
 }
 
-/** With their defaults. Whoever may change them could read any topic of the cluster from which topics are copied, or end a copy. */
-const MIRROR_SETTINGS: ReadonlyMap<string, string> = new Map([
-  ['mirror.source', ''],
-  ['mirror.promoted', 'false'],
-])
-
 interface GivenSetting {
   readonly name: string
   readonly value: string | null
@@ -112,11 +107,14 @@ interface GivenSetting {
   readonly configOperation?: number
 }
 
-/** Tools that clone or edit a topic send all settings that they have read. `present` is null if this node does not know the topic yet. */
+/**
+ * Whoever may change the settings of copies could read any topic of the cluster from which topics are copied, or end a copy. But tools that clone or edit a
+ * topic send all settings that they have read. `present` is null if this node does not know the topic yet.
+ */
 function changesCopy(given: readonly GivenSetting[], present: ReadonlyMap<string, string> | null): boolean {
   return given.some(({ name, value, configOperation = 0 }) => {
-    if (!MIRROR_SETTINGS.has(name)) return false
-    return present === null || configOperation !== 0 || value !== (present.get(name) ?? MIRROR_SETTINGS.get(name))
+    if (!MIRROR_SETTINGS.includes(name)) return false
+    return present === null || configOperation !== 0 || value !== (present.get(name) ?? TOPIC_KEYS.get(name)?.default)
   })
 }
 

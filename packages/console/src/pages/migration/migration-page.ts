@@ -1,39 +1,18 @@
 import { html, type Markup } from '@millrace/base'
-import type { TopicState } from '@millrace/findings'
+import { type LeadersView, leadersViews, type NodeCopies, nodeProblems, type TopicState } from '@millrace/findings'
 import { countOf, countText } from '../../text/numbers.ts'
 import { durationText } from '../../text/times.ts'
 import { footOf, matching, rowsIn } from '../lists.ts'
 import { addressOf, type Page, type PageRequest } from '../page.ts'
 
-/** What a node says about a partition that it copies from another cluster. */
-interface CopyStatus {
-  readonly topic: string
-  readonly partition: number
-  readonly state: 'copying' | 'in step' | 'stopped'
-  readonly endOffset: number
-  readonly sourceEnd: number | null
-  readonly behindMs: number
-  readonly problem: string | null
-  readonly warning: string | null
-}
-
-interface NodeAnswer {
-  readonly node: number
-  readonly problem: string | null
-  readonly copies: readonly CopyStatus[]
-}
-
 /** A copy of a topic of another cluster. */
-interface Copy {
+interface Copy extends Omit<LeadersView, 'state'> {
   readonly name: string
   readonly source: string
-  readonly state: 'promoted' | 'unknown' | CopyStatus['state']
-  readonly missing: number | null
-  readonly behindMs: number
-  readonly problem: string | null
-  /** What the source removed before it was copied. */
-  readonly warning: string | null
+  readonly state: 'promoted' | LeadersView['state']
 }
+
+const PROMOTED = { state: 'promoted', missing: null, behindMs: null, problems: [], warnings: [] } as const
 
 /** Worst first. */
 const ORDER: readonly Copy['state'][] = ['stopped', 'unknown', 'copying', 'in step', 'promoted']
@@ -46,18 +25,15 @@ export const migrationPage: Page = {
     const { snapshot, query } = request
     const topics = [...snapshot.topics.values()].filter(isCopy)
     const nodes = await nodesOf(request)
-    const byTopic = Map.groupBy(
-      nodes.flatMap((node) => node.copies),
-      ({ topic }) => topic,
-    )
+    const viewOf = leadersViews(nodes)
     const copies = topics
-      .map((topic) => copyOf(topic, byTopic.get(topic.name)))
+      .map((topic) => copyOf(topic, viewOf(topic.name, topic.partitions.length)))
       .toSorted(
         (one, other) => ORDER.indexOf(one.state) - ORDER.indexOf(other.state) || (one.name < other.name ? -1 : 1),
       )
     const found = copies.filter(matching(query['q'] ?? ''))
     const shown = found.slice(0, rowsIn(query))
-    const problems = nodes.flatMap(({ node, problem }) => (problem === null ? [] : [`Node ${node}: ${problem}`]))
+    const problems = nodeProblems(nodes)
     return {
       title: 'Migration',
       main: html`<h1>${headingOf(copies)}</h1>
@@ -74,7 +50,7 @@ export function isCopy({ settings }: Pick<TopicState, 'settings'>): boolean {
   return settings.has('mirror.source')
 }
 
-async function nodesOf({ cluster, snapshot }: PageRequest): Promise<readonly NodeAnswer[]> {
+async function nodesOf({ cluster, snapshot }: PageRequest): Promise<readonly NodeCopies[]> {
   const { nodes } = cluster
   if (nodes === null) return []
   const answers = await Promise.all(
@@ -82,7 +58,7 @@ async function nodesOf({ cluster, snapshot }: PageRequest): Promise<readonly Nod
       .filter(({ isRunning }) => isRunning)
       .map(({ id }) =>
         nodes.get(id, '/migration').then(
-          (text) => JSON.parse(text) as NodeAnswer,
+          (text) => JSON.parse(text) as NodeCopies,
           () => null,
         ),
       ),
@@ -90,30 +66,9 @@ async function nodesOf({ cluster, snapshot }: PageRequest): Promise<readonly Nod
   return answers.filter((answer) => answer !== null)
 }
 
-function copyOf({ name, settings, partitions }: TopicState, reported: readonly CopyStatus[] = []): Copy {
+function copyOf({ name, settings }: TopicState, leaders: LeadersView): Copy {
   const source = (settings.get('mirror.source') ?? '').replace(/^[^:]*:/, '')
-  if (settings.get('mirror.promoted') === 'true')
-    return { name, source, state: 'promoted', missing: null, behindMs: 0, problem: null, warning: null }
-  // For a moment the former leader of a partition reports it, too. It has less.
-  const ordered = reported.toSorted((one, other) => one.endOffset - other.endOffset)
-  const own = [...new Map(ordered.map((one) => [one.partition, one])).values()]
-  const isWhole = own.length >= partitions.length
-  const stopped = own.find(({ state }) => state === 'stopped')
-  const failing = stopped ?? own.find(({ problem }) => problem !== null)
-  const warned = own.find(({ warning }) => warning !== null)
-  const state =
-    stopped?.state ?? (!isWhole ? 'unknown' : own.every((one) => one.state === 'in step') ? 'in step' : 'copying')
-  const isKnown = isWhole && own.every(({ sourceEnd }) => sourceEnd !== null)
-  const missing = own.reduce((sum, one) => sum + Math.max(0, (one.sourceEnd ?? 0) - one.endOffset), 0)
-  return {
-    name,
-    source,
-    state,
-    missing: isKnown ? missing : null,
-    behindMs: Math.max(0, ...own.map((one) => one.behindMs)),
-    problem: failing === undefined ? null : `Partition ${failing.partition}: ${failing.problem}`,
-    warning: warned === undefined ? null : `Partition ${warned.partition}: ${warned.warning}`,
-  }
+  return { name, source, ...(settings.get('mirror.promoted') === 'true' ? PROMOTED : leaders) }
 }
 
 function headingOf(copies: readonly Copy[]): string {
@@ -172,17 +127,17 @@ function table(copies: readonly Copy[]): Markup {
     </thead>
     <tbody>
       ${copies.map(
-        ({ name, source, state, missing, behindMs, problem, warning }) =>
+        ({ name, source, state, missing, behindMs, problems: [problem], warnings: [warning] }) =>
           html`<tr>
             <th scope="row"><a href="${addressOf(['topics', name])}">${name}</a></th>
             <td class="wide">${source}</td>
             <td>
               ${state === 'stopped' ? html`<span class="err is">stopped</span>` : state}
-              ${problem !== null && html`<br /><small>${problem}</small>`}
-              ${warning !== null && html`<br /><small class="warn is">${warning}</small>`}
+              ${problem !== undefined && html`<br /><small>${problem}</small>`}
+              ${warning !== undefined && html`<br /><small class="warn is">${warning}</small>`}
             </td>
             <td class="r">${missing === null ? '' : countText(missing)}</td>
-            <td class="r wide">${behindMs < 1_000 ? '' : durationText(behindMs)}</td>
+            <td class="r wide">${behindMs === null || behindMs < 1_000 ? '' : durationText(behindMs)}</td>
           </tr>`,
       )}
     </tbody>

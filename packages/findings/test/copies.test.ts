@@ -1,0 +1,25 @@
+import { expect, it } from 'vitest'
+import { type LeadersView, leadersViews, type NodeCopies } from '../src/index.ts'
+
+const IN_STEP = { state: 'in step', endOffset: 9, sourceEnd: 9, behindMs: 0, problem: null, warning: null } as const
+
+function viewOf(partitions: number, ...changes: readonly Partial<NodeCopies['copies'][number]>[]): LeadersView {
+  const copies = changes.map((one, partition) => ({ ...IN_STEP, topic: 'orders', partition, ...one }))
+  return leadersViews([{ node: 1, problem: null, copies }])('orders', partitions)
+}
+
+it('a copy that lacks records which the source has deleted is in step, with a warning', () => {
+  const warning = 'the source deleted offset 7 before it was copied'
+  expect(viewOf(1, { warning })).toMatchObject({ state: 'in step', problems: [], warnings: [`orders-0: ${warning}`] })
+})
+
+it('nothing is known of a copy while one of its leaders does not tell', () => {
+  expect(viewOf(2, {})).toMatchObject({ state: 'unknown', missing: null, behindMs: null })
+})
+
+it('names a partition that has stopped before one that fails for a moment', () => {
+  expect(viewOf(2, { state: 'copying', problem: 'no answer' }, { state: 'stopped', problem: 'lost' })).toMatchObject({
+    state: 'stopped',
+    problems: ['orders-1: lost', 'orders-0: no answer'],
+  })
+})
