@@ -22,7 +22,7 @@ export class GroupWriter implements JournalWrites {
   }
 
   get onLoop(): boolean {
-    return this.policy.onLoop
+    return this.policy.isOnLoop(this.clock.monotonicUs())
   }
 
   /** The group is on disk when `done` is called without an error. */

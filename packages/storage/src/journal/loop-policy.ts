@@ -27,13 +27,12 @@ const MOST_CREDIT_US = 50_000
  * |---|---|
  * | thread pool | a run of writes was fast, and the pause is over |
  * | event loop | a write or a run is slow; a pause begins |
- * | either | nothing was written for a second; a new run begins on the thread pool |
+ * | either | nothing was written for a second, or a write on the thread pool was slow; a new run begins on the thread pool |
  *
  * On the loop, writes still go to the thread pool while they have used up their share of its time.
  */
 export class LoopPolicy {
-  /** Whether the disk is fast enough at the moment. */
-  onLoop = false
+  private onLoop = false
   private readonly limitUs: number
   private lastWriteUs = 0
   private runWrites = 0
@@ -53,16 +52,19 @@ export class LoopPolicy {
 
   /** Call it before each write. */
   mayBlock(nowUs: number): boolean {
-    if (nowUs - this.lastWriteUs > STALE_AFTER_US) {
-      this.onLoop = false
-      this.beginRun()
-    }
+    if (nowUs - this.lastWriteUs > STALE_AFTER_US) this.doubt()
     return this.onLoop && this.creditAt(nowUs) > 0
   }
 
-  /** A write on the thread pool has ended. Its time includes the wait for the loop, so it is no reason to leave it. */
+  /** Whether the disk has been fast enough of late. */
+  isOnLoop(nowUs: number): boolean {
+    return this.onLoop && nowUs - this.lastWriteUs <= STALE_AFTER_US
+  }
+
+  /** A write on the thread pool has ended. Its time includes the wait for the loop, so a slow one costs a new run, but no pause. */
   wroteOnPool(nowUs: number, tookUs: number): void {
     this.lastWriteUs = nowUs
+    if (this.onLoop && tookUs > SLOW_FACTOR * this.limitUs) return this.doubt()
     if (this.onLoop || this.limitUs === 0) return
     if (this.judge(tookUs) !== 'fast' || nowUs < this.pauseEndUs) return
     this.onLoop = true
@@ -86,8 +88,13 @@ export class LoopPolicy {
   leave(nowUs: number): void {
     const pauseUs = doubled(PAUSE_US, this.setbacks)
     if (pauseUs < PAUSE_US.longest) this.setbacks++
-    this.onLoop = false
     this.pauseEndUs = nowUs + pauseUs
+    this.doubt()
+  }
+
+  /** The disk must show again that it is fast. */
+  private doubt(): void {
+    this.onLoop = false
     this.beginRun()
   }
 

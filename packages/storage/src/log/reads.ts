@@ -207,9 +207,10 @@ export class LogReads {
     const found = this.proven(findBatches(bytes, { window, request, epochs: log.epochs }), bytes, { request, window })
     switch (found.kind) {
       case 'slice':
-        // Without a place the next read loads the index, which tells where large batches end.
-        if (bytes.length - found.to < WASTED_BYTES || isIndexInMemory(window.segment, found.nextOffset))
-          this.remember(found.nextOffset, window.segment, window.position + found.to)
+        this.remember(found.nextOffset, window.segment, window.position + found.to)
+        // The index tells later reads where large batches end. They need not wait for it.
+        if (bytes.length - found.to >= WASTED_BYTES && !isIndexInMemory(window.segment, found.nextOffset))
+          log.services.indexes.load(window.segment, log.config.indexIntervalBytes, () => undefined)
         for (let at = found.from; at < found.to; at += batchBytes(bytes, at)) mendCompacted(bytes, at)
         return request.done(null, sliceOf(bytes, found, request.memory))
       case 'more':

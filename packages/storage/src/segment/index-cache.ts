@@ -1,4 +1,4 @@
-import { type Disk, type Done, type File, IoError, tryAppend } from '@millrace/base'
+import { type Disk, type Done, type File, IoError, isShortage, tryAppend } from '@millrace/base'
 import { lastOffset, maxTimestamp } from '@millrace/records'
 import { eachLimited } from '../disk/flow.ts'
 import type { IndexFile } from './index-file.ts'
@@ -88,6 +88,9 @@ export class IndexCache {
       this.readTable(times, (noTimes, timeTable) => {
         if (segment.index.version !== version && attempts > 0)
           return this.attempt(segment, intervalBytes, attempts - 1, done)
+        // That says nothing about the files.
+        const shortage = [noOffsets, noTimes].find((error) => error !== null && isShortage(error))
+        if (shortage !== undefined) return done(shortage)
         const whole = noOffsets === null && noTimes === null
         if (!whole || !SegmentIndex.plausible(offsetTable, timeTable, segment.size))
           return this.rebuildNow(segment, intervalBytes, attempts, done)

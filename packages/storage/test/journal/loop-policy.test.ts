@@ -16,6 +16,10 @@ class Writes {
     this.policy = new LoopPolicy(limitUs)
   }
 
+  get isOnLoop(): boolean {
+    return this.policy.isOnLoop(this.nowUs)
+  }
+
   /** One write after a pause. Returns whether it blocked the loop. */
   one(tookUs: number, pauseUs = MS): boolean {
     this.nowUs += pauseUs
@@ -35,7 +39,7 @@ class Writes {
   /** Writes fast until the loop is used, and returns the whole seconds that this took. */
   untilOnLoop(): number {
     const sinceUs = this.nowUs
-    while (!this.policy.onLoop && this.nowUs - sinceUs < 1_000 * S) this.one(FAST_US, 5 * MS)
+    while (!this.isOnLoop && this.nowUs - sinceUs < 1_000 * S) this.one(FAST_US, 5 * MS)
     return Math.floor((this.nowUs - sinceUs) / S)
   }
 }
@@ -63,7 +67,7 @@ describe('a journal goes to the event loop', () => {
   it('on a busy machine, where most writes wait for a processor', () => {
     const writes = new Writes()
     for (let at = 0; at < RUN_WRITES; at++) writes.one(at % 8 === 0 ? FAST_US : 6 * MS)
-    expect(writes.policy.onLoop).toBe(true)
+    expect(writes.isOnLoop).toBe(true)
   })
 
   it('never on a disk that is slower than the limit', () => {
@@ -88,14 +92,14 @@ describe('a journal on the event loop', () => {
     const writes = onLoop()
     writes.many(RUN_WRITES / 2, FAST_US)
     writes.many(10_000, ms * MS)
-    expect(writes.policy.onLoop).toBe(false)
+    expect(writes.isOnLoop).toBe(false)
     expect(writes.blockedUs).toBeLessThan(S)
   })
 
   it('leaves a throttled disk, which takes some writes at once and then none for a while', () => {
     const writes = onLoop()
     for (let at = 0; at < 2 * RUN_WRITES; at++) writes.one(at % 3 === 0 ? 45 * MS : FAST_US)
-    expect(writes.policy.onLoop).toBe(false)
+    expect(writes.isOnLoop).toBe(false)
   })
 
   it('stays if a write is late now and then', () => {
@@ -107,7 +111,7 @@ describe('a journal on the event loop', () => {
     const writes = onLoop()
     const sinceUs = writes.nowUs
     writes.many(100_000, MS, 0)
-    expect(writes.policy.onLoop).toBe(true)
+    expect(writes.isOnLoop).toBe(true)
     expect(writes.blockedUs / (writes.nowUs - sinceUs)).toBeCloseTo(0.5, 2)
   })
 
@@ -117,9 +121,18 @@ describe('a journal on the event loop', () => {
     expect(writes.many(200, MS, 0)).toBeLessThanOrEqual(151)
   })
 
+  it('does not block after a write on the thread pool has hung', () => {
+    const writes = onLoop()
+    writes.nowUs += 20 * S
+    writes.policy.wroteOnPool(writes.nowUs, 20 * S)
+    expect(writes.many(RUN_WRITES + 1, FAST_US)).toBe(1)
+  })
+
   it('tries the disk on the thread pool again after a time without writes', () => {
     const writes = onLoop()
-    expect(writes.one(FAST_US, 2 * S)).toBe(false)
+    writes.nowUs += 2 * S
+    expect(writes.isOnLoop).toBe(false)
+    expect(writes.one(FAST_US)).toBe(false)
     expect(writes.many(RUN_WRITES, FAST_US)).toBe(1)
   })
 })

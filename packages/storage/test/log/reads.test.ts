@@ -45,6 +45,29 @@ describe.each([1, 2])('a reader of a backlog with large batches, seed %i', (seed
     expect(shortReads).toBeLessThan(2 * segments)
     expect(readBytes / sizes.reduce((sum, size) => sum + size)).toBeLessThan(1.15)
   })
+
+  it('goes on in its segment while there is no descriptor for the index', () => {
+    const { world, log, sizes } = backlog(seed)
+    const logs = world.disk.paths().filter((path) => path.endsWith('.log'))
+    const [, second = 0, third = sizes.length] = logs
+      .map((path) => Number(path.slice(-24, -4)))
+      .toSorted((a, b) => a - b)
+    let from = 0
+    while (from < second) from = readLog(world, log, from, MAX_BYTES).nextOffset
+    world.disk.fault = (operation, path) => (operation === 'open' && path.endsWith('index') ? 'EMFILE' : undefined)
+    from = readLog(world, log, from, MAX_BYTES).nextOffset
+    world.disk.fault = (operation) => (operation === 'open' ? 'EMFILE' : undefined)
+    while (from < third) from = readLog(world, log, from, MAX_BYTES).nextOffset
+    expect(from).toBe(third)
+  })
+
+  it('does not take an index for damaged because there is no descriptor for it', () => {
+    const { world, log } = backlog(seed)
+    world.disk.fault = (operation, path) => (operation === 'open' && path.endsWith('index') ? 'EMFILE' : undefined)
+    expect(() => readLog(world, log, 20, 1)).toThrow('EMFILE')
+    world.disk.fault = () => undefined
+    expect(offsetsOf(readLog(world, log, 20, 1).parts)).toEqual([20])
+  })
 })
 
 describe('a reader of new records in a segment whose older index entries are not in memory', () => {
