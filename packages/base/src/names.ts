@@ -2,8 +2,8 @@
 export const OFFSETS_TOPIC = '__consumer_offsets'
 
 /**
- * The leader epoch with which an offset is committed that was copied from another cluster. Such a commit never replaces one of a client. Clients that fetch the
- * offset get -1.
+ * The leader epoch with which an offset is first committed that was copied from another cluster. Each later copy has an epoch that is lower by one, and only
+ * replaces the one before it. Clients that fetch the offset get -1, unless they ask with this number as their member epoch.
  */
 export const COPIED_OFFSET_EPOCH = -1000
 

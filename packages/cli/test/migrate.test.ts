@@ -90,6 +90,22 @@ it('moves topics and groups, verifies them, and brings new records back', async 
   expect((await migrate('verify', 'orders')).code).toBe(0)
 })
 
+it('fails to bring a group back that still has a member here', async () => {
+  await source.client.admin.createTopic({ name: 'trial' })
+  await source.send('trial', [{ value: 'one' }, { value: 'two' }])
+  await migrate('start', 'trial')
+  const consumer = target.client.consumer({ group: 'testers', topics: ['trial'], from: 'earliest' })
+  for await (const _ of consumer) {
+    await consumer.commit()
+    expect(await migrate('back', 'trial')).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('still has members'),
+    })
+    break
+  }
+  expect((await migrate('back', 'trial')).code).toBe(0)
+})
+
 it('promotes only the named copy when the source is lost, however often the command is repeated', async () => {
   await source.client.admin.createTopics([{ name: 'lost-1' }, { name: 'lost-2' }])
   await migrate('start', 'lost-*')

@@ -97,7 +97,7 @@ export type {
 export { WorkGroup } from './group/work-group.ts'
 export type { WorkGroupMember, WorkGroupOptions, WorkPart } from './group/work-group-options.ts'
 export type { OpenTelemetryApi } from './telemetry/tracing.ts'
-export type { CommittedOffset, NewOffset } from './cluster/committed-offsets.ts'
+export type { CommittedOffset, MarkedOffset, NewOffset, OffsetCopy } from './cluster/committed-offsets.ts'
 export type { Coordinator } from './cluster/coordinators.ts'
 export type { GroupDescription, GroupMember } from './admin/group-descriptions.ts'
 export type { TopicPartition } from './records/topic-partition.ts'

@@ -1,10 +1,10 @@
 import type { Client } from '@millrace/client'
 import { expect, test } from 'vitest'
 import { type GoneBack, moveBack, movedTopics } from '../src/index.ts'
-import { before, ORDERS, record, Sites } from './sites.ts'
+import { before, ORDERS, record, replacing, Sites } from './sites.ts'
 
 async function back({ source, target }: { readonly source: Client; readonly target: Client }): Promise<GoneBack> {
-  return moveBack({ source, target }, await movedTopics(target))
+  return moveBack({ source, target }, await movedTopics(target), { quietMs: 0 })
 }
 
 async function endOf({ admin }: Client): Promise<number> {
@@ -164,8 +164,48 @@ test('offsets of a consumer without membership go back, and copied ones are left
   await sites.write('both', 'a=1', 'b=2')
   await sites.link('promoted')
   for (const group of ['reports', 'archive']) await source.admin.groups.alterOffsets(group, [{ ...ORDERS, offset: 1 }])
-  await target.admin.groups.copyOffsets('archive', [{ ...ORDERS, offset: 1 }])
+  await target.admin.groups.copyOffsets('archive', [{ ...ORDERS, offset: 2 }])
   await target.admin.groups.alterOffsets('reports', [{ ...ORDERS, offset: 2 }])
   expect(await back(sites)).toMatchObject({ groups: ['reports'], problems: [] })
-  expect(await source.admin.groups.offsets('reports')).toMatchObject([{ offset: 2 }])
+  // The source has set the second group back since its offset was copied.
+  expect(await source.admin.groups.offsetsOfAll(['reports', 'archive'])).toMatchObject([
+    [{ offset: 2 }],
+    [{ offset: 1 }],
+  ])
+})
+
+test('records here are not taken for returned when the source has others and has deleted their offsets', async () => {
+  await using sites = await Sites.create()
+  await sites.write('both', 'a=1')
+  await sites.link('promoted')
+  await sites.write('target', 'b=new')
+  await sites.write('source', 'x=forgotten', 'y=forgotten')
+  await sites.source.admin.deleteRecords('orders', 0, 2)
+  expect((await back(sites)).problems).toEqual([expect.stringContaining('has removed offset 1')])
+})
+
+test('a group that has read on during the command is not said to go on at the source', async () => {
+  await using sites = await Sites.create()
+  await sites.write('both', 'a=1')
+  await sites.link('copied')
+  const { groups } = sites.target.admin
+  const list: typeof groups.list = async (options) => {
+    await sites.write('both', 'b=2')
+    await moveGroup(sites, 2)
+    return groups.list(options)
+  }
+  expect(await back({ source: sites.source, target: replacing(sites.target, { list }) })).toMatchObject({
+    groups: [],
+    problems: ['group billing: it is beyond the records that were compared in orders-0: run this again'],
+  })
+  expect(await back(sites)).toMatchObject({ groups: ['billing'], problems: [] })
+})
+
+test('a producer that writes here now and then is noticed', async () => {
+  await using sites = await Sites.create()
+  await sites.link('promoted')
+  const topics = await movedTopics(sites.target)
+  const writing = setInterval(() => void sites.write('target', 'a=1').catch(() => undefined), 500)
+  const { problems } = await moveBack(sites, topics).finally(() => clearInterval(writing))
+  expect(problems).toEqual(['orders-0: a producer still writes here: stop it, and run this again'])
 })

@@ -1,9 +1,10 @@
 import { createTestCluster } from '@millrace/testing'
 import { expect, test } from 'vitest'
-import { groupProgress, movedTopics, moveProgress, promote, startMove } from '../src/index.ts'
-import { before, besides, ORDERS, Sites } from './sites.ts'
+import { movedTopics, moveProgress, promote, startMove } from '../src/index.ts'
+import { before, besides, ORDERS, replacing, Sites } from './sites.ts'
 
 const AT_ONCE = { topics: [], quietMs: 0 }
+const PATIENT = { timeout: 30_000 }
 
 test('a source whose topic is not the copied one gives neither a promotion nor its offsets', async () => {
   await using sites = await Sites.create()
@@ -34,13 +35,13 @@ test('a copy is not promoted if the source has replaced its last records by as m
 test('a record that the source gets while the offsets of groups are copied prevents the promotion', async () => {
   await using sites = await Sites.create()
   await sites.link('copied')
-  const { admin } = sites.source
-  const list: typeof admin.groups.list = async (options) => {
-    await sites.write('source', 'late=1')
-    return admin.groups.list(options)
+  const { groups } = sites.source.admin
+  let copies = 0
+  const list: typeof groups.list = async (options) => {
+    if (++copies === 2) await sites.write('source', 'late=1')
+    return groups.list(options)
   }
-  const groups = { value: Object.create(admin.groups, { list: { value: list } }) as object }
-  const source = Object.create(sites.source, { admin: { value: Object.create(admin, { groups }) } }) as Sites['source']
+  const source = replacing(sites.source, { list })
   expect((await promote(source, sites.target, AT_ONCE)).problems).toEqual([
     'orders-0: a producer still writes to the source',
   ])
@@ -54,25 +55,50 @@ test('a promotion creates the partitions that the source has just got', async ()
   expect(await movedTopics(sites.target)).toMatchObject([{ partitions: 3 }])
 })
 
-test('a group is ready when it has no members at the source and its last offsets are here', async () => {
-  await using sites = await Sites.create()
-  const { source, target } = sites
-  await sites.write('both', 'a=1', 'b=2', 'c=3')
-  await sites.link('copied')
-  const states = async (): Promise<string[]> =>
-    (await groupProgress(source, target, await movedTopics(target))).map(({ group, state }) => `${group}: ${state}`)
-  await source.admin.groups.alterOffsets('billing', [{ ...ORDERS, offset: 1 }])
-  expect(await states()).toEqual(['billing: copying'])
-  await target.admin.groups.alterOffsets('billing', [{ ...ORDERS, offset: 1 }])
-  expect(await states()).toEqual(['billing: ready'])
-  for await (const _ of target.consumer({ group: 'billing', topics: ['orders'] })) break
-  expect(await states()).toEqual(['billing: moved'])
-  for await (const _ of source.consumer({ group: 'billing', topics: ['orders'] })) {
-    expect(await states()).toEqual(['billing: at the source'])
-    break
-  }
-  await source.admin.groups.alterOffsets('billing', [{ ...ORDERS, offset: 3 }])
-  expect(await states()).toEqual(['billing: further at the source'])
+test('a copy whose settings are refused here is not promoted', async () => {
+  await using source = await createTestCluster({ topics: { orders: {} } })
+  await using target = await createTestCluster({ properties: { 'log.cleaner.max.compaction.lag.ms': '5' } })
+  await startMove(source.client, target.client, { topics: [] })
+  await source.client.admin.alterTopicConfigs('orders', { 'retention.ms': '-1', 'min.compaction.lag.ms': '7' })
+  expect(await promote(source.client, target.client, AT_ONCE)).toMatchObject({
+    problems: [expect.stringMatching(/^topic orders: .*min.compaction.lag.ms/)],
+    promoted: [],
+  })
+})
+
+test('a copy is not promoted while groups of the source have no coordinator', async () => {
+  await using source = await createTestCluster({ nodes: 3, properties: { 'offsets.topic.replication.factor': '1' } })
+  await using target = await createTestCluster()
+  const { admin } = source.client
+  await admin.createTopic({ name: 'orders', assignments: [[1]] })
+  await admin.groups.alterOffsets('billing', [{ ...ORDERS, offset: 0 }])
+  await startMove(source.client, target.client, { topics: [] })
+  await source.stop(3)
+  await expect.poll(async () => (await admin.describeCluster()).brokers).toHaveLength(2)
+  expect((await promote(source.client, target.client, AT_ONCE)).problems).toEqual([
+    expect.stringMatching(/^__consumer_offsets-\d+ has no leader at the source/),
+  ])
+})
+
+test('a promotion ends a transaction whose marker the source has deleted before it was copied', async () => {
+  await using source = await createTestCluster({ topics: { orders: {} } })
+  await using target = await besides(source)
+  const { admin } = target.client
+  const limit = (bytes: string): Promise<unknown> =>
+    admin.configs.alter([{ type: 'broker', changes: { 'migration.max.bytes.per.second': bytes } }])
+  await limit('1')
+  await source.client.producer({ transactionalId: 'old' }).transaction(async (transaction) => {
+    await transaction.send({ topic: 'orders', value: 'It takes hours to pay for this record. '.repeat(500) })
+    await startMove(source.client, target.client, { topics: [] })
+    await expect.poll(() => admin.partitionOffsets([ORDERS], 'latest'), PATIENT).toEqual([1])
+  })
+  await source.send('orders', [{ value: 'later' }])
+  await source.client.admin.deleteRecords('orders', 0, 2)
+  await limit('1000000')
+  await expect
+    .poll(async () => (await promote(source.client, target.client, AT_ONCE)).promoted, PATIENT)
+    .toEqual(['orders'])
+  await expect.poll(() => admin.transactions.openIn([ORDERS])).toEqual([])
 })
 
 test('a copy that a second command creates at the same moment is not refused', async () => {

@@ -96,3 +96,9 @@ export function before(client: Client, name: keyof Client['admin'], happen: () =
   }
   return Object.create(client, { admin: { value: Object.create(client.admin, { [name]: { value } }) } }) as Client
 }
+
+/** The client, but with these functions in `admin.groups`. */
+export function replacing(client: Client, functions: Partial<Client['admin']['groups']>): Client {
+  const groups = { value: Object.assign(Object.create(client.admin.groups) as object, functions) }
+  return Object.create(client, { admin: { value: Object.create(client.admin, { groups }) } }) as Client
+}

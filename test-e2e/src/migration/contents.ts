@@ -2,6 +2,9 @@ import type { Draw } from '@millrace/base'
 import { type Client, text } from '@millrace/client'
 import { idOf, PADDING, PARTITIONS, TOPIC } from './programs.ts'
 
+/** The brokers of the source keep records for longer than Millrace would. */
+export const RETENTION_HOURS = 720
+
 const AT_ONCE = 2_000
 const IN_TRANSACTION = 500
 const KEYS = 1_999
@@ -61,7 +64,7 @@ export class Contents {
     }
   }
 
-  /** What a cluster has wrong in the compacted and the transactional topic. */
+  /** What a cluster has wrong in the compacted and the transactional topic, and in the retention. */
   async problemsIn(client: Client): Promise<readonly string[]> {
     const prices = new Map<string, string>()
     for await (const { key, value } of client.consumer({
@@ -73,7 +76,10 @@ export class Contents {
       if (value === null) prices.delete(key ?? '')
       else prices.set(key ?? '', idOf(value))
     const pairs = (all: ReadonlyMap<string, string>): string[] => [...all].map((pair) => pair.join('='))
+    const [settings = []] = await client.admin.configs.describe([{ type: 'topic', name: TOPIC }])
+    const hours = Number(settings.find(({ name }) => name === 'retention.ms')?.value) / 3_600_000
     return [
+      ...(hours === RETENTION_HOURS ? [] : [`topic ${TOPIC} keeps its records for ${hours} hours`]),
       ...notOnce('topic prices', pairs(prices), pairs(this.prices)),
       ...notOnce('topic payments', (await readAll(client, 'payments')).ids, this.payments),
     ]

@@ -4,6 +4,7 @@ import { hasKafka } from '../cluster/clients/kafka-tools.ts'
 import { apacheKafka } from '../cluster/node-program.ts'
 import { exitWith, program } from '../program.ts'
 import { startClusters } from './clusters.ts'
+import { RETENTION_HOURS } from './contents.ts'
 import { loseSite } from './lost-site.ts'
 import { Move } from './move.ts'
 import { compareSpeed } from './speed.ts'
@@ -18,7 +19,11 @@ before and after the promotion. --kills kills brokers on both sides during the c
 --speed compares the copy with MirrorMaker 2. --lost-site kills a whole cluster of Millrace that another one copies, and compares what was lost with what is printed.
 --nodes 1 gives each cluster one node, for small machines. Needs Java, kcat and KAFKA_LIBS=<folder of Kafka's jars>. MILLRACE_KEEP=1 keeps the files and logs of the nodes.`
 
-const KAFKA = ['log.cleaner.backoff.ms=1000', 'group.initial.rebalance.delay.ms=0']
+const KAFKA = [
+  'log.cleaner.backoff.ms=1000',
+  'group.initial.rebalance.delay.ms=0',
+  `log.retention.hours=${RETENTION_HOURS}`,
+]
 
 const { values, say, whole } = program(USAGE, {
   records: '2000000',

@@ -182,8 +182,24 @@ export class Move implements AsyncDisposable {
       const offset = log.findIndex((id, at) => id !== last.logs[partition]?.[at])
       if (offset >= 0) problems.push(`the clusters have different records at offset ${offset} of ${TOPIC}-${partition}`)
     }
-    for (const { group, ids } of readers) problems.push(...notOnce(`group ${group}`, ids, expected))
+    for (const reader of readers) problems.push(...notOnce(`group ${reader.group}`, this.readBy(reader), expected))
     parts.say(`written meanwhile: ${writers.map(({ kind, ids }) => `${kind} ${ids.length}`).join(', ')}`)
+  }
+
+  /**
+   * A consumer whose coordinator is killed may join again, and go on at its last commit, with or without a move. So with kills only what two of its runs
+   * have read counts twice: the offsets move between its runs.
+   */
+  private readBy({ group, ids, runs }: Reader): readonly string[] {
+    const { kills, say } = this.parts
+    if (!kills) return ids
+    return runs.flatMap((run, at) => {
+      const once = [...new Set(run)]
+      const cluster = at % 2 === 0 ? 'Apache Kafka' : 'Millrace'
+      if (once.length < run.length)
+        say(`group ${group} read ${run.length - once.length} records again during its run ${at + 1}, at ${cluster}`)
+      return once
+    })
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

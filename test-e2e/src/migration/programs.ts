@@ -120,8 +120,16 @@ export class Reader extends Program {
   readonly group = `readers-${this.kind}`
   /** For each partition the offset after the last record that kcat has printed. */
   private readonly printed = new Map<number, number>()
+  /** Where in `ids` each run began. */
+  private readonly starts: number[] = []
+
+  /** What it has read between each start and the next. */
+  get runs(): readonly (readonly string[])[] {
+    return this.starts.map((from, at) => this.ids.slice(from, this.starts[at + 1]))
+  }
 
   async start(bootstrap: readonly string[]): Promise<void> {
+    this.starts.push(this.ids.length)
     if (this.kind === 'kafkajs') return this.startKafkajs(bootstrap)
     const { child, ended } = this.spawn(...this.command(bootstrap.join()))
     createInterface({ input: child.stdout }).on('line', (line) => this.heard(line))

@@ -1,9 +1,10 @@
 import { MillraceError } from '@millrace/base'
 import type { Client } from '@millrace/client'
+import { type LeadersView, leadersViews, nodeProblems } from '@millrace/findings'
 import { type GroupProgress, groupProgress, moveProgress, type TopicProgress } from '@millrace/mirror'
 import { withClient } from '../connect.ts'
 import { type MigrateOptions, openSource } from '../migration/clusters.ts'
-import { type LeadersView, leadersViews, nodeViews } from '../migration/node-views.ts'
+import { nodeViews } from '../migration/node-views.ts'
 import { note, print, printJson, printTable } from '../output.ts'
 import { durationText } from '../times.ts'
 
@@ -37,9 +38,9 @@ export async function status(options: StatusOptions): Promise<void> {
     await using source = await sourceOf(options, problems)
     const topics = await moveProgress(source, target)
     const nodes = await nodeViews(target, connection, options.http)
-    problems.push(...nodes.flatMap(({ node, problem }) => (problem === null ? [] : `Node ${node}: ${problem}`)))
+    problems.push(...nodeProblems(nodes))
     const viewOf = leadersViews(nodes)
-    const copies = topics.map((topic) => lineOf(topic, viewOf(topic), source))
+    const copies = topics.map((topic) => lineOf(topic, viewOf(topic.name, topic.partitions), source))
     const groups = source === null ? null : await groupProgress(source, target, topics)
     const found = { copies, groups, problems }
     if (problemsIn(found).length > 0) process.exitCode = 1
@@ -64,14 +65,18 @@ function lineOf(topic: TopicProgress, leaders: LeadersView, source: Client | nul
   const missing = source === null ? leaders.missing : topic.missing
   const problems = [...leaders.problems, ...topic.problems]
   // While producers write, some records are always on their way.
-  const isInStep = problems.length === 0 && missing !== null && (topic.missing === 0 || leaders.isInStep)
-  const state = leaders.isStopped ? 'stopped' : isInStep ? 'in step' : missing === null ? 'unknown' : 'copying'
+  const isInStep = problems.length === 0 && missing !== null && (topic.missing === 0 || leaders.state === 'in step')
+  const state =
+    leaders.state === 'stopped' ? 'stopped' : isInStep ? 'in step' : missing === null ? 'unknown' : 'copying'
   const behindSeconds = leaders.behindMs === null ? null : Math.floor(leaders.behindMs / 1_000)
   return { ...line, state, missing, behindSeconds, problems }
 }
 
-function problemsIn({ copies, problems }: Status): readonly string[] {
-  return [...problems, ...copies.flatMap((copy) => copy.problems)]
+function problemsIn({ copies, groups, problems }: Status): readonly string[] {
+  const ofGroups = (groups ?? []).flatMap(({ group, problem }) =>
+    problem === undefined ? [] : `Group ${group}: ${problem}`,
+  )
+  return [...problems, ...copies.flatMap((copy) => copy.problems), ...ofGroups]
 }
 
 function show(found: Status): void {
@@ -106,7 +111,7 @@ function nextStep(found: Status): string {
   if (states.has('stopped')) return 'Delete the copies that have stopped, and begin anew: millrace migrate start'
   if (states.size === 1 && states.has('promoted'))
     return 'All copies are promoted. To compare them with the source: millrace migrate verify'
-  if (problemsIn(found).length > 0) return 'Correct this first. The copies go on by themselves.'
+  if (problemsIn(found).length > 0) return 'Correct this first.'
   if (states.has('unknown') && found.groups === null)
     return 'Not all nodes tell how far they are. To ask the source: millrace migrate status --from kafka.properties'
   if (states.has('copying') || states.has('unknown')) return 'Wait until all copies are in step.'

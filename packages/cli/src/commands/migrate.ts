@@ -1,4 +1,5 @@
 import type { Client } from '@millrace/client'
+import { type LeadersView, leadersViews } from '@millrace/findings'
 import {
   groupProgress,
   moveBack,
@@ -12,7 +13,7 @@ import {
 import { sizeText } from '../byte-sizes.ts'
 import { withClient } from '../connect.ts'
 import { type MigrateOptions, namedCopies, withBoth } from '../migration/clusters.ts'
-import { type LeadersView, leadersViews, nodeViews } from '../migration/node-views.ts'
+import { nodeViews } from '../migration/node-views.ts'
 import { counted, note, print, printJson } from '../output.ts'
 import { durationText } from '../times.ts'
 import { WaitingLine } from '../waiting-line.ts'
@@ -140,8 +141,8 @@ async function promoteLost(names: readonly string[], options: PromoteOptions): P
     )
     const ends = [...(await target.admin.partitionOffsets(places, 'latest'))]
     // First: after the promotion nobody knows it any more, and the command may be cut off.
-    for (const topic of topics) {
-      const loss = { topic: topic.name, ends: ends.splice(0, topic.partitions), ...lossBy(viewOf(topic), askedMs) }
+    for (const { name, partitions } of topics) {
+      const loss = { topic: name, ends: ends.splice(0, partitions), ...lossBy(viewOf(name, partitions), askedMs) }
       if (options.json === true) printJson(loss)
       else print(lossText(loss))
     }
@@ -182,7 +183,9 @@ export async function back(names: readonly string[], options: MigrateOptions): P
       printProblems('Not returned', problems)
     }
     for (const group of reading) note(`Group ${group} still has members here. Stop them, and run this again.`)
-    if (problems.length > 0) process.exitCode = 1
+    // After the promotion the producers go back first, while the groups read on.
+    const isIncomplete = reading.length > 0 && !topics.some(({ isPromoted }) => isPromoted)
+    if (problems.length > 0 || isIncomplete) process.exitCode = 1
   })
 }
 

@@ -1,6 +1,6 @@
 // What the functions of `client.admin` and `client.admin.groups` accept. The other parts of the admin have theirs beside their types.
 import { argument } from '@millrace/base'
-import type { NewOffset } from '../cluster/committed-offsets.ts'
+import type { NewOffset, OffsetCopy } from '../cluster/committed-offsets.ts'
 import { abortSignal } from '../options.ts'
 import { PARTITION } from '../records/topic-partition.ts'
 import type { DescribeClusterOptions } from './brokers.ts'
@@ -134,13 +134,13 @@ export const ADMIN = {
 }
 
 const groupId = text
-const newOffsets = listOf(
-  objectOf<NewOffset>(
-    'an object with topic, partition and offset',
-    { ...topicPartition, offset: wholeFrom(0), metadata: optional(orNull(text)) },
-    { open: true },
-  ),
-  'a list of { topic, partition, offset }',
+const OFFSET = 'an object with topic, partition and offset'
+const OFFSETS = 'a list of { topic, partition, offset }'
+const offsetFields = { ...topicPartition, offset: wholeFrom(0), metadata: optional(orNull(text)) }
+const newOffsets = listOf(objectOf<NewOffset>(OFFSET, offsetFields, { open: true }), OFFSETS)
+const offsetCopies = listOf(
+  objectOf<OffsetCopy>(OFFSET, { ...offsetFields, copies: optional(wholeFrom(1)) }, { open: true }),
+  OFFSETS,
 )
 const members = listOf(
   objectOf<MemberRef>(
@@ -164,6 +164,7 @@ export const GROUPS = {
   memberMetadata: argumentsOf({ groupId, options }),
   lag: argumentsOf({ groupId, options }),
   alterOffsets: argumentsOf({ groupId, offsets: newOffsets, options }),
+  copyOffsets: argumentsOf({ groupId, offsets: offsetCopies, options }),
   resetOffsets: argumentsOf({
     groupId,
     reset: objectOf<OffsetReset>("an object such as { to: 'earliest' }", {

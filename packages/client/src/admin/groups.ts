@@ -1,4 +1,4 @@
-import { COPIED_OFFSET_EPOCH, ErrorCode } from '@millrace/base'
+import { ErrorCode } from '@millrace/base'
 import {
   DeleteGroupsApi,
   DescribeGroupsApi,
@@ -11,9 +11,13 @@ import { checkAnswer, checkPartitionAnswer } from '../cluster/check-answer.ts'
 import {
   commitRequest,
   type CommittedOffset,
+  epochOfCopy,
   fetchCommittedOffsets,
+  type MarkedOffset,
+  markedOffsetsOfGroups,
   type NewOffset,
   OffsetCommitByNameApi,
+  type OffsetCopy,
   offsetsOfGroups,
 } from '../cluster/committed-offsets.ts'
 import type { Connection } from '../cluster/connection.ts'
@@ -149,13 +153,25 @@ export class GroupAdmin {
     await this.calls.run(options, (call) => this.commit(call, groupId, offsets))
   }
 
+  /** `offsetsOfAll` for programs that copy offsets between clusters. It also tells which are copies, and which a transaction may still change. */
+  async markedOffsets(
+    groupIds: readonly string[],
+    options: CallOptions = {},
+  ): Promise<readonly (readonly MarkedOffset[])[]> {
+    check('admin.groups.markedOffsets', GROUPS.offsetsOfAll, { groupIds, options })
+    const asked = { what: 'offsets of groups', groupIds, question: markedOffsetsOfGroups }
+    const found = all('groups', await this.calls.run(options, (call) => askEach(call, this.coordinators, asked)))
+    return found.map((offsets) => sorted(offsets.filter(({ offset, isPending }) => offset >= 0 || isPending)))
+  }
+
   /**
-   * Like `alterOffsets`, for offsets that a group has in another cluster: partitions for which anybody else has committed here keep their offsets. Only for nodes
-   * of Millrace.
+   * Like `alterOffsets`, for offsets that a group has in another cluster. Each only replaces the copy before it, and never what anybody else has committed here.
+   * Rejects with GROUP_SUBSCRIBED_TO_TOPIC if a member is subscribed to the topic. Only for nodes of Millrace.
    */
-  async copyOffsets(groupId: string, offsets: readonly NewOffset[], options: CallOptions = {}): Promise<void> {
-    check('admin.groups.copyOffsets', GROUPS.alterOffsets, { groupId, offsets, options })
-    await this.calls.run(options, (call) => this.commit(call, groupId, offsets, COPIED_OFFSET_EPOCH))
+  async copyOffsets(groupId: string, offsets: readonly OffsetCopy[], options: CallOptions = {}): Promise<void> {
+    check('admin.groups.copyOffsets', GROUPS.copyOffsets, { groupId, offsets, options })
+    const epochs = new Map(offsets.map((one) => [nameOf(one), epochOfCopy(one)]))
+    await this.calls.run(options, (call) => this.commit(call, groupId, offsets, epochs))
   }
 
   /**
@@ -242,12 +258,15 @@ export class GroupAdmin {
     { rules }: AdminCall,
     groupId: string,
     offsets: readonly NewOffset[],
-    leaderEpoch = -1,
+    leaderEpochs: ReadonlyMap<string, number> = new Map(),
   ): Promise<void> {
     const usual = commitRequest(groupId, { memberId: '', epoch: -1, instanceId: null }, offsets)
     const topics = usual.topics.map((topic) => ({
       ...topic,
-      partitions: topic.partitions.map((one) => ({ ...one, committedLeaderEpoch: leaderEpoch })),
+      partitions: topic.partitions.map((one) => ({
+        ...one,
+        committedLeaderEpoch: leaderEpochs.get(nameOf({ topic: topic.name, partition: one.partitionIndex })) ?? -1,
+      })),
     }))
     const request = { ...usual, topics }
     const ask = async (connection: Connection): Promise<void> => {

@@ -1,4 +1,4 @@
-import { argument, ZERO_UUID } from '@millrace/base'
+import { argument, COPIED_OFFSET_EPOCH, ErrorCode, ZERO_UUID } from '@millrace/base'
 import { OffsetCommitApi, type OffsetCommitRequest, OffsetFetchApi, type OffsetFetchResponse } from '@millrace/protocol'
 import { byTopic, type TopicPartition } from '../records/topic-partition.ts'
 import { checkAnswer } from './check-answer.ts'
@@ -14,6 +14,14 @@ export interface CommittedOffset extends TopicPartition {
   readonly metadata: string
 }
 
+/** A committed offset, with what a program needs that copies offsets between clusters. */
+export interface MarkedOffset extends CommittedOffset {
+  /** How often it was copied from another cluster. 0 if a client has committed it, and while members read its topic. */
+  readonly copies: number
+  /** A transaction may still change it. Then `offset` is -1. */
+  readonly isPending: boolean
+}
+
 /** A partition of a certain topic, not of any with its name. */
 export interface IdentifiedPartition extends TopicPartition {
   /** `ZERO_UUID` if the topic has no id. */
@@ -24,6 +32,12 @@ export interface IdentifiedPartition extends TopicPartition {
 export interface NewOffset extends TopicPartition {
   readonly offset: number
   readonly metadata?: string
+}
+
+/** An offset that a group has in another cluster. */
+export interface OffsetCopy extends NewOffset {
+  /** One more than the offset has that it replaces. Default 1. */
+  readonly copies?: number
 }
 
 export const NEW_OFFSETS = listOf(
@@ -50,6 +64,8 @@ export const OffsetCommitByNameApi = upTo(9, OffsetCommitApi)
 /** From this version on one request can have several groups, in another field. */
 const MANY_GROUPS = 8
 
+type AnsweredOffset = CommittedOffset & { readonly errorCode: number }
+
 export interface WantedOffsets {
   /** Null for all partitions for which the group has committed an offset. */
   readonly partitions: readonly (TopicPartition | IdentifiedPartition)[] | null
@@ -63,11 +79,7 @@ export async function fetchCommittedOffsets(
   groupId: string,
   wanted: WantedOffsets,
 ): Promise<readonly CommittedOffset[]> {
-  const answers = await askCommittedOffsets(connection, groupId, wanted)
-  return answers.map(({ errorCode, ...offset }) => {
-    checkAnswer({ errorCode }, `offset of topic ${offset.topic} partition ${offset.partition}`)
-    return offset
-  })
+  return (await askCommittedOffsets(connection, groupId, wanted)).map(checked)
 }
 
 /** The same with the error of each partition. */
@@ -75,7 +87,7 @@ export async function askCommittedOffsets(
   connection: Connection,
   groupId: string,
   { partitions, requireStable }: WantedOffsets,
-): Promise<readonly (CommittedOffset & { readonly errorCode: number })[]> {
+): Promise<readonly AnsweredOffset[]> {
   const topics =
     partitions === null
       ? null
@@ -105,34 +117,80 @@ export async function askCommittedOffsets(
   )
 }
 
-/** All committed offsets of each group, or its error. One request asks for all groups, where the broker knows such requests. */
+/** All committed offsets of each group, or its error. */
 export async function offsetsOfGroups(
   connection: Connection,
   groupIds: readonly string[],
 ): Promise<ReadonlyMap<string, readonly CommittedOffset[] | Error>> {
-  const wanted = { partitions: null, requireStable: false }
+  return askGroups(connection, groupIds, { requireStable: false, memberEpoch: -1, convert: checked })
+}
+
+/** The same with their marks. */
+export async function markedOffsetsOfGroups(
+  connection: Connection,
+  groupIds: readonly string[],
+): Promise<ReadonlyMap<string, readonly MarkedOffset[] | Error>> {
+  return askGroups(connection, groupIds, { requireStable: true, memberEpoch: COPIED_OFFSET_EPOCH, convert: marked })
+}
+
+/** The leader epoch with which a copy is committed. */
+export function epochOfCopy({ copies = 1 }: OffsetCopy): number {
+  return COPIED_OFFSET_EPOCH + 1 - copies
+}
+
+function marked(answer: AnsweredOffset): MarkedOffset {
+  const isPending = answer.errorCode === ErrorCode.UNSTABLE_OFFSET_COMMIT
+  const offset = checked(isPending ? { ...answer, errorCode: ErrorCode.NONE } : answer)
+  const copies = Math.max(0, COPIED_OFFSET_EPOCH + 1 - offset.leaderEpoch)
+  return { ...offset, leaderEpoch: Math.max(-1, offset.leaderEpoch), copies, isPending }
+}
+
+function checked({ errorCode, ...offset }: AnsweredOffset): CommittedOffset {
+  checkAnswer({ errorCode }, `offset of topic ${offset.topic} partition ${offset.partition}`)
+  return offset
+}
+
+interface GroupsQuestion<T> {
+  readonly requireStable: boolean
+  readonly memberEpoch: number
+  /** What it throws is the error of the group. */
+  readonly convert: (answer: AnsweredOffset) => T
+}
+
+/** One request asks for all groups, where the broker knows such requests. */
+async function askGroups<T>(
+  connection: Connection,
+  groupIds: readonly string[],
+  { requireStable, memberEpoch, convert }: GroupsQuestion<T>,
+): Promise<ReadonlyMap<string, readonly T[] | Error>> {
   if (connection.version(OffsetFetchByNameApi) < MANY_GROUPS) {
-    const each = groupIds.map((id) => fetchCommittedOffsets(connection, id, wanted).catch((error: Error) => error))
+    const each = groupIds.map((id) =>
+      askCommittedOffsets(connection, id, { partitions: null, requireStable })
+        .then((answers) => answers.map(convert))
+        .catch((error: Error) => error),
+    )
     const found = await Promise.all(each)
-    return new Map(groupIds.map((id, at) => [id, found[at] as readonly CommittedOffset[] | Error]))
+    return new Map(groupIds.map((id, at) => [id, found[at] as readonly T[] | Error]))
   }
-  const groups = groupIds.map((groupId) => ({ groupId, memberId: null, memberEpoch: -1, topics: null }))
-  const request = { groupId: '', topics: [], groups, requireStable: false }
-  const answer = await connection.send(OffsetFetchByNameApi, request)
+  const groups = groupIds.map((groupId) => ({ groupId, memberId: null, memberEpoch, topics: null }))
+  const answer = await connection.send(OffsetFetchByNameApi, { groupId: '', topics: [], groups, requireStable })
   const answers = new Map(answer.groups.map((group) => [group.groupId, group]))
-  return new Map(groupIds.map((id) => [id, offsetsIn(id, answers.get(id))]))
+  return new Map(groupIds.map((id) => [id, offsetsIn(id, answers.get(id), convert)]))
 }
 
 type GroupAnswer = OffsetFetchResponse['groups'][number]
 
-function offsetsIn(groupId: string, group: GroupAnswer | undefined): readonly CommittedOffset[] | Error {
+function offsetsIn<T>(
+  groupId: string,
+  group: GroupAnswer | undefined,
+  convert: GroupsQuestion<T>['convert'],
+): readonly T[] | Error {
   try {
     checkAnswer(group, `offsets of group ${groupId}`)
     return (group as GroupAnswer).topics.flatMap(({ name, partitions }) =>
       partitions.map(({ partitionIndex, committedOffset, committedLeaderEpoch, metadata, errorCode }) => {
-        checkAnswer({ errorCode }, `offset of topic ${name} partition ${partitionIndex}`)
         const place = { topic: name, partition: partitionIndex, offset: committedOffset }
-        return { ...place, leaderEpoch: committedLeaderEpoch, metadata: metadata ?? '' }
+        return convert({ ...place, leaderEpoch: committedLeaderEpoch, metadata: metadata ?? '', errorCode })
       }),
     )
   } catch (error) {

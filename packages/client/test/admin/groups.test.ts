@@ -1,4 +1,4 @@
-import { ErrorCode } from '@millrace/base'
+import { COPIED_OFFSET_EPOCH, ErrorCode, ZERO_UUID } from '@millrace/base'
 import {
   APIS,
   ApiVersionsApi,
@@ -177,6 +177,28 @@ describe('the group admin', () => {
     expect(await failureOf(groups.offsetsOfAll(['a', 'secret']))).toMatchObject({
       outcomes: [[{ topic: TOPIC, offset: 1 }], { code: ErrorCode.GROUP_AUTHORIZATION_FAILED }],
     })
+  })
+
+  it('marks copied offsets, and those that a transaction may still change, without waiting for it', async () => {
+    await using cluster = await FakeCluster.start(1)
+    coordinate(cluster, () => 1)
+    const partitions = [
+      { committedOffset: 5, committedLeaderEpoch: 3, errorCode: 0 },
+      { committedOffset: 6, committedLeaderEpoch: COPIED_OFFSET_EPOCH - 1, errorCode: 0 },
+      { committedOffset: -1, committedLeaderEpoch: -1, errorCode: ErrorCode.UNSTABLE_OFFSET_COMMIT },
+    ].map((one, partitionIndex) => ({ ...one, partitionIndex, metadata: '' }))
+    const groups = [{ groupId: GROUP, errorCode: 0, topics: [{ name: TOPIC, topicId: ZERO_UUID, partitions }] }]
+    cluster.script(OffsetFetchApi, ({ request }) => {
+      expect(request.requireStable).toBe(true)
+      return { throttleTimeMs: 0, topics: [], errorCode: 0, groups }
+    })
+    expect(await cluster.client().admin.groups.markedOffsets([GROUP])).toMatchObject([
+      [
+        { offset: 5, leaderEpoch: 3, copies: 0, isPending: false },
+        { offset: 6, leaderEpoch: -1, copies: 2, isPending: false },
+        { offset: -1, copies: 0, isPending: true },
+      ],
+    ])
   })
 
   it('lists the groups of all brokers without duplicates, and remembers their coordinators', async () => {

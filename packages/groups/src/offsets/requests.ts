@@ -1,6 +1,7 @@
 import { COPIED_OFFSET_EPOCH, ErrorCode, LONG_MAX } from '@millrace/base'
 import { fitRecords } from '../id-length.ts'
 import { checkClassicCommit, consumerCommitProblem, fetchProblem } from './commit-checks.ts'
+import { isCopied, isRead, mayReplace } from './copied-offsets.ts'
 import type { GroupDecisionBuilder } from '../decision.ts'
 import type { Group, Registry } from '../registry.ts'
 import type {
@@ -30,13 +31,18 @@ export function commitOffsets(
   const { dateMs: commitMs } = out
   const ownExpireMs = expiresAt(request.retentionMs, commitMs)
   const commit = (topic: CommitTopic, one: CommitPartition): ErrorCode => {
-    if (error !== ErrorCode.NONE) return error
-    if (one.metadata.length > maxMetadataBytes) return ErrorCode.OFFSET_METADATA_TOO_LARGE
-    const problem = group?.type === 'consumer' ? partitionProblem(group, request, topic, one) : ErrorCode.NONE
-    if (problem !== ErrorCode.NONE) return problem
     const { partition, offset, leaderEpoch, metadata } = one
-    if (leaderEpoch === COPIED_OFFSET_EPOCH && hasOwnOffset(registry, groupId, topic.name, partition))
-      return ErrorCode.NONE
+    // A group can run here on some topics while its offsets for others are copied.
+    const isCopy = isCopied(leaderEpoch) && error !== ErrorCode.INVALID_GROUP_ID
+    if (error !== ErrorCode.NONE && !isCopy) return error
+    if (metadata.length > maxMetadataBytes) return ErrorCode.OFFSET_METADATA_TOO_LARGE
+    if (isCopy) {
+      if (!mayReplace(registry, { groupId, topic: topic.name, partition, leaderEpoch })) return ErrorCode.NONE
+      if (isRead(group, topic.name)) return ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC
+    } else if (group?.type === 'consumer') {
+      const problem = partitionProblem(group, request, topic, one)
+      if (problem !== ErrorCode.NONE) return problem
+    }
     const value = { offset, leaderEpoch, metadata, commitMs, expireMs: -1, ownExpireMs, topicId: topic.id }
     out.record({ name: 'offsetCommit', key: { groupId, topic: topic.name, partition }, value })
     return ErrorCode.NONE
@@ -47,13 +53,6 @@ export function commitOffsets(
   }))
   const response: OffsetCommitResponse = { topics }
   out.answer(groupId, request.reply, response)
-}
-
-/** Whether a client has committed here. Only the coordinator can tell: whoever copies offsets may have looked before that commit. */
-// oxlint-disable-next-line max-params -- the key of an offset has three parts.
-function hasOwnOffset(registry: Registry, groupId: string, topic: string, partition: number): boolean {
-  const epoch = registry.offsetsOf(groupId)?.get(topic, partition)?.leaderEpoch ?? COPIED_OFFSET_EPOCH
-  return epoch !== COPIED_OFFSET_EPOCH || registry.pending.has(groupId, topic, partition)
 }
 
 /** TxnOffsetCommit, all versions. The offsets count when the transaction is committed. */
@@ -150,16 +149,20 @@ export function fetchOffsets(registry: Registry, request: OffsetFetch, out: Grou
 
 type Fetched = OffsetFetchResponse['topics']
 
-function fetched(registry: Registry, { groupId, topics: asked, requireStable }: OffsetFetch): Fetched {
+function fetched(registry: Registry, { groupId, memberEpoch, topics: asked, requireStable }: OffsetFetch): Fetched {
   const offsets = registry.offsetsOf(groupId)
   const topics = asked ?? allOf(offsets)
+  // While members read a topic, its offsets are theirs.
+  const showsCopies = (topic: string): boolean =>
+    memberEpoch === COPIED_OFFSET_EPOCH && !isRead(registry.get(groupId), topic)
   return topics.map(({ name, partitions }) => ({
     name,
     partitions: partitions.map((partition) => {
       if (requireStable === true && registry.isUnstable(groupId, name, partition))
         return { partition, ...NOTHING, error: ErrorCode.UNSTABLE_OFFSET_COMMIT }
       const { offset, leaderEpoch: stored, metadata } = offsets?.get(name, partition) ?? NOTHING
-      const leaderEpoch = stored === COPIED_OFFSET_EPOCH ? -1 : stored
+      const isShown = !isCopied(stored) || showsCopies(name)
+      const leaderEpoch = isShown ? stored : -1
       return { partition, offset, leaderEpoch, metadata, error: ErrorCode.NONE }
     }),
   }))

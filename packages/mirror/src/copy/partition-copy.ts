@@ -68,6 +68,8 @@ const MOST_UNCOMMITTED_BYTES = 32 * 1024 * 1024
 /** After so many answers without batches below the high watermark there are none: compaction has removed them. */
 const EMPTY_ANSWERS = 3
 const FEW_REPLICAS = 'too few replicas here have what was copied: look for brokers that are down'
+const UNKNOWN_TOPIC =
+  'if it was deleted, or if migration.source.config names another cluster than --from did, delete the copy'
 
 /** Copies one partition as long as this node leads it. */
 export class PartitionCopy {
@@ -272,9 +274,7 @@ export class PartitionCopy {
     if (!(error instanceof KafkaError)) throw error
     // A broker that has just started may not know its topics yet. Another topic with this name is never read, so it can be asked again.
     if (error.code === ErrorCode.UNKNOWN_TOPIC_ID)
-      throw new Error(`topic ${this.local.source.topic} was deleted at the source: delete its copy, too`, {
-        cause: error,
-      })
+      throw new Error(`the source does not know topic ${this.local.source.topic}: ${UNKNOWN_TOPIC}`, { cause: error })
     if (error.code !== ErrorCode.OFFSET_OUT_OF_RANGE) throw error
     // It may have grown again before it tells its end.
     this.isProven = false

@@ -1,104 +1,147 @@
-import type { Client, CommittedOffset, GroupListing, NewOffset } from '@millrace/client'
+import { ErrorCode, OFFSETS_TOPIC } from '@millrace/base'
+import {
+  type Client,
+  type CommittedOffset,
+  type GroupListing,
+  KafkaError,
+  type MarkedOffset,
+  type NewOffset,
+  type OffsetCopy,
+} from '@millrace/client'
 import { type Clusters, outcomes } from '../clusters.ts'
 
 /** Offsets of these groups are committed by their members. Those of share groups are no positions. */
-const TYPES = ['classic', 'consumer', 'streams']
+export const GROUPS_WITH_OFFSETS = ['classic', 'consumer', 'streams']
 const AT_ONCE = 20
 
 export interface CopiedGroups {
-  /** Groups whose offsets are now those of the source, as far as the records were copied. */
+  /** Groups that read copied topics. Their offsets are now those of the source, as far as the records were copied, or their own. */
   readonly copied: readonly string[]
-  /** Groups that have had members here. Their own offsets count from then on. */
-  readonly moved: readonly string[]
   /** Groups that could not be read or written, each with the reason. */
   readonly failed: readonly { readonly group: string; readonly problem: string }[]
 }
 
-/**
- * Gives groups the offsets that they have at the source, but none above the end of a copy. A group that has had a member here is left alone for ever, whatever
- * its members at the source still commit. So is each offset that a consumer without membership has committed here.
- */
+/** The offsets that a group has in the new cluster. */
+export class OffsetsHere {
+  private readonly byPlace: ReadonlyMap<string, MarkedOffset>
+  /** The topics that its members have read here. */
+  private readonly moved: ReadonlySet<string>
+
+  /** A group that only has offsets has no protocol. */
+  constructor(offsets: readonly MarkedOffset[], listing: GroupListing | undefined) {
+    const hasHadMembers = listing !== undefined && listing.protocolType !== ''
+    this.byPlace = new Map(offsets.map((one) => [placeOf(one), one]))
+    this.moved = new Set(hasHadMembers ? offsets.filter(isOwn).map(({ topic }) => topic) : [])
+  }
+
+  get(place: Place): MarkedOffset | undefined {
+    return this.byPlace.get(placeOf(place))
+  }
+
+  /** What a client has committed here stays, whatever is committed at the source. Members take a whole topic with them. */
+  follows(place: Place): boolean {
+    const offset = this.get(place)
+    return !this.moved.has(place.topic) && (offset === undefined || !isOwn(offset))
+  }
+}
+
+export function isOwn({ copies }: MarkedOffset): boolean {
+  return copies === 0
+}
+
+/** What these groups have in the new cluster, in their order. */
+export async function offsetsHere(
+  { admin }: Client,
+  ids: readonly string[],
+): Promise<readonly (OffsetsHere | Error)[]> {
+  // First: a group that gets its first member in between must not look like one without members.
+  const found = await outcomes(admin.groups.markedOffsets(ids))
+  const listings = new Map((await admin.groups.list()).map((one) => [one.groupId, one]))
+  return ids.map((id, at) => {
+    const offsets = found[at] ?? []
+    return offsets instanceof Error ? offsets : new OffsetsHere(offsets, listings.get(id))
+  })
+}
+
+/** Gives groups the offsets that they have at the source, but none above the end of a copy. If another call comes between, its offsets stay. */
 export async function copyOffsets({ source, target, topics }: Clusters): Promise<CopiedGroups> {
-  const [theirs, own] = await Promise.all([source.admin.groups.list({ types: TYPES }), target.admin.groups.list()])
-  const hasMoved = new Set(own.filter(hasHadMembers).map(({ groupId }) => groupId))
-  const ids = theirs.map(({ groupId }) => groupId)
-  const moved = ids.filter((id) => hasMoved.has(id))
-  const waiting = ids.filter((id) => !hasMoved.has(id))
-  const [wanted, committed] = await Promise.all([
-    outcomes(source.admin.groups.offsetsOfAll(waiting)),
-    outcomes(target.admin.groups.offsetsOfAll(waiting)),
-  ])
+  const ids = (await source.admin.groups.list({ types: GROUPS_WITH_OFFSETS })).map(({ groupId }) => groupId)
+  // In this order, so that a copy only replaces an offset that was read from the source before it.
+  const present = await offsetsHere(target, ids)
+  const wanted = await outcomes(source.admin.groups.offsetsOfAll(ids))
   const offsets = wanted.map((all) => (all instanceof Error ? [] : all.flatMap((one) => renamed(one, topics))))
-  const limited = await upToEnds(target, offsets)
+  const ends = await endsAt(target, offsets.flat())
   const failed: CopiedGroups['failed'][number][] = []
-  const changes = waiting.flatMap((group, at) => {
-    const [there, here] = [wanted[at] ?? [], committed[at] ?? []]
-    const failure = [there, here].find((one) => one instanceof Error)
-    if (failure !== undefined) failed.push({ group, problem: failure.message })
-    const left = withoutEnd(offsets[at] ?? [], limited[at] ?? [])
+  const changes = ids.flatMap((group, at) => {
+    const [there, here] = [wanted[at], present[at] as OffsetsHere | Error]
+    if (there instanceof Error) failed.push({ group, problem: there.message })
+    else if (here instanceof Error) failed.push({ group, problem: here.message })
+    if (here instanceof Error) return []
+    const followed = (offsets[at] ?? []).filter((one) => here.follows(one))
+    const left = followed.find((one) => !ends.has(placeOf(one)))
     if (left !== undefined)
       failed.push({ group, problem: `${left.topic}-${left.partition} has no leader here, or was not created yet` })
-    const changed = here instanceof Error ? [] : changedOffsets(limited[at] ?? [], here)
+    const changed = followed.flatMap((one) => nextCopy(one, ends.get(placeOf(one)), here.get(one)))
     return changed.length === 0 ? [] : [{ group, changed }]
   })
   for (let from = 0; from < changes.length; from += AT_ONCE)
     await Promise.all(
       changes.slice(from, from + AT_ONCE).map(({ group, changed }) =>
-        // A member may just have joined.
         target.admin.groups.copyOffsets(group, changed).catch((error: Error) => {
           failed.push({ group, problem: error.message })
         }),
       ),
     )
   const problems = new Set(failed.map(({ group }) => group))
-  const copied = waiting.filter((group, at) => (limited[at]?.length ?? 0) > 0 && !problems.has(group))
-  return { copied, moved, failed }
+  return { copied: ids.filter((group, at) => (offsets[at]?.length ?? 0) > 0 && !problems.has(group)), failed }
 }
 
-/** A group that only has copied offsets has no protocol. */
-export function hasHadMembers({ protocolType }: GroupListing): boolean {
-  return protocolType !== ''
+/** Brokers do not list the groups whose coordinator is missing. Returns that as a problem, if this user may see it. */
+export async function unlistedGroups({ admin }: Client, where: 'here' | 'at the source'): Promise<readonly string[]> {
+  const topic = await admin.describeTopic(OFFSETS_TOPIC).catch((error: unknown) => {
+    if (error instanceof KafkaError && UNSEEN.has(error.code)) return null
+    throw error
+  })
+  const lost = topic?.partitions.find(({ leader }) => leader < 0)
+  return lost === undefined
+    ? []
+    : [`${OFFSETS_TOPIC}-${lost.partition} has no leader ${where}, so its groups are unknown`]
 }
+
+const UNSEEN: ReadonlySet<number> = new Set([
+  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+  ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+])
 
 function renamed(
   { topic: source, partition, offset, metadata }: CommittedOffset,
   topics: Clusters['topics'],
-): NewOffset[] {
-  return offset < 0 ? [] : (topics.get(source) ?? []).map((topic) => ({ topic, partition, offset, metadata }))
+): Required<NewOffset>[] {
+  return (topics.get(source) ?? []).map((topic) => ({ topic, partition, offset, metadata }))
 }
 
-/** The offsets of each group, but none above the end of its partition: a consumer would begin anew there, or skip what is written next. */
-export async function upToEnds(
-  { admin }: Client,
-  groups: readonly (readonly NewOffset[])[],
-): Promise<readonly (readonly NewOffset[])[]> {
-  const places = new Map(groups.flat().map((one) => [placeOf(one), one]))
+/** Leaves out the partitions without a leader. */
+async function endsAt({ admin }: Client, all: readonly Place[]): Promise<ReadonlyMap<string, number>> {
+  const places = new Map(all.map((one) => [placeOf(one), one]))
   const found = await admin.partitionOffsets([...places.values()], 'latest')
-  const ends = new Map([...places.keys()].map((place, at) => [place, found[at] ?? null]))
-  return groups.map((offsets) =>
-    offsets.flatMap((one) => {
-      const end = ends.get(placeOf(one)) ?? null
-      return end === null ? [] : [{ ...one, offset: Math.min(one.offset, end) }]
-    }),
-  )
+  return new Map([...places.keys()].flatMap((place, at) => (typeof found[at] === 'number' ? [[place, found[at]]] : [])))
 }
 
-function withoutEnd(all: readonly NewOffset[], limited: readonly NewOffset[]): NewOffset | undefined {
-  if (limited.length === all.length) return undefined
-  const known = new Set(limited.map(placeOf))
-  return all.find((one) => !known.has(placeOf(one)))
+/** Nothing if the group has it already. */
+function nextCopy(
+  wanted: Required<NewOffset>,
+  end: number | undefined,
+  present: MarkedOffset | undefined,
+): OffsetCopy[] {
+  if (end === undefined) return []
+  // Above the end a consumer would begin anew, or skip what is written next.
+  const offset = Math.min(wanted.offset, end)
+  if (present?.offset === offset && present.metadata === wanted.metadata) return []
+  return [{ ...wanted, offset, copies: (present?.copies ?? 0) + 1 }]
 }
 
-function changedOffsets(wanted: readonly NewOffset[], committed: readonly CommittedOffset[]): readonly NewOffset[] {
-  const now = new Map(committed.map((one) => [placeOf(one), one]))
-  return wanted.filter((one) => {
-    const own = now.get(placeOf(one))
-    if (own === undefined) return true
-    // Copied offsets have no leader epoch. Many clients commit none either: then the coordinator knows the difference.
-    return own.leaderEpoch < 0 && (own.offset !== one.offset || own.metadata !== (one.metadata ?? ''))
-  })
-}
+type Place = Pick<NewOffset, 'topic' | 'partition'>
 
-function placeOf({ topic, partition }: Pick<NewOffset, 'topic' | 'partition'>): string {
+function placeOf({ topic, partition }: Place): string {
   return `${topic}/${partition}`
 }

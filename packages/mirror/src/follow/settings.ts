@@ -87,11 +87,14 @@ export function isAccepted(name: string, value: string): boolean {
   return topicConfigProblem(name, value) === null && topicConfigsProblem(new Map([[name, value]]), new Map()) === null
 }
 
-/** The settings of the topic itself, and those of its brokers that keep records. Others that brokers give it may differ between clusters. */
+/**
+ * The settings of the topic itself, and those that keep records, wherever they come from: Kafka calls a retention that `log.retention.hours` gives a default.
+ * Others that brokers give it may differ between clusters.
+ */
 export function settingsOf(entries: readonly ConfigEntry[]): ReadonlyMap<string, string> {
   return new Map(
     entries.flatMap((one) => {
-      const isSet = isOfTopic(one) || (KEEPING.has(one.name) && one.source !== 'default')
+      const isSet = isOfTopic(one) || KEEPING.has(one.name)
       return isSet && one.value !== null ? [[one.name, one.value] as const] : []
     }),
   )

@@ -1,11 +1,12 @@
-import type { Client, GroupListing, NewOffset } from '@millrace/client'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Client, NewOffset } from '@millrace/client'
 import { outcomes } from '../clusters.ts'
-import { hasHadMembers } from '../follow/groups.ts'
+import { GROUPS_WITH_OFFSETS, OffsetsHere, unlistedGroups } from '../follow/groups.ts'
 import { endsOf, nameOf, ownPlace, type PartitionEnds } from './ends.ts'
 import type { MovedTopic } from './moved-topics.ts'
 import { returnRecords } from './return-records.ts'
-import { Sides } from './sides.ts'
-import { GROUPS_WITH_OFFSETS, hasMembers } from './status.ts'
+import { QUIET_MS, Sides } from './sides.ts'
+import { hasMembers } from './status.ts'
 
 /** What went back to the source. */
 export interface GoneBack {
@@ -21,6 +22,8 @@ export interface GoneBack {
 export interface BackOptions {
   /** Is told the number of records each time that some have gone back. */
   readonly onRecords?: (records: number) => void
+  /** For how long promoted topics must stay unchanged, so that a producer that still writes here is noticed. Default 3 s. */
+  readonly quietMs?: number
 }
 
 const AT_ONCE = 16
@@ -32,21 +35,24 @@ const AT_ONCE = 16
 export async function moveBack(
   { source, target }: { readonly source: Client; readonly target: Client },
   topics: readonly MovedTopic[],
-  { onRecords = () => undefined }: BackOptions = {},
+  { onRecords = () => undefined, quietMs = QUIET_MS }: BackOptions = {},
 ): Promise<GoneBack> {
   using sides = new Sides(source, target)
   const { ends, orphans } = await endsOf(source, target, topics)
+  const promoted = ends.filter(({ topic }) => topic.isPromoted)
+  const quiet = promoted.length === 0 ? null : sleep(quietMs)
   const back = new WayBack({ source, target, sides, onRecords })
   for (const [{ name }, problem] of orphans) back.problems.push(`${name}: ${problem}`)
   for (let from = 0; from < ends.length; from += AT_ONCE)
     await Promise.all(ends.slice(from, from + AT_ONCE).map((one) => back.returnPartition(one)))
-  await back.findProducers(ends.filter(({ topic }) => topic.isPromoted))
+  await quiet
+  await back.findProducers(promoted)
   await back.returnGroups(topics)
   const { records, groups, reading, problems } = back
   return { records, groups, reading, problems }
 }
 
-interface WayBackParts extends Required<BackOptions> {
+interface WayBackParts extends Required<Pick<BackOptions, 'onRecords'>> {
   readonly source: Client
   readonly target: Client
   readonly sides: Sides
@@ -60,13 +66,20 @@ class WayBack implements GoneBack {
   private readonly parts: WayBackParts
   /** Up to where both sides have the same records, by the names of partitions here. A partition that has gone apart is not among them. */
   private readonly common = new Map<string, number>()
+  /** The names of the partitions that have a problem. */
+  private readonly stuck = new Set<string>()
 
   constructor(parts: WayBackParts) {
     this.parts = parts
   }
 
   async returnPartition(ends: PartitionEnds): Promise<void> {
-    await this.continueSource(ends).catch(({ message }: Error) => this.problems.push(`${nameOf(ends)}: ${message}`))
+    await this.continueSource(ends).catch(({ message }: Error) => this.report(ends, message))
+  }
+
+  private report(ends: PartitionEnds, problem: string): void {
+    this.stuck.add(nameOf(ends))
+    this.problems.push(`${nameOf(ends)}: ${problem}`)
   }
 
   private async continueSource(ends: PartitionEnds): Promise<void> {
@@ -78,6 +91,10 @@ class WayBack implements GoneBack {
     let common = Math.min(from, to)
     if (!(await sides.agreeBefore(ends, common)))
       throw new Error(`the two sides have gone apart: offset ${common - 1} is not the same record`)
+    if (topic.isPromoted && from > to && (await sides.isGoneAtSource(ends, to - 1)))
+      throw new Error(
+        `the source has got other records, and has removed offset ${to - 1}: nobody can tell whether it had those from here`,
+      )
     this.common.set(nameOf(ends), common)
     if (from >= to) return
     if (!topic.isPromoted) throw new Error(`the source has lost ${to - from} records that were copied`)
@@ -92,25 +109,31 @@ class WayBack implements GoneBack {
   /** Whoever started the producers at the source now would leave their last records here. */
   async findProducers(before: readonly PartitionEnds[]): Promise<void> {
     const now = await this.parts.target.admin.partitionOffsets(before.map(ownPlace), 'latest')
-    for (const [at, ends] of before.entries())
-      if ((now[at] ?? 0) > (ends.own ?? Infinity))
-        this.problems.push(`${nameOf(ends)}: a producer still writes here: stop it, and run this again`)
+    for (const [at, ends] of before.entries()) {
+      const end = now[at] ?? null
+      if (ends.own === null) continue
+      if (end === null) this.report(ends, 'it has no leader here')
+      else if (end > ends.own) this.report(ends, 'a producer still writes here: stop it, and run this again')
+    }
   }
 
   async returnGroups(topics: readonly MovedTopic[]): Promise<void> {
-    const { admin } = this.parts.target
+    const { target } = this.parts
     const names = new Map(topics.map(({ name, source }) => [name, source]))
-    const groups = await admin.groups.list({ types: GROUPS_WITH_OFFSETS })
-    const committed = await outcomes(admin.groups.offsetsOfAll(groups.map(({ groupId }) => groupId)))
+    const groups = await target.admin.groups.list({ types: GROUPS_WITH_OFFSETS })
+    this.problems.push(...(await unlistedGroups(target, 'here')))
+    const committed = await outcomes(target.admin.groups.markedOffsets(groups.map(({ groupId }) => groupId)))
     for (const [at, group] of groups.entries()) {
       const { groupId } = group
       const all = committed[at] ?? []
       try {
         if (all instanceof Error) throw all
-        const own = all.filter(({ topic }) => names.has(topic))
+        // An offset that only follows the source is older than what that has now, also if it is higher.
+        const here = new OffsetsHere(all, group)
+        const own = all.filter((one) => names.has(one.topic) && !here.follows(one))
         if (own.length === 0) continue
-        if (hasMembers(group)) this.reading.push(groupId)
-        else await this.returnOffsets(group, own, names)
+        if (hasMembers(group) || own.some(({ isPending }) => isPending)) this.reading.push(groupId)
+        else await this.returnOffsets(groupId, own, names)
       } catch (error) {
         this.problems.push(`group ${groupId}: ${(error as Error).message}`)
       }
@@ -118,21 +141,19 @@ class WayBack implements GoneBack {
   }
 
   private async returnOffsets(
-    listing: GroupListing,
+    group: string,
     own: readonly NewOffset[],
     names: ReadonlyMap<string, string>,
   ): Promise<void> {
     const { groups } = this.parts.source.admin
-    const { groupId: group } = listing
     const there = new Map((await groups.offsets(group)).map((one) => [`${one.topic}/${one.partition}`, one.offset]))
-    // Consumers that choose their partitions themselves are no members. Unlike copied offsets, theirs can be further than at the source.
-    const isFurther = ({ topic, partition, offset }: NewOffset): boolean =>
-      offset > (there.get(`${names.get(topic)}/${partition}`) ?? -1)
-    if (!hasHadMembers(listing) && !own.some(isFurther)) return
     const left: string[] = []
+    const beyond: string[] = []
     const offsets = own.flatMap(({ topic: name, partition, offset: wanted, metadata = '' }) => {
-      const common = this.common.get(`${name}-${partition}`)
-      if (common === undefined) left.push(`${name}-${partition}`)
+      const place = `${name}-${partition}`
+      const common = this.common.get(place)
+      if (common === undefined) left.push(place)
+      else if (wanted > common && !this.stuck.has(place)) beyond.push(place)
       const topic = names.get(name) ?? name
       // Above the common records the group would skip others of the source.
       const offset = Math.min(wanted, common ?? -1)
@@ -141,6 +162,8 @@ class WayBack implements GoneBack {
     })
     if (offsets.length > 0) await groups.alterOffsets(group, offsets)
     if (left.length > 0) throw new Error(`the source keeps its own offsets for ${left.join(', ')}`)
+    if (beyond.length > 0)
+      throw new Error(`it is beyond the records that were compared in ${beyond.join(', ')}: run this again`)
     this.groups.push(group)
   }
 }

@@ -3,11 +3,12 @@ import type { Client } from '@millrace/client'
 import type { Clusters } from '../clusters.ts'
 import { COPIED_IDS } from '../copy/take-batches.ts'
 import { tryCopyAccess } from '../follow/access.ts'
-import { copyOffsets } from '../follow/groups.ts'
+import { copyOffsets, unlistedGroups } from '../follow/groups.ts'
 import { copySettings } from '../follow/settings.ts'
 import { type Ends, endsOf, nameOf, ownPlace, type PartitionEnds, partitionsOf, sourcePlace } from './ends.ts'
 import { type MovedTopic, movedTopics } from './moved-topics.ts'
-import { Sides, type Sleep } from './sides.ts'
+import { QUIET_MS, Sides, type Sleep } from './sides.ts'
+import { groupProgress } from './status.ts'
 
 export interface PromoteOptions {
   /** The names of topics here; none for all that are still copied. */
@@ -26,21 +27,27 @@ export interface Promotion {
   readonly promoted: readonly string[]
   /** Groups that go on here at the offsets of the source. */
   readonly groups: readonly string[]
-  /** Which settings, rules or quotas could not be copied, and why; null if all were. */
+  /** Why rules or quotas could not be copied; null if all were. */
   readonly note: string | null
 }
 
 const NOTHING: Promotion = { problems: [], promoted: [], groups: [], note: null }
-const QUIET_MS = 3_000
 /** Topics in one request. */
 const AT_ONCE = 2_000
 
 /** Ends the copies, so that clients can write, if nothing is missing here. It can be repeated. */
 export async function promote(source: Client, target: Client, options: PromoteOptions): Promise<Promotion> {
+  const all = await chosen(target, options.topics)
+  const topics = all.filter(({ isPromoted }) => !isPromoted)
+  const done = topics.length === 0 ? NOTHING : await promoteCopies({ source, target, topics }, options)
+  // The source has no open transaction. One is open here if the source had removed its records and its marker before that was copied.
+  if (done.problems.length === 0 && options.isDryRun !== true) await abortCopiedTransactions(target, all)
+  return done
+}
+
+async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promotion> {
   const { quietMs = QUIET_MS, sleep: wait = sleep, isDryRun = false } = options
-  const topics = await chosen(target, options.topics)
-  if (topics.length === 0) return NOTHING
-  const move = { source, target, topics }
+  const { source, target, topics } = move
   const first = await endsOf(source, target, topics)
   // Settings, rules and offsets of a wrong source must not get here.
   if (first.orphans.size > 0) return { ...NOTHING, problems: orphanProblems(first) }
@@ -48,10 +55,17 @@ export async function promote(source: Client, target: Client, options: PromoteOp
   for (const { source: name, name: copy } of topics) names.set(name, [...(names.get(name) ?? []), copy])
   const clusters = { source, target, topics: names }
   // Producers wait, so new partitions of the source are not left to the next look of the brokers.
-  const [note] = await Promise.all([isDryRun ? null : copyRest(clusters), wait(quietMs)])
-  const problems = await obstacles(move, first, wait)
+  const [{ problems: refused, note }] = await Promise.all([
+    isDryRun ? tryGroups(move) : copyRest(clusters),
+    wait(quietMs),
+  ])
+  const problems = [
+    ...refused,
+    ...(await obstacles(move, first, wait)),
+    ...(await unlistedGroups(source, 'at the source')),
+  ]
   if (problems.length > 0 || isDryRun) return { ...NOTHING, problems }
-  const { copied, moved, failed } = await copyOffsets(clusters)
+  const { copied, failed } = await copyOffsets(clusters)
   // Many groups take long, and a producer may have written meanwhile.
   const late = [
     ...failed.map(({ group, problem }) => `group ${group}: ${problem}`),
@@ -59,33 +73,44 @@ export async function promote(source: Client, target: Client, options: PromoteOp
   ]
   if (late.length > 0) return { ...NOTHING, problems: late }
   await end(target, topics)
-  return { problems: [], promoted: topics.map(({ name }) => name), groups: [...copied, ...moved], note }
+  return { problems: [], promoted: topics.map(({ name }) => name), groups: copied, note }
 }
 
-/** Settings, partitions, rules and quotas. Returns what could not be copied, or null. */
-async function copyRest(clusters: Clusters): Promise<string | null> {
-  const refused = await copySettings(clusters)
-  const access = await tryCopyAccess(clusters.source, clusters.target)
-  return [...refused, ...(access === null ? [] : [access])].join(' ') || null
+type Prepared = Pick<Promotion, 'problems' | 'note'>
+
+/** Settings, partitions, rules and quotas. A topic whose settings are refused might delete what the source has kept. */
+async function copyRest(clusters: Clusters): Promise<Prepared> {
+  const problems = await copySettings(clusters)
+  // A broker may be about to write offsets that it has read long ago. If it comes between here, it cannot do so again at the last copy.
+  await copyOffsets(clusters)
+  return { problems, note: await tryCopyAccess(clusters.source, clusters.target) }
 }
 
-/**
- * The same when the source is lost: what it had not sent is missing. Ends the transactions that are open in the copies, also in those that an earlier call has
- * promoted, because that may have been cut off. Those of clients here go on.
- */
+async function tryGroups({ source, target, topics }: Move): Promise<Prepared> {
+  const groups = await groupProgress(source, target, topics)
+  const problems = groups.flatMap(({ group, problem }) => (problem === undefined ? [] : `group ${group}: ${problem}`))
+  return { problems, note: null }
+}
+
+/** The same when the source is lost: what it had not sent is missing, and the transactions that are open in the copies are aborted. */
 export async function promoteWithoutSource(target: Client, names: readonly string[]): Promise<readonly string[]> {
-  const topics = (await movedTopics(target)).filter(({ name }) => names.length === 0 || names.includes(name))
+  const topics = await chosen(target, names)
   const copied = topics.filter(({ isPromoted }) => !isPromoted)
   await end(target, copied)
-  const open = await target.admin.transactions.openIn(partitionsOf(topics).map(ownPlace))
-  const left = open.filter(({ producerId }) => producerId >= COPIED_IDS)
-  if (left.length > 0) await target.admin.transactions.abort(left)
+  await abortCopiedTransactions(target, topics)
   return copied.map(({ name }) => name)
 }
 
+/** Also for topics that an earlier call has promoted, because that may have been cut off. The transactions of clients here go on. */
+async function abortCopiedTransactions({ admin }: Client, topics: readonly MovedTopic[]): Promise<void> {
+  const open = await admin.transactions.openIn(partitionsOf(topics).map(ownPlace))
+  const left = open.filter(({ producerId }) => producerId >= COPIED_IDS)
+  if (left.length > 0) await admin.transactions.abort(left)
+}
+
 async function chosen(target: Client, names: readonly string[]): Promise<readonly MovedTopic[]> {
-  const copied = (await movedTopics(target)).filter(({ isPromoted }) => !isPromoted)
-  return names.length === 0 ? copied : copied.filter(({ name }) => names.includes(name))
+  const moved = await movedTopics(target)
+  return names.length === 0 ? moved : moved.filter(({ name }) => names.includes(name))
 }
 
 async function end({ admin }: Client, topics: readonly MovedTopic[]): Promise<void> {

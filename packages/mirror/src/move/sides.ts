@@ -23,6 +23,8 @@ export interface StoredRecord extends BatchRecord {
   readonly hasBrokerTime: boolean
 }
 
+/** For so long the commands watch whether a producer still writes. */
+export const QUIET_MS = 3_000
 /** A read that finds nothing although there should be something is repeated so often. */
 const EMPTY_READS = 5
 /** Enough for the election of a leader after its broker has died. */
@@ -56,6 +58,13 @@ export class Sides implements Disposable {
     if (theirs === 'deleted' || ours === 'deleted') return true
     if (theirs === null || ours === null) return theirs === ours || place.topic.isCompacted
     return isSameRecord(theirs, ours, place.topic)
+  }
+
+  /** Whether the copy has a record at this offset, and the source has none any more. */
+  async isGoneAtSource(place: MovedPartition, offset: number): Promise<boolean> {
+    if (offset < 0) return false
+    const [theirs, ours] = await Promise.all([this.source(place).recordAt(offset), this.own(place).recordAt(offset)])
+    return ours !== null && ours !== 'deleted' && (theirs === null || theirs === 'deleted')
   }
 
   [Symbol.dispose](): void {

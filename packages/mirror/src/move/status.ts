@@ -1,6 +1,6 @@
-import type { Client, CommittedOffset, GroupListing } from '@millrace/client'
+import type { Client, GroupListing, MarkedOffset } from '@millrace/client'
 import { outcomes } from '../clusters.ts'
-import { hasHadMembers } from '../follow/groups.ts'
+import { GROUPS_WITH_OFFSETS, isOwn, offsetsHere, type OffsetsHere } from '../follow/groups.ts'
 import { endsOf, nameOf, type PartitionEnds } from './ends.ts'
 import { type MovedTopic, movedTopics } from './moved-topics.ts'
 
@@ -45,53 +45,57 @@ export interface GroupProgress {
   readonly group: string
   /**
    * `at the source`: it has members there. `copying`: it has none, but not all its offsets are here. `ready`: it would go on here exactly where it has stopped.
-   * `moved`: it has had members here. `further at the source`: it has read on there since its offsets were last copied, and they are not copied any more.
+   * `moved`: it has committed offsets here, or reads here. `further at the source`: it has read on there since its offsets were last copied, and they are not
+   * copied any more. `unknown`: its offsets cannot be read.
    */
-  readonly state: 'at the source' | 'copying' | 'ready' | 'moved' | 'further at the source'
+  readonly state: 'at the source' | 'copying' | 'ready' | 'moved' | 'further at the source' | 'unknown'
+  /** Why its state is unknown. */
+  readonly problem?: string
 }
 
-/** Those of share groups are no positions. */
-export const GROUPS_WITH_OFFSETS = ['classic', 'consumer', 'streams']
-const WITHOUT_MEMBERS: ReadonlySet<string> = new Set(['Empty', 'Dead', ''])
+const WITHOUT_MEMBERS: ReadonlySet<string> = new Set(['Empty', 'Dead'])
 
-export function hasMembers({ state }: GroupListing): boolean {
+export function hasMembers({ state }: Pick<GroupListing, 'state'>): boolean {
   return !WITHOUT_MEMBERS.has(state)
 }
 
-/** The groups that have offsets for these topics at the source, sorted by name. Groups whose offsets cannot be read there are left out. */
+/** The groups that have offsets for these topics at the source, or may have, sorted by name. */
 export async function groupProgress(
   source: Client,
   target: Client,
   topics: readonly MovedTopic[],
 ): Promise<readonly GroupProgress[]> {
   // Members first: the offsets that a group has after its last member has left are final.
-  const groups = await source.admin.groups.list({ types: GROUPS_WITH_OFFSETS })
+  const groups = await groupsWithStates(source)
   const ids = groups.map(({ groupId }) => groupId)
-  const [theirs, own, here] = await Promise.all([
-    outcomes(source.admin.groups.offsetsOfAll(ids)),
-    outcomes(target.admin.groups.offsetsOfAll(ids)),
-    target.admin.groups.list(),
-  ])
-  const moved = new Set(here.filter(hasHadMembers).map(({ groupId }) => groupId))
+  const [theirs, own] = await Promise.all([outcomes(source.admin.groups.markedOffsets(ids)), offsetsHere(target, ids)])
   const copies = Map.groupBy(topics, (topic) => topic.source)
   return groups.flatMap((listing, at): readonly GroupProgress[] => {
-    const group = listing.groupId
-    const committed = new Map(offsetsIn(own[at]).map((one) => [`${one.topic}/${one.partition}`, one.offset]))
-    const leads = offsetsIn(theirs[at]).flatMap(({ topic, partition, offset }) =>
-      (copies.get(topic) ?? []).map(({ name, isPromoted }) => ({
-        lead: offset - (committed.get(`${name}/${partition}`) ?? -1),
-        isFollowed: !isPromoted && !moved.has(group),
-      })),
-    )
-    if (leads.length === 0) return []
+    const [group, there, here] = [listing.groupId, theirs[at] ?? [], own[at] as OffsetsHere | Error]
+    if (there instanceof Error) return [{ group, state: 'unknown', problem: there.message }]
+    const read = there.flatMap((offset) => (copies.get(offset.topic) ?? []).map((copy) => ({ offset, copy })))
+    if (read.length === 0) return []
+    if (here instanceof Error) return [{ group, state: 'unknown', problem: here.message }]
     if (hasMembers(listing)) return [{ group, state: 'at the source' }]
-    if (leads.some(({ lead, isFollowed }) => lead > 0 && !isFollowed))
-      return [{ group, state: 'further at the source' }]
-    if (leads.some(({ lead, isFollowed }) => lead !== 0 && isFollowed)) return [{ group, state: 'copying' }]
-    return [{ group, state: moved.has(group) ? 'moved' : 'ready' }]
+    const states = new Set(read.map(({ offset, copy }) => stateOf(offset, copy, here)))
+    return [{ group, state: WORST_FIRST.find((state) => states.has(state)) ?? 'ready' }]
   })
 }
 
-function offsetsIn(outcome: readonly CommittedOffset[] | Error | undefined): readonly CommittedOffset[] {
-  return outcome === undefined || outcome instanceof Error ? [] : outcome
+const WORST_FIRST = ['further at the source', 'copying', 'moved'] as const
+
+/** The state of a group without members at the source in one partition. */
+function stateOf(there: MarkedOffset, { name, isPromoted }: MovedTopic, here: OffsetsHere): GroupProgress['state'] {
+  const place = { topic: name, partition: there.partition }
+  const own = here.get(place)
+  if (!isPromoted && here.follows(place)) return there.offset === own?.offset ? 'ready' : 'copying'
+  if (own?.isPending !== true && there.offset > (own?.offset ?? -1)) return 'further at the source'
+  return own !== undefined && isOwn(own) ? 'moved' : 'ready'
+}
+
+/** Kafka before 2.6 lists groups without their states. */
+async function groupsWithStates({ admin }: Client): Promise<readonly Pick<GroupListing, 'groupId' | 'state'>[]> {
+  const groups = await admin.groups.list({ types: GROUPS_WITH_OFFSETS })
+  if (groups.every(({ state }) => state !== '')) return groups
+  return admin.groups.describe(groups.map(({ groupId }) => groupId))
 }

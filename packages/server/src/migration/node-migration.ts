@@ -18,6 +18,8 @@ export interface NodeMigrationParts {
 }
 
 const LOOK_US = 1_000_000
+/** A copy that is so far behind and fails is a warning of the node. */
+const STILL_MS = 60_000
 const WITHOUT_SOURCE =
   'This node leads copies of topics of another cluster, but has no migration.source.config, so they stand still. Set it and restart the node.'
 
@@ -139,17 +141,26 @@ export class NodeMigration {
   }
 }
 
-/** Names one of the copies that have stopped or lack records; null if there is none. What fails for a moment is left to `/migration`. */
-function aboutCopies(copies: readonly CopyStatus[]): string | null {
-  const stopped = copies.filter(({ state }) => state === 'stopped')
-  const [first, ...others] = [
-    ...stopped,
-    ...copies.filter(({ state, warning }) => state !== 'stopped' && warning !== null),
-  ]
+/** Names one of the copies that have stopped, stand still or lack records; null if there is none. What fails for a moment is left to `/migration`. */
+export function aboutCopies(copies: readonly CopyStatus[]): string | null {
+  const troubles = copies.flatMap(troubleOf).toSorted((one, other) => one.rank - other.rank)
+  const [first] = troubles
   if (first === undefined) return null
-  const { topic, partition, state, problem, warning } = first
-  const what = state === 'stopped' ? `has stopped: ${problem}` : `goes on, but ${warning}`
-  return `The copy of ${topic}-${partition} ${what}.${others.length === 0 ? '' : ' /migration shows more such copies.'}`
+  return `${first.text}${troubles.length === 1 ? '' : ' /migration shows more such copies.'}`
+}
+
+function troubleOf({
+  topic,
+  partition,
+  state,
+  behindMs,
+  problem,
+  warning,
+}: CopyStatus): { rank: number; text: string }[] {
+  const copy = `The copy of ${topic}-${partition}`
+  if (state === 'stopped') return [{ rank: 0, text: `${copy} has stopped: ${problem}.` }]
+  if (problem !== null && behindMs >= STILL_MS) return [{ rank: 1, text: `${copy} stands still: ${problem}.` }]
+  return warning === null ? [] : [{ rank: 2, text: `${copy} goes on, but ${warning}.` }]
 }
 
 /** How to open the client of the source that this file of client settings describes; null without a file. */

@@ -18,19 +18,19 @@ export const MIGRATION_BUGS: readonly PlantedBug[] = [
   ),
   bug('a copied offset is above the end of the copy', [
     'mirror/src/follow/groups.ts',
-    'Math.min(one.offset, end)',
-    'one.offset',
+    'Math.min(wanted.offset, end)',
+    'wanted.offset',
   ]),
   bug('offsets are copied for a group that has moved', [
     'mirror/src/follow/groups.ts',
-    "return protocolType !== ''",
-    "return protocolType === 'none'",
+    'return !this.moved.has(place.topic) && (',
+    'return (',
   ]),
-  bug('a copied offset replaces that of a consumer without membership', [
-    'groups/src/offsets/requests.ts',
-    'return epoch !== COPIED_OFFSET_EPOCH ||',
-    'return epoch >= 0 ||',
-  ]),
+  bug(
+    'a copied offset replaces that of a consumer without membership',
+    ['mirror/src/follow/groups.ts', '(offset === undefined || !isOwn(offset))', '(offset !== null)'],
+    ['groups/src/offsets/copied-offsets.ts', 'return present === undefined || (', 'return present !== null || ('],
+  ),
   bug('a copy is promoted with an open transaction', [
     'mirror/src/move/promote.ts',
     'if ((stable ?? 0) < source)',

@@ -13,7 +13,7 @@ export async function moveConsumer(move: Move): Promise<void> {
   await expectKept(move, group)
 }
 
-/** A group that has had a member in the copy keeps its offset there, also if the member had nothing to commit. */
+/** A group that has had a member in the copy, and has an offset of its own in one partition, keeps those of all partitions there. */
 export async function moveMember(move: Move): Promise<void> {
   const { client, mover } = move
   const group = 'billing'
@@ -30,6 +30,9 @@ export async function moveMember(move: Move): Promise<void> {
     await reader.close()
     return (await client.admin.groups.list()).some((one) => one.groupId === group && one.protocolType !== '')
   })
+  await move.repeat('the group has an offset of its own', () =>
+    client.admin.groups.alterOffsets(group, [{ topic: COPY, partition: 1 - PARTITION, offset: 0 }]),
+  )
   // A look at the source that began before the member joined must not find the next commit.
   await move.cluster.healed
   await mover.sleep(LOOKED_MS)

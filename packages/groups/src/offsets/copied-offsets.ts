@@ -1,0 +1,30 @@
+// Offsets that are copied from another cluster. Their leader epochs mark them: see `COPIED_OFFSET_EPOCH`.
+import { COPIED_OFFSET_EPOCH } from '@millrace/base'
+import type { Group, Registry } from '../registry.ts'
+
+export interface CopiedOffset {
+  readonly groupId: string
+  readonly topic: string
+  readonly partition: number
+  readonly leaderEpoch: number
+}
+
+export function isCopied(leaderEpoch: number): boolean {
+  return leaderEpoch <= COPIED_OFFSET_EPOCH
+}
+
+/** Whether members may read the topic now. The coordinator knows that only of consumers. */
+export function isRead(group: Group | null, topic: string): boolean {
+  if (group === null || group.members === 0) return false
+  return group.isSubscribed(topic) || (group.type === 'classic' && !group.isConsumerProtocol)
+}
+
+/**
+ * Whether a copy may replace what the group has. Whoever copies has looked at that some time ago, so only the coordinator can tell that neither a client nor a
+ * later copy has come between.
+ */
+export function mayReplace(registry: Registry, { groupId, topic, partition, leaderEpoch }: CopiedOffset): boolean {
+  if (registry.pending.has(groupId, topic, partition)) return false
+  const present = registry.offsetsOf(groupId)?.get(topic, partition)?.leaderEpoch
+  return present === undefined || (isCopied(present) && leaderEpoch === present - 1)
+}

@@ -1,0 +1,201 @@
+import { BatchError, type Client, type GroupListing } from '@millrace/client'
+import { expect, test } from 'vitest'
+import { copyOffsets, type CopiedGroups, groupProgress, movedTopics, promote } from '../src/index.ts'
+import { before, ORDERS, replacing, Sites } from './sites.ts'
+
+const TOPICS = new Map([['orders', ['orders']]])
+
+interface Both {
+  readonly source: Client
+  readonly target: Client
+}
+
+async function withRecords(): Promise<Sites> {
+  const sites = await Sites.create()
+  await sites.write('both', 'a=1', 'b=2', 'c=3')
+  await sites.link('copied')
+  return sites
+}
+
+function copy({ source, target }: Both, topics = TOPICS): Promise<CopiedGroups> {
+  return copyOffsets({ source, target, topics })
+}
+
+function commit({ admin }: Client, offset: number, group = 'billing'): Promise<void> {
+  return admin.groups.alterOffsets(group, [{ ...ORDERS, offset }])
+}
+
+async function offsets({ admin }: Client, group = 'billing'): Promise<Record<string, number>> {
+  return Object.fromEntries(
+    (await admin.groups.offsets(group)).map((one) => [`${one.topic}-${one.partition}`, one.offset]),
+  )
+}
+
+async function states({ source, target }: Both): Promise<readonly string[]> {
+  return (await groupProgress(source, target, await movedTopics(target))).map(
+    ({ group, state }) => `${group}: ${state}`,
+  )
+}
+
+/** The client, but its groups are listed in this way. */
+function listing(client: Client, change: Partial<GroupListing>): Client {
+  const { groups } = client.admin
+  const list: typeof groups.list = async (options) =>
+    (await groups.list())
+      .map((one) => ({ ...one, ...change }))
+      .filter(({ type }) => options?.types?.includes(type) ?? true)
+  return replacing(client, { list })
+}
+
+test('what a client has committed here stays, while copied offsets follow the source in both directions', async () => {
+  await using sites = await withRecords()
+  const { source, target } = sites
+  for (const group of ['moved', 'waiting']) await commit(source, 2, group)
+  await copy(sites)
+  await commit(target, 3, 'moved')
+  for (const group of ['moved', 'waiting']) await commit(source, 1, group)
+  await copy(sites)
+  expect(await target.admin.groups.offsetsOfAll(['moved', 'waiting'])).toMatchObject([
+    [{ offset: 3 }],
+    [{ offset: 1, leaderEpoch: -1 }],
+  ])
+  expect(await states(sites)).toEqual(['moved: moved', 'waiting: ready'])
+})
+
+test.for([
+  ['first', null],
+  ['second', 0],
+] as const)('a slow look at the source does not undo a later one, at the %s copy', async ([, earlier]) => {
+  await using sites = await withRecords()
+  const { source } = sites
+  if (earlier !== null) await commit(source, earlier).then(() => copy(sites))
+  await commit(source, 1)
+  const target = before(sites.target, 'partitionOffsets', () => commit(source, 2).then(() => copy(sites)))
+  await copy({ source, target })
+  expect(await offsets(sites.target)).toEqual({ 'orders-0': 2 })
+})
+
+test('a group that runs here on other topics gets its offsets for the copies', async () => {
+  await using sites = await withRecords()
+  const { source, target } = sites
+  await target.admin.createTopic({ name: 'own' })
+  await sites.ours.send('own', [{ value: 'one' }])
+  for await (const _ of target.consumer({ group: 'billing', topics: ['own'], from: 'earliest' })) {
+    for (const offset of [1, 2]) {
+      await commit(source, offset)
+      expect(await copy(sites)).toEqual({ copied: ['billing'], failed: [] })
+      expect(await offsets(target)).toMatchObject({ 'orders-0': offset })
+    }
+    expect(await states(sites)).toEqual(['billing: ready'])
+    break
+  }
+})
+
+test('a group that has moved gets its offsets again when the copy is begun anew', async () => {
+  await using sites = await withRecords()
+  const { source, target } = sites
+  for await (const _ of target.consumer({ group: 'billing', topics: ['orders'], from: 'earliest' })) break
+  await commit(target, 3)
+  await target.admin.deleteTopic('orders')
+  await target.admin.createTopic({ name: 'orders' })
+  await sites.ours.send('orders', [{ value: 'one' }, { value: 'two' }])
+  await commit(source, 1)
+  await copy(sites)
+  expect(await offsets(target)).toEqual({ 'orders-0': 1 })
+})
+
+test('members here keep a whole topic, while they read it and after they have committed in it', async () => {
+  await using sites = await withRecords()
+  const { source, target } = sites
+  for (const { admin } of [source, target]) await admin.createPartitions('orders', 2)
+  await commit(source, 1)
+  await copy(sites)
+  await commit(source, 2)
+  for await (const _ of target.consumer({ group: 'billing', topics: ['orders'], commit: 'manual' })) {
+    expect(await copy(sites)).toEqual({ copied: ['billing'], failed: [] })
+    await expect(target.admin.groups.copyOffsets('billing', [{ ...ORDERS, offset: 2, copies: 2 }])).rejects.toThrow(
+      /subscribed/i,
+    )
+    break
+  }
+  await target.admin.groups.alterOffsets('billing', [{ topic: 'orders', partition: 1, offset: 0 }])
+  await copy(sites)
+  expect(await offsets(target)).toEqual({ 'orders-0': 1, 'orders-1': 0 })
+  expect(await states(sites)).toEqual(['billing: further at the source'])
+})
+
+test('a group does not count as copied while one of its partitions is missing here', async () => {
+  await using sites = await withRecords()
+  await sites.source.admin.createPartitions('orders', 2)
+  await sites.source.admin.groups.alterOffsets('billing', [{ topic: 'orders', partition: 1, offset: 0 }])
+  expect(await copy(sites)).toEqual({
+    copied: [],
+    failed: [{ group: 'billing', problem: 'orders-1 has no leader here, or was not created yet' }],
+  })
+})
+
+test('each copy of a topic gets the offsets of its groups, but none above its end', async () => {
+  await using sites = await withRecords()
+  await sites.target.admin.createTopic({ name: 'eu.orders' })
+  await commit(sites.source, 2)
+  await copy(sites, new Map([['orders', ['orders', 'eu.orders']]]))
+  expect(await offsets(sites.target)).toEqual({ 'orders-0': 2, 'eu.orders-0': 0 })
+})
+
+test('programs of Kafka Streams go on where they were, also if their group has a protocol of its own', async () => {
+  await using sites = await withRecords()
+  await commit(sites.source, 2)
+  await copy({ source: listing(sites.source, { type: 'streams' }), target: sites.target })
+  expect(await offsets(sites.target)).toEqual({ 'orders-0': 2 })
+})
+
+test('a group whose offsets cannot be read is named, and does not hold up the others', async () => {
+  await using sites = await withRecords()
+  const { target } = sites
+  const { groups } = sites.source.admin
+  for (const group of ['copied', 'refused']) await commit(sites.source, 2, group)
+  const refuse = async (): Promise<never> => {
+    throw new BatchError('groups', [...(await groups.markedOffsets(['copied'])), new Error('no coordinator')])
+  }
+  const source = replacing(sites.source, { offsetsOfAll: refuse, markedOffsets: refuse })
+  expect(await copy({ source, target })).toEqual({
+    copied: ['copied'],
+    failed: [{ group: 'refused', problem: 'no coordinator' }],
+  })
+  expect(await states({ source, target })).toEqual(['copied: ready', 'refused: unknown'])
+  expect((await promote(source, target, { topics: [], quietMs: 0, isDryRun: true })).problems).toEqual([
+    'group refused: no coordinator',
+  ])
+})
+
+test('a group is ready when it has no members at the source and its last offsets are here', async () => {
+  await using sites = await withRecords()
+  const { source, target } = sites
+  await commit(source, 1)
+  expect(await states(sites)).toEqual(['billing: copying'])
+  await copy(sites)
+  expect(await states(sites)).toEqual(['billing: ready'])
+  for await (const _ of target.consumer({ group: 'billing', topics: ['orders'] })) {
+    expect(await states(sites)).toEqual(['billing: moved'])
+    break
+  }
+  await commit(target, 2)
+  for await (const _ of source.consumer({ group: 'billing', topics: ['orders'] })) {
+    expect(await states(sites)).toEqual(['billing: at the source'])
+    // Kafka before 2.6 lists no states.
+    expect(await states({ source: listing(source, { state: '' }), target })).toEqual(['billing: at the source'])
+    break
+  }
+  await commit(source, 3)
+  expect(await states(sites)).toEqual(['billing: further at the source'])
+})
+
+test('a group is not ready while a transaction may still commit its offsets at the source', async () => {
+  await using sites = await withRecords()
+  const { source } = sites
+  await commit(source, 1)
+  await copy(sites)
+  const pending = { ...ORDERS, offset: -1, leaderEpoch: -1, metadata: '', copies: 0, isPending: true }
+  const committing = replacing(source, { markedOffsets: async () => [[pending]] })
+  expect(await states({ source: committing, target: sites.target })).toEqual(['billing: copying'])
+})
