@@ -3,7 +3,6 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, createClient } from '@millrace/client'
-import { startMove } from '../../../packages/mirror/src/index.ts'
 import { apacheKafka } from '../cluster/node-program.ts'
 import { cpuMs } from '../cluster/proc.ts'
 import type { ProcessCluster } from '../cluster/process-cluster.ts'
@@ -16,6 +15,8 @@ const LOOK_MS = 50
 const LONGEST_MS = 900_000
 const SEND_MS = 1
 const QUIET_MS = 10_000
+/** For each broker, in the second copy. */
+const LIMIT_MB = 5
 
 /** How long a producer of another topic waits for its acknowledgements. */
 interface Waits {
@@ -28,11 +29,11 @@ interface Copied extends Waits {
   readonly startSeconds: number
   readonly seconds: number
   readonly records: number
-  /** Processor time of the nodes, which also serve the other producer, and of MirrorMaker. */
+  /** Processor time of the nodes and of MirrorMaker, without what the other producer costs when it is alone. */
   readonly cpuSeconds: number
 }
 
-/** Copies a topic of Apache Kafka into Millrace, once by MirrorMaker 2 and once by Millrace itself, while a producer writes to another topic. */
+/** Copies a topic of Apache Kafka into Millrace, by Millrace itself with and without a speed limit, and by MirrorMaker 2, while a producer writes to another topic. */
 export async function compareSpeed(
   { records, nodes }: { readonly records: number; readonly nodes: number },
   say: (text: string) => void,
@@ -46,22 +47,39 @@ export async function compareSpeed(
   await produce({ bootstrap: source.bootstrap }, { topic: TOPIC, records, recordBytes: BYTES, rate: null })
   // The first time warms the nodes up.
   await waitsDuring(own, () => sleep(QUIET_MS))
+  const beforeMs = cpuOf(target)
   const quiet = await waitsDuring(own, () => sleep(QUIET_MS))
+  const common = { target, records, own, quietShare: (cpuOf(target) - beforeMs) / QUIET_MS }
   say(`without a copy: ${waitsText(quiet)}`)
-  const mine = await measured({ target, records, topic: `copy.${TOPIC}`, own, others: () => 0 }, async () => {
-    await startMove(theirs, own, { topics: [TOPIC], prefix: 'copy.' })
-  })
-  say(`Millrace: ${copiedText(mine)}`)
+  // Not with `migrate start`: that would give the copy one replica, as the source has.
+  const configs = { 'mirror.source': `${(await theirs.admin.describeTopic(TOPIC)).topicId}:${TOPIC}` }
+  const copy = async (name: string): Promise<string> => {
+    const topic = { name, partitions: 6, replicationFactor: replicasIn(target), configs }
+    return copiedText(await measured({ ...common, topic: name, others: () => 0 }, () => own.admin.createTopic(topic)))
+  }
+  say(`Millrace: ${await copy('fast')}`)
+  const changes = { 'migration.max.bytes.per.second': String(LIMIT_MB * 1e6) }
+  await own.admin.configs.alter([{ type: 'broker', changes }])
+  say(`Millrace with ${LIMIT_MB} MB/s for each broker: ${await copy('limited')}`)
+  await own.admin.deleteTopics(['fast', 'limited'])
   const mirrorMaker = startMirrorMaker(source, target)
   process.once('exit', () => mirrorMaker.kill('SIGKILL'))
   try {
     const others = (): number => cpuMs(mirrorMaker.pid as number)
-    const parts = { target, records, topic: `source.${TOPIC}`, own, others }
+    const parts = { ...common, topic: `source.${TOPIC}`, others }
     say(`MirrorMaker 2: ${copiedText(await measured(parts, async () => undefined))}`)
   } finally {
     mirrorMaker.kill('SIGKILL')
   }
   return true
+}
+
+function replicasIn({ nodes }: ProcessCluster): number {
+  return Math.min(3, nodes.length)
+}
+
+function cpuOf({ nodes }: ProcessCluster): number {
+  return nodes.reduce((sum, { pid }) => sum + cpuMs(pid), 0)
 }
 
 function copiedText(copied: Copied): string {
@@ -81,15 +99,17 @@ interface MeasuredParts {
   readonly records: number
   readonly topic: string
   readonly own: Client
+  /** The share of a processor that the nodes need without a copy. */
+  readonly quietShare: number
   /** The processor time of other processes, in milliseconds. */
   readonly others: () => number
 }
 
 async function measured(
-  { target, records, topic, own, others }: MeasuredParts,
-  begin: () => Promise<void>,
+  { target, records, topic, own, quietShare, others }: MeasuredParts,
+  begin: () => Promise<unknown>,
 ): Promise<Copied> {
-  const cpu = (): number => target.nodes.reduce((sum, { pid }) => sum + cpuMs(pid), 0) + others()
+  const cpu = (): number => cpuOf(target) + others()
   const copied = async (least: number): Promise<number> => {
     for (const endMs = performance.now() + LONGEST_MS; performance.now() < endMs; await sleep(LOOK_MS)) {
       const count = await copiedOf(own, topic)
@@ -106,7 +126,7 @@ async function measured(
   const waits = await waitsDuring(own, async () => {
     await copied(records)
     figures.seconds = (performance.now() - firstMs) / 1_000
-    figures.cpuSeconds = (cpu() - beforeMs) / 1_000
+    figures.cpuSeconds = (cpu() - beforeMs) / 1_000 - quietShare * figures.seconds
   })
   return { ...figures, ...waits }
 }
@@ -141,7 +161,7 @@ function startMirrorMaker(source: ProcessCluster, target: ProcessCluster): Retur
     `source->target.topics=${TOPIC}`,
     'source->target.sync.topic.acls.enabled=false',
     'tasks.max=6',
-    `replication.factor=${Math.min(3, target.nodes.length)}`,
+    `replication.factor=${replicasIn(target)}`,
     ...['offset-syncs', 'heartbeats', 'checkpoints'].map((name) => `${name}.topic.replication.factor=1`),
     ...['offset', 'status', 'config'].map((name) => `${name}.storage.replication.factor=1`),
     'target.producer.acks=all',
