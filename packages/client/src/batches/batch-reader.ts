@@ -58,8 +58,8 @@ export class BatchReader {
   private readonly rules: typeof RULES & { readonly maxPartitionBytes: number }
   private readonly busy: Lane
   private readonly idle: Lane
-  /** Partitions without batches at the last call. */
-  private readonly quiet = new Set<string>()
+  /** Partitions without batches at the last call, each with its offset: another caller may still be behind that. */
+  private readonly quiet = new Map<string, number>()
   private readonly refresher: MetadataRefresher
   private readonly closed: () => void
   private readonly rests = new Set<ClientTimer>()
@@ -116,20 +116,21 @@ export class BatchReader {
   }
 
   private send(): void {
-    const requests = new Map([this.busy, this.idle].map((lane) => [lane, new Map<number, Wish[]>()]))
+    const requests = new Map([this.busy, this.idle].map((lane) => [lane, new Map<number, Map<string, Wish>>()]))
     const left: Wish[] = []
     for (const wish of this.wishes) {
       const leader = this.cluster.isReplaced(wish) ? -1 : this.cluster.leader(wish.topic, wish.partition)
-      const lane = this.quiet.has(nameOf(wish)) ? this.idle : this.busy
-      const together = requests.get(lane)?.get(leader)
+      const lane = this.quiet.get(nameOf(wish)) === wish.next ? this.idle : this.busy
+      const together = requests.get(lane)?.get(leader) ?? new Map<string, Wish>()
+      // An answer does not say for which offset it is, so a request names each partition once.
+      const place = `${wish.topic}/${wish.partition}`
       if (leader < 0) this.refuse(wish, this.withoutLeader(wish))
-      else if (lane.asked.has(leader)) left.push(wish)
-      else if (together === undefined) requests.get(lane)?.set(leader, [wish])
-      else together.push(wish)
+      else if (lane.asked.has(leader) || together.has(place)) left.push(wish)
+      else requests.get(lane)?.set(leader, together.set(place, wish))
     }
     this.wishes = left
     for (const [lane, byLeader] of requests)
-      for (const [leader, wishes] of byLeader) void this.ask(lane, leader, wishes)
+      for (const [leader, wishes] of byLeader) void this.ask(lane, leader, [...wishes.values()])
   }
 
   private withoutLeader({ topic, topicId, partition }: Wish): KafkaError {
@@ -199,8 +200,8 @@ export class BatchReader {
       }
       const { records, highWatermark, lastStableOffset, logStartOffset: logStart } = data
       const bytes = records ?? new Uint8Array()
-      if (bytes.length === 0) this.quiet.add(nameOf(wish))
-      else this.quiet.delete(nameOf(wish))
+      if (bytes.length === 0) this.quiet.set(nameOf(wish), wish.next)
+      else if (this.quiet.get(nameOf(wish)) === wish.next) this.quiet.delete(nameOf(wish))
       wish.resolve({ bytes, wasFirst: at === 0 || isEmpty, highWatermark, lastStableOffset, logStart })
     }
   }

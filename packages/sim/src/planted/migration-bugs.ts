@@ -51,4 +51,9 @@ export const MIGRATION_BUGS: readonly PlantedBug[] = [
     'const proof = this.isProven ? null : await this.prove()',
     'const proof = null',
   ]),
+  bug('two copies of a topic get the answers of each other', [
+    'client/src/batches/batch-reader.ts',
+    'lane.asked.has(leader) || together.has(place)) left.push(wish)\n      else requests.get(lane)?.set(leader, together.set(place, wish))',
+    'lane.asked.has(leader)) left.push(wish)\n      else requests.get(lane)?.set(leader, together.set(place + together.size, wish))',
+  ]),
 ].map((one) => rare('migration', { ...one, name: `migration: ${one.name}` }))

@@ -40,10 +40,11 @@ export class Move {
     this.transactional = draw.chance(60) ? client.producer({ transactionalId: 'mover' }) : null
   }
 
-  async begin(): Promise<void> {
+  /** Another prefix makes a second copy of the same topic. */
+  async begin(prefix = PREFIX): Promise<void> {
     const { client } = this
     await this.until('the copy exists', async () => {
-      const { created, known } = await startMove(client, client, { topics: [SOURCE], prefix: PREFIX })
+      const { created, known } = await startMove(client, client, { topics: [SOURCE], prefix })
       return created.length + known.length > 0
     })
   }

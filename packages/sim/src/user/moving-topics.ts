@@ -65,10 +65,22 @@ async function begin(move: Move): Promise<void> {
   const { draw } = move
   await move.create({ name: SOURCE })
   await move.write(SOURCE, draw.pick([1, 3, 60]))
-  await move.begin()
+  await (draw.chance(30) ? beginSecond(move) : move.begin())
   if (draw.chance(60)) await move.write(SOURCE, draw.between(1, 80))
   if (draw.chance(40)) await move.deleteSome()
   if (draw.chance(40)) await move.write(SOURCE, draw.between(1, 40))
+}
+
+/** The source has another copy, which is further. The speed limit lets both go on in the same moment. */
+async function beginSecond(move: Move): Promise<void> {
+  await move.write(SOURCE, 30, 0)
+  await move.limitSpeed('1')
+  await move.begin('earlier.')
+  await move.mover.sleep(3_000)
+  await move.write(SOURCE, 10, 0)
+  await move.begin()
+  await move.mover.sleep(3_000)
+  await move.limitSpeed(null)
 }
 
 async function finish(move: Move, trap: Trap): Promise<void> {

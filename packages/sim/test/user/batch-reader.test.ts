@@ -1,9 +1,11 @@
+import { baseOffset } from '@millrace/records'
 import { expect, it } from 'vitest'
 import { simulate } from '../../src/user/simulate.ts'
 
 interface Reading {
-  /** Reads from an offset, and tells whether there were batches. */
-  readonly read: (partition: number, offset: number) => Promise<boolean>
+  /** Reads from an offset, and tells where the batches begin; null without any. */
+  readonly read: (partition: number, offset: number) => Promise<number | null>
+  readonly write: (partition: number) => Promise<unknown>
   readonly sleep: (ms: number) => Promise<void>
 }
 
@@ -21,9 +23,14 @@ async function withReader(partitions: number, program: (reading: Reading) => Pro
         const client = copier.client()
         const { topicId } = await client.admin.describeTopic('orders')
         const reader = client.batchReader()
-        const read = async (partition: number, offset: number): Promise<boolean> =>
-          (await reader.read({ topic: 'orders', topicId, partition, offset })).bytes.length > 0
-        await program({ read, sleep: (ms) => copier.sleep(ms) })
+        const read = async (partition: number, offset: number): Promise<number | null> => {
+          const { bytes } = await reader.read({ topic: 'orders', topicId, partition, offset })
+          return bytes.length === 0 ? null : baseOffset(bytes, 0)
+        }
+        const producer = client.producer()
+        const write = (partition: number): Promise<unknown> =>
+          producer.send({ topic: 'orders', partition, value: 'more' })
+        await program({ read, write, sleep: (ms) => copier.sleep(ms) })
         await client.close()
       })
     },
@@ -48,15 +55,36 @@ it.each([
 
 it('a reader pauses after an early answer for many quiet partitions, because each request costs much', async () => {
   let first = ''
-  await withReader(400, async ({ read, sleep }) => {
+  await withReader(400, async ({ read, write, sleep }) => {
     const quiet = Array.from({ length: 398 }, (_, at) => at + 2)
-    const readQuiet = (): Promise<boolean>[] => quiet.map((partition) => read(partition, 0))
+    const readQuiet = (): Promise<unknown>[] => quiet.map((partition) => read(partition, 0))
     await Promise.all([read(0, 1), read(1, 1), ...readQuiet()])
+    await Promise.all([write(0), write(1)])
     // The batch of the first partition ends the wait of the others.
-    await Promise.all([read(0, 0), ...readQuiet()])
-    const next = read(1, 0)
+    await Promise.all([read(0, 1), ...readQuiet()])
+    const next = read(1, 1)
     first = await Promise.race([next.then(() => 'batches'), sleep(50).then(() => 'a pause')])
     await next
   })
   expect(first).toBe('a pause')
+})
+
+it('calls for the same partition each get the batches at their own offset', async () => {
+  let found: readonly (number | null)[] = []
+  await withReader(2, async ({ read, write }) => {
+    for (let left = 2; left > 0; left--) await write(0)
+    found = await Promise.all([0, 2, 3, 1, 0].map((offset) => read(0, offset)))
+  })
+  expect(found).toEqual([0, 2, null, 1, 0])
+})
+
+it('a call that is behind does not wait for one at the end of the same partition', async () => {
+  let first = ''
+  await withReader(2, async ({ read, sleep }) => {
+    await read(0, 1)
+    const atEnd = read(0, 1)
+    first = await Promise.race([read(0, 0).then(() => 'batches'), sleep(200).then(() => 'a pause')])
+    await atEnd
+  })
+  expect(first).toBe('batches')
 })
