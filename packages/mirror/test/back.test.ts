@@ -209,3 +209,25 @@ test('a producer that writes here now and then is noticed', async () => {
   const { problems } = await moveBack(sites, topics).finally(() => clearInterval(writing))
   expect(problems).toEqual(['orders-0: a producer still writes here: stop it, and run this again'])
 })
+
+test('a group that has run here takes a copied offset back which has expired at the source', async () => {
+  await using sites = await Sites.create()
+  const { source, target } = sites
+  await sites.write('both', 'a=1', 'b=2')
+  await sites.link('promoted')
+  await target.admin.groups.copyOffsets('billing', [{ ...ORDERS, offset: 1 }])
+  for await (const _ of target.consumer({ group: 'billing', topics: ['orders'], commit: 'manual' })) break
+  expect(await back(sites)).toMatchObject({ groups: ['billing'], problems: [] })
+  expect(await source.admin.groups.offsets('billing')).toMatchObject([{ offset: 1 }])
+})
+
+test('two copies of one topic do not go back together', async () => {
+  await using sites = await Sites.create()
+  await sites.link('promoted')
+  const { topicId } = await sites.source.admin.describeTopic('orders')
+  const configs = { 'mirror.source': `${topicId}:orders`, 'mirror.promoted': 'true' }
+  await sites.target.admin.createTopic({ name: 'eu.orders', configs })
+  for (const topic of ['orders', 'eu.orders']) await sites.ours.send(topic, [{ value: topic }])
+  expect((await back(sites)).problems).toEqual(['eu.orders and orders are copies of one topic: name one of them'])
+  expect(await endOf(sites.source)).toBe(0)
+})

@@ -1,6 +1,8 @@
+import { ZERO_UUID } from '@millrace/base'
 import { BatchError, type Client, type GroupListing } from '@millrace/client'
-import { expect, test } from 'vitest'
-import { copyOffsets, type CopiedGroups, groupProgress, movedTopics, promote } from '../src/index.ts'
+import { expect, onTestFinished, test } from 'vitest'
+import { copyOffsets, type CopiedGroups, Follower, groupProgress, movedTopics, promote } from '../src/index.ts'
+import { Time } from './copying.ts'
 import { before, ORDERS, replacing, Sites } from './sites.ts'
 
 const TOPICS = new Map([['orders', ['orders']]])
@@ -198,4 +200,32 @@ test('a group is not ready while a transaction may still commit its offsets at t
   const pending = { ...ORDERS, offset: -1, leaderEpoch: -1, metadata: '', copies: 0, isPending: true }
   const committing = replacing(source, { markedOffsets: async () => [[pending]] })
   expect(await states({ source: committing, target: sites.target })).toEqual(['billing: copying'])
+})
+
+test('a node writes unchanged offsets again once an hour, so that they do not expire', async () => {
+  await using sites = await withRecords()
+  const { source, target } = sites
+  await commit(source, 1)
+  const time = new Time()
+  const copies = new Map([['orders', { topic: 'orders', topicId: ZERO_UUID }]])
+  const follower = new Follower({ source, target, clock: time.clock, copies: () => copies })
+  onTestFinished(() => follower.stop())
+  const copiesAfter = async (ms: number): Promise<number | undefined> => {
+    await time.pass(ms)
+    return (await target.admin.groups.markedOffsets(['billing']))[0]?.[0]?.copies
+  }
+  await expect.poll(() => copiesAfter(5_000)).toBe(1)
+  await expect.poll(() => copiesAfter(1_000_000)).toBeGreaterThan(1)
+  expect(time.clock.now()).toBeGreaterThan(3_600_000)
+})
+
+test('members that have begun here without the offsets of their group are told to stop', async () => {
+  await using sites = await withRecords()
+  await commit(sites.source, 1)
+  const options = { group: 'billing', topics: ['orders'], from: 'earliest', commit: 'manual' } as const
+  for await (const _ of sites.target.consumer(options)) {
+    expect((await copy(sites)).failed).toEqual([{ group: 'billing', problem: expect.stringContaining('stop them') }])
+    break
+  }
+  expect(await copy(sites)).toEqual({ copied: ['billing'], failed: [] })
 })

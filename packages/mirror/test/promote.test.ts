@@ -143,3 +143,13 @@ test('a topic that is deleted while the copies are listed does not end the comma
     { name: 'orders' },
   ])
 })
+
+test('a promotion does not look failed because open transactions cannot be asked for afterwards', async () => {
+  await using sites = await Sites.create()
+  await sites.link('copied')
+  sites.target.admin.transactions.openIn = () => Promise.reject(new Error('no leader'))
+  expect(await promote(sites.source, sites.target, AT_ONCE)).toMatchObject({
+    promoted: ['orders'],
+    note: expect.stringContaining('no leader'),
+  })
+})

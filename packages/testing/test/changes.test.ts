@@ -147,7 +147,7 @@ test('changes of users, rules, quotas and settings name who made them, and no se
   expect(records[3]?.changes[0]?.settings).toStrictEqual([{ name: 'producer_byte_rate', from: null, to: '1000' }])
 })
 
-test('a reset of offsets is written, and the commits of consumers are not', async () => {
+test('a reset of offsets is written, and neither the commits of consumers nor copies are', async () => {
   await using cluster = await changingCluster({ topics: { orders: { records: [{ value: 'a' }, { value: 'b' }] } } })
   const { client } = cluster
   const consumer = client.consumer({ group: 'billing', topics: ['orders'], from: 'earliest' })
@@ -156,6 +156,7 @@ test('a reset of offsets is written, and the commits of consumers are not', asyn
   for await (const _ of consumer) if (++read === 2) break
   await consumer.close()
   await client.admin.groups.alterOffsets('billing', [{ topic: 'orders', partition: 0, offset: 0 }])
+  await client.admin.groups.copyOffsets('billing', [{ topic: 'orders', partition: 0, offset: 2 }])
   await client.admin.groups.alterOffsets('simple', [{ topic: 'orders', partition: 0, offset: 1 }])
   await client.admin.groups.delete('billing')
   const records = await changesOf(cluster, 3)

@@ -1,5 +1,5 @@
 // Apache Kafka and Millrace in turn under the same load, beside a program that does only what no broker can leave out.
-// Takes more than 22 minutes. Needs Linux, Java and KAFKA_LIBS.
+// Takes half an hour or more. Needs Linux, Java and KAFKA_LIBS.
 import { writeFileSync } from 'node:fs'
 import { Contender, type Figures } from './measure.ts'
 import { picture } from './picture.ts'

@@ -1,7 +1,7 @@
 import { MillraceError } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { type LeadersView, leadersViews, nodeProblems } from '@millrace/findings'
-import { type GroupProgress, groupProgress, moveProgress, type TopicProgress } from '@millrace/mirror'
+import { type GroupProgress, groupProgress, moveProgress, type TopicProgress, unlistedGroups } from '@millrace/mirror'
 import { withClient } from '../connect.ts'
 import { type MigrateOptions, openSource } from '../migration/clusters.ts'
 import { nodeViews } from '../migration/node-views.ts'
@@ -42,6 +42,7 @@ export async function status(options: StatusOptions): Promise<void> {
     const viewOf = leadersViews(nodes)
     const copies = topics.map((topic) => lineOf(topic, viewOf(topic.name, topic.partitions), source))
     const groups = source === null ? null : await groupProgress(source, target, topics)
+    if (source !== null) problems.push(...(await unlistedGroups(source, 'at the source')))
     const found = { copies, groups, problems }
     if (problemsIn(found).length > 0) process.exitCode = 1
     if (options.json === true) printJson(found)

@@ -104,7 +104,7 @@ export async function promoteTopics(names: readonly string[], options: PromoteOp
       process.exitCode = 1
       return
     }
-    await warnOfGroups(source, target, topics)
+    await warnOfGroups(source, target, isDryRun ? topics : topics.map((topic) => ({ ...topic, isPromoted: true })))
     if (!isDryRun) note('Clients can write now. To compare the copies with the source: millrace migrate verify')
   })
 }

@@ -165,7 +165,7 @@ export class GroupAdmin {
   }
 
   /**
-   * Like `alterOffsets`, for offsets that a group has in another cluster. Each only replaces the copy before it, and never what anybody else has committed here.
+   * Like `alterOffsets`, for offsets that a group has in another cluster. Each only replaces the copy before it: where anybody else has committed meanwhile, it is left out without an error.
    * Rejects with GROUP_SUBSCRIBED_TO_TOPIC if a member is subscribed to the topic. Only for nodes of Millrace.
    */
   async copyOffsets(groupId: string, offsets: readonly OffsetCopy[], options: CallOptions = {}): Promise<void> {

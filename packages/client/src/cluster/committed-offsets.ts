@@ -61,6 +61,8 @@ export interface Committer {
 const OffsetFetchByNameApi = upTo(9, OffsetFetchApi)
 export const OffsetCommitByNameApi = upTo(9, OffsetCommitApi)
 
+/** From this version on a request can ask for stable offsets. */
+const STABLE_OFFSETS = 7
 /** From this version on one request can have several groups, in another field. */
 const MANY_GROUPS = 8
 
@@ -163,9 +165,13 @@ async function askGroups<T>(
   groupIds: readonly string[],
   { requireStable, memberEpoch, convert }: GroupsQuestion<T>,
 ): Promise<ReadonlyMap<string, readonly T[] | Error>> {
-  if (connection.version(OffsetFetchByNameApi) < MANY_GROUPS) {
+  const version = connection.version(OffsetFetchByNameApi)
+  if (version < MANY_GROUPS) {
     const each = groupIds.map((id) =>
-      askCommittedOffsets(connection, id, { partitions: null, requireStable })
+      askCommittedOffsets(connection, id, {
+        partitions: null,
+        requireStable: requireStable && version >= STABLE_OFFSETS,
+      })
         .then((answers) => answers.map(convert))
         .catch((error: Error) => error),
     )

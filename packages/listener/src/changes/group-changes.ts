@@ -1,3 +1,4 @@
+import { COPIED_OFFSET_EPOCH } from '@millrace/base'
 import type { BrokerContext } from '@millrace/broker'
 import type { CommittedOffset } from '@millrace/groups'
 import type {
@@ -63,7 +64,7 @@ function offsetsOf({ groups }: BrokerContext, groupId: string, topics: readonly 
  */
 export const offsetCommitChanges: Describe<OffsetCommitRequest, OffsetCommitResponse> = (request, broker) => {
   const { groupId: name, memberId, generationIdOrMemberEpoch: generation } = request
-  if (memberId !== '' || generation >= 0) return NO_CHANGES
+  if (memberId !== '' || generation >= 0 || isCopy(request)) return NO_CHANGES
   const view = broker.groups.view(name)
   if (typeof view === 'number') return NO_CHANGES
   const asked = request.topics.map((topic) => ({ name: nameOf(topic, broker), partitions: topic.partitions }))
@@ -82,6 +83,11 @@ export const offsetCommitChanges: Describe<OffsetCommitRequest, OffsetCommitResp
     })
     return partitions.length === 0 ? [] : [{ type: 'group', name, action: 'reset-offsets', partitions }]
   }
+}
+
+/** Offsets of another cluster come every few seconds, and replace none that was committed here. */
+function isCopy({ topics }: OffsetCommitRequest): boolean {
+  return topics.every(({ partitions }) => partitions.every((one) => one.committedLeaderEpoch <= COPIED_OFFSET_EPOCH))
 }
 
 type CommittedTopic = OffsetCommitRequest['topics'][number]

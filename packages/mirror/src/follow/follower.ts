@@ -18,6 +18,7 @@ const GROUPS_MS = 5_000
 const SHORTEST_PAUSE_MS = 1_000
 /** So many looks at groups come between two looks at settings, rules and quotas. */
 const SETTINGS_EVERY = 6
+const RENEWAL_MS = 3_600_000
 
 /** Keeps the offsets of groups, the settings of topics, rules and quotas as they are at the source. */
 export class Follower {
@@ -25,6 +26,7 @@ export class Follower {
   private timer: ClientTimer
   private isOver = false
   private looks = 0
+  private renewedMs = Number.NEGATIVE_INFINITY
   private seen: SeenAccess | undefined = undefined
   private readonly problems = new Map<string, string>()
 
@@ -64,7 +66,10 @@ export class Follower {
 
   private followGroups(copies: ReadonlyMap<string, MirrorSource>): Promise<void> {
     return this.attempt('groups', async () => {
-      const { failed } = await copyOffsets(await this.clusters(copies))
+      const nowMs = this.parts.clock.now()
+      const isRenewal = nowMs - this.renewedMs >= RENEWAL_MS
+      const { failed } = await copyOffsets(await this.clusters(copies), isRenewal)
+      if (isRenewal) this.renewedMs = nowMs
       return failed.map(({ group, problem }) => `group ${group}: ${problem}`)
     })
   }

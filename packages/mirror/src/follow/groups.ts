@@ -13,6 +13,7 @@ import { type Clusters, outcomes } from '../clusters.ts'
 /** Offsets of these groups are committed by their members. Those of share groups are no positions. */
 export const GROUPS_WITH_OFFSETS = ['classic', 'consumer', 'streams']
 const AT_ONCE = 20
+const TOO_EARLY = 'its members here have begun without its offsets: stop them until it is ready'
 
 export interface CopiedGroups {
   /** Groups that read copied topics. Their offsets are now those of the source, as far as the records were copied, or their own. */
@@ -27,11 +28,10 @@ export class OffsetsHere {
   /** The topics that its members have read here. */
   private readonly moved: ReadonlySet<string>
 
-  /** A group that only has offsets has no protocol. */
   constructor(offsets: readonly MarkedOffset[], listing: GroupListing | undefined) {
-    const hasHadMembers = listing !== undefined && listing.protocolType !== ''
+    const hasRun = listing !== undefined && hasHadMembers(listing)
     this.byPlace = new Map(offsets.map((one) => [placeOf(one), one]))
-    this.moved = new Set(hasHadMembers ? offsets.filter(isOwn).map(({ topic }) => topic) : [])
+    this.moved = new Set(hasRun ? offsets.filter(isOwn).map(({ topic }) => topic) : [])
   }
 
   get(place: Place): MarkedOffset | undefined {
@@ -43,6 +43,11 @@ export class OffsetsHere {
     const offset = this.get(place)
     return !this.moved.has(place.topic) && (offset === undefined || !isOwn(offset))
   }
+}
+
+/** A group that only has offsets has no protocol. */
+export function hasHadMembers({ protocolType }: GroupListing): boolean {
+  return protocolType !== ''
 }
 
 export function isOwn({ copies }: MarkedOffset): boolean {
@@ -63,8 +68,11 @@ export async function offsetsHere(
   })
 }
 
-/** Gives groups the offsets that they have at the source, but none above the end of a copy. If another call comes between, its offsets stay. */
-export async function copyOffsets({ source, target, topics }: Clusters): Promise<CopiedGroups> {
+/**
+ * Gives groups the offsets that they have at the source, but none above the end of a copy. If another call comes between, its offsets stay. `isRenewal` also
+ * writes those that have not changed, so that they do not expire here.
+ */
+export async function copyOffsets({ source, target, topics }: Clusters, isRenewal = false): Promise<CopiedGroups> {
   const ids = (await source.admin.groups.list({ types: GROUPS_WITH_OFFSETS })).map(({ groupId }) => groupId)
   // In this order, so that a copy only replaces an offset that was read from the source before it.
   const present = await offsetsHere(target, ids)
@@ -75,20 +83,23 @@ export async function copyOffsets({ source, target, topics }: Clusters): Promise
   const changes = ids.flatMap((group, at) => {
     const [there, here] = [wanted[at], present[at] as OffsetsHere | Error]
     if (there instanceof Error) failed.push({ group, problem: there.message })
-    else if (here instanceof Error) failed.push({ group, problem: here.message })
+    else if (here instanceof Error && offsets[at]?.length !== 0) failed.push({ group, problem: here.message })
     if (here instanceof Error) return []
     const followed = (offsets[at] ?? []).filter((one) => here.follows(one))
     const left = followed.find((one) => !ends.has(placeOf(one)))
     if (left !== undefined)
       failed.push({ group, problem: `${left.topic}-${left.partition} has no leader here, or was not created yet` })
-    const changed = followed.flatMap((one) => nextCopy(one, ends.get(placeOf(one)), here.get(one)))
+    const changed = followed
+      .flatMap((one) => nextCopy(one, ends.get(placeOf(one)), here.get(one)))
+      .filter((one) => isRenewal || here.get(one)?.offset !== one.offset || here.get(one)?.metadata !== one.metadata)
     return changed.length === 0 ? [] : [{ group, changed }]
   })
   for (let from = 0; from < changes.length; from += AT_ONCE)
     await Promise.all(
       changes.slice(from, from + AT_ONCE).map(({ group, changed }) =>
         target.admin.groups.copyOffsets(group, changed).catch((error: Error) => {
-          failed.push({ group, problem: error.message })
+          const isEarly = error instanceof KafkaError && error.code === ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC
+          failed.push({ group, problem: isEarly ? TOO_EARLY : error.message })
         }),
       ),
     )
@@ -127,7 +138,7 @@ async function endsAt({ admin }: Client, all: readonly Place[]): Promise<Readonl
   return new Map([...places.keys()].flatMap((place, at) => (typeof found[at] === 'number' ? [[place, found[at]]] : [])))
 }
 
-/** Nothing if the group has it already. */
+/** Nothing if the end is unknown. */
 function nextCopy(
   wanted: Required<NewOffset>,
   end: number | undefined,
@@ -136,7 +147,6 @@ function nextCopy(
   if (end === undefined) return []
   // Above the end a consumer would begin anew, or skip what is written next.
   const offset = Math.min(wanted.offset, end)
-  if (present?.offset === offset && present.metadata === wanted.metadata) return []
   return [{ ...wanted, offset, copies: (present?.copies ?? 0) + 1 }]
 }
 

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client, NewOffset } from '@millrace/client'
 import { outcomes } from '../clusters.ts'
-import { GROUPS_WITH_OFFSETS, OffsetsHere, unlistedGroups } from '../follow/groups.ts'
+import { GROUPS_WITH_OFFSETS, hasHadMembers, OffsetsHere, unlistedGroups } from '../follow/groups.ts'
 import { endsOf, nameOf, ownPlace, type PartitionEnds } from './ends.ts'
 import type { MovedTopic } from './moved-topics.ts'
 import { returnRecords } from './return-records.ts'
@@ -30,13 +30,19 @@ const AT_ONCE = 16
 
 /**
  * Brings a move back: the source gets the records that were written here after the promotion, and the offsets of the groups that have moved. No producer may write
- * to the source meanwhile. It can be repeated, also after the producers have gone back.
+ * to the source meanwhile. It can be repeated, also after the producers have gone back, as long as the source has the last record from here.
  */
 export async function moveBack(
   { source, target }: { readonly source: Client; readonly target: Client },
   topics: readonly MovedTopic[],
   { onRecords = () => undefined, quietMs = QUIET_MS }: BackOptions = {},
 ): Promise<GoneBack> {
+  // Their records would get mixed at the source, and so would the offsets of their groups.
+  const twins = [...Map.groupBy(topics, (topic) => topic.source).values()].filter(({ length }) => length > 1)
+  const problems = twins.map(
+    (all) => `${all.map(({ name }) => name).join(' and ')} are copies of one topic: name one of them`,
+  )
+  if (problems.length > 0) return { records: 0, groups: [], reading: [], problems }
   using sides = new Sides(source, target)
   const { ends, orphans } = await endsOf(source, target, topics)
   const promoted = ends.filter(({ topic }) => topic.isPromoted)
@@ -48,8 +54,7 @@ export async function moveBack(
   await quiet
   await back.findProducers(promoted)
   await back.returnGroups(topics)
-  const { records, groups, reading, problems } = back
-  return { records, groups, reading, problems }
+  return { records: back.records, groups: back.groups, reading: back.reading, problems: back.problems }
 }
 
 interface WayBackParts extends Required<Pick<BackOptions, 'onRecords'>> {
@@ -128,12 +133,13 @@ class WayBack implements GoneBack {
       const all = committed[at] ?? []
       try {
         if (all instanceof Error) throw all
-        // An offset that only follows the source is older than what that has now, also if it is higher.
         const here = new OffsetsHere(all, group)
-        const own = all.filter((one) => names.has(one.topic) && !here.follows(one))
-        if (own.length === 0) continue
-        if (hasMembers(group) || own.some(({ isPending }) => isPending)) this.reading.push(groupId)
-        else await this.returnOffsets(groupId, own, names)
+        const offsets = all.filter(({ topic }) => names.has(topic))
+        const own = offsets.filter((one) => !here.follows(one))
+        const isIdle = !hasMembers(group) && !own.some(({ isPending }) => isPending)
+        if (own.length > 0 && !isIdle) this.reading.push(groupId)
+        else if (own.length > 0 || (offsets.length > 0 && isIdle && hasHadMembers(group)))
+          await this.returnOffsets(groupId, { offsets, here }, names)
       } catch (error) {
         this.problems.push(`group ${groupId}: ${(error as Error).message}`)
       }
@@ -142,11 +148,13 @@ class WayBack implements GoneBack {
 
   private async returnOffsets(
     group: string,
-    own: readonly NewOffset[],
+    { offsets: all, here }: { readonly offsets: readonly NewOffset[]; readonly here: OffsetsHere },
     names: ReadonlyMap<string, string>,
   ): Promise<void> {
     const { groups } = this.parts.source.admin
     const there = new Map((await groups.offsets(group)).map((one) => [`${one.topic}/${one.partition}`, one.offset]))
+    // An offset that only follows the source is older than what that has now, also if it is higher. But there it may have expired.
+    const own = all.filter((one) => !here.follows(one) || !there.has(`${names.get(one.topic)}/${one.partition}`))
     const left: string[] = []
     const beyond: string[] = []
     const offsets = own.flatMap(({ topic: name, partition, offset: wanted, metadata = '' }) => {

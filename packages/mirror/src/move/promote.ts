@@ -27,7 +27,7 @@ export interface Promotion {
   readonly promoted: readonly string[]
   /** Groups that go on here at the offsets of the source. */
   readonly groups: readonly string[]
-  /** Why rules or quotas could not be copied; null if all were. */
+  /** What has failed without preventing the promotion, such as the copy of rules; null if nothing has. */
   readonly note: string | null
 }
 
@@ -40,9 +40,15 @@ export async function promote(source: Client, target: Client, options: PromoteOp
   const all = await chosen(target, options.topics)
   const topics = all.filter(({ isPromoted }) => !isPromoted)
   const done = topics.length === 0 ? NOTHING : await promoteCopies({ source, target, topics }, options)
+  if (done.problems.length > 0 || options.isDryRun === true) return done
   // The source has no open transaction. One is open here if the source had removed its records and its marker before that was copied.
-  if (done.problems.length === 0 && options.isDryRun !== true) await abortCopiedTransactions(target, all)
-  return done
+  return abortCopiedTransactions(target, all).then(
+    () => done,
+    ({ message }: Error) => {
+      const note = `If read_committed consumers stand still, run this again. Open transactions are unknown: ${message}`
+      return { ...done, note: done.note === null ? note : `${done.note} ${note}` }
+    },
+  )
 }
 
 async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promotion> {
@@ -81,7 +87,7 @@ type Prepared = Pick<Promotion, 'problems' | 'note'>
 /** Settings, partitions, rules and quotas. A topic whose settings are refused might delete what the source has kept. */
 async function copyRest(clusters: Clusters): Promise<Prepared> {
   const problems = await copySettings(clusters)
-  // A broker may be about to write offsets that it has read long ago. If it comes between here, it cannot do so again at the last copy.
+  // A broker may be about to write offsets that it has read long ago. After this copy, only those that were read since the command began can be written.
   await copyOffsets(clusters)
   return { problems, note: await tryCopyAccess(clusters.source, clusters.target) }
 }

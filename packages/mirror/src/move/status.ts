@@ -89,7 +89,7 @@ function stateOf(there: MarkedOffset, { name, isPromoted }: MovedTopic, here: Of
   const place = { topic: name, partition: there.partition }
   const own = here.get(place)
   if (!isPromoted && here.follows(place)) return there.offset === own?.offset ? 'ready' : 'copying'
-  if (own?.isPending !== true && there.offset > (own?.offset ?? -1)) return 'further at the source'
+  if (there.isPending || (own?.isPending !== true && there.offset > (own?.offset ?? -1))) return 'further at the source'
   return own !== undefined && isOwn(own) ? 'moved' : 'ready'
 }
 

@@ -210,7 +210,7 @@ export class LogReads {
         this.remember(found.nextOffset, window.segment, window.position + found.to)
         // The index tells later reads where large batches end. They need not wait for it.
         if (bytes.length - found.to >= WASTED_BYTES && !isIndexInMemory(window.segment, found.nextOffset))
-          log.services.indexes.load(window.segment, log.config.indexIntervalBytes, () => undefined)
+          this.loadIndex(window.segment)
         for (let at = found.from; at < found.to; at += batchBytes(bytes, at)) mendCompacted(bytes, at)
         return request.done(null, sliceOf(bytes, found, request.memory))
       case 'more':
@@ -225,6 +225,13 @@ export class LogReads {
         log.quarantine(`${window.segment.logPath}: ${found.detail}, at byte ${found.position}`)
         return this.start(request)
     }
+  }
+
+  private loadIndex(segment: Segment): void {
+    const { log } = this
+    log.services.indexes.load(segment, log.config.indexIntervalBytes, (error) => {
+      if (error instanceof LogDamage && !segment.removed && !log.closed) log.quarantine(error.message)
+    })
   }
 
   /** Checks the CRCs of the batches that were found, if the reader asked for it. */
