@@ -7,6 +7,11 @@ export const OFFSETS_TOPIC = '__consumer_offsets'
  */
 export const COPIED_OFFSET_EPOCH = -1000
 
+/** Whether the leader epoch of a committed offset marks it as a copy. */
+export function isCopiedEpoch(leaderEpoch: number): boolean {
+  return leaderEpoch <= COPIED_OFFSET_EPOCH
+}
+
 /** The internal topic that stores the state of transactions. */
 export const TRANSACTION_STATE_TOPIC = '__transaction_state'
 

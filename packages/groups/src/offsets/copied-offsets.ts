@@ -1,5 +1,5 @@
 // Offsets that are copied from another cluster. Their leader epochs mark them: see `COPIED_OFFSET_EPOCH`.
-import { COPIED_OFFSET_EPOCH } from '@millrace/base'
+import { isCopiedEpoch } from '@millrace/base'
 import type { Group, Registry } from '../registry.ts'
 
 export interface CopiedOffset {
@@ -7,10 +7,6 @@ export interface CopiedOffset {
   readonly topic: string
   readonly partition: number
   readonly leaderEpoch: number
-}
-
-export function isCopied(leaderEpoch: number): boolean {
-  return leaderEpoch <= COPIED_OFFSET_EPOCH
 }
 
 /** Whether members may read the topic now. The coordinator knows that only of consumers. */
@@ -26,5 +22,5 @@ export function isRead(group: Group | null, topic: string): boolean {
 export function mayReplace(registry: Registry, { groupId, topic, partition, leaderEpoch }: CopiedOffset): boolean {
   if (registry.pending.has(groupId, topic, partition)) return false
   const present = registry.offsetsOf(groupId)?.get(topic, partition)?.leaderEpoch
-  return present === undefined || (isCopied(present) && leaderEpoch === present - 1)
+  return present === undefined || (isCopiedEpoch(present) && leaderEpoch === present - 1)
 }

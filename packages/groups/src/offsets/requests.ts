@@ -1,7 +1,7 @@
-import { COPIED_OFFSET_EPOCH, ErrorCode, LONG_MAX } from '@millrace/base'
+import { COPIED_OFFSET_EPOCH, ErrorCode, isCopiedEpoch, LONG_MAX } from '@millrace/base'
 import { fitRecords } from '../id-length.ts'
 import { checkClassicCommit, consumerCommitProblem, fetchProblem } from './commit-checks.ts'
-import { isCopied, isRead, mayReplace } from './copied-offsets.ts'
+import { isRead, mayReplace } from './copied-offsets.ts'
 import type { GroupDecisionBuilder } from '../decision.ts'
 import type { Group, Registry } from '../registry.ts'
 import type {
@@ -33,7 +33,7 @@ export function commitOffsets(
   const commit = (topic: CommitTopic, one: CommitPartition): ErrorCode => {
     const { partition, offset, leaderEpoch, metadata } = one
     // A group can run here on some topics while its offsets for others are copied.
-    const isCopy = isCopied(leaderEpoch) && error !== ErrorCode.INVALID_GROUP_ID
+    const isCopy = isCopiedEpoch(leaderEpoch) && error !== ErrorCode.INVALID_GROUP_ID
     if (error !== ErrorCode.NONE && !isCopy) return error
     if (metadata.length > maxMetadataBytes) return ErrorCode.OFFSET_METADATA_TOO_LARGE
     if (isCopy) {
@@ -161,7 +161,7 @@ function fetched(registry: Registry, { groupId, memberEpoch, topics: asked, requ
       if (requireStable === true && registry.isUnstable(groupId, name, partition))
         return { partition, ...NOTHING, error: ErrorCode.UNSTABLE_OFFSET_COMMIT }
       const { offset, leaderEpoch: stored, metadata } = offsets?.get(name, partition) ?? NOTHING
-      const isShown = !isCopied(stored) || showsCopies(name)
+      const isShown = !isCopiedEpoch(stored) || showsCopies(name)
       const leaderEpoch = isShown ? stored : -1
       return { partition, offset, leaderEpoch, metadata, error: ErrorCode.NONE }
     }),

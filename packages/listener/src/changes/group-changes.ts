@@ -1,4 +1,4 @@
-import { COPIED_OFFSET_EPOCH } from '@millrace/base'
+import { isCopiedEpoch } from '@millrace/base'
 import type { BrokerContext } from '@millrace/broker'
 import type { CommittedOffset } from '@millrace/groups'
 import type {
@@ -87,7 +87,7 @@ export const offsetCommitChanges: Describe<OffsetCommitRequest, OffsetCommitResp
 
 /** Offsets of another cluster come every few seconds, and replace none that was committed here. */
 function isCopy({ topics }: OffsetCommitRequest): boolean {
-  return topics.every(({ partitions }) => partitions.every((one) => one.committedLeaderEpoch <= COPIED_OFFSET_EPOCH))
+  return topics.every(({ partitions }) => partitions.every((one) => isCopiedEpoch(one.committedLeaderEpoch)))
 }
 
 type CommittedTopic = OffsetCommitRequest['topics'][number]

@@ -13,7 +13,7 @@ import { type Clusters, outcomes } from '../clusters.ts'
 /** Offsets of these groups are committed by their members. Those of share groups are no positions. */
 export const GROUPS_WITH_OFFSETS = ['classic', 'consumer', 'streams']
 const AT_ONCE = 20
-const TOO_EARLY = 'its members here have begun without its offsets: stop them until it is ready'
+const TOO_EARLY = 'its consumers started here before its offsets were copied: stop them until the group is ready'
 
 export interface CopiedGroups {
   /** Groups that read copied topics. Their offsets are now those of the source, as far as the records were copied, or their own. */
@@ -59,7 +59,7 @@ export async function offsetsHere(
   { admin }: Client,
   ids: readonly string[],
 ): Promise<readonly (OffsetsHere | Error)[]> {
-  // First: a group that gets its first member in between must not look like one without members.
+  // Offsets before groups: a group that gets its first member in between must not look like one without members.
   const found = await outcomes(admin.groups.markedOffsets(ids))
   const listings = new Map((await admin.groups.list()).map((one) => [one.groupId, one]))
   return ids.map((id, at) => {

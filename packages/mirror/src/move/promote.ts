@@ -45,7 +45,7 @@ export async function promote(source: Client, target: Client, options: PromoteOp
   return abortCopiedTransactions(target, all).then(
     () => done,
     ({ message }: Error) => {
-      const note = `If read_committed consumers stand still, run this again. Open transactions are unknown: ${message}`
+      const note = `If read_committed consumers stand still, run this again. The check for open transactions failed: ${message}`
       return { ...done, note: done.note === null ? note : `${done.note} ${note}` }
     },
   )

@@ -52,7 +52,7 @@ export class LoopPolicy {
 
   /** Call it before each write. */
   mayBlock(nowUs: number): boolean {
-    if (nowUs - this.lastWriteUs > STALE_AFTER_US) this.doubt()
+    if (nowUs - this.lastWriteUs > STALE_AFTER_US) this.returnToPool()
     return this.onLoop && this.creditAt(nowUs) > 0
   }
 
@@ -64,7 +64,7 @@ export class LoopPolicy {
   /** A write on the thread pool has ended. Its time includes the wait for the loop, so a slow one costs a new run, but no pause. */
   wroteOnPool(nowUs: number, tookUs: number): void {
     this.lastWriteUs = nowUs
-    if (this.onLoop && tookUs > SLOW_FACTOR * this.limitUs) return this.doubt()
+    if (this.onLoop && tookUs > SLOW_FACTOR * this.limitUs) return this.returnToPool()
     if (this.onLoop || this.limitUs === 0) return
     if (this.judge(tookUs) !== 'fast' || nowUs < this.pauseEndUs) return
     this.onLoop = true
@@ -89,11 +89,11 @@ export class LoopPolicy {
     const pauseUs = doubled(PAUSE_US, this.setbacks)
     if (pauseUs < PAUSE_US.longest) this.setbacks++
     this.pauseEndUs = nowUs + pauseUs
-    this.doubt()
+    this.returnToPool()
   }
 
   /** The disk must show again that it is fast. */
-  private doubt(): void {
+  private returnToPool(): void {
     this.onLoop = false
     this.beginRun()
   }

@@ -88,7 +88,7 @@ export class IndexCache {
       this.readTable(times, (noTimes, timeTable) => {
         if (segment.index.version !== version && attempts > 0)
           return this.attempt(segment, intervalBytes, attempts - 1, done)
-        // That says nothing about the files.
+        // A lack of descriptors or memory does not mean that the index is damaged.
         const shortage = [noOffsets, noTimes].find((error) => error !== null && isShortage(error))
         if (shortage !== undefined) return done(shortage)
         const whole = noOffsets === null && noTimes === null
