@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { createTestCluster, type TestCluster, text } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { NOTHING } from '../src/record.ts'
-import { AtLeastOnceDelivery, type DeliveryParts, TASK_LOST } from '../src/tasks/source-delivery.ts'
+import { AtLeastOnceDelivery, type DeliveryParts } from '../src/tasks/source-delivery.ts'
 import { Numbers } from './numbers.ts'
 import { ask, create, startTestWorker, statesOf } from './workers.ts'
 
@@ -208,6 +208,7 @@ it('leaves the position to the next task when the group has excluded the worker'
     },
     budget: { take: async () => undefined, release: () => undefined },
     signal: ending.signal,
+    mayWrite: () => !ending.signal.aborted,
     topic: () => undefined,
     written: () => undefined,
     committed: () => undefined,
@@ -216,7 +217,7 @@ it('leaves the position to the next task when the group has excluded the worker'
   }
   const delivery = new AtLeastOnceDelivery(parts as unknown as DeliveryParts)
   await delivery.deliver([{ topic: 'any', value: NOTHING, sourcePartition: {}, sourceOffset: { id: 1 } }])
-  ending.abort(TASK_LOST)
+  ending.abort()
   written.resolve()
   await delivery.finish()
   expect(committed).toEqual([])

@@ -81,7 +81,7 @@ it('writes no older records after those of the next task', async () => {
   // Records are always on their way.
   cluster.slow(1, { diskMs: 300 })
   await cluster.records('counted', { count: 500 })
-  frozen.child.kill('SIGSTOP')
+  frozen.child.kill('SIGUSR2')
   cluster.slow(1, 0)
   await using second = await startTestWorker(cluster, { connectors: [counting], properties })
   await expect.poll(() => second.assignments.tasks.length).toBe(1)

@@ -118,6 +118,18 @@ export class WorkGroup implements AsyncDisposable {
     this.isJoined = true
   }
 
+  /**
+   * Returns a function that is true until this member drops its parts. It reads the clock, so it also knows that right after a standstill of the process. Call
+   * `lease` when a part begins, and the function before each write, or give it to a producer as `mayWrite`.
+   */
+  lease(): () => boolean {
+    const isHeld = this.reconciler.lease()
+    return () => {
+      if (isHeld()) this.watch.checkSession()
+      return isHeld()
+    }
+  }
+
   /** Commits offsets as this member. Rejects with `KafkaError` when the group does not know it any more. */
   async commitOffsets(offsets: readonly NewOffset[]): Promise<void> {
     const { group } = this.options

@@ -50,6 +50,8 @@ export interface ProducerOptions<K = Data, V = Data> extends SendingOptions, Rec
   readonly partitioner?: Partitioner<K, V>
   /** Called with the result of each record that was passed to `write`. */
   readonly onDelivery?: (report: DeliveryReport<K, V>) => void
+  /** Is asked right before each request with records, also before a retry. If it returns false the producer closes at once, and its records fail with `ClosedError`. */
+  readonly mayWrite?: () => boolean
 }
 
 const PRODUCER_OPTIONS = objectOf<ProducerOptions>(
@@ -69,6 +71,7 @@ const PRODUCER_OPTIONS = objectOf<ProducerOptions>(
     value: optional(ENCODER),
     partitioner: optional(PARTITIONER),
     onDelivery: optional(callback),
+    mayWrite: optional(callback),
     transactionalId: optional(nonEmpty),
     transactionTimeoutMs: optional(wholeFrom(1)),
   },

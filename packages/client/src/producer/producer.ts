@@ -74,10 +74,10 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
   constructor(cluster: Cluster, options: ProducerOptions<K, V> = {}, whenClosed: () => void = () => undefined) {
     needsCluster(cluster, 'client.producer()')
     this.world = cluster.world
-    this.closeLimit = new CloseLimit(this.world, (timeoutMs) => this.abandon(timeoutMs))
+    this.closeLimit = new CloseLimit(this.world, (timeoutMs) => this.abandon(lateFor(timeoutMs)))
     this.settings = producerSettings(options)
     const { flushes, settings } = this
-    const { key, value, partitioner = 'murmur2', onDelivery = null } = options
+    const { key, value, partitioner = 'murmur2', onDelivery = null, mayWrite = () => true } = options
     this.encoder = key === undefined && value === undefined ? null : new RecordEncoder(options)
     this.recordKind = recordKind(options)
     this.onDelivery = onDelivery
@@ -94,6 +94,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
       released: () => this.intake.admit(),
       transactional,
       signal,
+      sending: () => void (mayWrite() || this.forbid()),
     })
     const chooser = new PartitionChooser(cluster.world, partitioner, (topic, partition) =>
       sender.hasOpenBatch(topic, partition),
@@ -203,7 +204,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
   close(options: CloseOptions = {}): Promise<void> {
     const { timeoutMs } = validOrDefaults('producer.close', CLOSE_OPTIONS, options)
     // Without any time nothing more is sent.
-    if (timeoutMs === 0) this.abandon(timeoutMs)
+    if (timeoutMs === 0) this.abandon(lateFor(timeoutMs))
     this.closed ??= this.shut()
     if (timeoutMs !== undefined) this.closeLimit.add(timeoutMs)
     return this.closed
@@ -267,10 +268,16 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     this.whenClosed()
   }
 
-  private abandon(timeoutMs: number): void {
+  private forbid(): never {
+    const problem = 'the producer was closed, because its mayWrite returned false'
+    this.abandon(problem)
+    this.closed ??= this.shut()
+    throw new ClosedError(problem)
+  }
+
+  private abandon(problem: string): void {
     // One error for each batch, because some may have been written.
-    const error = (): ClosedError =>
-      new ClosedError(`the producer was closed, and the record was not acknowledged within ${timeoutMs} ms`)
+    const error = (): ClosedError => new ClosedError(problem)
     this.closing.abort()
     this.intake.abandon(error)
     this.sender.abandon(error)
@@ -342,6 +349,10 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     }
     this.namesChecked = true
   }
+}
+
+function lateFor(timeoutMs: number): string {
+  return `the producer was closed, and the record was not acknowledged within ${timeoutMs} ms`
 }
 
 function outsideOfTransaction(): MillraceError {

@@ -26,6 +26,8 @@ export interface SenderHooks {
   readonly transactional: ProducerIds | null
   /** Aborted when the producer is closed. */
   readonly signal: AbortSignal
+  /** Called right before a request is sent. If it throws, the batches fail with its error. */
+  readonly sending: () => void
 }
 
 const MAX_IN_FLIGHT_PER_BROKER = 5
@@ -60,7 +62,13 @@ export class ProducerSender {
     this.options = options
     this.hooks = hooks
     this.ids = hooks.transactional ?? (options.idempotent ? new ProducerIdentity(cluster) : null)
-    this.requests = new ProduceRequests({ cluster, options, ids: this.ids, signal: hooks.signal })
+    this.requests = new ProduceRequests({
+      cluster,
+      options,
+      ids: this.ids,
+      signal: hooks.signal,
+      sending: hooks.sending,
+    })
     this.refresher = new MetadataRefresher(cluster, () => this.refreshed())
     this.failed = new FailedBatches({
       cluster,

@@ -120,6 +120,17 @@ describe('a member of a work group', () => {
     await expect.poll(() => parts).toEqual([])
   })
 
+  it('knows right after a standstill that its parts are lost, also when it has them again', async () => {
+    const before = group.lease()
+    await passWithHeartbeats()
+    expect(before()).toBe(true)
+    pass(SESSION_MS)
+    expect(before()).toBe(false)
+    expect(parts).toEqual([])
+    await expect.poll(() => parts).toEqual(['a-0', 'a-1'])
+    expect([before(), group.lease()()]).toEqual([false, true])
+  })
+
   it('closes soon while the coordinator loads', async () => {
     cluster.forgetScripts()
     const loading = { throttleTimeMs: 0, errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, members: [] }

@@ -353,6 +353,32 @@ describe('flush and close', () => {
     for (const outcome of await outcomes) expect((outcome as PromiseRejectedResult).reason).toBeInstanceOf(ClosedError)
   })
 
+  it('closes when mayWrite forbids a request', async () => {
+    await using cluster = await FakeCluster.start()
+    const [log] = cluster.topic(TOPIC).partitions
+    let mayWrite = true
+    const producer = cluster.client().producer({ mayWrite: () => mayWrite })
+    await producer.send({ topic: TOPIC, value: 'in time' })
+    const late = producer.send({ topic: TOPIC, value: 'late' })
+    mayWrite = false
+    await expect(late).rejects.toMatchObject({ name: 'ClosedError', maybeWritten: false })
+    await expect(late).rejects.toThrow('mayWrite returned false')
+    mayWrite = true
+    await expect(producer.send({ topic: TOPIC, value: 'later' })).rejects.toBeInstanceOf(ClosedError)
+    await producer.close()
+    expect(log?.batches).toHaveLength(1)
+  })
+
+  it('asks mayWrite again before it repeats a request', async () => {
+    await using cluster = await FakeCluster.start()
+    cluster.topic(TOPIC)
+    cluster.script(ProduceApi, () => 'close')
+    const producer = cluster.client().producer({ mayWrite: () => cluster.count(ProduceApi) === 0 })
+    const sent = producer.send({ topic: TOPIC, value: 'once' })
+    await expect(sent).rejects.toMatchObject({ name: 'ClosedError', maybeWritten: true })
+    expect(cluster.count(ProduceApi)).toBe(1)
+  })
+
   it('close without any time sends nothing more', async () => {
     await using cluster = await FakeCluster.start()
     const [log] = cluster.topic(TOPIC).partitions

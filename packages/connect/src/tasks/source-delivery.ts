@@ -1,4 +1,3 @@
-import { setImmediate as turn } from 'node:timers/promises'
 import { ErrorCode } from '@millrace/base'
 import { KafkaError, type Producer, type ProducerRecord, SendAllError } from '@millrace/client'
 import { pause } from '../pause.ts'
@@ -18,8 +17,10 @@ export interface DeliveryParts {
   readonly errors: ErrorHandling
   readonly offsets: OffsetStore
   readonly budget: MemoryBudget
-  /** Aborted when the task must end: with the reason {@link TASK_LOST} if another one may have its source already. */
+  /** Aborted when the task must end. */
   readonly signal: AbortSignal
+  /** False when another worker may have the task, for example because this process stood still. */
+  readonly mayWrite: () => boolean
   /** Prepares a topic before its first record. */
   readonly topic: (name: string) => Promise<void> | undefined
   /** Records are in their topics. */
@@ -31,9 +32,6 @@ export interface DeliveryParts {
   readonly flushIntervalMs: number
   readonly flushTimeoutMs: number
 }
-
-/** The group of the workers has excluded this one, for example because the process stood still. */
-export const TASK_LOST = new Error('another worker has the task')
 
 /** Collects the last position of each source partition. */
 export class Positions {
@@ -149,8 +147,6 @@ export class AtLeastOnceDelivery implements Delivery {
     const { signal } = this.closing
     while (!signal.aborted) {
       await pause(this.parts.flushIntervalMs, { signal })
-      // After a standstill of the process, the worker learns in this turn of the event loop that others have its tasks.
-      await turn()
       if (!signal.aborted) await this.commit().catch((error: unknown) => this.parts.fail(error))
     }
   }
@@ -162,11 +158,11 @@ export class AtLeastOnceDelivery implements Delivery {
   }
 
   private async commitWritten(): Promise<void> {
-    const { offsets, connector, committed, signal } = this.parts
+    const { offsets, connector, committed, mayWrite } = this.parts
     const open = this.sent.findIndex(({ isWritten }) => !isWritten)
     const written = this.sent.slice(0, open < 0 ? undefined : open)
     // A task that has lost its source must not change its offsets.
-    if (written.length === 0 || signal.reason === TASK_LOST) return
+    if (written.length === 0 || !mayWrite()) return
     const positions = new Positions()
     for (const part of written) positions.addAll(part.positions.all)
     await offsets.topic.write(offsets.recordsOf(connector, positions.all))

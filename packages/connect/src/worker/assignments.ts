@@ -20,7 +20,7 @@ export interface AssignmentParts {
   readonly log: Logger
   /** The address of this worker for others. */
   readonly url: string
-  readonly runnerOf: (connector: string, task: number) => TaskRunner
+  readonly runnerOf: (connector: string, task: number, mayWrite: () => boolean) => TaskRunner
   /** The group has divided the tasks; `isLeader` tells whether this worker leads it now. */
   readonly divided: (isLeader: boolean, generation: number) => void
   readonly failed: (error: Error) => void
@@ -63,7 +63,7 @@ export class Assignments {
       countOf: (connector) => configs.get(connector)?.tasks.length ?? 0,
       start: (tasks) => this.take(tasks),
       stop: async (tasks) => void (await Promise.all(tasks.map((task) => this.giveUp(task)))),
-      drop: (tasks) => tasks.forEach((task) => void this.giveUp(task, { isLost: true })),
+      drop: (tasks) => tasks.forEach((task) => void this.giveUp(task)),
       memberData: () => JSON.stringify({ url: parts.url, seen: this.seen } satisfies MemberData),
       onAssigned: (members, { memberId, generation }) => this.assigned(members, { memberId, generation }),
       onFailed: (error) => parts.failed(isOtherKind(error) ? otherKind(config['group.id'], error) : error),
@@ -166,20 +166,20 @@ export class Assignments {
       this.own.set(keyOf(task), {
         connector,
         task: part,
-        runner: this.parts.runnerOf(connector, part),
+        runner: this.parts.runnerOf(connector, part, this.group.lease()),
         committedAt: null,
       })
     }
     this.reconcile()
   }
 
-  private async giveUp(task: WorkPart, { isLost = false } = {}): Promise<void> {
+  private async giveUp(task: WorkPart): Promise<void> {
     const key = keyOf(task)
     const own = this.own.get(key)
     if (own === undefined) return
     this.own.delete(key)
     this.ending.add(key)
-    await own.runner.stop({ isLost })
+    await own.runner.stop()
     this.ending.delete(key)
     // The task may have come back meanwhile.
     this.reconcile()

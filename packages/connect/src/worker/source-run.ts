@@ -9,7 +9,7 @@ import { conversionParts } from '../tasks/conversion-parts.ts'
 import { ExactlyOnceDelivery } from '../tasks/exactly-once.ts'
 import { inTime } from '../tasks/in-time.ts'
 import { SourceConversion } from '../tasks/source-conversion.ts'
-import { AtLeastOnceDelivery, type DeliveryParts, TASK_LOST } from '../tasks/source-delivery.ts'
+import { AtLeastOnceDelivery, type DeliveryParts } from '../tasks/source-delivery.ts'
 import { runSourceTask } from '../tasks/source-loop.ts'
 import type { TaskResources, TaskRunParts } from './task-context.ts'
 import { TopicCreation } from './topic-creation.ts'
@@ -44,8 +44,8 @@ export class SourceRun<Keys extends ConfigKeys> {
     const producer = this.producer(options, isExact ? transactionTimeoutMs : null)
     const task = connector.createTask()
     const { signal } = this.parts.ending
-    // Records that are still being sent are older than those of the next task, and must not be written after them.
-    const lost = (): void => void (signal.reason === TASK_LOST && producer.close({ timeoutMs: 0 }))
+    // A task that is lost does not wait for its records.
+    const lost = (): void => void (this.parts.mayWrite() || producer.close({ timeoutMs: 0 }))
     signal.addEventListener('abort', lost, { once: true })
     try {
       // Fences the producer of an older task, and ends its open transaction, before the offsets are read.
@@ -77,12 +77,14 @@ export class SourceRun<Keys extends ConfigKeys> {
 
   /** Null: it writes without transactions. */
   private producer(options: ProducerOptions, transactionTimeoutMs: number | null): Producer {
-    const { connector, task } = this.parts
+    const { connector, task, mayWrite } = this.parts
     const { clients, config } = this.resources
     const transactionalId = `${config['group.id']}-${connector}-${task}`
     return clients.producer.producer({
       bufferBytes: BUFFER_BYTES,
       ...options,
+      // Records that are still waiting are older than those of the next task, and must not be written after them.
+      mayWrite,
       ...(transactionTimeoutMs !== null && { transactionalId, transactionTimeoutMs }),
     })
   }
@@ -96,7 +98,7 @@ export class SourceRun<Keys extends ConfigKeys> {
   }
 
   private deliveryParts(producer: Producer, task: SourceTask<ConfigOf<Keys>>): DeliveryParts {
-    const { connector, ending, counts, log, usedTopic } = this.parts
+    const { connector, ending, counts, log, usedTopic, mayWrite } = this.parts
     const { signal } = ending
     const { config, clients, offsets, budget } = this.resources
     const { properties } = this.context
@@ -117,6 +119,7 @@ export class SourceRun<Keys extends ConfigKeys> {
       errors: conversion.errors,
       conversion: new SourceConversion(conversion),
       signal,
+      mayWrite,
       topic: (name) => creation.prepare(name),
       written: (records) => void (counts.records += records),
       committed: (positions) =>

@@ -33,6 +33,8 @@ export interface TaskRunParts {
   readonly stored: Properties
   readonly log: Logger
   readonly ending: AbortController
+  /** False when another worker may have the task, for example because this process stood still. */
+  readonly mayWrite: () => boolean
   readonly counts: TaskCounts
   readonly started: () => void
   readonly usedTopic: (topic: string) => void

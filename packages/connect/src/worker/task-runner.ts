@@ -3,7 +3,6 @@ import type { Properties } from '../connector.ts'
 import { pause } from '../pause.ts'
 import { validConfig } from '../settings/config-values.ts'
 import type { RunState, Status } from '../state/status-store.ts'
-import { TASK_LOST } from '../tasks/source-delivery.ts'
 import { SinkRun } from './sink-run.ts'
 import { SourceRun } from './source-run.ts'
 import { type TaskCounts, type TaskResources, type TaskRunParts, WorkerContext } from './task-context.ts'
@@ -23,6 +22,7 @@ export interface TaskRunnerParts {
   readonly task: number
   readonly log: Logger
   readonly resources: TaskResources
+  readonly mayWrite: TaskRunParts['mayWrite']
   /** Who reports, and in which generation of the group. */
   readonly reporter: () => Reporter
   /** Reports the status. Must not throw. */
@@ -74,21 +74,21 @@ export class TaskRunner {
     this.begin(stored, before)
   }
 
-  /** Resolves when the task has ended. `isLost` tells that another worker may have it already. */
-  async stop({ isLost = false } = {}): Promise<void> {
+  /** Resolves when the task has ended. */
+  async stop(): Promise<void> {
     // When the task has ended, the worker may be in a newer generation than the one in which it had the task.
     const reporter = this.parts.reporter()
     if (this.detailTimer !== null) clearTimeout(this.detailTimer)
     this.detailTimer = null
-    await this.end(isLost ? TASK_LOST : undefined)
+    await this.end()
     if (this.stored !== null) await this.tell('UNASSIGNED', reporter)
     this.stored = null
   }
 
-  private end(reason?: Error): Promise<void> {
+  private end(): Promise<void> {
     const { current } = this
     this.current = null
-    current?.ending.abort(reason)
+    current?.ending.abort()
     return current?.ended ?? Promise.resolve()
   }
 
@@ -124,7 +124,7 @@ export class TaskRunner {
     const gauges = new Map<string, number>()
     this.gauges = gauges
     const ending = new AbortController()
-    const end = (): void => ending.abort(signal.reason)
+    const end = (): void => ending.abort()
     signal.addEventListener('abort', end, { once: true })
     let proof: NodeJS.Timeout | null = null
     const running = (): void => {
@@ -132,7 +132,7 @@ export class TaskRunner {
       this.trace = undefined
       void this.tell('RUNNING')
     }
-    const { connector, task, log, resources, usedTopic, requestTaskConfigs } = this.parts
+    const { connector, task, log, resources, usedTopic, requestTaskConfigs, mayWrite } = this.parts
     const tell = {
       // A task that was given up may still say something.
       status: (text: string) => void (ending.signal.aborted || this.describe(text)),
@@ -144,7 +144,8 @@ export class TaskRunner {
       else proof = setTimeout(running, PROOF_MS)
     }
     try {
-      await runTask({ connector, task, stored, log, ending, counts: this.counts, started, usedTopic, tell }, resources)
+      const { counts } = this
+      await runTask({ connector, task, stored, log, ending, mayWrite, counts, started, usedTopic, tell }, resources)
       return new Error('The task has ended by itself.')
     } catch (error) {
       return error

@@ -118,7 +118,7 @@ export class Worker implements AsyncDisposable {
       configs: this.configs,
       log: this.log,
       url: this.url_,
-      runnerOf: (connector, task) => this.runnerOf(connector, task),
+      runnerOf: (connector, task, mayWrite) => this.runnerOf(connector, task, mayWrite),
       divided: (isLeader, generation) => {
         divided.resolve()
         this.statuses.follow(generation)
@@ -172,7 +172,7 @@ export class Worker implements AsyncDisposable {
     return { worker_id: new URL(this.url_).host, generation: this.assignments.generation }
   }
 
-  private runnerOf(connector: string, task: number): TaskRunner {
+  private runnerOf(connector: string, task: number, mayWrite: () => boolean): TaskRunner {
     const name = `${connector}-${task}`
     const log = this.levels.logger('org.apache.kafka.connect.tasks', this.log).child({ connector, task })
     return new TaskRunner({
@@ -180,6 +180,7 @@ export class Worker implements AsyncDisposable {
       task,
       log,
       resources: this,
+      mayWrite,
       reporter: () => this.reporter,
       report: (status) =>
         this.putStatus(connector, task, status).catch((error: unknown) => {

@@ -1,7 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { SourceConnector, SourceContext } from '../../src/connector.ts'
 
-/** Counts for ever, and goes on after its last offset. */
+/** Afterwards the process reads answers and sends records before its next timers tell it how late it is. */
+function standStillInTimer(): void {
+  setTimeout(() => process.kill(process.pid, 'SIGSTOP'), 1)
+}
+
+/** Counts for ever, and goes on after its last offset. With SIGUSR2 its process stands still. */
 export const counting: SourceConnector = {
   kind: 'source',
   name: 'counting',
@@ -11,7 +16,11 @@ export const counting: SourceConnector = {
     let next = 1
     return {
       async start(context: SourceContext<object>) {
+        process.once('SIGUSR2', standStillInTimer)
         next = Number((await context.offset({}))?.['id'] ?? 0) + 1
+      },
+      async stop() {
+        process.off('SIGUSR2', standStillInTimer)
       },
       async poll() {
         const id = next++

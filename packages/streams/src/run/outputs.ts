@@ -62,7 +62,8 @@ export class AtLeastOnce implements Outputs {
 
   constructor(client: Client, group: WorkGroup) {
     this.group = group
-    this.producer = client.producer({ lingerMs: 0, deliveryTimeoutMs: DELIVERY_MS })
+    // Nothing fences this producer. Its results and changes would replace the newer ones of the next worker.
+    this.producer = client.producer({ lingerMs: 0, deliveryTimeoutMs: DELIVERY_MS, mayWrite: group.lease() })
   }
 
   async begin(): Promise<void> {

@@ -1,8 +1,14 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { fileURLToPath } from 'node:url'
 import { json } from '@millrace/client'
 import { type App, count, type Stream, streams } from '@millrace/streams'
 import { createTestCluster } from '@millrace/testing'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished } from 'vitest'
+import { visitCounts } from './stopping-program.ts'
 import { startWorker, stateFolder } from './workers.ts'
+
+const STOPPING = fileURLToPath(new URL('stopping-program.ts', import.meta.url))
 
 function counts(): App {
   const app = streams('counts', { idle: '1h' })
@@ -29,4 +35,24 @@ it('the last result of a window has all of its records after a crash', async () 
   await processed()
   const closed = await cluster.records('closed', { value: json<{ start: number; n: number }>() })
   expect(closed.findLast(({ value }) => value?.start === 1000)?.value?.n).toBe(4)
+})
+
+it('a worker that stood still writes no older results and state after those of the next one', async () => {
+  const visitsOf = (...pages: readonly string[]) => pages.map((value) => ({ key: 'ada', value }))
+  await using cluster = await createTestCluster({ topics: { visits: { records: visitsOf('home', 'stop') } } })
+  const members = async () => (await cluster.client.admin.groups.describe(['visits']))[0]?.members.length
+  const results = () => cluster.records('counts', { value: json<{ n: number }>() })
+  const frozen = spawn(process.execPath, [STOPPING, cluster.bootstrap[0] ?? '', await stateFolder()], {
+    stdio: ['ignore', 'pipe', 'inherit'],
+  })
+  onTestFinished(() => void frozen.kill('SIGKILL'))
+  await once(frozen.stdout, 'data')
+  await using _ = await startWorker(cluster, visitCounts(), { stateDir: await stateFolder(), guarantee: 'atLeastOnce' })
+  await cluster.send('visits', visitsOf('shop', 'cart'))
+  await cluster.caughtUp('visits', { timeoutMs: 60_000 })
+  const before = await results()
+  expect(before.at(-1)?.value).toEqual({ n: 4 })
+  frozen.kill('SIGCONT')
+  await expect.poll(members).toBe(2)
+  expect(await results()).toEqual(before)
 })

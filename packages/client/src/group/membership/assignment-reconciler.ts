@@ -43,6 +43,12 @@ export class AssignmentReconciler implements AssignmentTarget {
     return [...this.held.values()]
   }
 
+  /** Returns a function that is true until everything is lost. */
+  lease(): () => boolean {
+    const { life } = this
+    return () => life === this.life
+  }
+
   assign(partitions: readonly TopicPartition[]): void {
     this.target = new Map(partitions.map((one) => [nameOf(one), one]))
     this.isNew = true

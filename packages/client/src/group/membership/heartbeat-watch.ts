@@ -60,6 +60,11 @@ export class HeartbeatWatch {
     this.member.expired()
   }
 
+  /** Ends the member if others may have its work already. After a standstill other code runs before the timers of the watch. */
+  checkSession(): void {
+    if (this.silentMs >= this.member.sessionTimeoutMs) this.check()
+  }
+
   close(): void {
     for (const timer of this.timers) timer.cancel()
     this.forget()
@@ -75,8 +80,8 @@ export class HeartbeatWatch {
 
   /** After a busy stretch the timers come first, so what has arrived meanwhile is read before the member gives up. Later than that others may have its work. */
   private watch(): void {
-    if (this.silentMs < this.member.sessionTimeoutMs) this.member.world.afterReading(() => this.check())
-    else this.check()
+    this.checkSession()
+    this.member.world.afterReading(() => this.check())
   }
 
   private async ask(): Promise<void> {

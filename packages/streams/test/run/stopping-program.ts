@@ -1,0 +1,27 @@
+// Counts visits at least once. As a program it stands still at the visit "stop", until it gets SIGCONT.
+import { writeSync } from 'node:fs'
+import { text } from '@millrace/client'
+import { type App, count, type Stream, streams } from '@millrace/streams'
+
+export function visitCounts(onVisit: (page: string) => void = () => undefined): App {
+  const app = streams('visits', { idle: '1h' })
+  const visits = app.stream('visits', { value: text }) as Stream<string, string>
+  visits
+    .filter((page) => {
+      onVisit(page)
+      return true
+    })
+    .aggregate('by-user', { n: count() })
+    .to('counts')
+  return app
+}
+
+const [, path = '', broker = '', stateDir = ''] = process.argv
+if (path === import.meta.filename) {
+  const app = visitCounts((page) => {
+    if (page !== 'stop') return
+    writeSync(1, 'stands still\n')
+    process.kill(process.pid, 'SIGSTOP')
+  })
+  await app.run({ brokers: [broker], stateDir, guarantee: 'atLeastOnce', sessionTimeout: '6s' })
+}
