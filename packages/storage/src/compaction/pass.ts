@@ -79,7 +79,7 @@ export class CompactionPass {
   private checkEnd(done: Done<void>): void {
     const { endCheck } = this.plan.log
     if (endCheck === null) done(null)
-    else endCheck.run(() => done(null))
+    else endCheck.run(done)
   }
 
   private index(done: Done<void>): void {

@@ -1,4 +1,4 @@
-import type { IoError } from '@millrace/base'
+import { type Done, type IoError, isShortage } from '@millrace/base'
 import { baseOffset, nextOffset } from '@millrace/records'
 import type { VisitBatch } from '../segment/batch-walk.ts'
 import { LogDamage, type Segment, walkSegment } from '../segment/segment.ts'
@@ -14,7 +14,7 @@ export class LogEndCheck {
   private readonly segment: Segment
   private readonly endOffset: number
   private readonly generation: number
-  private waiting: (() => void)[] = []
+  private waiting: Done<void>[] = []
 
   constructor(log: SegmentedLog) {
     this.log = log
@@ -23,8 +23,8 @@ export class LogEndCheck {
     this.generation = log.generation
   }
 
-  /** Calls `done` after the check, whatever it found. The log needs it only once. */
-  run(done: () => void): void {
+  /** Calls `done` after the check, whatever it found. The log needs it only once, unless descriptors or memory were lacking: then `done` gets that error. */
+  run(done: Done<void>): void {
     this.waiting.push(done)
     if (this.waiting.length === 1) this.begin()
   }
@@ -57,10 +57,11 @@ export class LogEndCheck {
 
   /** A read error is left to the read that follows. A truncation has looked at the end itself, and a removed segment is not read. */
   private end(error: IoError | null): void {
-    const { log, segment, waiting } = this
-    log.endCheck = null
+    const { log, segment } = this
+    const shortage = error !== null && isShortage(error) ? error : null
+    if (shortage === null) log.endCheck = null
     const isSame = log.generation === this.generation && !segment.removed && !log.closed
     if (error instanceof LogDamage && isSame) log.quarantine(error.message)
-    for (const done of waiting) done()
+    for (const done of this.waiting.splice(0)) done(shortage)
   }
 }

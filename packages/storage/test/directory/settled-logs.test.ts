@@ -110,6 +110,18 @@ describe('after a crash, logs that had not changed since a checkpoint of the jou
     expect(readAll(world, logs[2]!).length).toBe(6)
   })
 
+  it('are checked at a later read if there was no descriptor at the first one', () => {
+    const stopped = withLogs(3)
+    stopped.world.kill()
+    const { content, size } = stopped.world.disk.file(fileOf(1, '00000000000000000004.log'))
+    content[size - 1]! ^= 1
+    const { logs, world } = restart(stopped)
+    world.disk.fault = (operation) => (operation === 'open' ? 'EMFILE' : undefined)
+    expect(() => readLog(world, logs[1]!, 0)).toThrow('EMFILE')
+    world.disk.fault = () => undefined
+    expect(() => readLog(world, logs[1]!, 0, 1)).toThrow('does not match its CRC')
+  })
+
   it('are checked if the list of them is missing or damaged', () => {
     for (const content of [null, '', '{"version":0}', '{"version":0,"logs":[]}\n00000000\n']) {
       const stopped = withLogs(3)
