@@ -101,9 +101,26 @@ it('fails to bring a group back that still has a member here', async () => {
       code: 1,
       stderr: expect.stringContaining('still has members'),
     })
+    // Although other topics are promoted.
+    expect((await migrate('back')).code).toBe(1)
     break
   }
   expect((await migrate('back', 'trial')).code).toBe(0)
+})
+
+it('warns of groups that would not go on where they are at the source', async () => {
+  const commit = (group: string, offset: number): Promise<void> =>
+    source.client.admin.groups.alterOffsets(group, [{ topic: 'late', partition: 0, offset }])
+  await source.client.admin.createTopic({ name: 'late' })
+  await source.send('late', [{ value: 'one' }, { value: 'two' }])
+  for (const group of ['ahead', 'replay']) await commit(group, 1)
+  await migrate('start', 'late')
+  await expect.poll(async () => (await migrate('promote', 'late')).code).toBe(0)
+  await commit('ahead', 2)
+  await commit('replay', 0)
+  const { stderr } = await migrate('promote', 'late')
+  expect(stderr).toContain('Group ahead is further at the source')
+  expect(stderr).toContain('Group replay was set back at the source')
 })
 
 it('promotes only the named copy when the source is lost, however often the command is repeated', async () => {

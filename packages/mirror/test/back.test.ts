@@ -205,8 +205,10 @@ test('a producer that writes here now and then is noticed', async () => {
   await using sites = await Sites.create()
   await sites.link('promoted')
   const topics = await movedTopics(sites.target)
-  const writing = setInterval(() => void sites.write('target', 'a=1').catch(() => undefined), 500)
-  const { problems } = await moveBack(sites, topics).finally(() => clearInterval(writing))
+  const sleep = async (ms: number): Promise<void> => {
+    if (ms >= 3_000) await sites.write('target', 'a=1')
+  }
+  const { problems } = await moveBack(sites, topics, { sleep })
   expect(problems).toEqual(['orders-0: a producer still writes here: stop it, and run this again'])
 })
 

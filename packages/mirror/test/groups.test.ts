@@ -192,6 +192,15 @@ test('a group is ready when it has no members at the source and its last offsets
   expect(await states(sites)).toEqual(['billing: further at the source'])
 })
 
+test('a group that was set back at the source after the promotion is not ready', async () => {
+  await using sites = await withRecords()
+  await commit(sites.source, 3)
+  await promote(sites.source, sites.target, { topics: [], quietMs: 0 })
+  expect(await states(sites)).toEqual(['billing: ready'])
+  await commit(sites.source, 1)
+  expect(await states(sites)).toEqual(['billing: set back at the source'])
+})
+
 test('a group is not ready while a transaction may still commit its offsets at the source', async () => {
   await using sites = await withRecords()
   const { source } = sites
@@ -215,17 +224,28 @@ test('a node writes unchanged offsets again once an hour, so that they do not ex
     return (await target.admin.groups.markedOffsets(['billing']))[0]?.[0]?.copies
   }
   await expect.poll(() => copiesAfter(5_000)).toBe(1)
+  // Two more looks have ended when the second offset of another group is here.
+  for (const offset of [1, 2]) {
+    await commit(source, offset, 'later')
+    await expect.poll(() => time.pass(1_000).then(() => offsets(target, 'later'))).toEqual({ 'orders-0': offset })
+  }
+  expect(await copiesAfter(0)).toBe(1)
   await expect.poll(() => copiesAfter(1_000_000)).toBeGreaterThan(1)
   expect(time.clock.now()).toBeGreaterThan(3_600_000)
 })
 
-test('members that have begun here without the offsets of their group are told to stop', async () => {
+test('members that have begun here without the offsets of their group are told how to get them', async () => {
   await using sites = await withRecords()
   await commit(sites.source, 1)
   const options = { group: 'billing', topics: ['orders'], from: 'earliest', commit: 'manual' } as const
   for await (const _ of sites.target.consumer(options)) {
-    expect((await copy(sites)).failed).toEqual([{ group: 'billing', problem: expect.stringContaining('stop them') }])
+    const problem = expect.stringContaining('stop them, delete its offsets here')
+    expect((await copy(sites)).failed).toEqual([{ group: 'billing', problem }])
     break
   }
+  // As members do when they stop.
+  await commit(sites.target, 3)
+  await sites.target.admin.groups.deleteOffsets('billing', [ORDERS])
   expect(await copy(sites)).toEqual({ copied: ['billing'], failed: [] })
+  expect(await offsets(sites.target)).toEqual({ 'orders-0': 1 })
 })

@@ -17,7 +17,7 @@ test('a topic comes over with its offsets, and clients can write once it was pro
   ])
 
   const started = await startMove(source.client, target.client, { topics: ['ord*'] })
-  expect(started).toEqual({ created: ['orders'], known: [], refused: [], note: null })
+  expect(started).toEqual({ created: ['orders'], known: [], refused: [] })
   await expect.poll(() => moveProgress(source.client, target.client)).toMatchObject([{ name: 'orders', missing: 0 }])
   const places = [0, 1].map((partition) => ({ topic: 'orders', partition }))
   await expect.poll(() => target.client.admin.partitionOffsets(places, 'earliest')).toEqual([0, 10])

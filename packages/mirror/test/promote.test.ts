@@ -1,10 +1,10 @@
+import { createClient } from '@millrace/client'
 import { createTestCluster } from '@millrace/testing'
 import { expect, test } from 'vitest'
 import { movedTopics, moveProgress, promote, startMove } from '../src/index.ts'
 import { before, besides, ORDERS, replacing, Sites } from './sites.ts'
 
 const AT_ONCE = { topics: [], quietMs: 0 }
-const PATIENT = { timeout: 30_000 }
 
 test('a source whose topic is not the copied one gives neither a promotion nor its offsets', async () => {
   await using sites = await Sites.create()
@@ -47,6 +47,62 @@ test('a record that the source gets while the offsets of groups are copied preve
   ])
 })
 
+test('a promotion leaves the last offset of a group here, although a slower look comes between', async () => {
+  await using sites = await Sites.create()
+  await sites.write('both', 'a=1', 'b=2', 'c=3')
+  await sites.link('copied')
+  const { groups } = sites.target.admin
+  const commit = (offset: number): Promise<void> =>
+    sites.source.admin.groups.alterOffsets('billing', [{ ...ORDERS, offset }])
+  await commit(1)
+  let writes = 0
+  const copyOffsets: typeof groups.copyOffsets = async (group, offsets) => {
+    if (++writes === 1) await commit(3)
+    // A node has read the same offset here, and an older one at the source.
+    if (writes === 2)
+      await groups.copyOffsets(
+        group,
+        offsets.map((one) => ({ ...one, offset: 2 })),
+      )
+    await groups.copyOffsets(group, offsets)
+  }
+  expect(await promote(sites.source, replacing(sites.target, { copyOffsets }), AT_ONCE)).toMatchObject({
+    groups: ['billing'],
+  })
+  expect(await groups.offsets('billing')).toMatchObject([{ offset: 3 }])
+})
+
+test('a look that began before a promotion cannot change an offset afterwards', async () => {
+  await using sites = await Sites.create()
+  await sites.write('both', 'a=1', 'b=2')
+  await sites.link('copied')
+  const { groups } = sites.target.admin
+  await sites.source.admin.groups.alterOffsets('billing', [{ ...ORDERS, offset: 1 }])
+  await groups.copyOffsets('billing', [{ ...ORDERS, offset: 1, copies: 1 }])
+  await promote(sites.source, sites.target, AT_ONCE)
+  await groups.copyOffsets('billing', [{ ...ORDERS, offset: 2, copies: 2 }])
+  expect(await groups.offsets('billing')).toMatchObject([{ offset: 1 }])
+})
+
+test('commands with another cluster than that of the brokers do not bring its quotas here', async () => {
+  await using source = await createTestCluster()
+  await using wrong = await createTestCluster({ topics: { orders: { records: [{ value: 'one' }] } } })
+  await using target = await besides(source)
+  await wrong.client.admin.quotas.alter([{ entity: { user: 'alice' }, quotas: { producer_byte_rate: 1 } }])
+  await startMove(wrong.client, target.client, { topics: [] })
+  expect((await promote(wrong.client, target.client, AT_ONCE)).promoted).toEqual([])
+  expect(await target.client.admin.quotas.list()).toEqual([])
+})
+
+test('a promotion copies the quotas that the source has just got', async () => {
+  await using sites = await Sites.create()
+  await sites.link('copied')
+  const quotas = [{ entity: { user: 'alice' }, quotas: { producer_byte_rate: 1_000 } }]
+  await sites.source.admin.quotas.alter(quotas)
+  await promote(sites.source, sites.target, AT_ONCE)
+  await expect.poll(() => sites.target.admin.quotas.list()).toEqual(quotas)
+})
+
 test('a promotion creates the partitions that the source has just got', async () => {
   await using sites = await Sites.create()
   await sites.link('copied')
@@ -74,7 +130,11 @@ test('a copy is not promoted while groups of the source have no coordinator', as
   await admin.groups.alterOffsets('billing', [{ ...ORDERS, offset: 0 }])
   await startMove(source.client, target.client, { topics: [] })
   await source.stop(3)
-  await expect.poll(async () => (await admin.describeCluster()).brokers).toHaveLength(2)
+  // Whichever broker is asked must know it.
+  for (const bootstrap of source.bootstrap.slice(0, 2)) {
+    await using client = createClient({ bootstrap: [bootstrap] })
+    await expect.poll(async () => (await client.admin.describeCluster()).brokers).toHaveLength(2)
+  }
   expect((await promote(source.client, target.client, AT_ONCE)).problems).toEqual([
     expect.stringMatching(/^__consumer_offsets-\d+ has no leader at the source/),
   ])
@@ -90,14 +150,14 @@ test('a promotion ends a transaction whose marker the source has deleted before 
   await source.client.producer({ transactionalId: 'old' }).transaction(async (transaction) => {
     await transaction.send({ topic: 'orders', value: 'It takes hours to pay for this record. '.repeat(500) })
     await startMove(source.client, target.client, { topics: [] })
-    await expect.poll(() => admin.partitionOffsets([ORDERS], 'latest'), PATIENT).toEqual([1])
+    await expect.poll(() => admin.partitionOffsets([ORDERS], 'latest')).toEqual([1])
   })
+  // The marker is written after the commit is answered.
+  await expect.poll(() => source.client.admin.partitionOffsets([ORDERS], 'latest')).toEqual([2])
   await source.send('orders', [{ value: 'later' }])
   await source.client.admin.deleteRecords('orders', 0, 2)
   await limit('1000000')
-  await expect
-    .poll(async () => (await promote(source.client, target.client, AT_ONCE)).promoted, PATIENT)
-    .toEqual(['orders'])
+  await expect.poll(async () => (await promote(source.client, target.client, AT_ONCE)).promoted).toEqual(['orders'])
   await expect.poll(() => admin.transactions.openIn([ORDERS])).toEqual([])
 })
 
@@ -144,12 +204,13 @@ test('a topic that is deleted while the copies are listed does not end the comma
   ])
 })
 
-test('a promotion does not look failed because open transactions cannot be asked for afterwards', async () => {
+test('a promotion is made, but unfinished, if open transactions cannot be asked for afterwards', async () => {
   await using sites = await Sites.create()
   await sites.link('copied')
   sites.target.admin.transactions.openIn = () => Promise.reject(new Error('no leader'))
   expect(await promote(sites.source, sites.target, AT_ONCE)).toMatchObject({
     promoted: ['orders'],
     note: expect.stringContaining('no leader'),
+    isUnfinished: true,
   })
 })

@@ -52,7 +52,7 @@ export async function plan(topics: readonly string[], options: StartOptions): Pr
 export async function start(topics: readonly string[], options: StartOptions): Promise<void> {
   await withBoth(options, async (source, target) => {
     const started = await startMove(source, target, { topics, ...prefixOf(options) })
-    const { created, known, refused, note: left } = started
+    const { created, known, refused } = started
     if (options.json === true) printJson(started)
     else {
       print(`${created.length} ${created.length === 1 ? 'copy' : 'copies'} created, ${known.length} there already.\n`)
@@ -61,7 +61,6 @@ export async function start(topics: readonly string[], options: StartOptions): P
         refused.map(({ topic, problem }) => `${topic}: ${problem}`),
       )
     }
-    if (left !== null) note(left)
     if (refused.length > 0) process.exitCode = 1
     else note('To see how far they are: millrace migrate status')
   })
@@ -100,10 +99,8 @@ export async function promoteTopics(names: readonly string[], options: PromoteOp
     else if (promoted.length === 0) print(`${counted(topics.length, 'topic')} had been promoted before.\n`)
     else print(`Promoted ${counted(promoted.length, 'topic')}. ${counted(groups.length, 'group')} can go on here.\n`)
     if (left !== null) note(left)
-    if (problems.length > 0) {
-      process.exitCode = 1
-      return
-    }
+    if (problems.length > 0 || done.isUnfinished === true) process.exitCode = 1
+    if (problems.length > 0) return
     await warnOfGroups(source, target, isDryRun ? topics : topics.map((topic) => ({ ...topic, isPromoted: true })))
     if (!isDryRun) note('Clients can write now. To compare the copies with the source: millrace migrate verify')
   })
@@ -117,6 +114,8 @@ async function warnOfGroups(source: Client, target: Client, topics: readonly Mov
       note(`Group ${group} has members at the source. What they read after the promotion, it reads here again.`)
     else if (state === 'further at the source')
       note(`Group ${group} is further at the source than here, so it reads some records again.`)
+    else if (state === 'set back at the source')
+      note(`Group ${group} was set back at the source, so here it would skip records. Set its offsets here, too.`)
 }
 
 /** What the promotion of a copy without its source leaves behind. */
@@ -184,7 +183,7 @@ export async function back(names: readonly string[], options: MigrateOptions): P
     }
     for (const group of reading) note(`Group ${group} still has members here. Stop them, and run this again.`)
     // After the promotion the producers go back first, while the groups read on.
-    const isIncomplete = reading.length > 0 && !topics.some(({ isPromoted }) => isPromoted)
+    const isIncomplete = reading.length > 0 && topics.some(({ isPromoted }) => !isPromoted)
     if (problems.length > 0 || isIncomplete) process.exitCode = 1
   })
 }

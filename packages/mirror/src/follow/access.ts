@@ -31,7 +31,7 @@ export async function copyAccess(
   return { acls, quotas: quotas ?? before.quotas, problems }
 }
 
-/** The same for commands, which go on without rules and quotas. Returns why these could not be copied, or null. */
+/** The same for a promotion, which goes on without rules and quotas. Returns why these could not be copied, or null. */
 export async function tryCopyAccess(source: Client, target: Client): Promise<string | null> {
   const { problems } = await copyAccess(source, target).catch((error: Error) => ({ problems: [error.message] }))
   return problems.length === 0 ? null : `Rules and quotas were not copied: ${problems.join('; ')}`

@@ -13,7 +13,10 @@ import { type Clusters, outcomes } from '../clusters.ts'
 /** Offsets of these groups are committed by their members. Those of share groups are no positions. */
 export const GROUPS_WITH_OFFSETS = ['classic', 'consumer', 'streams']
 const AT_ONCE = 20
-const TOO_EARLY = 'its consumers started here before its offsets were copied: stop them until the group is ready'
+/** Groups that still read at the source never come to rest. */
+const LAST_PASSES = 3
+const TOO_EARLY =
+  'its consumers started here before its offsets were copied: stop them, delete its offsets here, and wait until it is ready'
 
 export interface CopiedGroups {
   /** Groups that read copied topics. Their offsets are now those of the source, as far as the records were copied, or their own. */
@@ -72,7 +75,22 @@ export async function offsetsHere(
  * Gives groups the offsets that they have at the source, but none above the end of a copy. If another call comes between, its offsets stay. `isRenewal` also
  * writes those that have not changed, so that they do not expire here.
  */
-export async function copyOffsets({ source, target, topics }: Clusters, isRenewal = false): Promise<CopiedGroups> {
+export async function copyOffsets(clusters: Clusters, isRenewal = false): Promise<CopiedGroups> {
+  return (await copyOnce(clusters, isRenewal)).groups
+}
+
+/** The same before a promotion. No later call corrects the offsets of one that has come between, so it is repeated until it finds nothing to write. */
+export async function copyLastOffsets(clusters: Clusters): Promise<CopiedGroups> {
+  for (let pass = 1; ; pass++) {
+    const { groups, hasWritten } = await copyOnce(clusters, false)
+    if (!hasWritten || pass === LAST_PASSES) return groups
+  }
+}
+
+async function copyOnce(
+  { source, target, topics }: Clusters,
+  isRenewal: boolean,
+): Promise<{ readonly groups: CopiedGroups; readonly hasWritten: boolean }> {
   const ids = (await source.admin.groups.list({ types: GROUPS_WITH_OFFSETS })).map(({ groupId }) => groupId)
   // In this order, so that a copy only replaces an offset that was read from the source before it.
   const present = await offsetsHere(target, ids)
@@ -104,7 +122,8 @@ export async function copyOffsets({ source, target, topics }: Clusters, isRenewa
       ),
     )
   const problems = new Set(failed.map(({ group }) => group))
-  return { copied: ids.filter((group, at) => (offsets[at]?.length ?? 0) > 0 && !problems.has(group)), failed }
+  const copied = ids.filter((group, at) => (offsets[at]?.length ?? 0) > 0 && !problems.has(group))
+  return { groups: { copied, failed }, hasWritten: changes.length > 0 }
 }
 
 /** Brokers do not list the groups whose coordinator is missing. Returns that as a problem, if this user may see it. */

@@ -1,11 +1,11 @@
-import { setTimeout as sleep } from 'node:timers/promises'
+import { setTimeout } from 'node:timers/promises'
 import type { Client, NewOffset } from '@millrace/client'
 import { outcomes } from '../clusters.ts'
 import { GROUPS_WITH_OFFSETS, hasHadMembers, OffsetsHere, unlistedGroups } from '../follow/groups.ts'
 import { endsOf, nameOf, ownPlace, type PartitionEnds } from './ends.ts'
 import type { MovedTopic } from './moved-topics.ts'
 import { returnRecords } from './return-records.ts'
-import { QUIET_MS, Sides } from './sides.ts'
+import { QUIET_MS, Sides, type Sleep } from './sides.ts'
 import { hasMembers } from './status.ts'
 
 /** What went back to the source. */
@@ -24,6 +24,8 @@ export interface BackOptions {
   readonly onRecords?: (records: number) => void
   /** For how long promoted topics must stay unchanged, so that a producer that still writes here is noticed. Default 3 s. */
   readonly quietMs?: number
+  /** Waits in another way than with a timer of this process. */
+  readonly sleep?: Sleep
 }
 
 const AT_ONCE = 16
@@ -35,7 +37,7 @@ const AT_ONCE = 16
 export async function moveBack(
   { source, target }: { readonly source: Client; readonly target: Client },
   topics: readonly MovedTopic[],
-  { onRecords = () => undefined, quietMs = QUIET_MS }: BackOptions = {},
+  { onRecords = () => undefined, quietMs = QUIET_MS, sleep = setTimeout }: BackOptions = {},
 ): Promise<GoneBack> {
   // Their records would get mixed at the source, and so would the offsets of their groups.
   const twins = [...Map.groupBy(topics, (topic) => topic.source).values()].filter(({ length }) => length > 1)
@@ -43,7 +45,7 @@ export async function moveBack(
     (all) => `${all.map(({ name }) => name).join(' and ')} are copies of one topic: name one of them`,
   )
   if (problems.length > 0) return { records: 0, groups: [], reading: [], problems }
-  using sides = new Sides(source, target)
+  using sides = new Sides(source, target, sleep)
   const { ends, orphans } = await endsOf(source, target, topics)
   const promoted = ends.filter(({ topic }) => topic.isPromoted)
   const quiet = promoted.length === 0 ? null : sleep(quietMs)

@@ -3,7 +3,7 @@ import type { Client } from '@millrace/client'
 import type { Clusters } from '../clusters.ts'
 import { COPIED_IDS } from '../copy/take-batches.ts'
 import { tryCopyAccess } from '../follow/access.ts'
-import { copyOffsets, unlistedGroups } from '../follow/groups.ts'
+import { copyLastOffsets, copyOffsets, unlistedGroups } from '../follow/groups.ts'
 import { copySettings } from '../follow/settings.ts'
 import { type Ends, endsOf, nameOf, ownPlace, type PartitionEnds, partitionsOf, sourcePlace } from './ends.ts'
 import { type MovedTopic, movedTopics } from './moved-topics.ts'
@@ -29,6 +29,8 @@ export interface Promotion {
   readonly groups: readonly string[]
   /** What has failed without preventing the promotion, such as the copy of rules; null if nothing has. */
   readonly note: string | null
+  /** The topics are promoted, but it has to be repeated: `note` says why. */
+  readonly isUnfinished?: true
 }
 
 const NOTHING: Promotion = { problems: [], promoted: [], groups: [], note: null }
@@ -45,8 +47,8 @@ export async function promote(source: Client, target: Client, options: PromoteOp
   return abortCopiedTransactions(target, all).then(
     () => done,
     ({ message }: Error) => {
-      const note = `If read_committed consumers stand still, run this again. The check for open transactions failed: ${message}`
-      return { ...done, note: done.note === null ? note : `${done.note} ${note}` }
+      const note = `Run this again, or read_committed consumers may stand still. Open transactions could not be ended: ${message}`
+      return { ...done, note: done.note === null ? note : `${done.note} ${note}`, isUnfinished: true }
     },
   )
 }
@@ -55,23 +57,22 @@ async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promo
   const { quietMs = QUIET_MS, sleep: wait = sleep, isDryRun = false } = options
   const { source, target, topics } = move
   const first = await endsOf(source, target, topics)
-  // Settings, rules and offsets of a wrong source must not get here.
+  // Settings and offsets of a wrong source must not get here.
   if (first.orphans.size > 0) return { ...NOTHING, problems: orphanProblems(first) }
   const names = new Map<string, string[]>()
   for (const { source: name, name: copy } of topics) names.set(name, [...(names.get(name) ?? []), copy])
   const clusters = { source, target, topics: names }
   // Producers wait, so new partitions of the source are not left to the next look of the brokers.
-  const [{ problems: refused, note }] = await Promise.all([
-    isDryRun ? tryGroups(move) : copyRest(clusters),
-    wait(quietMs),
-  ])
+  const [refused] = await Promise.all([isDryRun ? tryGroups(move) : copyRest(clusters), wait(quietMs)])
   const problems = [
     ...refused,
     ...(await obstacles(move, first, wait)),
     ...(await unlistedGroups(source, 'at the source')),
   ]
   if (problems.length > 0 || isDryRun) return { ...NOTHING, problems }
-  const { copied, failed } = await copyOffsets(clusters)
+  // Only now is it known that the brokers copy this cluster. Rules of another one would stay for ever.
+  const note = await tryCopyAccess(source, target)
+  const { copied, failed } = await copyLastOffsets(clusters)
   // Many groups take long, and a producer may have written meanwhile.
   const late = [
     ...failed.map(({ group, problem }) => `group ${group}: ${problem}`),
@@ -82,20 +83,17 @@ async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promo
   return { problems: [], promoted: topics.map(({ name }) => name), groups: copied, note }
 }
 
-type Prepared = Pick<Promotion, 'problems' | 'note'>
-
-/** Settings, partitions, rules and quotas. A topic whose settings are refused might delete what the source has kept. */
-async function copyRest(clusters: Clusters): Promise<Prepared> {
+/** Settings and partitions; returns what was refused. A topic whose settings are refused might delete what the source has kept. */
+async function copyRest(clusters: Clusters): Promise<readonly string[]> {
   const problems = await copySettings(clusters)
-  // A broker may be about to write offsets that it has read long ago. After this copy, only those that were read since the command began can be written.
-  await copyOffsets(clusters)
-  return { problems, note: await tryCopyAccess(clusters.source, clusters.target) }
+  // A broker may be about to write offsets that it has read long ago. After this renewal, only those that were read since the command began can be written.
+  await copyOffsets(clusters, true)
+  return problems
 }
 
-async function tryGroups({ source, target, topics }: Move): Promise<Prepared> {
+async function tryGroups({ source, target, topics }: Move): Promise<readonly string[]> {
   const groups = await groupProgress(source, target, topics)
-  const problems = groups.flatMap(({ group, problem }) => (problem === undefined ? [] : `group ${group}: ${problem}`))
-  return { problems, note: null }
+  return groups.flatMap(({ group, problem }) => (problem === undefined ? [] : `group ${group}: ${problem}`))
 }
 
 /** The same when the source is lost: what it had not sent is missing, and the transactions that are open in the copies are aborted. */

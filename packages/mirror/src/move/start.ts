@@ -1,7 +1,6 @@
 import type { Client, NewTopic } from '@millrace/client'
 import { firstProducerId, mirrorSourceText } from '@millrace/settings'
 import { outcomes } from '../clusters.ts'
-import { tryCopyAccess } from '../follow/access.ts'
 import { isAccepted, settingsOf } from '../follow/settings.ts'
 import { chooseTopics } from './choose-topics.ts'
 import { movedTopics, type TopicWithSettings, valuesOf } from './moved-topics.ts'
@@ -19,8 +18,6 @@ export interface Started {
   /** They are copied already, or were promoted. */
   readonly known: readonly string[]
   readonly refused: readonly { readonly topic: string; readonly problem: string }[]
-  /** Why rules and quotas could not be copied; null if they were. */
-  readonly note: string | null
 }
 
 /** More than a cluster gives in its life. */
@@ -31,7 +28,7 @@ const UNKNOWN = 'the source has no such topic, or it belongs to the cluster itse
 /** Topics in one request. */
 const AT_ONCE = 200
 
-/** Creates a copy for each topic. The brokers then begin to copy the records. It can be repeated: what is there already stays. */
+/** Creates a copy for each topic. The brokers then begin to copy records, rules and quotas. It can be repeated: what is there already stays. */
 export async function startMove(
   source: Client,
   target: Client,
@@ -53,9 +50,7 @@ export async function startMove(
     if (sources.get(topic) === mirrorSourceText(identity(one))) known.push(topic)
     else refused.push({ topic, problem: failures.get(topic) ?? TAKEN })
   }
-  // A wrong source has none of the topics, and its rules must not get here.
-  const note = created.size + known.length === 0 ? null : await tryCopyAccess(source, target)
-  return { note, created: [...created], known, refused }
+  return { created: [...created], known, refused }
 }
 
 /** Returns why copies were not created, by their names. */

@@ -46,9 +46,16 @@ export interface GroupProgress {
   /**
    * `at the source`: it has members there. `copying`: it has none, but not all its offsets are here. `ready`: it would go on here exactly where it has stopped.
    * `moved`: it has committed offsets here, or reads here. `further at the source`: it has read on there since its offsets were last copied, and they are not
-   * copied any more. `unknown`: its offsets cannot be read.
+   * copied any more. `set back at the source`: the same, but there it is behind them now. `unknown`: its offsets cannot be read.
    */
-  readonly state: 'at the source' | 'copying' | 'ready' | 'moved' | 'further at the source' | 'unknown'
+  readonly state:
+    | 'at the source'
+    | 'copying'
+    | 'ready'
+    | 'moved'
+    | 'further at the source'
+    | 'set back at the source'
+    | 'unknown'
   /** Why its state is unknown. */
   readonly problem?: string
 }
@@ -82,7 +89,7 @@ export async function groupProgress(
   })
 }
 
-const WORST_FIRST = ['further at the source', 'copying', 'moved'] as const
+const WORST_FIRST = ['set back at the source', 'further at the source', 'copying', 'moved'] as const
 
 /** The state of a group without members at the source in one partition. */
 function stateOf(there: MarkedOffset, { name, isPromoted }: MovedTopic, here: OffsetsHere): GroupProgress['state'] {
@@ -90,7 +97,8 @@ function stateOf(there: MarkedOffset, { name, isPromoted }: MovedTopic, here: Of
   const own = here.get(place)
   if (!isPromoted && here.follows(place)) return there.offset === own?.offset ? 'ready' : 'copying'
   if (there.isPending || (own?.isPending !== true && there.offset > (own?.offset ?? -1))) return 'further at the source'
-  return own !== undefined && isOwn(own) ? 'moved' : 'ready'
+  if (own !== undefined && isOwn(own)) return 'moved'
+  return here.follows(place) && there.offset < (own?.offset ?? -1) ? 'set back at the source' : 'ready'
 }
 
 /** Kafka before 2.6 lists groups without their states. */
