@@ -18,12 +18,16 @@ let server: Server
 const children: ChildProcess[] = []
 const stored = new Map<string, string>()
 const seen: string[] = []
+const tasks = { stopped: 0 }
 beforeAll(async () => {
   cluster = await createTestCluster({ nodes: 1, topics: { values: {} } })
   server = createServer((request, response) => {
     void text(request).then((value) => {
-      stored.set(request.url ?? '', value)
-      seen.push(value)
+      if (request.url === '/stopped') tasks.stopped++
+      else {
+        stored.set(request.url ?? '', value)
+        seen.push(value)
+      }
       response.end()
     })
   })
@@ -63,6 +67,7 @@ it('does not replace the values that the next task has stored', async () => {
   await expect.poll(() => seen, { interval: 500 }).toEqual(['1', '2', '3'])
   frozen.child.kill('SIGCONT')
   await expect.poll(() => metricsOf(frozen)).toContain('millrace_connect_tasks 0')
+  await expect.poll(() => tasks.stopped).toBeGreaterThan(0)
   await expect
     .poll(() => second.assignments.generation)
     .toBeGreaterThan(second.statuses.task('last', 0)?.generation ?? 0)
@@ -75,22 +80,23 @@ it('writes no older records after those of the next task', async () => {
   const properties = { 'group.id': 'counting', 'session.timeout.ms': '10000', 'plugin.path': fileOf('counting') }
   const frozen = await startProcess(properties)
   expect((await ask(frozen, 'PUT', '/connectors/counting/config', { 'connector.class': 'counting' })).status).toBe(201)
-  const values = async (): Promise<readonly number[]> =>
-    (await cluster.records('counted', { value: asText })).map(({ value }) => Number(value))
-  await expect.poll(async () => (await values()).length).toBeGreaterThan(100)
+  const writers = async (): Promise<readonly number[]> =>
+    (await cluster.records('counted', { key: asText })).map(({ key }) => Number(key))
+  await expect.poll(async () => (await writers()).length).toBeGreaterThan(100)
   // Records are always on their way.
   cluster.slow(1, { diskMs: 300 })
-  await cluster.records('counted', { count: 500 })
+  await cluster.records('counted', { count: (await writers()).length + 400, timeoutMs: 200_000 })
   frozen.child.kill('SIGUSR2')
   cluster.slow(1, 0)
   await using second = await startTestWorker(cluster, { connectors: [counting], properties })
   await expect.poll(() => second.assignments.tasks.length).toBe(1)
-  const before = (await values()).length
-  await expect.poll(async () => (await values()).length, { interval: 500 }).toBeGreaterThan(before + 1_000)
+  const before = (await writers()).length
+  await expect.poll(async () => (await writers()).length, { interval: 500 }).toBeGreaterThan(before + 1_000)
+  const { generation } = second.assignments
   frozen.child.kill('SIGCONT')
   await expect.poll(() => metricsOf(frozen)).toContain('millrace_connect_tasks 0')
-  const all = await values()
-  // Only the next task began again, at the last offset.
-  const returns = all.filter((value, at) => value <= (all[at - 1] ?? 0))
-  expect(returns.length).toBeLessThanOrEqual(1)
+  await expect.poll(() => second.assignments.generation).toBeGreaterThan(generation)
+  const all = await writers()
+  expect(new Set(all)).toEqual(new Set([frozen.child.pid, process.pid]))
+  expect(all.lastIndexOf(frozen.child.pid ?? 0)).toBeLessThan(all.indexOf(process.pid))
 })

@@ -143,7 +143,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
 
   /**
    * Null as long as this member certainly has its partitions. When the process has stood still for long, for example in a suspended machine, a promise that resolves
-   * when the coordinator has answered again. Partitions that were lost are told to `onRebalance` before. No records are handed out meanwhile; a program that keeps
+   * when the coordinator has answered again, or the consumer is closed. Partitions that may be lost are told to `onRebalance` before. No records are handed out meanwhile; a program that keeps
    * records and writes them later should wait, too.
    */
   get doubt(): Promise<void> | null {

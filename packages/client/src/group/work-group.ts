@@ -119,22 +119,29 @@ export class WorkGroup implements AsyncDisposable {
   }
 
   /**
-   * Returns a function that is true until this member drops its parts. It reads the clock, so it also knows that right after a standstill of the process. Call
-   * `lease` when a part begins, and the function before each write, or give it to a producer as `mayWrite`.
+   * Returns a function that is true until this member drops its parts or is closed. It reads the clock, so it also knows that right after a standstill of the process. Call
+   * `lease` when a part begins, and the function before each write, or give it to a producer as `mayWrite`. It stays true when a part ends with `stop`, which has to close
+   * that producer.
    */
   lease(): () => boolean {
-    const isHeld = this.reconciler.lease()
+    const isSame = this.reconciler.lease()
+    const isHeld = (): boolean => isSame() && !this.closing.signal.aborted
     return () => {
       if (isHeld()) this.watch.checkSession()
       return isHeld()
     }
   }
 
-  /** Commits offsets as this member. Rejects with `KafkaError` when the group does not know it any more. */
+  /** Commits offsets as this member. Rejects with `KafkaError` when the group does not know it any more, or it drops its parts meanwhile. */
   async commitOffsets(offsets: readonly NewOffset[]): Promise<void> {
     const { group } = this.options
     const named = offsets.map((offset) => ({ ...offset, topicId: ZERO_UUID }))
-    const refused = await this.offsets.commit(named, () => ({ ...this.member.identity, instanceId: null }))
+    const isHeld = this.lease()
+    const refused = await this.offsets.commit(named, () => {
+      // When the member has joined again, the group would take the offsets for those of its new parts.
+      if (!isHeld()) throw new KafkaError(ErrorCode.UNKNOWN_MEMBER_ID, `commit of group ${group}`)
+      return { ...this.member.identity, instanceId: null }
+    })
     for (const [partition, code] of refused) throw new KafkaError(code, `offset of group ${group} for ${partition}`)
   }
 

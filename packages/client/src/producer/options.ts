@@ -50,7 +50,7 @@ export interface ProducerOptions<K = Data, V = Data> extends SendingOptions, Rec
   readonly partitioner?: Partitioner<K, V>
   /** Called with the result of each record that was passed to `write`. */
   readonly onDelivery?: (report: DeliveryReport<K, V>) => void
-  /** Is asked right before each request with records, also before a retry. If it returns false the producer closes at once, and its records fail with `ClosedError`. */
+  /** Is asked right before each request with records, also before a retry. If it returns false or throws, the producer closes at once, and its records fail with `ClosedError`. */
   readonly mayWrite?: () => boolean
 }
 

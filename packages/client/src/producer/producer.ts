@@ -94,7 +94,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
       released: () => this.intake.admit(),
       transactional,
       signal,
-      sending: () => void (mayWrite() || this.forbid()),
+      sending: () => this.askToWrite(mayWrite),
     })
     const chooser = new PartitionChooser(cluster.world, partitioner, (topic, partition) =>
       sender.hasOpenBatch(topic, partition),
@@ -268,8 +268,15 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     this.whenClosed()
   }
 
-  private forbid(): never {
-    const problem = 'the producer was closed, because its mayWrite returned false'
+  /** Closes the producer and throws, unless it may write. */
+  private askToWrite(mayWrite: () => boolean): void {
+    let answer = 'returned false'
+    try {
+      if (mayWrite()) return
+    } catch (error) {
+      answer = `threw ${String(error)}`
+    }
+    const problem = `the producer was closed, because its mayWrite ${answer}`
     this.abandon(problem)
     this.closed ??= this.shut()
     throw new ClosedError(problem)

@@ -131,6 +131,23 @@ describe('a member of a work group', () => {
     expect([before(), group.lease()()]).toEqual([false, true])
   })
 
+  it('has no lease when it has left', async () => {
+    const isHeld = group.lease()
+    await group.close()
+    expect(isHeld()).toBe(false)
+  })
+
+  it('does not repeat a commit for parts that it has lost meanwhile', async () => {
+    cluster.script(OffsetCommitApi, () => {
+      pass(SESSION_MS)
+      return 'close'
+    })
+    await expect(group.commitOffsets([{ topic: 'a', partition: 0, offset: 1 }])).rejects.toMatchObject({
+      code: ErrorCode.UNKNOWN_MEMBER_ID,
+    })
+    expect(cluster.count(OffsetCommitApi)).toBe(1)
+  })
+
   it('closes soon while the coordinator loads', async () => {
     cluster.forgetScripts()
     const loading = { throttleTimeMs: 0, errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, members: [] }

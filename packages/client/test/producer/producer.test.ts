@@ -369,6 +369,15 @@ describe('flush and close', () => {
     expect(log?.batches).toHaveLength(1)
   })
 
+  it('closes when mayWrite throws', async () => {
+    await using cluster = await FakeCluster.start()
+    cluster.topic(TOPIC)
+    const producer = cluster.client().producer({ mayWrite: () => Boolean(JSON.parse('')) })
+    const failure = { name: 'ClosedError', message: expect.stringContaining('mayWrite threw SyntaxError') }
+    await expect(producer.send({ topic: TOPIC, value: 'one' })).rejects.toMatchObject(failure)
+    expect(cluster.count(ProduceApi)).toBe(0)
+  })
+
   it('asks mayWrite again before it repeats a request', async () => {
     await using cluster = await FakeCluster.start()
     cluster.topic(TOPIC)

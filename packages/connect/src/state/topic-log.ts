@@ -63,9 +63,9 @@ export class TopicLog {
   }
 
   /** Resolves when the records are written to all in-sync replicas, and applied here. */
-  async write(records: readonly NewRecord[]): Promise<void> {
+  async write(records: readonly NewRecord[], producer = this.parts.producer): Promise<void> {
     const { topic } = this
-    const sent = await this.parts.producer.sendAll(records.map((record) => ({ topic, ...record })))
+    const sent = await producer.sendAll(records.map((record) => ({ topic, ...record })))
     await Promise.all(sent.map(({ partition, offset }) => this.reached(partition, offset + 1)))
   }
 

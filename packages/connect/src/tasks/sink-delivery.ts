@@ -98,11 +98,16 @@ export class SinkDelivery<Config> {
 
   /** The task gives these partitions up. The result is that of `flush`. */
   close(sources: readonly TopicPartition[], how: SinkClosing): Promise<readonly SinkOffset[]> {
+    return this.after(() => this.giveUp(sources, how))
+  }
+
+  /** The same when the group asks for them. They can be lost before the task has its turn, which `isLost` tells when there is no doubt. */
+  revoke(sources: readonly TopicPartition[], isLost: () => boolean): Promise<readonly SinkOffset[]> {
     return this.after(async () => {
-      const offsets = this.stored(this.isStuck ? [] : await this.closed(sources, how))
-      for (const source of sources)
-        if (this.partitions.get(placeKey(source))?.source === source) this.partitions.delete(placeKey(source))
-      return offsets
+      await this.rules.doubt()
+      const isLate = isLost()
+      const offsets = await this.giveUp(sources, { isLate })
+      return isLate ? [] : offsets
     })
   }
 
@@ -123,6 +128,13 @@ export class SinkDelivery<Config> {
 
   private begin(source: TopicPartition): void {
     this.partitions.set(placeKey(source), { source, given: 0, next: 0, stored: 0, committed: 0 })
+  }
+
+  private async giveUp(sources: readonly TopicPartition[], how: SinkClosing): Promise<readonly SinkOffset[]> {
+    const offsets = this.stored(this.isStuck ? [] : await this.closed(sources, how))
+    for (const source of sources)
+      if (this.partitions.get(placeKey(source))?.source === source) this.partitions.delete(placeKey(source))
+    return offsets
   }
 
   private async closed(sources: readonly TopicPartition[], how: SinkClosing): Promise<readonly SinkOffset[]> {

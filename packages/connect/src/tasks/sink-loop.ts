@@ -52,6 +52,8 @@ export class SinkLoop<Config> {
   private inbox: SinkItem[] = []
   private inboxBytes = 0
   private isFull = false
+  /** How often the group has taken all partitions away. */
+  private exclusions = 0
   private wake: (() => void) | null = null
   private commitRequest = new AbortController()
   private failure: { readonly error: unknown } | null = null
@@ -153,10 +155,12 @@ export class SinkLoop<Config> {
   private async revoke(partitions: readonly TopicPartition[]): Promise<void> {
     await this.consumer.doubt
     const lost = this.forget(partitions)
-    if (lost.length > 0) await this.commit(() => this.delivery.close(lost, { isLate: false }))
+    const { exclusions } = this
+    if (lost.length > 0) await this.commit(() => this.delivery.revoke(lost, () => this.exclusions > exclusions))
   }
 
   private rebalanced({ assigned, revoked, reason }: RebalanceEvent): void {
+    if (reason === 'fenced') this.exclusions++
     // Another task may have these partitions already, so that nothing can be committed.
     const lost = reason === 'fenced' ? this.forget(revoked) : []
     if (lost.length > 0) this.delivery.close(lost, { isLate: true }).catch((error: unknown) => this.fail(error))

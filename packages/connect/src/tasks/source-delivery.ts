@@ -13,6 +13,8 @@ import { type Delivery, isRecord, type SourceItem } from './source-loop.ts'
 export interface DeliveryParts {
   readonly connector: string
   readonly producer: Producer
+  /** For offsets outside of transactions. */
+  readonly offsetProducer: Producer
   readonly conversion: SourceConversion
   readonly errors: ErrorHandling
   readonly offsets: OffsetStore
@@ -158,14 +160,14 @@ export class AtLeastOnceDelivery implements Delivery {
   }
 
   private async commitWritten(): Promise<void> {
-    const { offsets, connector, committed, mayWrite } = this.parts
+    const { offsets, connector, committed, mayWrite, offsetProducer } = this.parts
     const open = this.sent.findIndex(({ isWritten }) => !isWritten)
     const written = this.sent.slice(0, open < 0 ? undefined : open)
     // A task that has lost its source must not change its offsets.
     if (written.length === 0 || !mayWrite()) return
     const positions = new Positions()
     for (const part of written) positions.addAll(part.positions.all)
-    await offsets.topic.write(offsets.recordsOf(connector, positions.all))
+    await offsets.topic.write(offsets.recordsOf(connector, positions.all), offsetProducer)
     this.sent.splice(0, written.length)
     await committed(positions.present)
   }

@@ -91,7 +91,8 @@ export class Planner {
         return await this.parts.statuses.delete(name)
       }
       if (stored.target === 'STOPPED') {
-        if (stored.tasks.length > 0) await this.parts.configs.putTasks(name, [])
+        if (stored.tasks.length > 0 && (await this.isCurrent(stored, signal)))
+          await this.parts.configs.putTasks(name, [])
       } else await this.divide(stored, signal)
       plan.failures = 0
       await this.report(name, { state: stored.target === 'STARTED' ? 'RUNNING' : stored.target })
@@ -104,7 +105,8 @@ export class Planner {
     }
   }
 
-  private async divide({ name, config: given, tasks }: StoredConnector, signal: AbortSignal): Promise<void> {
+  private async divide(stored: StoredConnector, signal: AbortSignal): Promise<void> {
+    const { name, config: given, tasks } = stored
     const properties = await this.parts.providers.resolve(given)
     const connector = await this.connectorOf(properties)
     const own = await tasksOf(connector, properties, signal)
@@ -113,15 +115,22 @@ export class Planner {
       ...one,
       'task.class': classOf(connector).replace(/(Connector)?$/, 'Task'),
     }))
-    // The connector may have changed meanwhile; or this worker stood still, and another one leads.
-    await this.parts.configs.topic.readToEnd()
-    const isOutdated = signal.aborted || this.parts.configs.get(name)?.config !== given
-    if (isOutdated || JSON.stringify(configs) === JSON.stringify(tasks)) return
-    if (tasks.length > configs.length) await this.fenceTasks(connector, name, tasks.length)
+    if (!(await this.isCurrent(stored, signal)) || JSON.stringify(configs) === JSON.stringify(tasks)) return
+    if (tasks.length > configs.length) {
+      await this.fenceTasks(connector, stored, signal)
+      if (!(await this.isCurrent(stored, signal))) return
+    }
     await this.parts.configs.putTasks(name, configs)
     const keys = keysWithoutEffect(connector, given)
     if (keys.length > 0)
       this.parts.log.warn({ connector: name, keys }, 'some settings of the connector have no effect and are ignored')
+  }
+
+  /** The connector may have changed meanwhile, so that another plan follows; or this worker stood still, and another one leads. */
+  private async isCurrent({ name, config, target }: StoredConnector, signal: AbortSignal): Promise<boolean> {
+    await this.parts.configs.topic.readToEnd()
+    const now = this.parts.configs.get(name)
+    return !signal.aborted && now?.config === config && now.target === target
   }
 
   private async connectorOf(properties: Properties): Promise<Connector> {
@@ -132,12 +141,18 @@ export class Planner {
   }
 
   /** When there are fewer tasks than before, a lost worker may still run one that has no successor. None of them can write any more after this. */
-  private async fenceTasks(connector: Connector, name: string, count: number): Promise<void> {
+  private async fenceTasks(
+    connector: Connector,
+    { name, tasks: { length: count } }: StoredConnector,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { clients, config, configs, everyoneHasSeen } = this.parts
     if (connector.kind !== 'source' || config['exactly.once.source.support'] !== 'enabled') return
     await configs.putTasks(name, [])
     await everyoneHasSeen((configs.get(name)?.committedAt ?? 0) + 1)
     for (let task = 0; task < count; task++) {
+      // Another leader may have started tasks with these ids.
+      signal.throwIfAborted()
       await using producer = clients.producer.producer({ transactionalId: `${config['group.id']}-${name}-${task}` })
       await producer.transaction(() => undefined)
     }

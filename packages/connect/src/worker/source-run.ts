@@ -37,21 +37,28 @@ export class SourceRun<Keys extends ConfigKeys> {
   }
 
   async run(connector: SourceConnector<Keys>): Promise<void> {
-    const { config, offsets } = this.resources
+    const { client, config, offsets } = this.resources
+    const { ending, mayWrite } = this.parts
+    // A task that was lost while it was loaded must not fence the next one.
+    if (!mayWrite()) return
     const isExact = this.writesExactlyOnce(connector)
     const options = producerOptions(config.properties, this.context.properties)
     const { transactionTimeoutMs = TRANSACTION_TIMEOUT_MS } = options
     const producer = this.producer(options, isExact ? transactionTimeoutMs : null)
+    // As the user of the worker: that of the connectors needs no right to write offsets.
+    const offsetProducer = client.producer({ lingerMs: 0, mayWrite })
+    const close = (timeoutMs: number): Promise<unknown> =>
+      Promise.all([producer, offsetProducer].map((one) => one.close({ timeoutMs })))
     const task = connector.createTask()
-    const { signal } = this.parts.ending
-    // A task that is lost does not wait for its records.
-    const lost = (): void => void (this.parts.mayWrite() || producer.close({ timeoutMs: 0 }))
+    const { signal } = ending
+    // A task that is lost does not wait for its records. The question can drop tasks, so it must not come in the midst of a restart.
+    const lost = (): void => queueMicrotask(() => void (mayWrite() || close(0)))
     signal.addEventListener('abort', lost, { once: true })
     try {
       // Fences the producer of an older task, and ends its open transaction, before the offsets are read.
       if (isExact) await producer.transaction(() => undefined)
       await offsets.readToEnd()
-      const parts = this.deliveryParts(producer, task)
+      const parts = { ...this.deliveryParts(task), producer, offsetProducer }
       const { 'transaction.boundary': boundary, 'transaction.boundary.interval.ms': intervalMs } = this.settings
       const wantedMs = intervalMs ?? config['offset.flush.interval.ms']
       // The cluster aborts transactions that are open for longer than their timeout.
@@ -60,9 +67,9 @@ export class SourceRun<Keys extends ConfigKeys> {
       const graceMs = config['task.shutdown.graceful.timeout.ms']
       await runSourceTask({ task, context: this.sourceContext(), delivery, graceMs, started: this.parts.started })
     } finally {
-      this.parts.ending.abort()
+      ending.abort()
       signal.removeEventListener('abort', lost)
-      await producer.close({ timeoutMs: config['offset.flush.timeout.ms'] })
+      await close(config['offset.flush.timeout.ms'])
     }
     if (this.failure !== null) throw this.failure.error
   }
@@ -97,7 +104,7 @@ export class SourceRun<Keys extends ConfigKeys> {
     return Object.assign(Object.create(this.context) as TaskContext<ConfigOf<Keys>>, { offset, offsets: all })
   }
 
-  private deliveryParts(producer: Producer, task: SourceTask<ConfigOf<Keys>>): DeliveryParts {
+  private deliveryParts(task: SourceTask<ConfigOf<Keys>>): Omit<DeliveryParts, 'producer' | 'offsetProducer'> {
     const { connector, ending, counts, log, usedTopic, mayWrite } = this.parts
     const { signal } = ending
     const { config, clients, offsets, budget } = this.resources
@@ -113,7 +120,6 @@ export class SourceRun<Keys extends ConfigKeys> {
     })
     return {
       connector,
-      producer,
       offsets,
       budget,
       errors: conversion.errors,

@@ -1,4 +1,5 @@
 import type { Logger } from '@millrace/base'
+import type { Client } from '@millrace/client'
 import type { Properties, TaskContext } from '../connector.ts'
 import type { Plugins } from '../plugins.ts'
 import type { ConfigProviders } from '../settings/config-providers.ts'
@@ -11,6 +12,8 @@ import type { ConnectorClients } from './connections.ts'
 
 /** What all tasks of a worker share. */
 export interface TaskResources {
+  /** Of the worker itself. */
+  readonly client: Client
   readonly clients: ConnectorClients
   readonly config: WorkerConfig
   readonly plugins: Plugins

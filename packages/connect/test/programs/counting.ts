@@ -1,12 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { SourceConnector, SourceContext } from '../../src/connector.ts'
 
-/** Afterwards the process reads answers and sends records before its next timers tell it how late it is. */
-function standStillInTimer(): void {
-  setTimeout(() => process.kill(process.pid, 'SIGSTOP'), 1)
-}
+// It stands still in a timer: afterwards the process reads answers and sends records before its next timers tell it how late it is.
+process.on('SIGUSR2', () => setTimeout(() => process.kill(process.pid, 'SIGSTOP'), 1))
 
-/** Counts for ever, and goes on after its last offset. With SIGUSR2 its process stands still. */
+/** Counts for ever, and goes on after its last offset. The key is the id of its process. */
 export const counting: SourceConnector = {
   kind: 'source',
   name: 'counting',
@@ -16,16 +14,13 @@ export const counting: SourceConnector = {
     let next = 1
     return {
       async start(context: SourceContext<object>) {
-        process.once('SIGUSR2', standStillInTimer)
         next = Number((await context.offset({}))?.['id'] ?? 0) + 1
-      },
-      async stop() {
-        process.off('SIGUSR2', standStillInTimer)
       },
       async poll() {
         const id = next++
         const value = { schema: null, value: String(id) }
-        return sleep(2, [{ topic: 'counted', value, sourcePartition: {}, sourceOffset: { id } }])
+        const key = { schema: null, value: String(process.pid) }
+        return sleep(2, [{ topic: 'counted', key, value, sourcePartition: {}, sourceOffset: { id } }])
       },
     }
   },

@@ -24,6 +24,7 @@ export const lastValues: SinkConnector<typeof config> = {
       put: async (records) => void kept.push(...records),
       flush: () => (kept.length < 3 ? [] : store()),
       close: (_, { isLate }) => (isLate ? [] : store()),
+      stop: async () => void (await fetch(`${own.url}/stopped`)),
     }
   },
 }

@@ -58,12 +58,14 @@ const DELIVERY_MS = 30_000
 
 export class AtLeastOnce implements Outputs {
   private readonly group: WorkGroup
+  private readonly mayWrite: () => boolean
   private readonly producer: Producer
 
   constructor(client: Client, group: WorkGroup) {
     this.group = group
+    this.mayWrite = group.lease()
     // Nothing fences this producer. Its results and changes would replace the newer ones of the next worker.
-    this.producer = client.producer({ lingerMs: 0, deliveryTimeoutMs: DELIVERY_MS, mayWrite: group.lease() })
+    this.producer = client.producer({ lingerMs: 0, deliveryTimeoutMs: DELIVERY_MS, mayWrite: this.mayWrite })
   }
 
   async begin(): Promise<void> {
@@ -76,6 +78,7 @@ export class AtLeastOnce implements Outputs {
     for (const group of [records, ...changes]) if (group.length > 0) sent.push(...(await this.producer.sendAll(group)))
     for (let tries = 1; ; tries++)
       try {
+        if (!this.mayWrite()) throw new KafkaError(ErrorCode.UNKNOWN_MEMBER_ID, 'commit of a task that was lost')
         await this.group.commitOffsets(offsets)
         return sent
       } catch (error) {

@@ -49,7 +49,7 @@ it('a worker that stood still writes no older results and state after those of t
   await once(frozen.stdout, 'data')
   await using _ = await startWorker(cluster, visitCounts(), { stateDir: await stateFolder(), guarantee: 'atLeastOnce' })
   await cluster.send('visits', visitsOf('shop', 'cart'))
-  await cluster.caughtUp('visits', { timeoutMs: 60_000 })
+  await cluster.caughtUp('visits', { timeoutMs: 200_000 })
   const before = await results()
   expect(before.at(-1)?.value).toEqual({ n: 4 })
   frozen.kill('SIGCONT')

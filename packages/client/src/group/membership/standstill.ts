@@ -22,10 +22,13 @@ export class Standstill {
   private seenMs: number
   private current: Doubt | null = null
   private readonly looking: ClientTimer
+  private readonly unanswered: () => void
+  private isClosed = false
 
-  /** Uses the wall clock, because others stop while the machine is suspended. */
-  constructor(signal: AbortSignal, world: Pick<ClientWorld, 'wallMs' | 'every'>) {
+  /** Uses the wall clock, because others stop while the machine is suspended. `unanswered` is called if the signal is aborted in doubt, before that ends. */
+  constructor(signal: AbortSignal, world: Pick<ClientWorld, 'wallMs' | 'every'>, unanswered: () => void) {
     this.world = world
+    this.unanswered = unanswered
     this.seenMs = world.wallMs()
     this.looking = world.every(LOOK_MS, () => this.look()).unref()
     if (signal.aborted) this.close()
@@ -42,9 +45,10 @@ export class Standstill {
   /** Returns the present time, for `confirmed`. */
   look(): number {
     const nowMs = this.world.wallMs()
-    if (nowMs - this.seenMs > LONG_MS && this.current === null) {
+    if (nowMs - this.seenMs > LONG_MS && !this.isClosed) {
       const { promise, resolve } = Promise.withResolvers<void>()
-      this.current = { sinceMs: nowMs, over: promise, end: resolve }
+      // An answer to a request from before this standstill tells nothing, also if there was doubt already.
+      this.current = { over: promise, end: resolve, ...this.current, sinceMs: nowMs }
     }
     this.seenMs = nowMs
     return nowMs
@@ -56,7 +60,9 @@ export class Standstill {
   }
 
   private close(): void {
+    this.isClosed = true
     this.looking.cancel()
+    if (this.current !== null) this.unanswered()
     this.end()
   }
 

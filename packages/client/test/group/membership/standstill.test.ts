@@ -5,7 +5,11 @@ import { PROCESS } from '../../../src/process-world.ts'
 function standstill() {
   const clock = { nowMs: 0 }
   const closing = new AbortController()
-  return { process: new Standstill(closing.signal, { ...PROCESS, wallMs: () => clock.nowMs }), clock, closing }
+  return {
+    process: new Standstill(closing.signal, { ...PROCESS, wallMs: () => clock.nowMs }, () => undefined),
+    clock,
+    closing,
+  }
 }
 
 describe('a process that stood still', () => {
@@ -22,6 +26,16 @@ describe('a process that stood still', () => {
     expect(process.doubt).toBeNull()
   })
 
+  test('is not trusted for an answer from before a second standstill', () => {
+    const { process, clock } = standstill()
+    clock.nowMs += 4_000
+    const sentMs = process.look()
+    clock.nowMs += 60_000
+    process.look()
+    process.confirmed(sentMs)
+    expect(process.doubt).not.toBeNull()
+  })
+
   test('is trusted after a short pause', () => {
     const { process, clock } = standstill()
     clock.nowMs += 2_000
@@ -34,5 +48,7 @@ describe('a process that stood still', () => {
     const { doubt } = process
     closing.abort()
     await expect(doubt).resolves.toBeUndefined()
+    clock.nowMs += 10_000
+    expect(process.doubt).toBeNull()
   })
 })

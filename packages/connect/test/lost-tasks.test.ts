@@ -1,0 +1,131 @@
+// What a worker had begun when it lost its tasks or the lead. Here only the wall clock stands still: `standstill.test.ts` stops whole processes.
+import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises'
+import { createTestCluster } from '@millrace/testing'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import type { SinkClosing, SinkContext, SourceConnector } from '../src/connector.ts'
+import { NOTHING } from '../src/record.ts'
+import { SinkDelivery } from '../src/tasks/sink-delivery.ts'
+import type { SourceItem } from '../src/tasks/source-loop.ts'
+import { Planner, type PlannerParts } from '../src/worker/planner.ts'
+import { LOG } from './logs.ts'
+import { create, startTestWorker } from './workers.ts'
+
+/** For longer than the session of a worker. */
+function standStill(): void {
+  const now = Date.now.bind(Date)
+  const clock = vi.spyOn(Date, 'now').mockImplementation(() => now() + 120_000)
+  onTestFinished(() => clock.mockRestore())
+}
+
+/** Its tasks write what the test puts into the list. */
+function listSource(items: SourceItem[] = []): SourceConnector {
+  const poll = async (): Promise<SourceItem[]> => sleep(10).then(() => items.splice(0))
+  return { kind: 'source', name: 'list', version: '1', config: {}, createTask: () => ({ poll }) }
+}
+
+it('a restart right after a standstill leaves no task behind', async () => {
+  await using cluster = await createTestCluster()
+  await using worker = await startTestWorker(cluster, { connectors: [listSource()] })
+  await create(worker, 'list', { 'connector.class': 'list' })
+  const lost = worker.assignments.runner('list', 0)
+  standStill()
+  lost?.restart()
+  await expect
+    .poll(() => worker.assignments.tasks.some(({ runner }) => runner !== lost && runner.state === 'RUNNING'))
+    .toBe(true)
+  expect(lost).toMatchObject({ state: 'UNASSIGNED', failures: 0 })
+})
+
+it('a source that has lost its task does not write the offsets that it could not write before', async () => {
+  await using cluster = await createTestCluster({ nodes: 3 })
+  const { admin } = cluster.client
+  await admin.createTopic({ name: 'values', assignments: [[1]] })
+  await admin.createTopic({ name: 'connect-offsets', assignments: [[3]], configs: { 'cleanup.policy': 'compact' } })
+  const items: SourceItem[] = []
+  const properties = { 'config.storage.replication.factor': '3', 'status.storage.replication.factor': '3' }
+  await using worker = await startTestWorker(cluster, { connectors: [listSource(items)], properties })
+  await create(worker, 'list', { 'connector.class': 'list' })
+  const lost = worker.assignments.runner('list', 0)
+  const writes = vi.spyOn(worker.offsets.topic, 'write')
+  await cluster.stop(3)
+  items.push({ topic: 'values', value: NOTHING, sourcePartition: {}, sourceOffset: { id: 1 } })
+  await expect.poll(() => writes.mock.calls.length).toBeGreaterThan(0)
+  standStill()
+  await expect.poll(() => worker.assignments.runner('list', 0) === lost).toBe(false)
+  await cluster.start(3)
+  await expect.poll(() => lost?.state).toBe('UNASSIGNED')
+  expect(await cluster.records('connect-offsets')).toEqual([])
+})
+
+it('a sink that gives partitions up is told if they were lost while it still stored other records', async () => {
+  const source = { topic: 'any', partition: 0 }
+  const [stored, answered] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  const group = { doubt: null as Promise<void> | null, isLost: false }
+  const closings: SinkClosing[] = []
+  const task = {
+    put: async () => undefined,
+    flush: () => stored.promise.then(() => []),
+    close: (_: unknown, how: SinkClosing) => {
+      closings.push(how)
+      return [{ ...source, offset: 7 }]
+    },
+  }
+  const context = { signal: new AbortController().signal, log: LOG } as SinkContext<object>
+  const delivery = new SinkDelivery(task, context, { graceMs: 5_000, doubt: () => group.doubt })
+  await delivery.open(source)
+  const flushed = delivery.flush()
+  await turn()
+  const revoked = delivery.revoke([source], () => group.isLost)
+  group.doubt = answered.promise
+  stored.resolve()
+  await flushed
+  await turn()
+  expect(closings).toEqual([])
+  Object.assign(group, { doubt: null, isLost: true })
+  answered.resolve()
+  expect(await revoked).toEqual([])
+  expect(closings).toEqual([{ isLate: true }])
+})
+
+it.each(['STARTED', 'STOPPED'])(
+  'a worker that has lost the lead changes no tasks of a connector that is %s',
+  async (target) => {
+    const stored = {
+      name: 'list',
+      config: { name: 'list', 'connector.class': 'list' },
+      tasks: [{}, {}],
+      target,
+      committedAt: 1,
+    }
+    const late: string[] = []
+    const lead = { isLost: false, reads: 0 }
+    const lose = async (): Promise<void> => {
+      planner.lead(false)
+      lead.isLost = true
+    }
+    const write = (what: string) => async (): Promise<void> => void (lead.isLost && late.push(what))
+    const producer = { transaction: write('fencing'), [Symbol.asyncDispose]: async () => undefined }
+    const planner: Planner = new Planner({
+      clients: { producer: { producer: () => producer } },
+      config: { 'exactly.once.source.support': 'enabled' },
+      configs: {
+        names: ['list'],
+        get: () => stored,
+        putTasks: write('tasks'),
+        putFencing: write('count'),
+        // The answer to the second one comes after a standstill.
+        topic: { readToEnd: async () => (target === 'STOPPED' && ++lead.reads === 2 ? lose() : undefined) },
+      },
+      statuses: { connector: () => null, putConnector: async () => undefined },
+      plugins: { find: async () => listSource() },
+      providers: { resolve: async (given: object) => given },
+      secrets: { hideInStatus: (status: object) => status },
+      log: LOG,
+      reporter: () => ({}),
+      everyoneHasSeen: lose,
+    } as unknown as PlannerParts)
+    planner.lead(true)
+    await turn()
+    expect({ isLost: lead.isLost, late }).toEqual({ isLost: true, late: [] })
+  },
+)
