@@ -8,7 +8,7 @@ import { SinkDelivery } from '../src/tasks/sink-delivery.ts'
 import type { SourceItem } from '../src/tasks/source-loop.ts'
 import { Planner, type PlannerParts } from '../src/worker/planner.ts'
 import { LOG } from './logs.ts'
-import { create, startTestWorker } from './workers.ts'
+import { ask, create, startTestWorker } from './workers.ts'
 
 /** For longer than the session of a worker. */
 function standStill(): void {
@@ -51,10 +51,28 @@ it('a source that has lost its task does not write the offsets that it could not
   items.push({ topic: 'values', value: NOTHING, sourcePartition: {}, sourceOffset: { id: 1 } })
   await expect.poll(() => writes.mock.calls.length).toBeGreaterThan(0)
   standStill()
+  // So that the task asks for its lease before a heartbeat is answered.
+  lost?.restart()
   await expect.poll(() => worker.assignments.runner('list', 0) === lost).toBe(false)
   await cluster.start(3)
   await expect.poll(() => lost?.state).toBe('UNASSIGNED')
   expect(await cluster.records('connect-offsets')).toEqual([])
+})
+
+it('a worker that stops waits for a task that is being paused, which commits its last offset', async () => {
+  await using cluster = await createTestCluster({ topics: { values: {} } })
+  const polling = Promise.withResolvers<SourceItem[]>()
+  const source: SourceConnector = { ...listSource(), createTask: () => ({ poll: () => polling.promise }) }
+  const properties = { 'task.shutdown.graceful.timeout.ms': '200000', 'offset.flush.timeout.ms': '200000' }
+  await using worker = await startTestWorker(cluster, { connectors: [source], properties })
+  await create(worker, 'list', { 'connector.class': 'list' })
+  await ask(worker, 'PUT', '/connectors/list/pause')
+  await worker.assignments.refresh()
+  const stopped = worker.stop()
+  await Promise.race([stopped, sleep(1_000)])
+  polling.resolve([{ topic: 'values', value: NOTHING, sourcePartition: {}, sourceOffset: { id: 1 } }])
+  await stopped
+  expect(await cluster.records('connect-offsets')).toHaveLength(1)
 })
 
 it('a sink that gives partitions up is told if they were lost while it still stored other records', async () => {
@@ -97,22 +115,21 @@ it.each(['STARTED', 'STOPPED'])(
       target,
       committedAt: 1,
     }
-    const late: string[] = []
+    const late: object[] = []
     const lead = { isLost: false, reads: 0 }
     const lose = async (): Promise<void> => {
       planner.lead(false)
       lead.isLost = true
     }
-    const write = (what: string) => async (): Promise<void> => void (lead.isLost && late.push(what))
-    const producer = { transaction: write('fencing'), [Symbol.asyncDispose]: async () => undefined }
+    const producer = { transaction: async () => undefined, [Symbol.asyncDispose]: async () => undefined }
     const planner: Planner = new Planner({
       clients: { producer: { producer: () => producer } },
       config: { 'exactly.once.source.support': 'enabled' },
       configs: {
         names: ['list'],
         get: () => stored,
-        putTasks: write('tasks'),
-        putFencing: write('count'),
+        putTasks: async (_: string, tasks: object) => void (lead.isLost && late.push(tasks)),
+        putFencing: async () => undefined,
         // The answer to the second one comes after a standstill.
         topic: { readToEnd: async () => (target === 'STOPPED' && ++lead.reads === 2 ? lose() : undefined) },
       },

@@ -346,6 +346,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     if (this.rules.commit === 'handled') await this.commits.commit(this.partitions.all, late).catch(() => undefined)
     await this.reading.revoked(this.partitions.all)
     await this.commits.ended()
+    if (!late.aborted) this.member.handedOver()
     this.leaving.abort()
     // A JoinGroup that waits for the other members is broken off.
     this.joins.close()

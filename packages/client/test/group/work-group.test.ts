@@ -139,6 +139,7 @@ describe('a member of a work group', () => {
 
   it('does not repeat a commit for parts that it has lost meanwhile', async () => {
     cluster.script(OffsetCommitApi, () => {
+      isSilent = true
       pass(SESSION_MS)
       return 'close'
     })

@@ -44,7 +44,7 @@ export class Assignments {
   private readonly group: WorkGroup
   private readonly own = new Map<string, OwnTask>()
   /** Tasks that were given up and have not ended yet. */
-  private readonly ending = new Set<string>()
+  private readonly ending = new Map<string, Promise<void>>()
   private members: readonly (WorkGroupMember & MemberData)[] = []
   private memberId = ''
   private seen = 0
@@ -176,10 +176,11 @@ export class Assignments {
   private async giveUp(task: WorkPart): Promise<void> {
     const key = keyOf(task)
     const own = this.own.get(key)
-    if (own === undefined) return
+    if (own === undefined) return this.ending.get(key)
     this.own.delete(key)
-    this.ending.add(key)
-    await own.runner.stop()
+    const ended = own.runner.stop()
+    this.ending.set(key, ended)
+    await ended
     this.ending.delete(key)
     // The task may have come back meanwhile.
     this.reconcile()

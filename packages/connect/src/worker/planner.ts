@@ -117,7 +117,7 @@ export class Planner {
     }))
     if (!(await this.isCurrent(stored, signal)) || JSON.stringify(configs) === JSON.stringify(tasks)) return
     if (tasks.length > configs.length) {
-      await this.fenceTasks(connector, stored, signal)
+      await this.fenceTasks(connector, name, tasks.length)
       if (!(await this.isCurrent(stored, signal))) return
     }
     await this.parts.configs.putTasks(name, configs)
@@ -141,18 +141,12 @@ export class Planner {
   }
 
   /** When there are fewer tasks than before, a lost worker may still run one that has no successor. None of them can write any more after this. */
-  private async fenceTasks(
-    connector: Connector,
-    { name, tasks: { length: count } }: StoredConnector,
-    signal: AbortSignal,
-  ): Promise<void> {
+  private async fenceTasks(connector: Connector, name: string, count: number): Promise<void> {
     const { clients, config, configs, everyoneHasSeen } = this.parts
     if (connector.kind !== 'source' || config['exactly.once.source.support'] !== 'enabled') return
     await configs.putTasks(name, [])
     await everyoneHasSeen((configs.get(name)?.committedAt ?? 0) + 1)
     for (let task = 0; task < count; task++) {
-      // Another leader may have started tasks with these ids.
-      signal.throwIfAborted()
       await using producer = clients.producer.producer({ transactionalId: `${config['group.id']}-${name}-${task}` })
       await producer.transaction(() => undefined)
     }

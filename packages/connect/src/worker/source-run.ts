@@ -44,12 +44,12 @@ export class SourceRun<Keys extends ConfigKeys> {
     const isExact = this.writesExactlyOnce(connector)
     const options = producerOptions(config.properties, this.context.properties)
     const { transactionTimeoutMs = TRANSACTION_TIMEOUT_MS } = options
+    const task = connector.createTask()
     const producer = this.producer(options, isExact ? transactionTimeoutMs : null)
     // As the user of the worker: that of the connectors needs no right to write offsets.
     const offsetProducer = client.producer({ lingerMs: 0, mayWrite })
     const close = (timeoutMs: number): Promise<unknown> =>
       Promise.all([producer, offsetProducer].map((one) => one.close({ timeoutMs })))
-    const task = connector.createTask()
     const { signal } = ending
     // A task that is lost does not wait for its records. The question can drop tasks, so it must not come in the midst of a restart.
     const lost = (): void => queueMicrotask(() => void (mayWrite() || close(0)))

@@ -41,7 +41,10 @@ export class TaskRunner {
   private readonly parts: TaskRunnerParts
   private stored: Properties | null = null
   private isPaused = false
-  private current: { readonly ending: AbortController; readonly ended: Promise<void> } | null = null
+  /** Ends the present run. */
+  private current: AbortController | null = null
+  /** Of the last run, which may still be ending. */
+  private ended: Promise<void> = Promise.resolve()
   private detail: string | undefined
   private trace: string | undefined
   private state_: RunState = 'UNASSIGNED'
@@ -88,14 +91,14 @@ export class TaskRunner {
   private end(): Promise<void> {
     const { current } = this
     this.current = null
-    current?.ending.abort()
-    return current?.ended ?? Promise.resolve()
+    current?.abort()
+    return this.ended
   }
 
   private begin(stored: Properties, before: Promise<void>): void {
     const ending = new AbortController()
-    const ended = before.then(() => this.keepRunning(stored, ending.signal))
-    this.current = { ending, ended }
+    this.ended = before.then(() => this.keepRunning(stored, ending.signal))
+    this.current = ending
   }
 
   /** Never rejects. */

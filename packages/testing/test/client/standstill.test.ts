@@ -1,21 +1,38 @@
-import { createTestCluster } from '@millrace/testing'
+import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { expect, it, onTestFinished, vi } from 'vitest'
 
-it('a consumer that closes in doubt tells first that its partitions may be lost', async () => {
-  await using cluster = await createTestCluster({ topics: { orders: { records: [{ value: 'one' }] } } })
+/** A member that has read a record when its process stands still, and the reasons of its rebalances. */
+async function afterStandstill({ client }: TestCluster) {
   const reasons: string[] = []
-  const consumer = cluster.client.consumer({
+  const consumer = client.consumer({
     group: 'billing',
     topics: ['orders'],
     from: 'earliest',
+    commit: 'manual',
     onRebalance: ({ reason }) => void reasons.push(reason),
   })
-  await consumer[Symbol.asyncIterator]().next()
-  cluster.kill(1)
+  const records = consumer[Symbol.asyncIterator]()
+  await records.next()
   const now = Date.now.bind(Date)
   const clock = vi.spyOn(Date, 'now').mockImplementation(() => now() + 10_000)
   onTestFinished(() => clock.mockRestore())
-  const told = consumer.doubt?.then(() => reasons.at(-1))
+  return { consumer, records, reasons, told: consumer.doubt?.then(() => reasons.at(-1)) }
+}
+
+const OPTIONS = { topics: { orders: { records: [{ value: 'one' }] } } }
+
+it('a consumer whose time to close ends in doubt tells first that its partitions may be lost', async () => {
+  await using cluster = await createTestCluster(OPTIONS)
+  const { consumer, told } = await afterStandstill(cluster)
+  cluster.kill(1)
   await consumer.close({ timeoutMs: 0 })
   expect(await told).toBe('fenced')
+})
+
+it('a consumer that has handed its partitions over does not call them lost', async () => {
+  await using cluster = await createTestCluster(OPTIONS)
+  const { records, reasons, told } = await afterStandstill(cluster)
+  await records.return?.()
+  expect(await told).toBe('rebalance')
+  expect(reasons).toEqual(['rebalance'])
 })

@@ -34,6 +34,7 @@ export class Member {
   private membership: Membership | null = null
   private standstill: Standstill | null = null
   private topics: readonly string[] = []
+  private hasHandedOver = false
 
   constructor(place: MemberPlace, rules: GroupRules) {
     this.place = place
@@ -82,13 +83,18 @@ export class Member {
     this.membership?.fenced()
   }
 
+  /** The program has given up all partitions, so that there is nothing left to lose. */
+  handedOver(): void {
+    this.hasHandedOver = true
+  }
+
   async leave(): Promise<void> {
     await this.membership?.leave()
   }
 
   private begin(isClassic: boolean): void {
     const { cluster, coordinators, waitingPool, signal } = this.place
-    this.standstill ??= new Standstill(signal, cluster.world, () => this.reconciler.lose())
+    this.standstill ??= new Standstill(signal, cluster.world, () => void (this.hasHandedOver || this.reconciler.lose()))
     const place = { cluster, coordinators, signal, target: this.reconciler, standstill: this.standstill }
     this.membership = isClassic
       ? new ClassicMember({ ...place, waiting: new Coordinators(cluster, waitingPool) }, this.rules, this.topics)
