@@ -1070,7 +1070,11 @@ importers:
         specifier: workspace:*
         version: link:../streams
 
-  packages/test-servers: {}
+  packages/test-servers:
+    dependencies:
+      '@millrace/testing':
+        specifier: workspace:*
+        version: link:../testing
 
   packages/testing:
     dependencies:

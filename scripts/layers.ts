@@ -43,7 +43,7 @@ const MAY_IMPORT: Record<string, readonly string[]> = {
   'connect-jdbc': ['connect', 'base'],
   'connect-s3': ['connect', 'registry', 'base'],
   'connect-elasticsearch': ['connect', 'base'],
-  'test-servers': [],
+  'test-servers': ['testing'],
   registry: ['client', 'base'],
   'registry-server': ['base', 'client', 'registry', 'security', 'web'],
   balance: ['client', 'base'],

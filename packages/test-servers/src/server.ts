@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
+import { freePorts } from '@millrace/testing'
 
 export type ServerName = 'postgres' | 'mysql' | 'mariadb' | 's3' | 'opensearch' | 'toxiproxy'
 
@@ -20,7 +21,7 @@ export interface TestServer {
 }
 
 /**
- * The folder with a program for each server, which knows `up FOLDER`, `kill FOLDER` and `down FOLDER`. `up` returns when clients are served, and prints
+ * The folder with a program for each server, which knows `up FOLDER PORT`, `kill FOLDER` and `down FOLDER`. `up` returns when clients are served, and prints
  * the settings as lines `KEY=VALUE`.
  */
 const PROGRAMS = resolve(process.env['TEST_SERVERS'] ?? join(import.meta.dirname, '../../../../shared/tools/servers'))
@@ -43,15 +44,18 @@ async function repeated<T>(attempt: () => Promise<T>): Promise<T> {
     }
 }
 
-/** Tries more than once, because another server may take the port that was free when this one chose it. */
+/** Tries more than once, because a server may choose a second port that another one takes first. */
 export function startServer(name: ServerName): Promise<TestServer> {
   return repeated(() => startOnce(name))
 }
 
 async function startOnce(name: ServerName): Promise<TestServer> {
+  // Reserved, so that no other test takes it while the server is killed.
+  const [port] = await freePorts(1)
   const folder = mkdtempSync(join(tmpdir(), `millrace-${name}-`))
-  const order = async (what: string): Promise<string> => (await run(join(PROGRAMS, name), [what, folder])).stdout
-  const start = async (): Promise<string> => order('up')
+  const order = async (what: string, ...more: string[]): Promise<string> =>
+    (await run(join(PROGRAMS, name), [what, folder, ...more])).stdout
+  const start = async (): Promise<string> => order('up', String(port))
   const dispose = async (): Promise<void> => {
     await order('kill')
     rmSync(folder, { recursive: true, force: true })
