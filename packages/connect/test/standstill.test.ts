@@ -99,4 +99,8 @@ it('writes no older records after those of the next task', async () => {
   const all = await writers()
   expect(new Set(all)).toEqual(new Set([frozen.child.pid, process.pid]))
   expect(all.lastIndexOf(frozen.child.pid ?? 0)).toBeLessThan(all.indexOf(process.pid))
+  const values = (await cluster.records('counted', { value: asText })).map(({ value }) => Number(value))
+  // Only the next task began again, at the last offset.
+  const returns = values.filter((value, at) => value <= (values[at - 1] ?? 0))
+  expect(returns.length).toBeLessThanOrEqual(1)
 })
