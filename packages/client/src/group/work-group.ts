@@ -119,9 +119,9 @@ export class WorkGroup implements AsyncDisposable {
   }
 
   /**
-   * Returns a function that is true until this member drops its parts or is closed. It reads the clock, so it also knows that right after a standstill of the process. Call
-   * `lease` when a part begins, and the function before each write, or give it to a producer as `mayWrite`. It stays true when a part ends with `stop`, which has to close
-   * that producer.
+   * Returns a function that is true until this member drops its parts or is closed. It is also right directly after a standstill of the process.
+   * Take a lease when a part begins. Call it before each write, or give it to a producer as `mayWrite`.
+   * It stays true when a part ends with `stop`, so `stop` has to close that producer.
    */
   lease(): () => boolean {
     const isSame = this.reconciler.lease()

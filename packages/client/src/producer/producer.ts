@@ -74,7 +74,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
   constructor(cluster: Cluster, options: ProducerOptions<K, V> = {}, whenClosed: () => void = () => undefined) {
     needsCluster(cluster, 'client.producer()')
     this.world = cluster.world
-    this.closeLimit = new CloseLimit(this.world, (timeoutMs) => this.abandon(lateFor(timeoutMs)))
+    this.closeLimit = new CloseLimit(this.world, (timeoutMs) => this.abandon(closeTimeoutText(timeoutMs)))
     this.settings = producerSettings(options)
     const { flushes, settings } = this
     const { key, value, partitioner = 'murmur2', onDelivery = null, mayWrite = () => true } = options
@@ -94,7 +94,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
       released: () => this.intake.admit(),
       transactional,
       signal,
-      sending: () => this.askToWrite(mayWrite),
+      beforeRequest: () => this.askToWrite(mayWrite),
     })
     const chooser = new PartitionChooser(cluster.world, partitioner, (topic, partition) =>
       sender.hasOpenBatch(topic, partition),
@@ -204,7 +204,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
   close(options: CloseOptions = {}): Promise<void> {
     const { timeoutMs } = validOrDefaults('producer.close', CLOSE_OPTIONS, options)
     // Without any time nothing more is sent.
-    if (timeoutMs === 0) this.abandon(lateFor(timeoutMs))
+    if (timeoutMs === 0) this.abandon(closeTimeoutText(timeoutMs))
     this.closed ??= this.shut()
     if (timeoutMs !== undefined) this.closeLimit.add(timeoutMs)
     return this.closed
@@ -358,7 +358,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
   }
 }
 
-function lateFor(timeoutMs: number): string {
+function closeTimeoutText(timeoutMs: number): string {
   return `the producer was closed, and the record was not acknowledged within ${timeoutMs} ms`
 }
 

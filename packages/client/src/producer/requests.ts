@@ -57,7 +57,7 @@ export interface RequestParts {
   /** Aborted when the producer is closed. */
   readonly signal: AbortSignal
   /** Called right before a request is sent. If it throws, the batches fail with its error. */
-  readonly sending: () => void
+  readonly beforeRequest: () => void
 }
 
 /** Sends batches as Produce requests and returns the answer for each of them. */
@@ -67,18 +67,18 @@ export class ProduceRequests {
   private readonly options: ProducerSettings
   private readonly ids: ProducerIds | null
   private readonly signal: AbortSignal
-  private readonly sending: () => void
+  private readonly beforeRequest: () => void
   /** With acks 0: the last connection to each broker. The broker shows an error only by closing it. */
   private readonly unanswered = new Map<number, Connection>()
   /** Resolves when the last request to a broker was passed to its connection, so that requests are sent in the order of their batches. */
   private readonly lastSent = new Map<number, Promise<void>>()
 
-  constructor({ cluster, options, ids, signal, sending }: RequestParts) {
+  constructor({ cluster, options, ids, signal, beforeRequest }: RequestParts) {
     this.cluster = cluster
     this.options = options
     this.ids = ids
     this.signal = signal
-    this.sending = sending
+    this.beforeRequest = beforeRequest
     this.pool = new ConnectionPool(cluster.options)
   }
 
@@ -105,7 +105,7 @@ export class ProduceRequests {
       const request = await this.encode(batches)
       await before
       const connection = await this.cluster.broker(this.pool, leader)
-      this.sending()
+      this.beforeRequest()
       for (const { batch } of batches) batch.attempted()
       const answer =
         acks === 0

@@ -27,7 +27,7 @@ export interface SenderHooks {
   /** Aborted when the producer is closed. */
   readonly signal: AbortSignal
   /** Called right before a request is sent. If it throws, the batches fail with its error. */
-  readonly sending: () => void
+  readonly beforeRequest: () => void
 }
 
 const MAX_IN_FLIGHT_PER_BROKER = 5
@@ -67,7 +67,7 @@ export class ProducerSender {
       options,
       ids: this.ids,
       signal: hooks.signal,
-      sending: hooks.sending,
+      beforeRequest: hooks.beforeRequest,
     })
     this.refresher = new MetadataRefresher(cluster, () => this.refreshed())
     this.failed = new FailedBatches({

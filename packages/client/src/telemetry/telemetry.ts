@@ -46,7 +46,7 @@ export interface HandleEvent {
 export type RebalanceReason =
   /** The group divided its partitions anew. */
   | 'rebalance'
-  /** The coordinator removed this member, because it did not hear of it in time, or has not answered between a standstill and the end of `close`. Other members may read the partitions already. */
+  /** The coordinator removed this member, because it did not hear of it in time; or `close` timed out after a standstill, before the coordinator answered. Other members may read the partitions already. */
   | 'fenced'
 
 export interface RebalanceEvent {

@@ -101,7 +101,7 @@ export class SinkDelivery<Config> {
     return this.after(() => this.giveUp(sources, how))
   }
 
-  /** The same when the group asks for them. They can be lost before the task has its turn, which `isLost` tells when there is no doubt. */
+  /** Like `close`, for a rebalance. The partitions can be lost while earlier calls of the task still run, so `isLost` is asked only after those. */
   revoke(sources: readonly TopicPartition[], isLost: () => boolean): Promise<readonly SinkOffset[]> {
     return this.after(async () => {
       await this.rules.doubt()

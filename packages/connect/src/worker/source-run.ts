@@ -46,12 +46,12 @@ export class SourceRun<Keys extends ConfigKeys> {
     const { transactionTimeoutMs = TRANSACTION_TIMEOUT_MS } = options
     const task = connector.createTask()
     const producer = this.producer(options, isExact ? transactionTimeoutMs : null)
-    // As the user of the worker: that of the connectors needs no right to write offsets.
+    // It logs in as the worker, because the user of the connectors may have no right to write offsets.
     const offsetProducer = client.producer({ lingerMs: 0, mayWrite })
     const close = (timeoutMs: number): Promise<unknown> =>
       Promise.all([producer, offsetProducer].map((one) => one.close({ timeoutMs })))
     const { signal } = ending
-    // A task that is lost does not wait for its records. The question can drop tasks, so it must not come in the midst of a restart.
+    // A task that is lost does not wait for its records. `mayWrite` can drop tasks, so it is not called in the midst of a restart, which aborts the signal.
     const lost = (): void => queueMicrotask(() => void (mayWrite() || close(0)))
     signal.addEventListener('abort', lost, { once: true })
     try {

@@ -13,7 +13,7 @@ import { type Clusters, outcomes } from '../clusters.ts'
 /** Offsets of these groups are committed by their members. Those of share groups are no positions. */
 export const GROUPS_WITH_OFFSETS = ['classic', 'consumer', 'streams']
 const AT_ONCE = 20
-/** Groups that still read at the source never come to rest. */
+/** The offsets of a group that still reads at the source change at every pass. */
 const LAST_PASSES = 3
 const TOO_EARLY =
   'its consumers started here before its offsets were copied: stop them, delete its offsets here, and wait until it is ready'
@@ -79,7 +79,7 @@ export async function copyOffsets(clusters: Clusters, isRenewal = false): Promis
   return (await copyOnce(clusters, isRenewal)).groups
 }
 
-/** The same before a promotion. No later call corrects the offsets of one that has come between, so it is repeated until it finds nothing to write. */
+/** The last copy before a promotion. A node may write older offsets at the same time, and nobody would correct them, so it repeats until nothing has changed. */
 export async function copyLastOffsets(clusters: Clusters): Promise<CopiedGroups> {
   for (let pass = 1; ; pass++) {
     const { groups, hasWritten } = await copyOnce(clusters, false)

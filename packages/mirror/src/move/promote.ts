@@ -70,7 +70,7 @@ async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promo
     ...(await unlistedGroups(source, 'at the source')),
   ]
   if (problems.length > 0 || isDryRun) return { ...NOTHING, problems }
-  // Only now is it known that the brokers copy this cluster. Rules of another one would stay for ever.
+  // After the checks, which a wrong source fails unless its topics are empty: its rules would stay here for ever.
   const note = await tryCopyAccess(source, target)
   const { copied, failed } = await copyLastOffsets(clusters)
   // Many groups take long, and a producer may have written meanwhile.

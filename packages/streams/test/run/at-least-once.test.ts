@@ -37,7 +37,7 @@ it('the last result of a window has all of its records after a crash', async () 
   expect(closed.findLast(({ value }) => value?.start === 1000)?.value?.n).toBe(4)
 })
 
-it('a worker that stood still writes no older results and state after those of the next one', async () => {
+it('a worker that stood still writes no older results after those of the next one', async () => {
   const visitsOf = (...pages: readonly string[]) => pages.map((value) => ({ key: 'ada', value }))
   await using cluster = await createTestCluster({ topics: { visits: { records: visitsOf('home', 'stop') } } })
   const members = async () => (await cluster.client.admin.groups.describe(['visits']))[0]?.members.length

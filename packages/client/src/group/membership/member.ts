@@ -94,7 +94,9 @@ export class Member {
 
   private begin(isClassic: boolean): void {
     const { cluster, coordinators, waitingPool, signal } = this.place
-    this.standstill ??= new Standstill(signal, cluster.world, () => void (this.hasHandedOver || this.reconciler.lose()))
+    this.standstill ??= new Standstill(signal, cluster.world, () => {
+      if (!this.hasHandedOver) this.reconciler.lose()
+    })
     const place = { cluster, coordinators, signal, target: this.reconciler, standstill: this.standstill }
     this.membership = isClassic
       ? new ClassicMember({ ...place, waiting: new Coordinators(cluster, waitingPool) }, this.rules, this.topics)

@@ -22,13 +22,13 @@ export class Standstill {
   private seenMs: number
   private current: Doubt | null = null
   private readonly looking: ClientTimer
-  private readonly unanswered: () => void
+  private readonly onClosedInDoubt: () => void
   private isClosed = false
 
-  /** Uses the wall clock, because others stop while the machine is suspended. `unanswered` is called if the signal is aborted in doubt, before that ends. */
-  constructor(signal: AbortSignal, world: Pick<ClientWorld, 'wallMs' | 'every'>, unanswered: () => void) {
+  /** Uses the wall clock, because others stop while the machine is suspended. `onClosedInDoubt` is called if the signal is aborted while there is doubt, before `doubt` resolves. */
+  constructor(signal: AbortSignal, world: Pick<ClientWorld, 'wallMs' | 'every'>, onClosedInDoubt: () => void) {
     this.world = world
-    this.unanswered = unanswered
+    this.onClosedInDoubt = onClosedInDoubt
     this.seenMs = world.wallMs()
     this.looking = world.every(LOOK_MS, () => this.look()).unref()
     if (signal.aborted) this.close()
@@ -62,7 +62,7 @@ export class Standstill {
   private close(): void {
     this.isClosed = true
     this.looking.cancel()
-    if (this.current !== null) this.unanswered()
+    if (this.current !== null) this.onClosedInDoubt()
     this.end()
   }
 
