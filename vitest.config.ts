@@ -1,61 +1,53 @@
+// A test's suite follows from its file name or folder; docs/testing.md says which level runs which suite. `vitest run FILE` finds a file of any suite.
 import { availableParallelism } from 'node:os'
-import { defineConfig } from 'vitest/config'
-import { BaseSequencer, type TestSpecification } from 'vitest/node'
+import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
 
 declare module 'vitest' {
   interface ProvidedContext {
-    /** So many times the runs of what is drawn; where changes land it is 6, and every step and planted bug is tried as well. */
+    /** Multiplies the number of cases in random tests. `npm run hunt` raises it. */
     readonly depth: number
   }
 }
 
-/** The files that take longest, the longest first. They start before the others, so that no worker has a long file left when the others are done. */
-const LONGEST = [
-  'connect/test/kills',
-  'sim/test/cores/replication.sim',
-  'sim/test/cores/raft.sim',
-  'controller/test/quorum/operated-cluster.sim',
-  'controller/test/quorum/quorum.sim',
-  'sim/test/run/run.sim',
-  'groups/test/random-groups',
-  'sim/test/run/jobs',
-  'storage/test/compaction/compaction.sim',
-  'storage/test/crash.sim',
-  'sim/test/planted/planted',
-  'storage/test/fuzz',
-  'protocol/test/fuzz',
-  'protocol/test/round-trip',
-  'transactions/test/random-log',
-]
+type Settings = NonNullable<TestProjectInlineConfiguration['test']>
 
-class LongestFirst extends BaseSequencer {
-  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const place = ({ moduleId }: TestSpecification): number => {
-      const at = LONGEST.findIndex((name) => moduleId.endsWith(`/packages/${name}.test.ts`))
-      return at < 0 ? LONGEST.length : at
-    }
-    return (await super.sort(files)).toSorted((a, b) => place(a) - place(b))
-  }
+const SLOW = 'packages/*/test/**/*.slow.test.ts'
+const PLANTED = 'packages/*/test/**/*.planted.test.ts'
+const CONNECTORS = 'test-e2e/test/connectors/**/*.test.ts'
+const CONTAINERS = 'test-e2e/test/containers.test.ts'
+
+/** Timeouts detect a hang and say nothing about speed, because CI machines are busy at times. */
+const EVERY_SUITE: Settings = {
+  // Node loads the files itself. Vite's loader wraps each use of an import, which costs the simulations a fifth of their time.
+  experimental: { viteModuleRunner: false, nodeLoader: false },
+  pool: 'forks',
+  testTimeout: 300_000,
+  hookTimeout: 600_000,
+  provide: { depth: Number(process.env['MILLRACE_DEPTH'] ?? 1) },
+}
+
+const IN_PACKAGES: Settings = {
+  setupFiles: ['scripts/test-setup.ts'],
+  expect: { poll: { timeout: 240_000 } },
+  // A worker runs many files, so that it loads and compiles each module once.
+  isolate: false,
+  // Simulations allocate many short-lived objects.
+  execArgv: ['--min-semi-space-size=64', '--max-semi-space-size=64'],
+}
+
+const SUITES: Readonly<Record<string, Settings>> = {
+  fast: { ...IN_PACKAGES, include: ['packages/*/test/**/*.test.ts'], exclude: ['**/node_modules/**', SLOW, PLANTED] },
+  slow: { ...IN_PACKAGES, include: [SLOW] },
+  planted: { ...IN_PACKAGES, include: [PLANTED] },
+  processes: { include: ['test-e2e/test/**/*.test.ts'], exclude: ['**/node_modules/**', CONNECTORS, CONTAINERS] },
+  connectors: { include: ['packages/*/e2e/**/*.test.ts', CONNECTORS], expect: { poll: { timeout: 60_000 } } },
+  containers: { include: [CONTAINERS] },
 }
 
 export default defineConfig({
   test: {
-    sequence: { sequencer: LongestFirst },
-    // Node loads the files itself. Vite's loader wraps each use of an import, which costs the simulations a fifth of their time.
-    experimental: { viteModuleRunner: false, nodeLoader: false },
-    include: ['packages/*/test/**/*.test.ts'],
-    setupFiles: ['scripts/test-setup.ts'],
-    // Tells a hang, and nothing about speed: CI's machines are busy at times.
-    testTimeout: 300_000,
-    hookTimeout: 300_000,
-    expect: { poll: { timeout: 240_000 } },
-    provide: { depth: Number(process.env['MILLRACE_DEPTH'] ?? 1) },
-    pool: 'forks',
-    // A process goes through many files: what one has warmed up the next need not load and compile again.
-    isolate: false,
-    // Simulations make much that dies young.
-    execArgv: ['--min-semi-space-size=64', '--max-semi-space-size=64'],
-    // Many tests wait for processes, sockets and timeouts; one for each core would leave the cores idle.
+    projects: Object.entries(SUITES).map(([name, settings]) => ({ test: { name, ...EVERY_SUITE, ...settings } })),
+    // Many tests wait for processes, sockets and timeouts; one worker for each core would leave the cores idle.
     maxWorkers: 2 * availableParallelism(),
   },
 })

@@ -23,7 +23,7 @@ const COMMANDS = {
   'example:fraud': ['packages/streams/test/example/fraud.ts'],
   'example:schemas': ['packages/registry/test/example/invoices.ts'],
   e2e: ['test-e2e/src/main.ts'],
-  'e2e:containers': ['node_modules/vitest/vitest.mjs', 'run', '--config', 'test-e2e/vitest.config.ts'],
+  'e2e:containers': ['node_modules/vitest/vitest.mjs', 'run', '--project', 'containers'],
   'e2e:processes': ['node_modules/vitest/vitest.mjs', 'run', '--config', 'test-e2e/vitest.processes.config.ts'],
   'e2e:connectors': ['node_modules/vitest/vitest.mjs', 'run', '--config', 'test-e2e/vitest.connectors.config.ts'],
   conformance: ['test-e2e/conformance/main.ts'],

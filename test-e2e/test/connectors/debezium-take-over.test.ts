@@ -2,9 +2,9 @@
 import { spawnSync } from 'node:child_process'
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { describe, expect, it } from 'vitest'
-import type { DatabaseName } from '../src/databases/connection.ts'
-import { startDatabase } from '../src/debezium/database.ts'
-import { type ChangeRecord, reached, Reader } from '../src/debezium/reader.ts'
+import type { DatabaseName } from '../../src/databases/connection.ts'
+import { startDatabase } from '../../src/debezium/database.ts'
+import { type ChangeRecord, reached, Reader } from '../../src/debezium/reader.ts'
 
 const hasMaven = HAS_SERVERS && spawnSync('mvn', ['-version']).status === 0
 const TABLES = ['CREATE TABLE progress (id int PRIMARY KEY)', 'CREATE TABLE orders (id int PRIMARY KEY)']

@@ -1,8 +1,8 @@
 // One round of `npm run e2e:random-applications` for each database.
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { expect, it } from 'vitest'
-import { DATABASES } from '../src/databases/connection.ts'
-import { playRound, withStage } from '../src/random-applications/round.ts'
+import { DATABASES } from '../../src/databases/connection.ts'
+import { playRound, withStage } from '../../src/random-applications/round.ts'
 
 const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 

@@ -5,8 +5,8 @@ import { join } from 'node:path'
 import { createTestCluster } from '@millrace/testing'
 import { Client } from 'pg'
 import { expect, it } from 'vitest'
-import { CAN_INSTALL, startInstalled } from '../src/every-column/installed-server.ts'
-import { KillableWorker } from '../src/cluster/killable-worker.ts'
+import { CAN_INSTALL, startInstalled } from '../../src/every-column/installed-server.ts'
+import { KillableWorker } from '../../src/cluster/killable-worker.ts'
 
 const SESSION_MS = 30_000
 

@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { type ColumnKind, nameOf } from '../src/every-column/column-kind.ts'
-import type { Row } from '../src/databases/connection.ts'
-import { type Server, SERVERS } from '../src/every-column/servers.ts'
-import { KillableWorker } from '../src/cluster/killable-worker.ts'
+import { type ColumnKind, nameOf } from '../../src/every-column/column-kind.ts'
+import type { Row } from '../../src/databases/connection.ts'
+import { type Server, SERVERS } from '../../src/every-column/servers.ts'
+import { KillableWorker } from '../../src/cluster/killable-worker.ts'
 
 const SESSION_MS = 30_000
 const JSON_WITH_SCHEMAS = {
