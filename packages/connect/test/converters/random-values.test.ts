@@ -1,5 +1,5 @@
 import type { Registry } from '@millrace/registry-server'
-import { afterAll, beforeAll, expect, it } from 'vitest'
+import { afterAll, beforeAll, expect, inject, it } from 'vitest'
 import type { Converter } from '../../src/converters/converter.ts'
 import { JSON_SCHEMA_CONFIG, JsonSchemaConverter } from '../../src/converters/json-schema-converter.ts'
 import { PROTOBUF_CONFIG, ProtobufConverter } from '../../src/converters/protobuf-converter.ts'
@@ -8,7 +8,7 @@ import { validConfig } from '../../src/settings/config-values.ts'
 import { type Draw, drawOf } from '../draw.ts'
 import { startTestRegistry } from './test-registry.ts'
 
-const ROUNDS = 10 * Number(process.env['MILLRACE_DEPTH'] ?? 1)
+const ROUNDS = 10 * inject('depth')
 
 let registry: Registry
 beforeAll(async () => {

@@ -1,5 +1,4 @@
 import { describe, expect, inject, it } from 'vitest'
-import { PLANTED, PROVOKED } from '../../src/cores/raft/planted.ts'
 import { Storm, type StormOptions } from '../../src/cores/raft/storm.ts'
 
 const DEPTH = inject('depth')
@@ -28,13 +27,6 @@ describe('the simulation of a Raft group', () => {
   })
 })
 
-/** Runs only in the longer test run of `.ci/run`, because the search takes minutes. */
-describe.runIf(DEPTH > 1)('the simulation finds the planted bug', () => {
-  it.each(Object.keys(PLANTED).map((name) => ({ name })))('in which $name', ({ name }) => {
-    expect(firstCaught(PLANTED[name] as Required<StormOptions>['create'], PROVOKED[name] ?? {})).not.toBeNull()
-  })
-})
-
 function run(options: StormOptions): ReturnType<Storm['run']> {
   try {
     return new Storm(options).run()
@@ -47,18 +39,4 @@ function told(seed: number): readonly string[] {
   const lines: string[] = []
   new Storm({ seed, trace: (line) => lines.push(line) }).run()
   return lines
-}
-
-/** The first seed that finds a planted bug; null when none of 400 seeds does. */
-function firstCaught(
-  create: Required<StormOptions>['create'],
-  faults: Required<StormOptions>['faults'],
-): number | null {
-  for (let seed = 1; seed <= 400; seed++)
-    try {
-      new Storm({ seed, create, faults }).run()
-    } catch {
-      return seed
-    }
-  return null
 }

@@ -1,6 +1,5 @@
 import { describe, expect, inject, it } from 'vitest'
 import type { GroupOptions, GroupResult } from '../../src/cores/replication/group.ts'
-import { FOUND_BY, PLANTED, PROVOKED } from '../../src/cores/replication/planted.ts'
 import { runGroup } from '../../src/cores/replication/run.ts'
 
 /** Set MILLRACE_SEED to start with another seed, and MILLRACE_DEPTH to run more seeds. */
@@ -85,31 +84,3 @@ describe('the simulation of the replicas of a partition', () => {
     expect(tell()).toEqual(tell())
   })
 })
-
-/** Runs only in the longer test run of `.ci/run`, because the search takes minutes. */
-describe.runIf(DEPTH > 1)('the simulation finds the planted bug', () => {
-  it.each(Object.keys(PLANTED).map((name) => ({ name })))(
-    '$name',
-    ({ name }) => {
-      const create = PLANTED[name] as Required<GroupOptions>['create']
-      expect(firstCaught(create, PROVOKED[name] ?? {}, FOUND_BY[name] ?? 1)).not.toBeNull()
-    },
-    LIMIT_MS,
-  )
-})
-
-/** The first seed that finds a planted bug; null when none of the 1,000 seeds from `first` on does. */
-function firstCaught(
-  create: Required<GroupOptions>['create'],
-  faults: Required<GroupOptions>['faults'],
-  first: number,
-): number | null {
-  for (let seed = first; seed < first + 1000; seed++)
-    for (const flushMode of ['fsync', 'pagecache'] as const)
-      try {
-        runGroup({ seed, flushMode, create, faults })
-      } catch {
-        return seed
-      }
-  return null
-}

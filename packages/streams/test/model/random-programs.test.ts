@@ -1,9 +1,9 @@
-import { expect, it } from 'vitest'
+import { expect, inject, it } from 'vitest'
 import { caseOf, faultsOf } from './cases.ts'
 import { incompleteWindows } from './repeats.ts'
 
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
-const SEEDS = Array.from({ length: 60 * Number(process.env['MILLRACE_DEPTH'] ?? 1) }, (_, at) => FIRST + at)
+const SEEDS = Array.from({ length: 60 * inject('depth') }, (_, at) => FIRST + at)
 /** The search has found a fault with each of these. */
 const FOUND = [1_049_687_441, 446_078_067, 307_131_033]
 

@@ -1,7 +1,7 @@
 // Plants bugs into compaction and retention, one at a time. The random life of a compacted log must find each of them.
 import type { Done, IoError } from '@millrace/base'
 import { computeCrc, isControl, recordCount, writeInt32 } from '@millrace/records'
-import { afterEach, describe, expect, inject, it } from 'vitest'
+import { afterEach, describe, expect, it } from 'vitest'
 import type { Segment } from '../../src/segment/segment.ts'
 import { LogEndCheck } from '../../src/log/end-check.ts'
 import { LogSearch } from '../../src/log/search.ts'
@@ -79,7 +79,7 @@ const BUGS: Readonly<Record<string, () => void>> = {
     ),
 }
 
-describe.runIf(inject('depth') > 1)('the random life of a compacted log finds', () => {
+describe('the random life of a compacted log finds', () => {
   it.each(Object.keys(BUGS))('%s', (bug) => {
     BUGS[bug]?.()
     let found = 0

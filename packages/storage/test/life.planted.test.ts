@@ -1,6 +1,6 @@
 // Plants bugs into the journal, one at a time. The random operations must find each of them, or they would prove nothing.
 import type { Done } from '@millrace/base'
-import { afterEach, describe, expect, inject, it } from 'vitest'
+import { afterEach, describe, expect, it } from 'vitest'
 import { Shortages } from '../src/disk/shortages.ts'
 import { SyncScheduler, type SyncWork } from '../src/disk/sync-scheduler.ts'
 import type { Segment } from '../src/segment/segment.ts'
@@ -115,7 +115,7 @@ const BUGS: Readonly<Record<string, () => void>> = {
     plant(Journal, 'begins', () => (_key: unknown, _offset: unknown, done: Done<void>) => done(null)),
 }
 
-describe.runIf(inject('depth') > 1)('random operations find', () => {
+describe('random operations find', () => {
   it.each(Object.keys(BUGS))('%s', (bug) => {
     BUGS[bug]?.()
     let found = 0
