@@ -1075,6 +1075,9 @@ importers:
       '@millrace/testing':
         specifier: workspace:*
         version: link:../testing
+      testcontainers:
+        specifier: ^12.2.0
+        version: 12.2.0(bare-buffer@3.7.1)(supports-color@8.1.1)
 
   packages/testing:
     dependencies:

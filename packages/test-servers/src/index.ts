@@ -1,3 +1,4 @@
-export { HAS_SERVERS, startServer } from './server.ts'
-export type { ServerName, TestServer } from './server.ts'
+export { HAS_SERVERS, startServer, WITHOUT_SERVERS } from './server.ts'
+export { TEST_CACHE } from './scripts.ts'
+export type { ServerName, TestServer } from './test-server.ts'
 export { type CertificateOptions, openssl, TestAuthority, type TestCertificate } from './certificates.ts'

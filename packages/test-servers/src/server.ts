@@ -1,82 +1,26 @@
-import { execFile } from 'node:child_process'
-import { existsSync, mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
-import { promisify } from 'node:util'
 import { freePorts } from '@millrace/testing'
+import { hasImages, startContainer } from './containers.ts'
+import { hasScriptedServers, startScripted } from './scripts.ts'
+import type { ServerName, TestServer } from './test-server.ts'
 
-export type ServerName = 'postgres' | 'mysql' | 'mariadb' | 's3' | 'opensearch' | 'toxiproxy'
-
-/** A real database or service on a free port of this machine, with an empty folder for its data. */
-export interface TestServer {
-  /** How to connect, such as `URL`, or `HOST`, `PORT`, `USER`, `PASSWORD` and `DATABASE`. */
-  readonly settings: Readonly<Record<string, string>>
-  /** Ends it with SIGKILL. */
-  kill(): Promise<void>
-  /** Starts it again with its data, on the same port. */
-  start(): Promise<void>
-  /** Ends it and deletes its data. */
-  [Symbol.asyncDispose](): Promise<void>
+function chooseStart(): typeof startScripted | null {
+  if (hasScriptedServers()) return startScripted
+  return !process.env['TEST_SERVERS'] && hasImages() ? startContainer : null
 }
 
-/**
- * The folder with a program for each server, which knows `up FOLDER PORT`, `kill FOLDER` and `down FOLDER`. `up` returns when clients are served, and prints
- * the settings as lines `KEY=VALUE`.
- */
-const PROGRAMS = resolve(process.env['TEST_SERVERS'] ?? join(import.meta.dirname, '../../../../shared/tools/servers'))
+const start = chooseStart()
 
-/** False on machines without these programs. Tests that need servers are skipped there. */
-export const HAS_SERVERS = existsSync(join(PROGRAMS, 'postgres'))
+/** False until `npm run setup -- servers` has installed the servers or pulled their images. Tests that need servers are skipped then. */
+export const HAS_SERVERS = start !== null
 
-const run = promisify(execFile)
+/** Why tests are skipped where `HAS_SERVERS` is false, and what to do about it. */
+export const WITHOUT_SERVERS =
+  'PostgreSQL, MySQL, MariaDB, S3 and OpenSearch are not installed for tests, and no Docker engine has their images: run `npm run setup -- servers`.'
 
-const ATTEMPTS = 3
-const PAUSE_MS = 1_000
-
-async function repeated<T>(attempt: () => Promise<T>): Promise<T> {
-  for (let left = ATTEMPTS - 1; ; left--)
-    try {
-      return await attempt()
-    } catch (error) {
-      if (left === 0) throw error
-      await sleep(PAUSE_MS)
-    }
-}
-
-/** Tries more than once, because a server may choose a second port that another one takes first. */
-export function startServer(name: ServerName): Promise<TestServer> {
-  return repeated(() => startOnce(name))
-}
-
-async function startOnce(name: ServerName): Promise<TestServer> {
+/** Starts a server without data, and resolves when it serves clients. Throws if `HAS_SERVERS` is false. */
+export async function startServer(name: ServerName): Promise<TestServer> {
+  if (start === null) throw new Error(WITHOUT_SERVERS)
   // Reserved, so that no other test takes it while the server is killed.
-  const [port] = await freePorts(1)
-  const folder = mkdtempSync(join(tmpdir(), `millrace-${name}-`))
-  const order = async (what: string, ...more: string[]): Promise<string> =>
-    (await run(join(PROGRAMS, name), [what, folder, ...more])).stdout
-  const start = async (): Promise<string> => order('up', String(port))
-  const dispose = async (): Promise<void> => {
-    await order('kill')
-    rmSync(folder, { recursive: true, force: true })
-  }
-  const text = await start().catch(async (error: unknown) => {
-    await dispose()
-    throw error
-  })
-  return {
-    settings: settingsOf(text),
-    kill: async () => void (await order('kill')),
-    // A killed process keeps its number until its parent has waited for it. Until then a database finds its old lock file and believes that it still runs.
-    start: async () => void (await repeated(start)),
-    [Symbol.asyncDispose]: dispose,
-  }
-}
-
-function settingsOf(lines: string): Readonly<Record<string, string>> {
-  const entries = lines.split('\n').flatMap((line) => {
-    const at = line.indexOf('=')
-    return at < 0 ? [] : [[line.slice(0, at), line.slice(at + 1)]]
-  })
-  return Object.fromEntries(entries) as Record<string, string>
+  const [port = 0] = await freePorts(1)
+  return start(name, port)
 }

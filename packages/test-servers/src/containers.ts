@@ -1,0 +1,48 @@
+// Servers as containers, through Testcontainers.
+import { spawnSync } from 'node:child_process'
+import { imageOf } from './images.ts'
+import { SERVER_NAMES, type ServerName, type TestServer } from './test-server.ts'
+
+const HOST = '127.0.0.1'
+const START_MS = 180_000
+
+/** Whether an engine runs and has all images, so that no test waits for a download. */
+export function hasImages(): boolean {
+  const names = SERVER_NAMES.map((name) => imageOf(name).name)
+  return spawnSync('docker', ['image', 'inspect', ...names], { stdio: 'ignore', timeout: 60_000 }).status === 0
+}
+
+export async function startContainer(name: ServerName, port: number): Promise<TestServer> {
+  // Loaded here, because many tests import this package only for its certificates.
+  const { GenericContainer, getContainerRuntimeClient, Wait } = await import('testcontainers')
+  const image = imageOf(name)
+  // Testcontainers publishes ports on all interfaces, and has no option to choose one.
+  class LoopbackContainer extends GenericContainer {
+    protected override async beforeContainerCreated(): Promise<void> {
+      this.hostConfig.PortBindings = { [`${image.port}/tcp`]: [{ HostIp: HOST, HostPort: String(port) }] }
+    }
+  }
+  const container = new LoopbackContainer(image.name)
+    .withExposedPorts(image.port)
+    .withEnvironment(image.environment)
+    .withCopyFilesToContainer((image.files ?? []).map((file) => ({ ...file, mode: 0o644 })))
+    .withWaitStrategy(Wait.forSuccessfulCommand(image.probe))
+    .withStartupTimeout(START_MS)
+  if (image.command !== undefined) container.withCommand([...image.command])
+  const started = await container.start()
+  const handle = (await getContainerRuntimeClient()).container.getById(started.getId())
+  const isRunning = async (): Promise<boolean> => (await handle.inspect()).State.Running
+  const kill = async (): Promise<void> => {
+    if (!(await isRunning())) return
+    await handle.kill()
+    await handle.wait()
+  }
+  return {
+    settings: { HOST, PORT: String(port), ...image.settings(`${HOST}:${port}`) },
+    kill,
+    start: async () => {
+      if (!(await isRunning())) await started.restart()
+    },
+    [Symbol.asyncDispose]: async () => void (await started.stop()),
+  }
+}

@@ -1,0 +1,89 @@
+// How to run the official image of each server, with the settings that its script has.
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { type ServerName, SERVERS_FOLDER } from './test-server.ts'
+
+export interface Image {
+  readonly name: string
+  /** The port inside the container. */
+  readonly port: number
+  readonly command?: readonly string[]
+  readonly environment: Readonly<Record<string, string>>
+  readonly files?: readonly { readonly source: string; readonly target: string }[]
+  /** A shell command that succeeds once clients are served. It must use TCP: while a database initializes, it answers on a Unix socket. */
+  readonly probe: string
+  /** The settings of the server beside `HOST` and `PORT`. */
+  readonly settings: (address: string) => Readonly<Record<string, string>>
+}
+
+function linesOf(file: string): readonly string[] {
+  return readFileSync(join(SERVERS_FOLDER, file), 'utf8').trim().split('\n')
+}
+
+function database(scheme: string): Image['settings'] {
+  return (address) => ({
+    USER: 'test',
+    PASSWORD: 'test',
+    DATABASE: 'test',
+    URL: `${scheme}://test:test@${address}/test`,
+  })
+}
+
+function mysql(flavour: 'mysql' | 'mariadb', admin: string): Omit<Image, 'name'> {
+  return {
+    port: 3306,
+    command: linesOf(`${flavour}.options`),
+    environment: { MYSQL_RANDOM_ROOT_PASSWORD: 'yes', MYSQL_INITDB_SKIP_TZINFO: 'yes' },
+    files: [{ source: join(SERVERS_FOLDER, 'users.sql'), target: '/docker-entrypoint-initdb.d/users.sql' }],
+    probe: `${admin} ping --host=127.0.0.1`,
+    settings: database('mysql'),
+  }
+}
+
+const IMAGES: Readonly<Record<ServerName, () => Omit<Image, 'name'>>> = {
+  postgres: () => ({
+    port: 5432,
+    command: ['postgres', ...linesOf('postgres.options')],
+    environment: {
+      POSTGRES_USER: 'test',
+      POSTGRES_PASSWORD: 'test',
+      POSTGRES_DB: 'test',
+      POSTGRES_INITDB_ARGS: '--encoding=UTF8 --locale=C.UTF-8 --no-sync',
+    },
+    probe: 'pg_isready --host=127.0.0.1',
+    settings: database('postgresql'),
+  }),
+  mysql: () => mysql('mysql', 'mysqladmin'),
+  mariadb: () => mysql('mariadb', 'mariadb-admin'),
+  s3: () => ({
+    port: 7070,
+    command: ['--health', '/_health', '--keep-alive', '--quiet', 'posix', '/tmp/vgw'],
+    environment: { ROOT_ACCESS_KEY: 'test', ROOT_SECRET_KEY: 'testtest' },
+    probe: 'wget -q -O /dev/null http://127.0.0.1:7070/_health',
+    settings: (address) => ({
+      ENDPOINT: `http://${address}`,
+      REGION: 'us-east-1',
+      ACCESS_KEY: 'test',
+      SECRET_KEY: 'testtest',
+    }),
+  }),
+  opensearch: () => ({
+    port: 9200,
+    environment: {
+      'cluster.name': 'test',
+      'discovery.type': 'single-node',
+      'cluster.routing.allocation.disk.threshold_enabled': 'false',
+      DISABLE_SECURITY_PLUGIN: 'true',
+      DISABLE_INSTALL_DEMO_CONFIG: 'true',
+      OPENSEARCH_JAVA_OPTS: '-Xms512m -Xmx512m',
+    },
+    probe: "curl --fail --silent 'http://127.0.0.1:9200/_cluster/health?wait_for_status=yellow&timeout=3s'",
+    settings: (address) => ({ ENDPOINT: `http://${address}` }),
+  }),
+}
+
+/** The names are in a file of their own, because `scripts/setup/servers` pulls them. */
+export function imageOf(server: ServerName): Image {
+  const line = linesOf('images.txt').find((one) => one.startsWith(`${server} `)) ?? ''
+  return { name: line.slice(server.length + 1), ...IMAGES[server]() }
+}

@@ -1,0 +1,41 @@
+// Servers as processes of this machine. servers/lifecycle.sh describes the commands of the scripts that start them.
+import { execFile } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { homedir, tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
+import { promisify } from 'node:util'
+import { SERVER_NAMES, type ServerName, SERVERS_FOLDER, type TestServer } from './test-server.ts'
+
+/** Where `npm run setup` installs what tests need. */
+export const TEST_CACHE = join(process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'), 'millrace-tests')
+
+const SCRIPTS = resolve(process.env['TEST_SERVERS'] || SERVERS_FOLDER)
+
+const run = promisify(execFile)
+
+/** Scripts in a folder of the user's own are trusted to have their servers. */
+export function hasScriptedServers(): boolean {
+  if (SCRIPTS !== SERVERS_FOLDER) return existsSync(join(SCRIPTS, 'postgres'))
+  return SERVER_NAMES.every((name) => existsSync(join(TEST_CACHE, 'servers', name, 'release')))
+}
+
+export async function startScripted(name: ServerName, port: number): Promise<TestServer> {
+  const script = join(SCRIPTS, name)
+  const folder = await mkdtemp(join(tmpdir(), `millrace-${name}-`))
+  const up = async (): Promise<string> => (await run(script, ['up', folder, String(port)])).stdout
+  const kill = async (): Promise<void> => void (await run(script, ['kill', folder]))
+  const dispose = async (): Promise<void> => {
+    await kill()
+    await rm(folder, { recursive: true, force: true })
+  }
+  const lines = await up().catch(async (error: unknown) => {
+    await dispose()
+    throw error
+  })
+  return { settings: settingsOf(lines), kill, start: async () => void (await up()), [Symbol.asyncDispose]: dispose }
+}
+
+function settingsOf(lines: string): Readonly<Record<string, string>> {
+  return Object.fromEntries([...lines.matchAll(/^(\w+)=(.*)$/gm)].map(([, key = '', value = '']) => [key, value]))
+}
