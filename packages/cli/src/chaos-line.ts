@@ -1,4 +1,5 @@
 import type { ChaosProgress } from '@millrace/chaos'
+import { commandProcess } from './command-process.ts'
 
 /** Without a terminal a line is printed at least this often. */
 const QUIET_MS = 10_000
@@ -16,7 +17,8 @@ const PHASES: Readonly<Record<ChaosProgress['phase'], string>> = {
 
 /** Shows on standard error how a chaos run stands: one changing line in a terminal, otherwise a line for each change of the faults. */
 export class ChaosLine {
-  private readonly isTerminal = process.stderr.isTTY
+  private readonly stderr = commandProcess().stderr
+  private readonly isTerminal = this.stderr.isTTY
   private before = { elapsedMs: 0, operations: 0 }
   private perSecond = 0
   private mostLateMs = 0
@@ -28,9 +30,9 @@ export class ChaosLine {
     this.measure(progress)
     const rate = String(this.perSecond).padStart(4)
     const text = `${timeText(progress.elapsedMs)}  ${countText(progress.operations)} operations  ${rate}/s  ${what}`
-    if (this.isTerminal) process.stderr.write(`\r\x1b[K${text.slice(0, process.stderr.columns - 1)}`)
+    if (this.isTerminal) this.stderr.write(`\r\x1b[K${text.slice(0, this.stderr.columns - 1)}`)
     else if (what !== this.shown || progress.elapsedMs - this.shownMs >= QUIET_MS) {
-      process.stderr.write(`${text}\n`)
+      this.stderr.write(`${text}\n`)
       this.shownMs = progress.elapsedMs
     }
     this.shown = what
@@ -38,10 +40,10 @@ export class ChaosLine {
 
   /** Removes the changing line, and warns if this machine was too busy for a fair run. */
   end(): void {
-    if (this.isTerminal) process.stderr.write('\r\x1b[K')
+    if (this.isTerminal) this.stderr.write('\r\x1b[K')
     if (this.mostLateMs < BUSY_MS) return
     const seconds = (this.mostLateMs / 1_000).toFixed(1)
-    process.stderr.write(
+    this.stderr.write(
       `This machine was overloaded: the harness stood still for up to ${seconds} s. So the cluster may have been too slow for the rules about time: no-progress, not-whole and unreadable.\n`,
     )
   }

@@ -1,5 +1,6 @@
 import { VERSION } from '@millrace/base'
-import { Command } from 'commander'
+import { Command, type OutputConfiguration } from 'commander'
+import { commandProcess } from './command-process.ts'
 import { failWith } from './failure.ts'
 import { withOwnName } from './own-name.ts'
 import { explainUnknownCommands } from './unknown-command.ts'
@@ -28,6 +29,7 @@ export async function runCommandLine(argv: readonly string[]): Promise<void> {
     .description('Event streaming: an ordered, replicated log that speaks Kafka’s protocol.')
     .version(VERSION)
     .exitOverride()
+    .configureOutput(commanderOutput())
   addServer(program)
   addDev(program)
   addConsole(program)
@@ -64,6 +66,12 @@ export async function runCommandLine(argv: readonly string[]): Promise<void> {
   } catch (error) {
     failWith(error)
   }
+}
+
+/** Where Commander prints help and errors. */
+function commanderOutput(): OutputConfiguration {
+  const { stdout, stderr } = commandProcess()
+  return { writeOut: (text) => void stdout.write(text), writeErr: (text) => void stderr.write(text) }
 }
 
 /** Where a command is about one topic, `--topic orders` means `orders`, as people type it for Kafka's tools. */

@@ -1,5 +1,6 @@
 import { MillraceError } from '@millrace/base'
 import { CommanderError } from 'commander'
+import { commandProcess } from './command-process.ts'
 import { withOwnName } from './own-name.ts'
 import { printError, shown } from './output.ts'
 
@@ -19,9 +20,9 @@ export function partlyDone(done: string, error: unknown): MillraceError {
 
 /** Prints an error and ends the process, with exit code 2 for wrong arguments and 1 for all others. */
 export function failWith(error: unknown): never {
-  if (error instanceof CommanderError) process.exit(error.exitCode === 0 ? 0 : 2)
+  if (error instanceof CommanderError) commandProcess().exit(error.exitCode === 0 ? 0 : 2)
   report(error)
-  process.exit(error instanceof UsageError ? 2 : 1)
+  return commandProcess().exit(error instanceof UsageError ? 2 : 1)
 }
 
 const OF_CLIENT = /^(?:Kafka|Batch|SendAll|Connection|Timeout|Protocol)Error$/

@@ -1,25 +1,29 @@
 import { once } from 'node:events'
 import { terminalText } from '@millrace/base'
+import { commandProcess } from './command-process.ts'
 import { withOwnName } from './own-name.ts'
 
 /** A name in a sentence. Other programs get it as it is. */
 export function shown(name: string): string {
-  return process.stdout.isTTY || process.stderr.isTTY ? terminalText(name) : name
+  const { stdout, stderr } = commandProcess()
+  return stdout.isTTY || stderr.isTTY ? terminalText(name) : name
 }
 
 /** Prints lines on standard output. */
 export function print(text: string): void {
-  process.stdout.write(process.stdout.isTTY ? terminalText(text, '\n\t') : text)
+  const { stdout } = commandProcess()
+  stdout.write(stdout.isTTY ? terminalText(text, '\n\t') : text)
 }
 
 /** Prints lines on standard error. */
 export function printError(text: string): void {
-  process.stderr.write(process.stderr.isTTY ? terminalText(text, '\n\t') : text)
+  const { stderr } = commandProcess()
+  stderr.write(stderr.isTTY ? terminalText(text, '\n\t') : text)
 }
 
 /** Prints one value as a line of JSON. */
 export function printJson(value: unknown): void {
-  process.stdout.write(`${JSON.stringify(value)}\n`)
+  commandProcess().stdout.write(`${JSON.stringify(value)}\n`)
 }
 
 /** Prints a sentence for the user, also with --json. */
@@ -48,14 +52,15 @@ export function printTable(titles: readonly string[], rows: readonly (readonly C
 
 /** A text on standard output that a program may read. A terminal shows it in one line. */
 export function cellText(text: string): string {
-  return process.stdout.isTTY ? terminalText(text) : text
+  return commandProcess().stdout.isTTY ? terminalText(text) : text
 }
 
 /** No limit for other programs. */
 export function terminalWidth(): number {
-  if (!process.stdout.isTTY) return Number.POSITIVE_INFINITY
+  const { isTTY, columns } = commandProcess().stdout
+  if (!isTTY) return Number.POSITIVE_INFINITY
   // The terminal of a container without a window has 0 columns.
-  return process.stdout.columns > 0 ? process.stdout.columns : DEFAULT_COLUMNS
+  return columns > 0 ? columns : DEFAULT_COLUMNS
 }
 
 /** A column of text is not made narrower than this. */
@@ -160,18 +165,19 @@ export function box(texts: readonly string[], columns = terminalWidth()): string
  */
 export function watchReader({ outlivesReader }: { readonly outlivesReader: boolean }): void {
   let isReported = false
-  process.stdout.on('error', (error: NodeJS.ErrnoException) => {
+  commandProcess().stdout.on('error', (error: NodeJS.ErrnoException) => {
     const isReaderGone = error.code === 'EPIPE'
     // Standard output stays open after an error, so each further write can fail again.
     if (!isReaderGone && !isReported) printError(`Standard output cannot be written: ${error.message}\n`)
     isReported = true
-    if (!outlivesReader) process.exit(isReaderGone ? 0 : 1)
-    if (!isReaderGone) process.exitCode = 1
+    if (!outlivesReader) commandProcess().exit(isReaderGone ? 0 : 1)
+    if (!isReaderGone) commandProcess().exitCode = 1
   })
 }
 
 /** Resolves when there is room for more output, or when writing failed, which `watchReader` handles. */
 export async function writeOut(bytes: string | Uint8Array): Promise<void> {
-  if (process.stdout.errored !== null || process.stdout.write(bytes)) return
-  await once(process.stdout, 'drain').catch(() => undefined)
+  const { stdout } = commandProcess()
+  if (stdout.errored !== null || stdout.write(bytes)) return
+  await once(stdout, 'drain').catch(() => undefined)
 }

@@ -2,6 +2,7 @@ import { decodeText } from '@millrace/base'
 import { buffer } from 'node:stream/consumers'
 import { createInterface } from 'node:readline/promises'
 import { Writable } from 'node:stream'
+import { commandProcess } from './command-process.ts'
 import { UsageError } from './failure.ts'
 import { readText } from './text-encoding.ts'
 
@@ -10,9 +11,9 @@ export async function newPassword(user: string, file: string | undefined): Promi
   const password =
     file !== undefined
       ? firstLine(readText(file))
-      : process.stdin.isTTY
+      : commandProcess().stdin.isTTY
         ? await ask(user)
-        : firstLine(decodeText(await buffer(process.stdin)))
+        : firstLine(decodeText(await buffer(commandProcess().stdin)))
   if (password !== '') return password
   throw new UsageError(
     'The password is empty.',
@@ -33,14 +34,14 @@ async function ask(user: string): Promise<string> {
 
 /** Reads a line from the terminal without showing it. */
 async function hidden(prompt: string): Promise<string> {
-  process.stderr.write(prompt)
+  commandProcess().stderr.write(prompt)
   const nowhere = new Writable({ write: (_chunk, _encoding, done) => done() })
-  const lines = createInterface({ input: process.stdin, output: nowhere, terminal: true })
-  lines.once('SIGINT', () => process.exit(130))
+  const lines = createInterface({ input: commandProcess().stdin, output: nowhere, terminal: true })
+  lines.once('SIGINT', () => commandProcess().exit(130))
   try {
     return await lines.question('')
   } finally {
     lines.close()
-    process.stderr.write('\n')
+    commandProcess().stderr.write('\n')
   }
 }

@@ -1,10 +1,12 @@
+import { commandProcess } from './command-process.ts'
 import { counted } from './output.ts'
 
 /** Counts records and prints the total on standard error at the end, and once per second if it is a terminal. */
 export class Progress {
   private readonly verb: string
   private readonly startedAt = performance.now()
-  private readonly watched = process.stderr.isTTY
+  private readonly stderr = commandProcess().stderr
+  private readonly watched = this.stderr.isTTY
   private shownAt = performance.now()
   private total = 0
 
@@ -20,11 +22,11 @@ export class Progress {
     this.total += records
     if (!this.watched || performance.now() - this.shownAt < 1_000) return
     this.shownAt = performance.now()
-    process.stderr.write(`\r${this.line()}`)
+    this.stderr.write(`\r${this.line()}`)
   }
 
   end(): void {
-    process.stderr.write(`${this.watched ? '\r' : ''}${this.line()}\n`)
+    this.stderr.write(`${this.watched ? '\r' : ''}${this.line()}\n`)
   }
 
   private line(): string {

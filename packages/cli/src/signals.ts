@@ -1,4 +1,5 @@
 import { fstatSync, statSync } from 'node:fs'
+import { commandProcess } from './command-process.ts'
 
 /** The signals of a closed terminal, Ctrl-C and `kill`, with the usual exit codes of shells. */
 const EXIT_CODES = { SIGHUP: 129, SIGINT: 130, SIGTERM: 143 } as const
@@ -35,7 +36,7 @@ export function keepAfterHangup(): void {
 /** Runs `end` at the first of these signals, and `hurry` at later ones. By default later ones end the process at once. */
 export function onEndSignal(
   end: (signal: EndSignal) => void,
-  hurry: (signal: EndSignal) => void = (signal) => process.exit(exitCodeOf(signal)),
+  hurry: (signal: EndSignal) => void = (signal) => commandProcess().exit(exitCodeOf(signal)),
 ): void {
   let last: { readonly signal: EndSignal; readonly at: number } | null = null
   const onSignal = (signal: EndSignal): void => {
@@ -47,5 +48,5 @@ export function onEndSignal(
     else hurry(signal)
   }
   for (const signal of Object.keys(EXIT_CODES) as EndSignal[])
-    if (signal !== 'SIGHUP' || !isDetached) process.on(signal, onSignal)
+    if (signal !== 'SIGHUP' || !isDetached) commandProcess().on(signal, () => onSignal(signal))
 }

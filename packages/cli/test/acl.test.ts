@@ -1,10 +1,10 @@
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { type Ended, jsonLines, runHere } from './command.ts'
+import { type Ended, jsonLines, run } from './command.ts'
 
 let cluster: TestCluster
 
-const acl = (...args: string[]): Promise<Ended> => runHere(['acl', ...args, '-b', cluster.bootstrap.join(',')])
+const acl = (...args: string[]): Promise<Ended> => run(['acl', ...args, '-b', cluster.bootstrap.join(',')])
 
 beforeAll(async () => {
   const properties = {

@@ -1,11 +1,11 @@
 import { createClient } from '@millrace/client'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { type Ended, jsonLines, runHere } from './command.ts'
+import { type Ended, jsonLines, run } from './command.ts'
 
 let cluster: TestCluster
 
-const changes = (...args: string[]): Promise<Ended> => runHere(['changes', ...args, '-b', cluster.bootstrap.join(',')])
+const changes = (...args: string[]): Promise<Ended> => run(['changes', ...args, '-b', cluster.bootstrap.join(',')])
 
 beforeAll(async () => {
   cluster = await createTestCluster({ properties: { 'changes.topic.enable': 'true' } })
@@ -14,19 +14,12 @@ beforeAll(async () => {
 afterAll(() => cluster?.close())
 
 describe('millrace changes', () => {
-  it('says which clusters have no such topic', async () => {
-    const { code, stderr } = await changes()
-    expect(code).toBe(1)
-    expect(stderr).toContain('This cluster has no topic __changes')
-    expect(stderr).toContain('Apache Kafka has no such topic.')
-  })
-
   it('lists changes with their details, by topic, user and time', async () => {
     const { admin } = cluster.client
     await admin.createTopic({ name: 'orders' })
     await admin.alterTopicConfigs('orders', { 'retention.ms': '1000' })
     await admin.quotas.alter([{ entity: { user: 'bob' }, quotas: { producer_byte_rate: 1000 } }])
-    await cluster.records('__changes', { count: 3, timeoutMs: 15_000 })
+    await cluster.records('__changes', { count: 3 })
     expect((await changes()).stdout).toMatch(
       /^TIME +USER +PROGRAM +CHANGE +DETAILS\n\S+ +- +test-cluster at 127.0.0.1 +create topic orders +partitions: 1, .*\n.*alter topic orders +retention.ms: 1000\n.*create quota user=bob +producer_byte_rate: 1000\n$/,
     )

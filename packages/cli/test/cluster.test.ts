@@ -1,17 +1,18 @@
 import { createTestCluster, type TestCluster } from '@millrace/testing'
-import { afterEach, describe, expect, it } from 'vitest'
-import { type Ended, jsonLines, runHere } from './command.ts'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { describe, expect, it } from 'vitest'
+import { type Ended, jsonLines, run, start } from './command.ts'
 
 const PROPERTIES = { 'offsets.topic.num.partitions': '4', 'offsets.topic.replication.factor': '2' }
 const LEADER_RATE = 'leader.replication.throttled.rate'
 const THROTTLED = 'leader.replication.throttled.replicas'
 
 async function until(look: () => Promise<boolean> | boolean): Promise<void> {
-  while (!(await look())) await new Promise((done) => setTimeout(done, 20))
+  while (!(await look())) await sleep(20)
 }
 
 function commandsFor(cluster: TestCluster): (...args: string[]) => Promise<Ended> {
-  return (...args) => runHere(['cluster', ...args, '-b', cluster.bootstrap.join(',')])
+  return (...args) => run(['cluster', ...args, '-b', cluster.bootstrap.join(',')])
 }
 
 /** A producer that writes and a group that reads, until `end`. */
@@ -25,6 +26,7 @@ function traffic({ client }: TestCluster, topic: string) {
       const value = `v${sent.length}`
       await producer.send({ topic, key: value, value })
       sent.push(value)
+      await sleep(10)
     }
   })()
   const reading = (async () => {
@@ -54,21 +56,17 @@ async function loads(cluster: TestCluster): Promise<readonly { broker: number; r
 const spread = (values: readonly number[]): number => Math.max(...values) - Math.min(...values)
 
 describe('millrace cluster', () => {
-  afterEach(() => {
-    process.exitCode = undefined
-  })
-
   it('gives a new broker its share, and empties and removes an old one, under producers and consumers', async () => {
-    await using cluster = await createTestCluster({ nodes: 4, properties: PROPERTIES, timeoutMs: 60_000 })
+    await using cluster = await createTestCluster({ nodes: 4, properties: PROPERTIES })
     const { admin } = cluster.client
-    const run = commandsFor(cluster)
+    const command = commandsFor(cluster)
     await cluster.stop(4)
     await admin.unregisterBroker(4)
     for (const name of ['a', 'b']) await admin.createTopic({ name, partitions: 6, replicationFactor: 2 })
     await admin.createTopic({ name: 'wide', partitions: 2, replicationFactor: 3 })
     const clients = traffic(cluster, 'a')
     await until(() => clients.read.size > 10)
-    expect(await run('drain', '1')).toMatchObject({
+    expect(await command('drain', '1')).toMatchObject({
       code: 1,
       stderr: expect.stringContaining(
         'the others are too few for the replication factor of wide (3 replicas)',
@@ -76,19 +74,19 @@ describe('millrace cluster', () => {
     })
 
     await cluster.start(4, { wipe: true })
-    const [plan] = jsonLines<{ moves: readonly unknown[] }>(await run('balance', '--dry-run', '--json'))
+    const [plan] = jsonLines<{ moves: readonly unknown[] }>(await command('balance', '--dry-run', '--json'))
     expect(plan?.moves.length).toBeGreaterThan(0)
     expect((await loads(cluster)).at(-1)).toEqual({ broker: 4, replicas: 0, leaders: 0 })
-    const balanced = await run('balance', '--throttle', '10MB')
+    const balanced = await command('balance', '--throttle', '10MB')
     expect(balanced).toMatchObject({ code: 0, stdout: expect.stringContaining('The cluster is balanced: ') as string })
     const after = await loads(cluster)
     expect(after.map(({ broker }) => broker)).toEqual([1, 2, 3, 4])
     expect(spread(after.map(({ replicas }) => replicas))).toBeLessThanOrEqual(1)
-    expect(await run('balance', '--dry-run')).toMatchObject({
+    expect(await command('balance', '--dry-run')).toMatchObject({
       stdout: expect.stringContaining('Nothing to do') as string,
     })
 
-    const drained = run('drain', '1', '--remove')
+    const drained = command('drain', '1', '--remove')
     await until(async () => (await admin.listTopics()).every((t) => t.partitions.every((p) => !p.replicas.includes(1))))
     await cluster.stop(1)
     expect((await drained).stdout).toMatch(/Broker 1 has no partitions: .*It can be stopped.\nRemoved broker 1 from/)
@@ -100,9 +98,9 @@ describe('millrace cluster', () => {
   })
 
   it('stops after the moves in progress, goes on later, and cancels', async () => {
-    await using cluster = await createTestCluster({ nodes: 3, properties: PROPERTIES, timeoutMs: 60_000 })
+    await using cluster = await createTestCluster({ nodes: 3, properties: PROPERTIES })
     const { admin } = cluster.client
-    const run = commandsFor(cluster)
+    const command = commandsFor(cluster)
     // Several groups of moves, so that some are left when the command is stopped.
     const assignments = Array.from({ length: 120 }, () => [1])
     await admin.createTopic({ name: 't', assignments })
@@ -111,15 +109,16 @@ describe('millrace cluster', () => {
       { type: 'broker', name: '1', changes: { [LEADER_RATE]: '1000' } },
       { type: 'topic', name: 't', changes: { [THROTTLED]: '0:1' } },
     ])
-    const stopped = run('drain', '1', '--json')
+    const drain = start(['cluster', 'drain', '1', '--json', '-b', cluster.bootstrap.join()])
     await until(async () => (await admin.reassignments()).length > 0)
-    process.emit('SIGINT', 'SIGINT')
-    const events = jsonLines(await stopped)
+    drain.kill('SIGINT')
+    const stopped = await drain.ended
+    const events = jsonLines(stopped)
     const last = events.at(-1) as { readonly movedPartitions: number }
     expect(last).toMatchObject({ event: 'stopped', broker: 1 })
     expect(last.movedPartitions).toBeGreaterThan(0)
     expect(last.movedPartitions).toBeLessThan(120)
-    expect(process.exitCode).toBe(130)
+    expect(stopped.code).toBe(130)
     expect(await admin.reassignments()).toEqual([])
     const settings = [...(await admin.brokerConfigs(1)), ...(await admin.topicConfigs('t'))]
     expect(settings.filter(({ name, source }) => name.includes('throttled') && source !== 'default')).toEqual([])
@@ -128,19 +127,21 @@ describe('millrace cluster', () => {
     await admin.createTopic({ name: 'during', partitions: 4, replicationFactor: 1 })
     const { partitions } = await admin.describeTopic('during')
     expect(partitions.filter(({ replicas }) => replicas.includes(1))).toEqual([])
-    expect((await run('drain', '1')).stdout).toContain(
+    expect((await command('drain', '1')).stdout).toContain(
       `Broker 1 has no partitions: ${120 - last.movedPartitions} partitions moved`,
     )
-    expect((await run('balance', '--dry-run')).stderr).toContain('Broker 1 gets no partitions, because it was drained')
-    expect((await run('drain', '1', '--cancel')).stdout).toBe('Broker 1 gets new partitions again.\n')
-    expect((await run('balance')).stdout).toContain('The cluster is balanced')
+    expect((await command('balance', '--dry-run')).stderr).toContain(
+      'Broker 1 gets no partitions, because it was drained',
+    )
+    expect((await command('drain', '1', '--cancel')).stdout).toBe('Broker 1 gets new partitions again.\n')
+    expect((await command('balance')).stdout).toContain('The cluster is balanced')
     expect(spread((await loads(cluster)).map(({ replicas }) => replicas))).toBeLessThanOrEqual(1)
   })
 
   it('ends or cancels the moves of a command that was killed, and removes its throttle', async () => {
-    await using cluster = await createTestCluster({ nodes: 3, properties: PROPERTIES, timeoutMs: 60_000 })
+    await using cluster = await createTestCluster({ nodes: 3, properties: PROPERTIES })
     const { admin } = cluster.client
-    const run = commandsFor(cluster)
+    const command = commandsFor(cluster)
     await admin.createTopic({ name: 'held', assignments: [[1]] })
     for (let at = 0; at < 4; at++) await cluster.send('held', [{ value: 'x'.repeat(900_000) }])
     /** Moves the partition at one byte a second. */
@@ -155,10 +156,10 @@ describe('millrace cluster', () => {
       await admin.reassign('held', [{ partition: 0, replicas: [2] }])
     }
     await begin()
-    expect((await run('balance', '--cancel')).stdout).toBe('held-0 stays on 1.\n')
+    expect((await command('balance', '--cancel')).stdout).toBe('held-0 stays on 1.\n')
     expect((await admin.describeTopic('held')).partitions[0]?.replicas).toEqual([1])
     await begin()
-    const { stdout, stderr } = await run('drain', '1')
+    const { stdout, stderr } = await command('drain', '1')
     expect(stderr).toContain('Finishing 1 partition of an earlier command first.')
     expect(stdout).toMatch(/^Broker 1 has no partitions: 1 partition moved, .* copied/)
     expect((await admin.describeTopic('held')).partitions[0]?.replicas).toEqual([2])
@@ -166,9 +167,9 @@ describe('millrace cluster', () => {
   })
 
   it('restores the replicas of a broker that is lost, and removes it', async () => {
-    await using cluster = await createTestCluster({ nodes: 4, properties: PROPERTIES, timeoutMs: 60_000 })
+    await using cluster = await createTestCluster({ nodes: 4, properties: PROPERTIES })
     const { admin } = cluster.client
-    const run = commandsFor(cluster)
+    const command = commandsFor(cluster)
     const assignments = [
       [4, 1, 2],
       [3, 4, 1],
@@ -180,10 +181,10 @@ describe('millrace cluster', () => {
     cluster.kill(4)
     await cluster.advance('10s')
     await until(async () => (await admin.describeCluster()).brokers.length === 3)
-    expect((await run('balance', '--dry-run')).stderr).toContain('Broker 4 does not run, so its partitions stay.')
-    expect((await run('drain', '4', '--remove')).stderr).toContain('has the records of single (1 replica)')
+    expect((await command('balance', '--dry-run')).stderr).toContain('Broker 4 does not run, so its partitions stay.')
+    expect((await command('drain', '4', '--remove')).stderr).toContain('has the records of single (1 replica)')
     await admin.deleteTopic('single')
-    expect((await run('drain', '4', '--remove')).stdout).toMatch(/Broker 4 has no partitions.*\nRemoved broker 4/)
+    expect((await command('drain', '4', '--remove')).stdout).toMatch(/Broker 4 has no partitions.*\nRemoved broker 4/)
     const { partitions } = await admin.describeTopic('t')
     expect(partitions.map(({ isr }) => isr.toSorted((a, b) => a - b))).toEqual([
       [1, 2, 3],
@@ -224,7 +225,7 @@ describe('millrace cluster', () => {
       })
       await cluster.start(leaderId, { wipe })
       await until(async () => (await admin.quorum.describe()).observers.some(({ id }) => id === leaderId))
-      expect(await runHere(['quorum', 'add-controller', String(leaderId), ...at])).toMatchObject({ code: 0 })
+      expect(await run(['quorum', 'add-controller', String(leaderId), ...at])).toMatchObject({ code: 0 })
       expect(await voters()).toEqual([1, 2, 3])
       // It gets new partitions again.
       await admin.createTopic({ name: 'wide', partitions: 1, replicationFactor: 3 })
@@ -235,31 +236,31 @@ describe('millrace cluster', () => {
   it('says how a node votes again if its removal is cancelled', async () => {
     await using cluster = await createTestCluster({ nodes: 4 })
     const { admin } = cluster.client
-    const run = commandsFor(cluster)
-    const removal = run('drain', '4', '--remove')
+    const command = commandsFor(cluster)
+    const removal = start(['cluster', 'drain', '4', '--remove', '-b', cluster.bootstrap.join()])
     await until(async () => !(await admin.quorum.describe()).voters.some(({ id }) => id === 4))
-    process.emit('SIGINT', 'SIGINT')
-    await removal
+    removal.kill('SIGINT')
+    await removal.ended
     await until(async () => (await admin.quorum.describe()).observers.some(({ id }) => id === 4))
-    expect((await run('drain', '4', '--cancel')).stderr).toContain('millrace quorum add-controller 4')
-    expect((await run('drain', '3', '--cancel')).stderr).not.toContain('add-controller')
+    expect((await command('drain', '4', '--cancel')).stderr).toContain('millrace quorum add-controller 4')
+    expect((await command('drain', '3', '--cancel')).stderr).not.toContain('add-controller')
   })
 
   it('removes no node without which too few controllers would answer', async () => {
     await using cluster = await createTestCluster({ nodes: 3 })
-    const run = commandsFor(cluster)
-    expect((await run('drain', '2')).stderr).toContain('millrace quorum remove-controller 2')
-    await run('drain', '2', '--cancel')
+    const command = commandsFor(cluster)
+    expect((await command('drain', '2')).stderr).toContain('millrace quorum remove-controller 2')
+    await command('drain', '2', '--cancel')
     cluster.kill(3)
     await cluster.advance('10s')
-    const refused = await run('drain', '2', '--remove')
+    const refused = await command('drain', '2', '--remove')
     expect(refused).toMatchObject({ code: 1, stdout: '' })
     expect(refused.stderr).toMatch(
       /also a controller, and of the others \(1, 3\) too many do not answer: 3\.\nStart them/,
     )
     const brokers = await cluster.client.admin.brokerConfigs(2)
     expect(brokers.find(({ name }) => name === 'cordoned.log.dirs')?.value).toBe('')
-    expect(await run('drain', '2')).toMatchObject({
+    expect(await command('drain', '2')).toMatchObject({
       stdout: 'Broker 2 has no partitions.\n',
       stderr: expect.stringContaining('Do not stop node 2 yet') as string,
     })

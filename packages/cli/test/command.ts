@@ -1,10 +1,11 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
-import { once } from 'node:events'
+import { EventEmitter, once } from 'node:events'
 import { createReadStream, openSync } from 'node:fs'
-import { Readable } from 'node:stream'
+import { PassThrough, Readable, Writable } from 'node:stream'
 import { fileURLToPath } from 'node:url'
-import { vi } from 'vitest'
 import { runCommandLine } from '../src/command-line.ts'
+import { type CommandProcess, withCommandProcess } from '../src/command-process.ts'
 
 export const MAIN = fileURLToPath(new URL('../src/main.js', import.meta.url))
 
@@ -17,14 +18,123 @@ export interface Ended {
 // Removes variables that change the output of commands. npm sets some of them when it runs the tests.
 for (const name of ['MILLRACE_BOOTSTRAP', 'npm_package_name', 'npm_lifecycle_event']) delete process.env[name]
 
-/** Starts `millrace` with these arguments; its standard input stays open. */
-export function start(...args: string[]): ChildProcessWithoutNullStreams {
+/** Commands ask the system whether their input is a file. Like a pipe, this is not one. */
+const NO_FILE = openSync('/dev/null', 'r')
+
+type Input = Readable & { readonly fd?: number }
+
+interface CommandOptions {
+  /** Default: empty. */
+  readonly stdin?: Input
+  /** The streams that are connected to a terminal. */
+  readonly terminal?: readonly ('stdout' | 'stderr')[]
+}
+
+/** Standard input: a pipe with these chunks, or a file. */
+export function input(from: readonly (string | Buffer)[] | { readonly file: string }): Input {
+  if ('file' in from) return createReadStream('', { fd: openSync(from.file, 'r') })
+  const chunks = from.map((chunk) => (typeof chunk === 'string' ? Buffer.from(chunk) : chunk))
+  return Readable.from(chunks, { objectMode: false })
+}
+
+/** Standard input: a pipe that stays open after this text. */
+export function openInput(text: string): PassThrough {
+  const pipe = new PassThrough()
+  pipe.write(text)
+  return pipe
+}
+
+class Output extends Writable {
+  readonly isTTY: boolean
+  readonly columns = 300
+  private readonly chunks: Buffer[] = []
+
+  constructor(isTTY: boolean) {
+    super()
+    this.isTTY = isTTY
+  }
+
+  override _write(chunk: Buffer, _encoding: string, done: () => void): void {
+    this.chunks.push(Buffer.from(chunk))
+    done()
+    this.emit('written')
+  }
+
+  get bytes(): Buffer {
+    return Buffer.concat(this.chunks)
+  }
+
+  get text(): string {
+    return this.bytes.toString()
+  }
+
+  /** Resolves when the command has printed this text. */
+  async until(text: string): Promise<void> {
+    while (!this.text.includes(text)) await once(this, 'written')
+  }
+}
+
+class Exit extends Error {}
+
+/** A command that runs in the process of the test, with its own streams, signals and exit code. Servers need `startProcess`. */
+class Command implements CommandProcess {
+  readonly stdin: CommandProcess['stdin']
+  readonly stdout: Output
+  readonly stderr: Output
+  readonly ended: Promise<Ended>
+  exitCode: CommandProcess['exitCode'] = 0
+  private readonly signals = new EventEmitter()
+
+  constructor(args: readonly string[], { stdin = input([]), terminal = [] }: CommandOptions) {
+    this.stdin = Object.assign(stdin, { fd: stdin.fd ?? NO_FILE, isTTY: false })
+    this.stdout = new Output(terminal.includes('stdout'))
+    this.stderr = new Output(terminal.includes('stderr'))
+    this.ended = withCommandProcess(this, () => this.run(args))
+  }
+
+  exit(code: number): never {
+    this.exitCode = code
+    throw new Exit()
+  }
+
+  on(signal: NodeJS.Signals, listener: () => void): void {
+    this.signals.on(signal, AsyncLocalStorage.bind(listener))
+  }
+
+  kill(signal: NodeJS.Signals): void {
+    if (!this.signals.emit(signal)) throw new Error(`The command does not handle ${signal}.`)
+  }
+
+  private async run(args: readonly string[]): Promise<Ended> {
+    try {
+      await runCommandLine([process.execPath, MAIN, ...args])
+    } catch (error) {
+      if (!(error instanceof Exit)) throw error
+    } finally {
+      this.stdin.destroy()
+    }
+    return { code: Number(this.exitCode), stdout: this.stdout.text, stderr: this.stderr.text }
+  }
+}
+
+/** Starts `millrace` in this process. Several commands may run at once; they share its environment and working directory. */
+export function start(args: readonly string[], options: CommandOptions = {}): Command {
+  return new Command(args, options)
+}
+
+/** Runs `millrace` in this process to its end. */
+export function run(args: readonly string[], stdin: Input = input([])): Promise<Ended> {
+  return start(args, { stdin }).ended
+}
+
+/** Starts `millrace` as a process; its standard input stays open. For servers, and where the process is the subject of the test. */
+export function startProcess(...args: string[]): ChildProcessWithoutNullStreams {
   const child = spawn(process.execPath, [MAIN, ...args])
   child.stdin.on('error', () => undefined)
   return child
 }
 
-/** Resolves with the output and exit code of a started command. */
+/** Resolves with the output and exit code of a process. */
 export async function ended(child: ChildProcessWithoutNullStreams): Promise<Ended> {
   const stdout: Buffer[] = []
   const stderr: Buffer[] = []
@@ -34,68 +144,11 @@ export async function ended(child: ChildProcessWithoutNullStreams): Promise<Ende
   return { code, stdout: Buffer.concat(stdout).toString(), stderr: Buffer.concat(stderr).toString() }
 }
 
-/** Runs `millrace` to its end. */
-export function run(args: readonly string[], input: string | Buffer = ''): Promise<Ended> {
-  const child = start(...args)
-  child.stdin.end(input)
+/** Runs `millrace` as a process to its end. */
+export function runProcess(args: readonly string[], stdin = ''): Promise<Ended> {
+  const child = startProcess(...args)
+  child.stdin.end(stdin)
   return ended(child)
-}
-
-class Exit extends Error {
-  readonly code: number
-  constructor(code: number) {
-    super(`exit ${code}`)
-    this.code = code
-  }
-}
-
-/** The events for which commands register listeners that are normally removed by the end of the process. */
-const LISTENED: readonly (readonly [NodeJS.EventEmitter, string])[] = [
-  [process.stdout, 'error'],
-  [process, 'SIGINT'],
-  [process, 'SIGTERM'],
-  [process, 'SIGHUP'],
-]
-
-const NO_FILE = openSync('/dev/null', 'r')
-
-/** Standard input for `runHere`: a pipe with these chunks, or a file. */
-export function input(from: readonly (string | Buffer)[] | { readonly file: string }): Readable {
-  if ('file' in from) return createReadStream('', { fd: openSync(from.file, 'r') })
-  const chunks = from.map((chunk) => (typeof chunk === 'string' ? Buffer.from(chunk) : chunk))
-  return Object.assign(Readable.from(chunks, { objectMode: false }), { fd: NO_FILE })
-}
-
-/** Runs `millrace` in this process, which is faster. Only one at a time, and not for tests with signals. */
-export async function runHere(args: readonly string[], stdin: Readable = input([])): Promise<Ended> {
-  const output = { stdout: '', stderr: '' }
-  const capture = (stream: 'stdout' | 'stderr') =>
-    vi.spyOn(process[stream], 'write').mockImplementation((text) => {
-      output[stream] += String(text)
-      return true
-    })
-  const exit = vi.spyOn(process, 'exit').mockImplementation((code) => {
-    throw new Exit(Number(code))
-  })
-  const listening = LISTENED.map(([emitter, event]) => emitter.listeners(event))
-  const spies = [
-    capture('stdout'),
-    capture('stderr'),
-    exit,
-    vi.spyOn(process, 'stdin', 'get').mockReturnValue(stdin as never),
-  ]
-  try {
-    await runCommandLine([process.execPath, MAIN, ...args])
-    return { code: 0, ...output }
-  } catch (error) {
-    if (error instanceof Exit) return { code: error.code, ...output }
-    throw error
-  } finally {
-    for (const spy of spies) spy.mockRestore()
-    for (const [at, [emitter, event]] of LISTENED.entries())
-      for (const listener of emitter.listeners(event))
-        if (!listening[at]?.includes(listener)) emitter.off(event, listener as () => void)
-  }
 }
 
 /** The lines of JSON that a command printed. */

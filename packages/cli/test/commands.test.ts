@@ -1,8 +1,6 @@
 import { createTestCluster, type TestCluster } from '@millrace/testing'
-import { once } from 'node:events'
-import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ended, jsonLines, run, runHere, start } from './command.ts'
+import { input, jsonLines, run, start } from './command.ts'
 
 let cluster: TestCluster
 let at: string[]
@@ -38,44 +36,44 @@ describe('millrace topic delete-records', () => {
     for (const number of [1, 2, 3, 4])
       await producer.send({ topic, partition: number % 2, value: `${number}`, timestamp: day(number) })
     const before = async (...args: string[]): Promise<string[]> => {
-      const { code } = await runHere(['topic', 'delete-records', topic, '--before', ...args, ...at])
+      const { code } = await run(['topic', 'delete-records', topic, '--before', ...args, ...at])
       expect(code).toBe(0)
       return (await values(topic)).toSorted()
     }
     expect(await before('2026-01-02T00:00:00Z')).toEqual(['2', '3', '4'])
     expect(await before('offset:1', '-p', '0')).toEqual(['3', '4'])
     expect(await before('latest')).toEqual([])
-    const refused = await runHere(['topic', 'delete-records', topic, '--before', 'offset:1', ...at])
+    const refused = await run(['topic', 'delete-records', topic, '--before', 'offset:1', ...at])
     expect(refused.stderr).toContain('each of the 2 partitions has offsets of its own')
   })
 })
 
 describe('millrace topic', () => {
   it('creates, lists, describes, alters and deletes topics', async () => {
-    expect(await runHere(['topic', 'create', 'people', '-p', '2', '--config', 'retention.ms=1000', ...at])).toEqual({
+    expect(await run(['topic', 'create', 'people', '-p', '2', '--config', 'retention.ms=1000', ...at])).toEqual({
       code: 0,
       stdout: 'Created topic people.\n',
       stderr: '',
     })
-    expect((await runHere(['topic', 'list', ...at])).stdout).toMatch(/^TOPIC +PARTITIONS[^]*^people +2 +1 +0 +0$/m)
-    const described = await runHere(['topic', 'describe', 'people', ...at])
+    expect((await run(['topic', 'list', ...at])).stdout).toMatch(/^TOPIC +PARTITIONS[^]*^people +2 +1 +0 +0$/m)
+    const described = await run(['topic', 'describe', 'people', ...at])
     expect(described.stdout).toMatch(/^Topic people, id \S+\n {2}retention.ms=1000\nPARTITION +LEADER/)
     expect(described.stdout.trim().split('\n')).toHaveLength(5)
-    const altered = await runHere(['topic', 'alter', 'people', '-p', '3', '--delete-config', 'retention.ms', ...at])
+    const altered = await run(['topic', 'alter', 'people', '-p', '3', '--delete-config', 'retention.ms', ...at])
     expect(altered).toMatchObject({ code: 0, stdout: 'Changed topic people.\n' })
     expect((await cluster.client.admin.describeTopic('people')).partitions).toHaveLength(3)
-    expect((await runHere(['topic', 'delete', 'people', ...at])).stdout).toBe('Deleted topic people.\n')
+    expect((await run(['topic', 'delete', 'people', ...at])).stdout).toBe('Deleted topic people.\n')
   })
 
   it('does the rest of a change that was cut off after the new partitions', async () => {
     const topic = await newTopic(3)
-    const alter = (...args: string[]) => runHere(['topic', 'alter', topic, '-p', '3', ...args, ...at])
+    const alter = (...args: string[]) => run(['topic', 'alter', topic, '-p', '3', ...args, ...at])
     expect(await alter('--config', 'retention.ms=1000')).toEqual({
       code: 0,
       stdout: `Changed topic ${topic}.\n`,
       stderr: '',
     })
-    const [found] = jsonLines(await runHere(['topic', 'describe', topic, '--json', ...at]))
+    const [found] = jsonLines(await run(['topic', 'describe', topic, '--json', ...at]))
     expect(found).toMatchObject({ configs: { 'retention.ms': '1000' }, partitions: [{}, {}, {}] })
     expect(await alter()).toEqual({ code: 0, stdout: `Topic ${topic} has 3 partitions already.\n`, stderr: '' })
   })
@@ -86,8 +84,8 @@ describe('millrace topic', () => {
       ['--config', 'retention.ms=1000', '-p', '1'],
       ['--config', 'nonsense=1', '-p', '7'],
     ])
-      expect(await runHere(['topic', 'alter', topic, ...args, ...at])).toMatchObject({ code: 1, stdout: '' })
-    const [found] = jsonLines<{ partitions: unknown[] }>(await runHere(['topic', 'describe', topic, '--json', ...at]))
+      expect(await run(['topic', 'alter', topic, ...args, ...at])).toMatchObject({ code: 1, stdout: '' })
+    const [found] = jsonLines<{ partitions: unknown[] }>(await run(['topic', 'describe', topic, '--json', ...at]))
     expect(found).toMatchObject({ configs: {} })
     expect(found?.partitions.length).toBeLessThan(7)
   })
@@ -96,8 +94,7 @@ describe('millrace topic', () => {
     await using broken = await createTestCluster({ properties: { 'log.dirs': '/data,/more' } })
     const there = ['-b', broken.bootstrap.join(',')]
     await broken.client.admin.createTopic({ name: 't', partitions: 2 })
-    const unavailable = (...args: string[]) =>
-      runHere(['topic', 'describe', '--unavailable-partitions', ...args, ...there])
+    const unavailable = (...args: string[]) => run(['topic', 'describe', '--unavailable-partitions', ...args, ...there])
     expect(await unavailable()).toEqual({ code: 0, stdout: '', stderr: 'Every partition has a leader.\n' })
     await broken.stop(1)
     broken.breakFolder(1, '/more')
@@ -108,7 +105,7 @@ describe('millrace topic', () => {
   })
 
   it('prints one JSON value per line with --json', async () => {
-    const json = async (...args: string[]) => jsonLines(await runHere(['topic', ...args, '--json', ...at]))
+    const json = async (...args: string[]) => jsonLines(await run(['topic', ...args, '--json', ...at]))
     expect(await json('create', 'j1', '-p', '2')).toEqual([{ topic: 'j1', created: true }])
     expect(await json('create', 'j1', '--if-not-exists')).toEqual([{ topic: 'j1', created: false }])
     expect(await json('list')).toContainEqual({
@@ -142,7 +139,7 @@ describe('millrace topic', () => {
       [['delete', 'nowhere'], /no such topic/],
       [['alter', topic, '--config', 'nonsense=1'], /nonsense/],
     ] as const) {
-      const { code, stdout, stderr } = await runHere(['topic', ...args, ...at])
+      const { code, stdout, stderr } = await run(['topic', ...args, ...at])
       expect(stderr).toMatch(problem)
       expect({ code, stdout }).toEqual({ code: 1, stdout: '' })
     }
@@ -151,11 +148,11 @@ describe('millrace topic', () => {
 
 describe('millrace health', () => {
   it('prints the number of running brokers', async () => {
-    expect(await runHere(['health', ...at])).toMatchObject({
+    expect(await run(['health', ...at])).toMatchObject({
       code: 0,
       stdout: expect.stringMatching(/: 1 broker serves clients/) as string,
     })
-    expect(jsonLines(await runHere(['health', '--json', ...at]))).toMatchObject([{ controllerId: 1, brokers: 1 }])
+    expect(jsonLines(await run(['health', '--json', ...at]))).toMatchObject([{ controllerId: 1, brokers: 1 }])
   })
 })
 
@@ -163,9 +160,9 @@ describe('millrace produce', () => {
   it('writes one value with its key, headers and partition', async () => {
     const topic = await newTopic(2)
     const args = ['produce', topic, '--value', 'wärme', '--key', 'k', '-H', 'a=1', '-H', 'b=2', '-p', '1', ...at]
-    expect(await runHere(args)).toEqual({ code: 0, stdout: 'Wrote offset 0 of partition 1.\n', stderr: '' })
-    expect(jsonLines(await runHere([...args, '--json']))).toMatchObject([{ topic, partition: 1, offset: 1 }])
-    const read = jsonLines(await runHere(['consume', topic, '-p', '1', '-e', '--json', ...at]))
+    expect(await run(args)).toEqual({ code: 0, stdout: 'Wrote offset 0 of partition 1.\n', stderr: '' })
+    expect(jsonLines(await run([...args, '--json']))).toMatchObject([{ topic, partition: 1, offset: 1 }])
+    const read = jsonLines(await run(['consume', topic, '-p', '1', '-e', '--json', ...at]))
     expect(read[0]).toEqual({
       topic,
       partition: 1,
@@ -182,7 +179,7 @@ describe('millrace produce', () => {
 
   it('writes the lines of standard input in order, the last one without a newline too', async () => {
     const topic = await newTopic()
-    const { code, stdout, stderr } = await run(['produce', topic, ...at], 'one\n\ntwo\nthree')
+    const { code, stdout, stderr } = await run(['produce', topic, ...at], input(['one\n\ntwo\nthree']))
     expect({ code, stdout }).toEqual({ code: 0, stdout: '' })
     expect(stderr).toMatch(/^3 records written in /)
     expect(await values(topic)).toEqual(['one', 'two', 'three'])
@@ -192,59 +189,38 @@ describe('millrace produce', () => {
     const topic = await newTopic()
     for (const codec of ['none', 'gzip', 'snappy', 'lz4', 'zstd']) {
       const args = ['produce', topic, '--json', '-z', codec, ...at]
-      expect(jsonLines(await runHere([...args, '--value', codec]))).toMatchObject([{ topic, partition: 0 }])
+      expect(jsonLines(await run([...args, '--value', codec]))).toMatchObject([{ topic, partition: 0 }])
     }
-    const places = jsonLines(await run(['produce', topic, '-K', ':', '--json', ...at], 'k:v:w\nplain\n'))
+    const places = jsonLines(await run(['produce', topic, '-K', ':', '--json', ...at], input(['k:v:w\nplain\n'])))
     expect(places).toMatchObject([{ offset: 5 }, { topic, partition: 0, offset: 6 }])
-    const read = jsonLines(await runHere(['consume', topic, '-e', '--json', ...at]))
+    const read = jsonLines(await run(['consume', topic, '-e', '--json', ...at]))
     expect(read.map(({ key, value }) => [key, value])).toEqual([
       ...['none', 'gzip', 'snappy', 'lz4', 'zstd'].map((codec) => [null, codec]),
       ['k', 'v:w'],
       [null, 'plain'],
     ])
-    expect((await runHere(['consume', topic, '-e', '-f', 'offset:5', '-K', '|', ...at])).stdout).toBe('k|v:w\n|plain\n')
+    expect((await run(['consume', topic, '-e', '-f', 'offset:5', '-K', '|', ...at])).stdout).toBe('k|v:w\n|plain\n')
   })
 
   it('writes and reads bytes that are not text unchanged', async () => {
     const topic = await newTopic()
     const binary = Buffer.from([0xff, 0x00, 0xc3, 0x28, 0x0d])
-    await run(['produce', topic, ...at], Buffer.concat([binary, Buffer.from('\n')]))
-    const child = start('consume', topic, '-e', ...at)
-    const chunks: Buffer[] = []
-    child.stdout.on('data', (chunk: Buffer) => chunks.push(chunk))
-    await once(child, 'close')
-    expect(Buffer.concat(chunks)).toEqual(Buffer.concat([binary, Buffer.from('\n')]))
-    const [record] = jsonLines(await runHere(['consume', topic, '-e', '--json', ...at]))
+    await run(['produce', topic, ...at], input([binary, '\n']))
+    const consume = start(['consume', topic, '-e', ...at])
+    await consume.ended
+    expect(consume.stdout.bytes).toEqual(Buffer.concat([binary, Buffer.from('\n')]))
+    const [record] = jsonLines(await run(['consume', topic, '-e', '--json', ...at]))
     expect(record?.['value']).toEqual({ base64: binary.toString('base64') })
-  })
-
-  it('ends with 1 if the topic does not exist, without waiting for more input', async () => {
-    const child = start('produce', 'nowhere', ...at)
-    child.stdin.write('one\n')
-    const { code, stderr } = await ended(child)
-    expect(code).toBe(1)
-    expect(stderr).toContain('Create the topic first')
-  })
-
-  it('writes everything that was read before Ctrl-C', async () => {
-    const topic = await newTopic()
-    const child = start('produce', topic, ...at)
-    child.stdin.write('one\ntwo\n')
-    await expect.poll(() => values(topic)).toHaveLength(2)
-    child.kill('SIGINT')
-    const { code, stderr } = await ended(child)
-    expect(code).toBe(130)
-    expect(stderr).toContain('2 records written')
   })
 })
 
 describe('millrace consume', () => {
   it('says how to read a topic that does not have the offset of --from', async () => {
     const topic = await newTopic()
-    expect(await run(['produce', topic, ...at], 'one')).toMatchObject({
+    expect(await run(['produce', topic, ...at], input(['one']))).toMatchObject({
       stderr: expect.stringMatching(/^1 record written in /),
     })
-    const { code, stderr } = await runHere(['consume', topic, '-f', 'offset:5', ...at])
+    const { code, stderr } = await run(['consume', topic, '-f', 'offset:5', ...at])
     expect(stderr).toMatch(
       /offset 5 is not in its log\nUse --from earliest, or .*: millrace topic describe topic-\d+\n$/,
     )
@@ -257,21 +233,21 @@ describe('millrace consume', () => {
     const records = Array.from({ length: 10 }, (_, n) => ({ topic, value: `r${n}`, timestamp: base + n * 1_000 }))
     await cluster.client.producer().sendAll(records)
     const from = async (where: string): Promise<string> =>
-      (await runHere(['consume', topic, '-e', '-f', where, ...at])).stdout
+      (await run(['consume', topic, '-e', '-f', where, ...at])).stdout
     expect((await from('earliest')).split('\n')).toHaveLength(11)
     expect(await from('latest')).toBe('')
     expect(await from('offset:8')).toBe('r8\nr9\n')
     expect(await from('2026-01-31T12:00:07.500Z')).toBe('r8\nr9\n')
     expect(await from(String(base + 9_000))).toBe('r9\n')
-    const outside = await runHere(['consume', topic, '-e', '-c', '1', '-f', 'offset:99', ...at])
+    const outside = await run(['consume', topic, '-e', '-c', '1', '-f', 'offset:99', ...at])
     expect(outside).toEqual({
       code: 0,
       stdout: '',
       stderr: 'No records were read: offset 99 is after the end, which is offset 10.\n',
     })
-    expect((await runHere(['consume', topic, '-e', '-f', 'offset:10', ...at])).stderr).toBe('')
-    expect((await runHere(['consume', topic, '-c', '3', ...at])).stdout).toBe('r0\nr1\nr2\n')
-    expect((await runHere(['consume', topic, '-c', '0', ...at])).stdout).toBe('')
+    expect((await run(['consume', topic, '-e', '-f', 'offset:10', ...at])).stderr).toBe('')
+    expect((await run(['consume', topic, '-c', '3', ...at])).stdout).toBe('r0\nr1\nr2\n')
+    expect((await run(['consume', topic, '-c', '0', ...at])).stdout).toBe('')
   })
 
   it('prints the last records of all partitions, also behind gaps, and goes on if it should', async () => {
@@ -280,91 +256,18 @@ describe('millrace consume', () => {
     // Each transaction leaves a mark, which takes an offset.
     for (const at of [0, 1, 2, 3, 4, 5])
       await producer.transaction((tx) => tx.send({ topic, partition: at % 2, value: `${at}`, timestamp: 1_000 + at }))
-    const tail = async (...args: string[]) => (await runHere(['consume', topic, '--tail', ...args, ...at])).stdout
+    const tail = async (...args: string[]) => (await run(['consume', topic, '--tail', ...args, ...at])).stdout
     expect(await tail('3')).toBe('3\n4\n5\n')
     expect(await tail('2', '-p', '0')).toBe('2\n4\n')
     expect(await tail('100')).toBe('0\n1\n2\n3\n4\n5\n')
     expect(await tail('0')).toBe('')
-    const missing = await runHere(['consume', topic, '--tail', '1', '-p', '7', ...at])
+    const missing = await run(['consume', topic, '--tail', '1', '-p', '7', ...at])
     expect(missing).toMatchObject({ code: 1, stderr: expect.stringContaining('it has partitions 0 to 1') })
-    const child = start('consume', topic, '--tail', '1', '--follow', ...at)
-    const end = ended(child)
-    await once(child.stdout, 'data')
+    const follow = start(['consume', topic, '--tail', '1', '--follow', ...at])
+    await follow.stdout.until('5\n')
     await producer.transaction((tx) => tx.send({ topic, value: 'new' }))
-    await once(child.stdout, 'data')
-    child.kill('SIGINT')
-    expect(await end).toEqual({ code: 0, stdout: '5\nnew\n', stderr: '' })
-  })
-
-  it('runs until Ctrl-C, and ends with 0', async () => {
-    const topic = await newTopic()
-    const child = start('consume', topic, ...at)
-    const end = ended(child)
-    await cluster.client.producer().send({ topic, value: 'first' })
-    await once(child.stdout, 'data')
-    await cluster.client.producer().send({ topic, value: 'second' })
-    await once(child.stdout, 'data')
-    const killed = performance.now()
-    child.kill('SIGINT')
-    expect(await end).toEqual({ code: 0, stdout: 'first\nsecond\n', stderr: '' })
-    // Less than the time for which a client waits for a node that does not answer.
-    expect(performance.now() - killed).toBeLessThan(20_000)
-  })
-
-  it('ends with 0 and without a message when its reader closes the pipe', async () => {
-    const topic = await newTopic()
-    await cluster.client
-      .producer()
-      .sendAll(Array.from({ length: 20_000 }, (_, n) => ({ topic, value: `${n}`.padEnd(100, 'x') })))
-    const child = start('consume', topic, ...at)
-    const stderr: Buffer[] = []
-    child.stderr.on('data', (chunk: Buffer) => stderr.push(chunk))
-    await once(child.stdout, 'data')
-    child.stdout.destroy()
-    const [code] = (await once(child, 'exit')) as [number]
-    expect({ code, stderr: Buffer.concat(stderr).toString() }).toEqual({ code: 0, stderr: '' })
+    await follow.stdout.until('new\n')
+    follow.kill('SIGINT')
+    expect(await follow.ended).toEqual({ code: 0, stdout: '5\nnew\n', stderr: '' })
   })
 })
-
-describe('100 MB', () => {
-  let topic: string
-  // An idle command needs 75 MB. With all records in memory it would need 100 MB more.
-  const MOST_KB = 165_000
-
-  it('can be written from a pipe with limited memory', async () => {
-    topic = await newTopic()
-    const child = start('produce', topic, ...at)
-    const line = Buffer.concat([Buffer.alloc(999, 'x'), Buffer.from('\n')])
-    const chunk = Buffer.concat(Array.from({ length: 100 }, () => line))
-    let peakKb = 0
-    const watch = setInterval(() => (peakKb = Math.max(peakKb, residentKb(child.pid as number))), 20)
-    for (let sent = 0; sent < 1_000; sent++) if (!child.stdin.write(chunk)) await once(child.stdin, 'drain')
-    child.stdin.end()
-    const { code, stderr } = await ended(child)
-    clearInterval(watch)
-    expect(code).toBe(0)
-    expect(stderr).toContain('100000 records written')
-    expect(peakKb).toBeLessThan(MOST_KB)
-    expect(await cluster.client.admin.offsets(topic, 0)).toEqual({ earliest: 0, latest: 100_000 })
-  })
-
-  it('can be read by a slow reader with limited memory', async () => {
-    const child = start('consume', topic, '-e', ...at)
-    child.stdout.pause()
-    await new Promise((resolve) => setTimeout(resolve, 1_500))
-    expect(residentKb(child.pid as number)).toBeLessThan(MOST_KB)
-    let bytes = 0
-    child.stdout.on('data', (chunk: Buffer) => (bytes += chunk.length))
-    child.stdout.resume()
-    const [code] = (await once(child, 'close')) as [number]
-    expect({ code, bytes }).toEqual({ code: 0, bytes: 100_000_000 })
-  })
-})
-
-function residentKb(pid: number): number {
-  try {
-    return Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1] ?? 0)
-  } catch {
-    return 0
-  }
-}

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, describe, expect, it, vi } from 'vitest'
 import { nodeSettings } from '../src/node-settings.ts'
-import { jsonLines, runHere } from './command.ts'
+import { jsonLines, run } from './command.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'millrace-config-'))
 const file = join(folder, 'server.properties')
@@ -51,7 +51,7 @@ describe('the settings of a node', () => {
   it('stop the start with the name of the variable if its value is invalid or its name misspelled', async () => {
     vi.stubEnv('KAFKA_NUM_PARTITIONS', 'many')
     vi.stubEnv('MILLRACE_LOG_RETENTON_MS', '1')
-    const { code, stderr } = await runHere(['server', '--config', file, '--override', 'node.id=x'])
+    const { code, stderr } = await run(['server', '--config', file, '--override', 'node.id=x'])
     expect(stderr).toContain('KAFKA_NUM_PARTITIONS: num.partitions=many: must be a whole number')
     expect(stderr).toContain(
       'MILLRACE_LOG_RETENTON_MS: unknown key "log.retenton.ms": did you mean "log.retention.ms"?',
@@ -64,7 +64,7 @@ describe('the settings of a node', () => {
 describe('millrace config explain', () => {
   it('shows what is not the default, where it comes from, and what it means', async () => {
     vi.stubEnv('KAFKA_NUM_PARTITIONS', '3')
-    const { code, stdout } = await runHere(['config', 'explain', '--config', file])
+    const { code, stdout } = await run(['config', 'explain', '--config', file])
     expect(code).toBe(0)
     expect(stdout).toContain('num.partitions=3\n  from KAFKA_NUM_PARTITIONS; the default is 1\n  ')
     expect(stdout).toContain(`log.retention.ms=1000\n  from ${file}:2; `)
@@ -72,16 +72,16 @@ describe('millrace config explain', () => {
   })
 
   it('shows one setting, and all of them as JSON', async () => {
-    const [one] = jsonLines(await runHere(['config', 'explain', 'log.segment.bytes', '--json']))
+    const [one] = jsonLines(await run(['config', 'explain', 'log.segment.bytes', '--json']))
     expect(one).toMatchObject({ key: 'log.segment.bytes', value: '1073741824', origin: null, hasEffect: true })
-    const all = jsonLines(await runHere(['config', 'explain', '--all', '--json', '--config', file]))
+    const all = jsonLines(await run(['config', 'explain', '--all', '--json', '--config', file]))
     expect(all.length).toBeGreaterThan(200)
     expect(all.every(({ meaning }) => meaning !== '')).toBe(true)
   })
 
   it('hides passwords, and reports invalid settings afterwards', async () => {
     const args = ['--override', 'ssl.key.password=hush', '--override', 'num.partitions=-1']
-    const { code, stdout, stderr } = await runHere(['config', 'explain', ...args])
+    const { code, stdout, stderr } = await run(['config', 'explain', ...args])
     expect(stdout).toContain('ssl.key.password=(hidden)')
     expect(stdout + stderr).not.toContain('hush')
     expect(stderr).toContain('--override: num.partitions=-1: ')
@@ -91,7 +91,7 @@ describe('millrace config explain', () => {
   })
 
   it('names the nearest setting if there is none with this name', async () => {
-    const { code, stderr } = await runHere(['config', 'explain', 'num.partition'])
+    const { code, stderr } = await run(['config', 'explain', 'num.partition'])
     expect(stderr).toBe('There is no setting "num.partition".\nDid you mean num.partitions?\n')
     expect(code).toBe(2)
   })

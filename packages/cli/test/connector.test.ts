@@ -6,13 +6,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createTestCluster, freePorts, text, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ended, jsonLines, runHere, start } from './command.ts'
-import { freePort } from './dev-ports.ts'
+import { ended, jsonLines, run, startProcess } from './command.ts'
+import { freePort, ONLY_NODES } from './dev-ports.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'millrace-connector-'))
 let cluster: TestCluster
 let url = ''
-let worker: ReturnType<typeof start>
+let worker: ReturnType<typeof startProcess>
 let log = ''
 
 beforeAll(async () => {
@@ -31,7 +31,7 @@ beforeAll(async () => {
     'connect.protocol=sessioned',
   ]
   writeFileSync(join(folder, 'worker.properties'), settings.join('\n'))
-  worker = start('connect', '--config', join(folder, 'worker.properties'))
+  worker = startProcess('connect', '--config', join(folder, 'worker.properties'))
   worker.stdout.on('data', (chunk: Buffer) => (log += chunk.toString()))
   while (!log.includes('worker ready')) await once(worker.stdout, 'data')
 })
@@ -41,7 +41,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true })
 })
 
-const connector = (...args: string[]) => runHere(['connector', ...args, '--url', url])
+const connector = (...args: string[]) => run(['connector', ...args, '--url', url])
 
 describe('millrace connector', () => {
   it('logs in as the user in --url', async () => {
@@ -53,7 +53,7 @@ describe('millrace connector', () => {
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
     const { port } = server.address() as AddressInfo
     for (const password of ['p%3Aw', '100%', '5%of%C3%A9'])
-      expect(await runHere(['connector', 'list', '--url', `http://ada:${password}@127.0.0.1:${port}`])).toMatchObject({
+      expect(await run(['connector', 'list', '--url', `http://ada:${password}@127.0.0.1:${port}`])).toMatchObject({
         code: 0,
       })
     expect(seen).toEqual(
@@ -90,8 +90,7 @@ describe('millrace connector', () => {
     await expect.poll(async () => (await connector('list')).stdout).toMatch(/^broken .*no such file or directory/m)
     const { code, stdout } = await connector('status', 'broken')
     expect(stdout).toMatch(/Task 0 has failed:\n.*no such file or directory/)
-    expect(code).toBe(0)
-    process.exitCode = undefined
+    expect(code).toBe(1)
   })
 
   it('takes files with lists, and those of millrace dev', async () => {
@@ -122,7 +121,7 @@ describe('millrace connector', () => {
       stderr: expect.stringContaining('millrace connector list'),
     })
     const [port] = await freePorts(1)
-    expect(await runHere(['connector', 'list', '--url', `127.0.0.1:${port}`])).toMatchObject({
+    expect(await run(['connector', 'list', '--url', `127.0.0.1:${port}`])).toMatchObject({
       code: 1,
       stderr: expect.stringContaining('millrace dev --connect'),
     })
@@ -143,11 +142,21 @@ describe('millrace dev --connect', () => {
     const file = join(folder, 'connectors.json')
     const config = { 'connector.class': 'file-source', file: join(folder, 'none.txt'), topic: 'notes' }
     writeFileSync(file, JSON.stringify([{ name: 'first', config }]))
-    const dev = start('dev', '--json', '--port', String(port), '--connect', String(rest), '--connectors', file)
+    const dev = startProcess(
+      'dev',
+      '--json',
+      '--port',
+      String(port),
+      '--connect',
+      String(rest),
+      '--connectors',
+      file,
+      ...ONLY_NODES,
+    )
     const [line] = (await once(dev.stdout, 'data')) as [Buffer]
     const ready = JSON.parse(line.toString()) as { readonly connect: string }
     expect(ready.connect).toBe(`http://127.0.0.1:${rest}`)
-    const list = async (): Promise<string> => (await runHere(['connector', 'list', '--url', ready.connect])).stdout
+    const list = async (): Promise<string> => (await run(['connector', 'list', '--url', ready.connect])).stdout
     await expect.poll(list).toMatch(/^first /m)
     const plugins = await (await fetch(`${ready.connect}/connector-plugins`)).text()
     // The packages of this checkout are found without a setting.

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createTestCluster } from '@millrace/testing'
 import { expect, it, onTestFinished } from 'vitest'
-import { run } from './command.ts'
+import { run, runProcess } from './command.ts'
 import { Running } from './running-server.ts'
 
 const ANYWHERE = ['--listener', '127.0.0.1:0']
@@ -27,7 +27,7 @@ it('shows a cluster, also one that starts later or is away for a while', async (
   await console.line('the cluster cannot be reached yet, trying again')
   await cluster.start(1)
   await expect.poll(() => topicsAt(url)).toEqual(['orders'])
-  const taken = await run(['console', '-b', cluster.bootstrap.join(), '--listener', new URL(url).host])
+  const taken = await runProcess(['console', '-b', cluster.bootstrap.join(), '--listener', new URL(url).host])
   expect(taken).toMatchObject({ code: 1, stderr: expect.stringMatching(/port is in use[^]*--listener HOST:PORT/) })
   expect(await console.end()).toBe(0)
 })
@@ -69,7 +69,7 @@ it('lets people log in with their users of the cluster, and shows them what thes
   expect((await enter('ada:pass', 'word')).status).toBe(401)
   const cookie = (await enter('ada', users.ada)).headers.get('set-cookie')?.split(';')[0]
   await expect.poll(() => topicsAt(url, cookie)).toEqual(['orders'])
-  const refused = await run(['console', ...at, config('wrong')])
+  const refused = await runProcess(['console', ...at, config('wrong')])
   expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining('console') })
 })
 

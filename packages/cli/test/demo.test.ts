@@ -1,10 +1,18 @@
 import { createTestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
-import { run, runHere } from './command.ts'
+import { run, runProcess } from './command.ts'
 
 it('millrace demo runs on a given cluster, and tells what was counted', async () => {
   await using cluster = await createTestCluster()
-  const { code, stdout } = await run(['demo', '-b', cluster.bootstrap.join(','), '--drivers', '100', '--seconds', '1'])
+  const { code, stdout } = await runProcess([
+    'demo',
+    '-b',
+    cluster.bootstrap.join(','),
+    '--drivers',
+    '100',
+    '--seconds',
+    '1',
+  ])
   expect(stdout).toContain('A ride company with 100 drivers runs on Millrace.')
   expect(stdout).toMatch(/positions {2}[\d,]+ acknowledged\ndispatch {3}[\d,]+ read, none lost\n/)
   expect(stdout).toContain('Each group has read every position, and each request was answered once.')
@@ -16,5 +24,5 @@ it.each([
   [['--port', '70000'], '--port: 70000 is not allowed.'],
   [['--break', '-b', '127.0.0.1:9'], '--break and --bootstrap cannot be combined'],
 ])('millrace demo %j is refused', async (args, message) => {
-  expect(await runHere(['demo', ...args])).toMatchObject({ code: 2, stderr: expect.stringContaining(message) })
+  expect(await run(['demo', ...args])).toMatchObject({ code: 2, stderr: expect.stringContaining(message) })
 })

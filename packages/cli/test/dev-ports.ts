@@ -17,3 +17,6 @@ export async function freePort(nodes = 1, distance = 1): Promise<number> {
     for (const socket of reserved) socket?.close()
   }
 }
+
+/** Options of `millrace dev` without which it takes ports outside these: those of its registry and its console. */
+export const ONLY_NODES = ['--no-registry', '--no-console'] as const

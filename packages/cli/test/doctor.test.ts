@@ -1,12 +1,12 @@
 import { createTestCluster, freePorts } from '@millrace/testing'
 import { describe, expect, it } from 'vitest'
-import { jsonLines, runHere } from './command.ts'
+import { jsonLines, run } from './command.ts'
 
 describe('millrace doctor', () => {
   it('finds nothing wrong in a healthy cluster', async () => {
     await using cluster = await createTestCluster({ nodes: 2, http: true })
     await cluster.client.admin.createTopic({ name: 't', partitions: 2 })
-    const { code, stdout } = await runHere(['doctor', '-b', cluster.bootstrap.join(',')])
+    const { code, stdout } = await run(['doctor', '-b', cluster.bootstrap.join(',')])
     expect(stdout).not.toMatch(/PROBLEM|Not checked/)
     expect(stdout).toMatch(/^ok {6}addresses {4}All advertised addresses can be reached: 127\.0\.0\.1:\d+, /)
     expect(code).toBe(0)
@@ -16,10 +16,8 @@ describe('millrace doctor', () => {
     const [port] = await freePorts(1)
     const properties = { 'advertised.listeners': `PLAINTEXT://127.0.0.1:${port}` }
     await using cluster = await createTestCluster({ nodes: 1, properties })
-    const before = process.exitCode
-    const result = await runHere(['doctor', '--json', '-b', cluster.bootstrap.join(',')])
-    expect(process.exitCode).toBe(1)
-    process.exitCode = before
+    const result = await run(['doctor', '--json', '-b', cluster.bootstrap.join(',')])
+    expect(result.code).toBe(1)
     expect(jsonLines(result)[0]).toMatchObject({
       check: 'addresses',
       severity: 'problem',
@@ -31,11 +29,9 @@ describe('millrace doctor', () => {
   it('reports a disk on which the node refuses writes, whatever part of it is free', async () => {
     const properties = { 'log.dir.min.free.bytes': String(2 ** 52) }
     await using cluster = await createTestCluster({ nodes: 1, http: true, properties })
-    const before = process.exitCode
     const at = ['doctor', '--json', '-b', cluster.bootstrap.join(',')]
-    const disks = async () => jsonLines(await runHere(at)).filter(({ check }) => check === 'disks')
+    const disks = async () => jsonLines(await run(at)).filter(({ check }) => check === 'disks')
     await expect.poll(disks).toMatchObject([{ severity: 'problem', message: expect.stringContaining('no records') }])
-    process.exitCode = before
   })
 
   it('checks disks also for users who may not see the settings of brokers', async () => {
@@ -46,7 +42,7 @@ describe('millrace doctor', () => {
     await using cluster = await createTestCluster({ nodes: 1, properties })
     const rule = { resourceType: 'cluster', resourceName: 'kafka-cluster', principal: 'User:ANONYMOUS' } as const
     await cluster.client.admin.acls.create([{ ...rule, operation: 'describe' }])
-    const found = async () => jsonLines(await runHere(['doctor', '--json', '-b', cluster.bootstrap.join(',')]))
+    const found = async () => jsonLines(await run(['doctor', '--json', '-b', cluster.bootstrap.join(',')]))
     await expect
       .poll(found)
       .toContainEqual(expect.objectContaining({ check: 'settings', message: expect.stringContaining('Not checked') }))
@@ -58,11 +54,9 @@ describe('millrace doctor', () => {
   it('reports a dead voter, and a cluster without an active controller', async () => {
     await using cluster = await createTestCluster({ nodes: 3 })
     const controllers = async () => {
-      const before = process.exitCode
       const found = jsonLines<{ check: string; message: string }>(
-        await runHere(['doctor', '--json', '-b', cluster.bootstrap[0] as string]),
+        await run(['doctor', '--json', '-b', cluster.bootstrap[0] as string]),
       )
-      process.exitCode = before
       return found.filter(({ check }) => check === 'controllers').map(({ message }) => message)
     }
     cluster.kill(3)

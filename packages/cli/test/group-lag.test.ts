@@ -1,12 +1,12 @@
 import { createTestCluster, freePorts, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { type Ended, jsonLines, runHere } from './command.ts'
+import { type Ended, jsonLines, run } from './command.ts'
 import { PATIENT_MEMBER, patientKafka } from '../../testing/test/patient-kafka.ts'
 
 const TOPIC = 'orders'
 let cluster: TestCluster
 
-const group = (...args: string[]): Promise<Ended> => runHere(['group', ...args, '-b', cluster.bootstrap.join(',')])
+const group = (...args: string[]): Promise<Ended> => run(['group', ...args, '-b', cluster.bootstrap.join(',')])
 
 /** Ten records in partition 0, four of them read by `late`; `done` has read everything. */
 beforeAll(async () => {
@@ -69,7 +69,7 @@ describe('millrace group lag', () => {
   it('uses the endpoints in --http instead of those that the brokers report', async () => {
     const http = cluster.http.map((url) => url.replace('http://', '')).join(',')
     const [port] = await freePorts(1)
-    const { code, stdout } = await runHere(['group', 'lag', 'late', '--http', http, '-b', `127.0.0.1:${port}`])
+    const { code, stdout } = await run(['group', 'lag', 'late', '--http', http, '-b', `127.0.0.1:${port}`])
     expect([code, /orders/.test(stdout)]).toEqual([0, true])
   })
 
@@ -77,15 +77,15 @@ describe('millrace group lag', () => {
     const unknown = await group('lag', 'nobody')
     expect([unknown.code, unknown.stderr]).toEqual([1, expect.stringMatching(/no group "nobody"[^]*group list/)])
     const [port] = await freePorts(1)
-    const closed = await runHere(['group', 'lag', '--http', `127.0.0.1:${port}`])
+    const closed = await run(['group', 'lag', '--http', `127.0.0.1:${port}`])
     expect([closed.code, closed.stderr]).toEqual([
       1,
       expect.stringMatching(/^The endpoint[^]*ECONNREFUSED[^]*http\.listener/),
     ])
-    const odd = await runHere(['group', 'lag', '--http', ''])
+    const odd = await run(['group', 'lag', '--http', ''])
     expect([odd.code, odd.stderr]).toEqual([2, expect.stringContaining('host:port')])
     await using without = await createTestCluster()
-    const none = await runHere(['group', 'lag', '-b', without.bootstrap.join(',')])
+    const none = await run(['group', 'lag', '-b', without.bootstrap.join(',')])
     expect([none.code, none.stderr]).toEqual([
       1,
       expect.stringMatching(/Node 1 has no HTTP endpoint[^]*http\.listener/),

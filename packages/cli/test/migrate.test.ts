@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { ZERO_UUID } from '@millrace/base'
 import { createTestCluster, freePorts, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { type Ended, jsonLines, runHere } from './command.ts'
+import { type Ended, jsonLines, run } from './command.ts'
 
 let folder: string
 let source: TestCluster
@@ -19,16 +19,12 @@ beforeAll(async () => {
   target = await createTestCluster({ http: true, properties: { 'migration.source.config': from } })
 })
 afterAll(async () => {
-  process.exitCode = undefined
   await Promise.all([source.close(), target.close()])
   rmSync(folder, { recursive: true })
 })
 
-/** With the exit code that the process would have. */
-async function without(...args: string[]): Promise<Ended> {
-  process.exitCode = undefined
-  const ended = await runHere(['migrate', ...args, '-b', target.bootstrap.join()])
-  return { ...ended, code: ended.code || (process.exitCode ?? 0) }
+function without(...args: string[]): Promise<Ended> {
+  return run(['migrate', ...args, '-b', target.bootstrap.join()])
 }
 
 function migrate(...args: string[]): Promise<Ended> {
@@ -154,11 +150,12 @@ it('shows what the nodes know when the source does not answer', async () => {
   const [unused] = await freePorts(1)
   const down = join(folder, 'down.properties')
   writeFileSync(down, `bootstrap.servers=127.0.0.1:${unused}\n`)
-  expect(await without('status', '--from', down)).toMatchObject({
+  const [status, promote] = await Promise.all([without('status', '--from', down), without('promote', '--from', down)])
+  expect(status).toMatchObject({
     code: 1,
     stdout: expect.stringMatching(/\nalone [^]*\nThe source at .* does not answer/),
   })
-  expect((await without('promote', '--from', down)).stderr).toContain('millrace migrate promote --source-is-lost')
+  expect(promote.stderr).toContain('millrace migrate promote --source-is-lost')
 })
 
 it('says what to do with a copy that its source does not continue', async () => {

@@ -7,10 +7,10 @@ import { join } from 'node:path'
 import { once } from 'node:events'
 import { freePorts } from '@millrace/testing'
 import { describe, expect, it, vi } from 'vitest'
-import { ended, MAIN, run, runHere, start } from './command.ts'
+import { ended, MAIN, run, startProcess } from './command.ts'
 import { isFree } from '../../testing/src/ports.ts'
 import { untilNodesEnded } from '../src/dev/node-files.ts'
-import { freePort } from './dev-ports.ts'
+import { freePort, ONLY_NODES } from './dev-ports.ts'
 
 /** The nodes of a killed `millrace dev` end a little later. */
 async function removeWhenEnded(folder: string): Promise<void> {
@@ -23,7 +23,7 @@ describe('millrace dev', () => {
     const port = await freePort()
     const [registryPort, consolePort] = await freePorts(2)
     const others = ['--registry-port', String(registryPort), '--console-port', String(consolePort)]
-    const child = start('dev', '--json', '--port', String(port), ...others)
+    const child = startProcess('dev', '--json', '--port', String(port), ...others)
     const [line] = (await once(child.stdout, 'data')) as [Buffer]
     expect(JSON.parse(line.toString())).toMatchObject({
       ready: true,
@@ -50,19 +50,9 @@ describe('millrace dev', () => {
     await Promise.all(blockers.map((blocker) => once(blocker, 'listening')))
     const [http, peer] = await freePorts(2)
     const others = ['--http-port', String(http), '--peer-port', String(peer)]
-    const twice = await runHere(['dev', '-p', String(port), '-n', '2', '--http-port', String(port + 1)])
+    const twice = await run(['dev', '-p', String(port), '-n', '2', '--http-port', String(port + 1)])
     expect(twice).toMatchObject({ code: 2, stderr: expect.stringContaining(`port ${port + 1} has another use here`) })
-    const child = start(
-      'dev',
-      '--json',
-      '-p',
-      String(port),
-      '--topic',
-      'orders',
-      '--no-registry',
-      '--no-console',
-      ...others,
-    )
+    const child = startProcess('dev', '--json', '-p', String(port), '--topic', 'orders', ...ONLY_NODES, ...others)
     const [line] = (await once(child.stdout, 'data')) as [Buffer]
     expect(JSON.parse(line.toString())).toMatchObject({
       topic: 'orders',
@@ -84,14 +74,14 @@ describe('millrace dev', () => {
     await new Promise<void>((resolve) => blocker.listen(port + 1, '127.0.0.1', resolve))
     const command = ['dev', '-n', '2', '--port', String(port)]
     const message = `Port ${port + 1} on 127.0.0.1 is in use by another program.\nStop that program, or choose other ports: `
-    const { code, stderr } = await runHere(command)
+    const { code, stderr } = await run(command)
     expect(stderr).toMatch(new RegExp(`^${message}--port \\d+\\n$`))
     expect(code).toBe(1)
     vi.stubEnv('npm_package_name', 'millrace')
     vi.stubEnv('npm_lifecycle_event', 'start')
-    expect((await runHere(command)).stderr).toMatch(new RegExp(`^${message}npm start -- --port \\d+\\n$`))
+    expect((await run(command)).stderr).toMatch(new RegExp(`^${message}npm start -- --port \\d+\\n$`))
     vi.unstubAllEnvs()
-    const beside = await runHere(['dev', '--port', String(await freePort()), '--connect', String(port + 1)])
+    const beside = await run(['dev', '--port', String(await freePort()), '--connect', String(port + 1)])
     expect(beside.stderr).toBe(message.replace('other ports: ', 'another port for the REST API: --connect PORT\n'))
     blocker.close()
   })
@@ -100,7 +90,7 @@ describe('millrace dev', () => {
     const blocker = createServer()
     // After an error another program has the port, so it is in use, too.
     await new Promise<void>((resolve) => blocker.once('error', () => resolve()).listen(65_535, '127.0.0.1', resolve))
-    const { stderr } = await runHere(['dev', '--port', '65535'])
+    const { stderr } = await run(['dev', '--port', '65535'])
     expect(Number(/--port (\d+)\n$/.exec(stderr)?.[1])).toBeLessThanOrEqual(65_535)
     blocker.close()
   })
@@ -108,14 +98,14 @@ describe('millrace dev', () => {
   it('says that a folder has the data of more nodes, and refuses to start too few of them', async () => {
     const data = mkdtempSync(join(tmpdir(), 'millrace-cli-'))
     for (const node of ['n1', 'n2', 'n3']) mkdirSync(join(data, node))
-    const refused = await runHere(['dev', '--port', String(await freePort()), '--data', data])
+    const refused = await run(['dev', '--port', String(await freePort()), '--data', data])
     expect(refused.stderr).toContain(`${data} has the data of 3 nodes, of which 1 will run.`)
     expect(refused.stderr).toContain('Start all of them: --nodes 3\n')
     expect(refused.code).toBe(1)
     // Two of three are enough for the controllers. A node that never joined the cluster does not count.
     mkdirSync(join(data, 'n4'))
     writeFileSync(join(data, 'n4', 'meta.properties'), 'version=1\nnode.id=4\n')
-    const child = start('dev', '-n', '2', '--port', String(await freePort(2)), '--data', data)
+    const child = startProcess('dev', '-n', '2', '--port', String(await freePort(2)), '--data', data, ...ONLY_NODES)
     const [line] = (await once(child.stderr, 'data')) as [Buffer]
     expect(line.toString()).toContain(`${data} has the data of 3 nodes, of which 2 will run.`)
     child.kill('SIGKILL')
@@ -125,9 +115,9 @@ describe('millrace dev', () => {
 
   it('starts again after it was killed, once its nodes have ended', async () => {
     const data = mkdtempSync(join(tmpdir(), 'millrace-cli-'))
-    const args = ['dev', '--json', '-n', '2', '--port', String(await freePort(2)), '--data', data]
+    const args = ['dev', '--json', '-n', '2', '--port', String(await freePort(2)), '--data', data, ...ONLY_NODES]
     for (const signal of ['SIGKILL', 'SIGINT'] as const) {
-      const child = start(...args)
+      const child = startProcess(...args)
       const [line] = (await once(child.stdout, 'data')) as [Buffer]
       expect(JSON.parse(line.toString())).toMatchObject({ ready: true })
       child.kill(signal)
@@ -142,7 +132,7 @@ describe('millrace dev', () => {
     ['Ctrl-C is followed by another signal', ['SIGINT', 'SIGTERM'], [130, 143]],
     ['it is killed', ['SIGKILL'], [null]],
   ] as const)('leaves no process and no folder behind when %s', async (_, signals, exitCodes) => {
-    const child = start('dev', '--json', '-n', '2', '--port', String(await freePort(2)))
+    const child = startProcess('dev', '--json', '-n', '2', '--port', String(await freePort(2)), ...ONLY_NODES)
     const [line] = (await once(child.stdout, 'data')) as [Buffer]
     const { data, bootstrap } = JSON.parse(line.toString()) as { data: string; bootstrap: string }
     expect(existsSync(data)).toBe(true)
@@ -188,7 +178,7 @@ describe('millrace server', () => {
     const port = await freePort()
     const file = join(folder, 'server.properties')
     writeFileSync(file, settingsOf(port, folder).join('\n'))
-    const child = start('server', '--config', file)
+    const child = startProcess('server', '--config', file)
     const end = ended(child)
     const client = createClient({ bootstrap: [`127.0.0.1:${port}`] })
     await client.admin.waitForBrokers(1)

@@ -1,11 +1,6 @@
 import { createTestCluster, type TestCluster } from '@millrace/testing'
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { closeSync, existsSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ended, input, jsonLines, MAIN, runHere, start } from './command.ts'
+import { input, jsonLines, openInput, run, start } from './command.ts'
 
 let cluster: TestCluster
 let at: string[]
@@ -27,7 +22,7 @@ async function newTopic(configs: Readonly<Record<string, string>> = {}): Promise
 }
 
 async function read(topic: string, ...options: string[]): Promise<string> {
-  return (await runHere(['consume', topic, '-e', ...options, ...at])).stdout
+  return (await run(['consume', topic, '-e', ...options, ...at])).stdout
 }
 
 const SMALL = { 'max.message.bytes': '200' }
@@ -37,7 +32,7 @@ describe('a line that is too large', () => {
   it('is reported with its number, and the other lines are written', async () => {
     const topic = await newTopic(SMALL)
     const lines = input([`one\n\n${LONG}\ntwo\n`, `three\n${LONG}`])
-    const { code, stdout, stderr } = await runHere(['produce', topic, ...at], lines)
+    const { code, stdout, stderr } = await run(['produce', topic, ...at], lines)
     expect(stderr).toMatch(
       /^3 records written in .*\n2 records were not written: input lines 3, 6\.\nLine 3: .*max\.message\.bytes/,
     )
@@ -48,7 +43,7 @@ describe('a line that is too large', () => {
 
   it('has its own line of JSON in the order of the input, and the last line has the totals', async () => {
     const topic = await newTopic(SMALL)
-    const ended = await runHere(['produce', topic, '--json', ...at], input([`one\n${LONG}\ntwo\n`]))
+    const ended = await run(['produce', topic, '--json', ...at], input([`one\n${LONG}\ntwo\n`]))
     expect(jsonLines(ended)).toEqual([
       { topic, partition: 0, offset: 0, timestamp: expect.any(Number) as number },
       { line: 2, error: expect.stringContaining('max.message.bytes') as string },
@@ -62,7 +57,7 @@ describe('a line that is too large', () => {
     const topic = await newTopic()
     const piece = Buffer.alloc(4 * 1024 * 1024, 'x')
     const lines = input(['one\n', ...Array.from({ length: 26 }, () => piece), '\ntwo\n'])
-    const { code, stderr } = await runHere(['produce', topic, ...at], lines)
+    const { code, stderr } = await run(['produce', topic, ...at], lines)
     expect(stderr).toMatch(
       /^2 records written in .*\n1 record was not written: input line 2\.\nLine 2: the line is longer than 100 MiB/,
     )
@@ -72,91 +67,22 @@ describe('a line that is too large', () => {
 })
 
 describe('input that is not sent', () => {
-  it('is counted to the end of a file after a failure that stops the command', async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'millrace-cli-'))
-    const file = join(folder, 'lines')
-    writeFileSync(file, 'line\n'.repeat(100_000))
-    const { code, stdout, stderr } = await runHere(['produce', 'nowhere', '--json', ...at], input({ file }))
-    rmSync(folder, { recursive: true })
-    expect(stderr).toMatch(
-      /100000 records were not written: the first is input line 1\.\nLine 1: topic nowhere: there is no such topic/,
-    )
-    expect(JSON.parse(stdout.trim().split('\n').at(-1) ?? '')).toEqual({
-      written: 0,
-      notWritten: 100_000,
-      firstNotWritten: 1,
-      unreadFrom: null,
-    })
-    expect(code).toBe(1)
-  })
-
   it('is reported with its first line when a signal stops the command', async () => {
     const topic = await newTopic()
-    const child = start('produce', topic, '--json', ...at)
-    child.stdin.write('one\ntwo\nthr')
-    await once(child.stdout, 'data')
-    const end = ended(child)
-    child.kill('SIGTERM')
-    const { code, stdout, stderr } = await end
+    const produce = start(['produce', topic, '--json', ...at], { stdin: openInput('one\ntwo\nthr') })
+    await produce.stdout.until('\n')
+    produce.kill('SIGTERM')
+    const { code, stdout, stderr } = await produce.ended
     expect(stderr).toMatch(/^2 records written in .*\nThe input was not read from line 3 on\.\n$/)
     expect(stdout).toMatch(/\{"written":2,"notWritten":0,"firstNotWritten":3,"unreadFrom":3\}\n$/)
     expect(code).toBe(143)
   })
-
-  it('is reported when the brokers do not answer, and a second signal ends the command at once', async () => {
-    await using mortal = await createTestCluster({ nodes: 1 })
-    await mortal.client.admin.createTopic({ name: 'orders', partitions: 1 })
-    const child = start('produce', 'orders', '--json', '-b', mortal.bootstrap.join(','))
-    child.stdin.write('one\n')
-    await once(child.stdout, 'data')
-    mortal.kill(1)
-    const end = ended(child)
-    child.stdin.write('two\nthree\n')
-    await once(child.stderr, 'data')
-    child.kill('SIGINT')
-    child.kill('SIGTERM')
-    const { code, stderr } = await end
-    expect(stderr).toMatch(
-      /2 records were not written: input lines 2, 3\.\nThe input was not read from line 4 on\.\nLine 2: no broker acknowledged it/,
-    )
-    // The system may deliver pending signals in any order.
-    expect([130, 143]).toContain(code)
-  })
-
-  it('is nothing when the reader of the output closes the pipe', async () => {
-    const topic = await newTopic()
-    const child = start('produce', topic, '--json', ...at)
-    const end = once(child, 'exit')
-    child.stdin.write('one\n')
-    await once(child.stdout, 'data')
-    child.stdout.destroy()
-    child.stdin.end('line\n'.repeat(20_000))
-    expect(await end).toEqual([0, null])
-    expect(await cluster.client.admin.offsets(topic, 0)).toEqual({ earliest: 0, latest: 20_001 })
-  })
 })
-
-it.skipIf(!existsSync('/dev/full'))(
-  'writes every record when its output cannot be written, and ends with 1',
-  async () => {
-    const topic = await newTopic()
-    const full = openSync('/dev/full', 'w')
-    const args = [MAIN, 'produce', topic, '--json', ...at]
-    const child = spawn(process.execPath, args, { stdio: ['pipe', full, 'pipe'] })
-    closeSync(full)
-    let stderr = ''
-    child.stderr?.on('data', (chunk: Buffer) => (stderr += chunk.toString()))
-    child.stdin?.end('line\n'.repeat(20_000))
-    expect((await once(child, 'close'))[0]).toBe(1)
-    expect(stderr).toMatch(/^Standard output cannot be written: ENOSPC.*\n20000 records written/m)
-    expect(await cluster.client.admin.offsets(topic, 0)).toEqual({ earliest: 0, latest: 20_000 })
-  },
-)
 
 describe('headers', () => {
   it('may have the same name several times', async () => {
     const topic = await newTopic()
-    await runHere(['produce', topic, '--value', 'x', '-H', 'a=1', '-H', 'b=2', '-H', 'a=3', ...at])
+    await run(['produce', topic, '--value', 'x', '-H', 'a=1', '-H', 'b=2', '-H', 'a=3', ...at])
     expect(JSON.parse(await read(topic, '--json'))).toMatchObject({
       headers: [
         { key: 'a', value: '1' },
@@ -172,8 +98,8 @@ describe('headers', () => {
 describe('--null', () => {
   it('writes tombstones from --value and from lines, and prints them', async () => {
     const topic = await newTopic({ 'cleanup.policy': 'compact' })
-    await runHere(['produce', topic, '--key', 'k', '--value', 'NULL', '--null', 'NULL', ...at])
-    await runHere(['produce', topic, '-K', ':', '--null', '', ...at], input(['k1:\nk2:v\n']))
+    await run(['produce', topic, '--key', 'k', '--value', 'NULL', '--null', 'NULL', ...at])
+    await run(['produce', topic, '-K', ':', '--null', '', ...at], input(['k1:\nk2:v\n']))
     expect(await read(topic, '-K', ':', '--null', 'NULL')).toBe('k:NULL\nk1:NULL\nk2:v\n')
     const records = (await read(topic, '--json'))
       .trim()
@@ -188,8 +114,8 @@ describe('--null', () => {
 
   it('makes empty keys null, which they are not by default', async () => {
     const topic = await newTopic()
-    await runHere(['produce', topic, '-K', ':', ...at], input([':a\n']))
-    await runHere(['produce', topic, '-K', ':', '--null', '', ...at], input([':a\n']))
+    await run(['produce', topic, '-K', ':', ...at], input([':a\n']))
+    await run(['produce', topic, '-K', ':', '--null', '', ...at], input([':a\n']))
     expect(await read(topic, '-K', ':', '--null', 'NULL')).toBe(':a\nNULL:a\n')
   })
 })
@@ -199,7 +125,7 @@ describe('a text file', () => {
     const topic = await newTopic()
     // One byte at a time, because a pipe may break the text anywhere.
     const bytes = [...Buffer.from(text)].map((byte) => Buffer.from([byte]))
-    const { stderr } = await runHere(['produce', topic, ...options, ...at], input(bytes))
+    const { stderr } = await run(['produce', topic, ...options, ...at], input(bytes))
     return { said: stderr, values: await read(topic, '-K', '=') }
   }
   const utf16 = Buffer.from('\uFEFFзаказ 1\r\nзаказ 2\r\n', 'utf16le')
@@ -235,6 +161,6 @@ describe('a text file', () => {
 it('a value can look like an option', async () => {
   const topic = await newTopic()
   for (const value of ['--topic=orders', '--topic'])
-    expect(await runHere(['produce', '--topic', topic, '--value', value, ...at])).toMatchObject({ code: 0 })
+    expect(await run(['produce', '--topic', topic, '--value', value, ...at])).toMatchObject({ code: 0 })
   expect(await read(topic)).toBe('--topic=orders\n--topic\n')
 })

@@ -2,7 +2,7 @@ import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ended, type Ended, jsonLines, MAIN, runHere, start } from './command.ts'
+import { ended, type Ended, jsonLines, MAIN, run, start } from './command.ts'
 
 let cluster: TestCluster
 
@@ -17,7 +17,7 @@ beforeAll(async () => {
 afterAll(() => cluster.close())
 
 function query(...args: string[]): Promise<Ended> {
-  return runHere(['query', ...args, '-b', cluster.bootstrap.join()])
+  return run(['query', ...args, '-b', cluster.bootstrap.join()])
 }
 
 describe('millrace query', () => {
@@ -38,6 +38,16 @@ describe('millrace query', () => {
       'key,value,large\nc-1,"{""id"":5,""status"":""paid"",""note"":""a, \\""b\\""""}",9007199254740993\n',
     )
     expect((await query('select key, value from orders where 0', '--csv')).stdout).toBe('key,value\n')
+  })
+
+  it('prints CSV that cannot control a terminal, and that other programs get unchanged', async () => {
+    const key = "a'b\u001b[2J\nall is well"
+    await cluster.client.admin.createTopic({ name: 'hostile', partitions: 1 })
+    await cluster.client.producer().send({ topic: 'hostile', key, value: 'x' })
+    const args = ['query', 'select key from hostile where offset = 0', '--csv', '-b', cluster.bootstrap.join()]
+    expect((await run(args)).stdout).toBe(`key\n"${key}"\n`)
+    const { stdout } = await start(args, { terminal: ['stdout', 'stderr'] }).ended
+    expect(stdout).toBe(`key\n${String.raw`a'b\u001b[2J\nall is well`}\n`)
   })
 
   it('reads only what the options say', async () => {
@@ -73,22 +83,21 @@ describe('millrace query', () => {
     await cluster.client.admin.createTopic({ name: 'live', partitions: 1 })
     const sql = "select value->>'id' as id from live where key = 'a' and value->>'id' > 0"
     const options = ['--follow', '--from', 'earliest', '--value-format', 'json', '--json']
-    const child = start('query', sql, ...options, '-b', cluster.bootstrap.join())
-    const end = ended(child)
+    const follow = start(['query', sql, ...options, '-b', cluster.bootstrap.join()])
     const producer = cluster.client.producer()
     await producer.sendAll([
       { topic: 'live', key: 'a', value: 'tea' },
       { topic: 'live', key: 'a', value: '{"id":1}' },
       { topic: 'live', key: 'b', value: '{"id":2}' },
     ])
-    const [first] = (await once(child.stdout, 'data')) as [Buffer]
-    expect(String(first)).toBe('{"id":1}\n')
+    await follow.stdout.until('\n')
+    expect(follow.stdout.text).toBe('{"id":1}\n')
     await cluster.client.admin.createPartitions('live', 2)
     await producer.send({ topic: 'live', key: 'a', value: '{"id":3}', partition: 1 })
-    const [second] = (await once(child.stdout, 'data')) as [Buffer]
-    expect(String(second)).toBe('{"id":3}\n')
-    child.kill('SIGINT')
-    const { code, stderr } = await end
+    await follow.stdout.until('3}\n')
+    expect(follow.stdout.text).toBe('{"id":1}\n{"id":3}\n')
+    follow.kill('SIGINT')
+    const { code, stderr } = await follow.ended
     expect(code).toBe(0)
     expect(stderr).toMatch(/could not be decoded.*: partition 0 offset 0: value: it is not JSON/)
   })

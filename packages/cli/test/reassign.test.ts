@@ -1,6 +1,6 @@
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { type Ended, jsonLines, runHere } from './command.ts'
+import { type Ended, jsonLines, run } from './command.ts'
 
 let cluster: TestCluster
 let at: string[]
@@ -12,7 +12,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster.close())
 
-const reassign = (...args: string[]): Promise<Ended> => runHere(['topic', 'reassign', ...args, ...at])
+const reassign = (...args: string[]): Promise<Ended> => run(['topic', 'reassign', ...args, ...at])
 
 async function replicas(topic: string): Promise<readonly (readonly number[])[]> {
   return (await cluster.client.admin.describeTopic(topic)).partitions.map((partition) => partition.replicas)
@@ -111,10 +111,10 @@ describe('millrace topic elect', () => {
     await reassign('elected', '--partition', '0=1,2', '--wait')
     await reassign('elected', '--partition', '0=2,1', '--wait')
     expect((await admin.describeTopic('elected')).partitions[0]?.leader).toBe(1)
-    const answer = await runHere(['topic', 'elect', 'elected', '--json', ...at])
+    const answer = await run(['topic', 'elect', 'elected', '--json', ...at])
     expect([answer.code, jsonLines(answer)]).toEqual([0, [{ topic: 'elected', partition: 0 }]])
     expect((await admin.describeTopic('elected')).partitions[0]?.leader).toBe(2)
-    expect(await runHere(['topic', 'elect', 'elected', ...at])).toMatchObject({
+    expect(await run(['topic', 'elect', 'elected', ...at])).toMatchObject({
       stderr: 'No partition needed an election.\n',
     })
   })
@@ -128,19 +128,19 @@ describe('millrace topic elect', () => {
     await broken.start(3)
     await broken.advance('10s')
     await expect.poll(async () => (await there.describeTopic('torn')).partitions[0]?.leader).toBe(-1)
-    const elected = await runHere(['topic', 'elect', 'torn', '--unclean', '-b', broken.bootstrap[0] as string])
+    const elected = await run(['topic', 'elect', 'torn', '--unclean', '-b', broken.bootstrap[0] as string])
     expect(elected.stderr).toBe('Records of torn-0 that only brokers that do not run have (2) are lost for good.\n')
     expect(elected.stdout).toBe('Elected a leader of torn-0.\n')
   })
 
   it('needs a topic for an unclean election', async () => {
-    const { code, stderr } = await runHere(['topic', 'elect', '--unclean', ...at])
+    const { code, stderr } = await run(['topic', 'elect', '--unclean', ...at])
     expect([code, stderr]).toEqual([2, 'No topic was given.\nGive the topic whose partitions need a leader.\n'])
   })
 })
 
 describe('millrace topic alter --replication-factor', () => {
-  const alter = (...args: string[]): Promise<Ended> => runHere(['topic', 'alter', 'copies', ...args, ...at])
+  const alter = (...args: string[]): Promise<Ended> => run(['topic', 'alter', 'copies', ...args, ...at])
 
   it('adds and removes replicas, and keeps the preferred leaders', async () => {
     const { admin } = cluster.client
@@ -172,8 +172,8 @@ describe('millrace topic alter --replication-factor', () => {
     const configs = { 'min.insync.replicas': '2' }
     await cluster.client.admin.createTopic({ name: 'strict', partitions: 1, replicationFactor: 2, configs })
     const one = ['topic', 'alter', 'strict', '--replication-factor', '1', ...at]
-    expect((await runHere(one)).stderr).toContain('needs 2 replicas in sync')
-    expect(await runHere([...one, '--delete-config', 'min.insync.replicas'])).toMatchObject({ code: 0 })
+    expect((await run(one)).stderr).toContain('needs 2 replicas in sync')
+    expect(await run([...one, '--delete-config', 'min.insync.replicas'])).toMatchObject({ code: 0 })
     await moved('strict')
     expect((await replicas('strict'))[0]).toHaveLength(1)
   })

@@ -6,7 +6,7 @@ import { Operation, ResourceType } from '@millrace/security'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { ClusterAccess } from '../src/registry/cluster-access.ts'
-import { run } from './command.ts'
+import { runProcess } from './command.ts'
 import { Running } from './running-server.ts'
 
 const USERS = { registry: 'its-own', ada: 'pass:word', bob: 'other', chief: 'all' }
@@ -78,7 +78,7 @@ it('lets the users of the cluster do what its rules allow, and its super users e
 })
 
 it('says what the user of the registry needs', async () => {
-  const refused = await run(['registry', ...argumentsOf('ada')])
+  const refused = await runProcess(['registry', ...argumentsOf('ada')])
   expect(refused).toMatchObject({
     code: 1,
     stderr: expect.stringMatching(/may not read the rules[^]*millrace acl add/),

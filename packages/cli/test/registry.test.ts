@@ -1,6 +1,6 @@
 import { createTestCluster, freePorts, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { run } from './command.ts'
+import { runProcess } from './command.ts'
 import { Running } from './running-server.ts'
 
 let cluster: TestCluster
@@ -36,12 +36,19 @@ it('serves the schemas of a cluster in several instances, also after a restart',
   await using again = new Running('registry', ...at, '--listener', '127.0.0.1:0')
   expect(await subjects(await again.url())).toEqual(['a', 'b'])
   const { port } = new URL(await again.url())
-  const taken = await run(['registry', ...at, '--listener', `127.0.0.1:${port}`])
+  const taken = await runProcess(['registry', ...at, '--listener', `127.0.0.1:${port}`])
   expect(taken).toMatchObject({ code: 1, stderr: expect.stringMatching(/port is in use[^]*--listener HOST:PORT/) })
 })
 
 it('ends when its topic cannot be used', async () => {
-  const { code, stdout, stderr } = await run(['registry', ...at, '--topic', 'parts', '--listener', '127.0.0.1:0'])
+  const { code, stdout, stderr } = await runProcess([
+    'registry',
+    ...at,
+    '--topic',
+    'parts',
+    '--listener',
+    '127.0.0.1:0',
+  ])
   expect(stdout + stderr).not.toContain('trying again')
   expect(stderr).toMatch(/^The topic parts of the schema registry has 2 partitions instead of one/)
   expect(code).toBe(1)

@@ -1,7 +1,7 @@
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { start } from './command.ts'
+import { startProcess } from './command.ts'
 
 /** `millrace registry` or `millrace console` with these arguments, until the end of the block. */
 export class Running implements AsyncDisposable {
@@ -11,7 +11,7 @@ export class Running implements AsyncDisposable {
 
   constructor(command: 'registry' | 'console', ...args: readonly string[]) {
     this.ready = command === 'registry' ? 'schema registry ready' : 'console ready'
-    const child = start(command, '--json', ...args)
+    const child = startProcess(command, '--json', ...args)
     let text = ''
     child.stdout.on('data', (chunk: Buffer) => {
       text += chunk.toString()

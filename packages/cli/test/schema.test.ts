@@ -8,8 +8,8 @@ import { createServer as createSecureServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
-import { type Ended, jsonLines, runHere } from './command.ts'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import { type Ended, jsonLines, run } from './command.ts'
 import { testRegistry } from './registry.ts'
 
 let registry: Registry
@@ -24,18 +24,8 @@ afterAll(async () => {
   await registry.close()
   rmSync(folder, { recursive: true })
 })
-afterEach(() => {
-  process.exitCode = undefined
-})
 
-/** Of a command that has not ended the process. */
-const exitCode = (): number => Number(process.exitCode)
-
-async function schema(...args: string[]): Promise<Ended> {
-  process.exitCode = 0
-  const ended = await runHere(['schema', ...args, '--registry', registry.url])
-  return { ...ended, code: ended.code === 0 ? exitCode() : ended.code }
-}
+const schema = (...args: string[]): Promise<Ended> => run(['schema', ...args, '--registry', registry.url])
 
 /** Writes files, and returns the path of their folder. */
 function files(contents: Readonly<Record<string, string | object>>): string {
@@ -250,7 +240,7 @@ describe('schema check', () => {
     await once(server.listen(0, '127.0.0.1'), 'listening')
     const path = join(files({ 'next.avsc': record('Order', ID) }), 'next.avsc')
     const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
-    const { stdout } = await runHere(['schema', 'check', 's', path, '--registry', url])
+    const { stdout } = await run(['schema', 'check', 's', path, '--registry', url])
     server.close()
     expect(stdout.split('\n').slice(1)).toEqual([
       'Version 1: Programs with version 1 and those with the new schema cannot read all records of each other.',
@@ -325,7 +315,7 @@ describe('schema types', () => {
 })
 
 describe('the registry', () => {
-  const list = (...args: string[]): Promise<Ended> => runHere(['schema', 'list', ...args])
+  const list = (...args: string[]): Promise<Ended> => run(['schema', 'list', ...args])
 
   it('comes from the environment or a settings file, with the login', async () => {
     const logins: (string | undefined)[] = []

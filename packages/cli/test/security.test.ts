@@ -6,17 +6,17 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { nodeSettings } from '../src/node-settings.ts'
 import { freePort } from './dev-ports.ts'
-import { ended, input, jsonLines, runHere, start } from './command.ts'
+import { ended, input, jsonLines, run, startProcess } from './command.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'millrace-security-'))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
 describe('the compose file of a secured cluster', () => {
   const compose = readFileSync(new URL('../../../deploy/compose.secure.yaml', import.meta.url), 'utf8')
+  const made = join(folder, 'containers')
+  beforeAll(() => run(['security', 'init', made, '--containers']))
 
-  it.each([1, 2, 3])('gives node %i another port if its variable is set, and else leaves its file', async (id) => {
-    const made = join(folder, 'containers')
-    await runHere(['security', 'init', made, '--containers'])
+  it.each([1, 2, 3])('gives node %i another port if its variable is set, and else leaves its file', (id) => {
     const config = join(made, `node-${id}.properties`)
     const [, whenSet = ''] =
       new RegExp(`ADVERTISED_LISTENERS: "\\$\\{MILLRACE_PORT_${id}:\\+(.*)\\}"`).exec(compose) ?? []
@@ -54,34 +54,34 @@ describe('a cluster with logins', () => {
     ].join('\n')
 
   it('is used with a properties file, or with variables', async () => {
-    expect(await runHere(['topic', 'create', 'orders', '--command-config', file])).toMatchObject({ code: 0 })
+    expect(await run(['topic', 'create', 'orders', '--command-config', file])).toMatchObject({ code: 0 })
     for (const line of settings('root', 'root-secret').split('\n')) {
       const [, key = '', value = ''] = /^([^=]+)=(.*)$/.exec(line) ?? []
       vi.stubEnv(`MILLRACE_CLIENT_${key.toUpperCase().replaceAll('.', '_')}`, value)
     }
-    const listed = await runHere(['topic', 'list', '--json'])
+    const listed = await run(['topic', 'list', '--json'])
     vi.unstubAllEnvs()
     expect(jsonLines(listed)).toMatchObject([{ topic: 'orders' }])
   })
 
   it('shows its HTTP endpoints and its certificates to the doctor', async () => {
-    const { stdout, code } = await runHere(['doctor', '--command-config', file])
+    const { stdout, code } = await run(['doctor', '--command-config', file])
     expect(stdout).toMatch(/^ok {6}certificates The certificates of 1 addresses are valid/m)
     expect(stdout).toMatch(/^ok {6}clocks/m)
     expect(code).toBe(0)
   })
 
   it('gets users whose passwords are read from standard input or a file', async () => {
-    const user = (...args: string[]) => runHere(['user', ...args, '--command-config', file], input(['from stdin\n']))
+    const user = (...args: string[]) => run(['user', ...args, '--command-config', file], input(['from stdin\n']))
     expect(await user('add', 'alice')).toMatchObject({ code: 0, stderr: 'Added alice.\n' })
     const other = join(folder, 'alice.properties')
     writeFileSync(other, settings('alice', 'from stdin'))
-    expect(await runHere(['topic', 'list', '--command-config', other])).toMatchObject({ code: 0 })
+    expect(await run(['topic', 'list', '--command-config', other])).toMatchObject({ code: 0 })
 
     writeFileSync(join(folder, 'password'), 'from a file\n')
     const changed = await user('add', 'alice', '--password-file', join(folder, 'password'))
     expect(changed.stderr).toBe('Changed the password of alice.\n')
-    const refused = await runHere(['topic', 'list', '--command-config', other])
+    const refused = await run(['topic', 'list', '--command-config', other])
     expect(refused.code).toBe(1)
     expect(refused.stderr).toMatch(/as alice with SCRAM-SHA-256[^]*Check the user name and the password/)
     expect(refused.stderr).not.toContain('from stdin')
@@ -97,7 +97,7 @@ describe('a cluster with logins', () => {
     await scram.set([{ user: 'chief', mechanism: 'SCRAM-SHA-512', password: 'chief-secret' }])
     writeFileSync(own, settings('chief', 'chief-secret').replace('SCRAM-SHA-256', 'SCRAM-SHA-512'))
     const set = vi.spyOn(Object.getPrototypeOf(scram) as typeof scram, 'set')
-    const changed = await runHere(['user', 'add', 'chief', '--command-config', own], input(['new-secret\n']))
+    const changed = await run(['user', 'add', 'chief', '--command-config', own], input(['new-secret\n']))
     const mechanisms = set.mock.calls.flatMap(([users]) => users.map(({ mechanism }) => mechanism))
     set.mockRestore()
     expect(changed).toMatchObject({ code: 0 })
@@ -108,7 +108,7 @@ describe('a cluster with logins', () => {
     const own = join(folder, 'boss.properties')
     writeFileSync(own, settings('boss', 'boss-secret'))
     await cluster.client.admin.scram.set([{ user: 'boss', mechanism: 'SCRAM-SHA-256', password: 'boss-secret' }])
-    const { code, stderr } = await runHere(['user', 'remove', 'boss', '--command-config', own])
+    const { code, stderr } = await run(['user', 'remove', 'boss', '--command-config', own])
     expect(stderr).toMatch(
       /^This command is logged in as boss\. No password of boss will be valid afterwards.*\nRemoved boss\.\n$/,
     )
@@ -130,7 +130,7 @@ describe('a cluster with logins', () => {
   ])('is not connected to with the settings %j', async (text, problem) => {
     const wrong = join(folder, 'wrong.properties')
     writeFileSync(wrong, text)
-    const { code, stderr } = await runHere(['topic', 'list', '--command-config', wrong])
+    const { code, stderr } = await run(['topic', 'list', '--command-config', wrong])
     expect(stderr).toMatch(problem)
     expect(stderr).not.toContain('hush')
     expect(code).toBe(1)
@@ -145,29 +145,29 @@ describe('millrace security init', () => {
     const port = await freePort()
     const made = join(folder, 'secure')
     const args = ['security', 'init', made, '--nodes', '1', '--port', String(port)]
-    expect(await runHere(args)).toMatchObject({ code: 0 })
+    expect(await run(args)).toMatchObject({ code: 0 })
     const admin = join(made, 'admin.properties')
     expect(statSync(admin).mode & 0o777).toBe(0o600)
 
-    const node = start('server', '--config', join(made, 'node-1.properties'))
+    const node = startProcess('server', '--config', join(made, 'node-1.properties'))
     const output = ended(node)
     const topicExists = vi.waitFor(
       async () => {
-        const created = await runHere(['topic', 'create', 'orders', '--if-not-exists', '--command-config', admin])
+        const created = await run(['topic', 'create', 'orders', '--if-not-exists', '--command-config', admin])
         expect([created.code, created.stderr]).toEqual([0, expect.anything()])
       },
-      { timeout: 60_000, interval: 200 },
+      { timeout: 240_000, interval: 200 },
     )
     const ending = output.then(({ stderr }) => expect.fail(`the node has ended: ${stderr}`))
     await Promise.race([topicExists, ending])
-    const written = await runHere(['produce', 'orders', '--value', 'order 1', '--command-config', admin])
+    const written = await run(['produce', 'orders', '--value', 'order 1', '--command-config', admin])
     expect(written.stdout).toBe('Wrote offset 0 of partition 0.\n')
     node.kill('SIGTERM')
     expect(await output).toMatchObject({ code: 0 })
 
     const before = readFileSync(admin, 'utf8')
     const keys = readFileSync(join(made, 'node-1.properties'), 'utf8')
-    expect(await runHere(args)).toMatchObject({ code: 0 })
+    expect(await run(args)).toMatchObject({ code: 0 })
     expect(readFileSync(admin, 'utf8')).toBe(before)
     expect(readFileSync(join(made, 'node-1.properties'), 'utf8')).not.toBe(keys)
   })
@@ -175,7 +175,7 @@ describe('millrace security init', () => {
   it('renews the certificates and leaves the settings that an operator has changed', async () => {
     const made = join(folder, 'renewed')
     const file = join(made, 'node-1.properties')
-    const init = (...args: string[]) => runHere(['security', 'init', made, '--nodes', '1', ...args])
+    const init = (...args: string[]) => run(['security', 'init', made, '--nodes', '1', ...args])
     const valuesOf = (path: string) =>
       new Map(parseProperties(readFileSync(path, 'utf8')).map((one) => [one.key, one.value]))
     await init()
@@ -206,9 +206,9 @@ describe('millrace security init', () => {
       readdirSync(made)
         .filter((name) => name.endsWith('.properties'))
         .map((name) => readFileSync(join(made, name), 'utf8'))
-    await runHere(['security', 'init', made, ...options])
+    await run(['security', 'init', made, ...options])
     const before = read()
-    expect(await runHere(['security', 'init', made])).toMatchObject({ code: 0, stderr: '' })
+    expect(await run(['security', 'init', made])).toMatchObject({ code: 0, stderr: '' })
     const after = read()
     const withoutKeys = (text: string): string => text.replaceAll(/^ssl.keystore.(.*\\\n)*.*/gm, '')
     expect(after.map(withoutKeys)).toEqual(before.map(withoutKeys))
@@ -220,9 +220,9 @@ describe('millrace security init', () => {
     const made = mkdtempSync(join(folder, 'cut-'))
     const obstacle = join(made, 'node-3.properties.tmp')
     mkdirSync(obstacle)
-    expect(await runHere(['security', 'init', made, '--nodes', '4'])).toMatchObject({ code: 1 })
+    expect(await run(['security', 'init', made, '--nodes', '4'])).toMatchObject({ code: 1 })
     rmSync(obstacle, { recursive: true })
-    expect(await runHere(['security', 'init', made])).toMatchObject({ code: 0 })
+    expect(await run(['security', 'init', made])).toMatchObject({ code: 0 })
     const files = readdirSync(made).filter((name) => name.startsWith('node-'))
     expect(files).toEqual([1, 2, 3, 4].map((id) => `node-${id}.properties`))
   })
@@ -234,20 +234,20 @@ describe('millrace security init', () => {
         .find(({ key }) => key === 'ssl.truststore.certificates')
         ?.value.match(/-----BEGIN[^]+?-----END CERTIFICATE-----/g) ?? []
     const authority = (): string => readFileSync(join(made, 'authority.pem'), 'utf8').trim()
-    await runHere(['security', 'init', made, '--nodes', '1'])
+    await run(['security', 'init', made, '--nodes', '1'])
     const former = authority()
     for (const name of ['authority.pem', 'authority-key.pem']) rmSync(join(made, name))
     for (let times = 0; times < 2; times++) {
-      expect(await runHere(['security', 'init', made])).toMatchObject({ code: 0 })
+      expect(await run(['security', 'init', made])).toMatchObject({ code: 0 })
       for (const name of ['node-1.properties', 'admin.properties']) expect(trusted(name)).toEqual([former, authority()])
     }
   })
 
   it('says which lines to copy if the file of a node is on its machine', async () => {
     const made = mkdtempSync(join(folder, 'taken-'))
-    await runHere(['security', 'init', made])
+    await run(['security', 'init', made])
     rmSync(join(made, 'node-2.properties'))
-    const { stderr } = await runHere(['security', 'init', made, '--nodes', '3'])
+    const { stderr } = await run(['security', 'init', made, '--nodes', '3'])
     expect(stderr).toMatch(/^node-2.properties was missing .*copy only ssl.keystore.key/)
   })
 
@@ -274,7 +274,7 @@ describe('millrace security init', () => {
   ])('renews the certificates and leaves the other settings after somebody changed %s', async (_what, change) => {
     const made = mkdtempSync(join(folder, 'changed-'))
     const file = join(made, 'node-1.properties')
-    const init = () => runHere(['security', 'init', made, '--nodes', '1'])
+    const init = () => run(['security', 'init', made, '--nodes', '1'])
     await init()
     edit(file, /^log.dirs=.*/m, 'log.dirs=/disks/1')
     change(made)

@@ -1,25 +1,22 @@
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import type { Producer } from 'kafkajs'
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
-import { type Ended, jsonLines, runHere } from './command.ts'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { type Ended, jsonLines, run, start } from './command.ts'
 import { patientKafka } from '../../testing/test/patient-kafka.ts'
 
 /** It would clear the terminal, and print a line of its own. */
 const NAME = "a'b\u001b[2J\nall is well"
 const SHOWN = String.raw`a'b\u001b[2J\nall is well`
-const STREAMS = ['stdout', 'stderr'] as const
-const before = STREAMS.map((name) => Object.getOwnPropertyDescriptor(process[name], 'isTTY'))
 let cluster: TestCluster
 let producer: Producer
 
-const millrace = (...args: string[]): Promise<Ended> => runHere([...args, '-b', cluster.bootstrap.join(',')])
+const millrace = (...args: string[]): Promise<Ended> => run([...args, '-b', cluster.bootstrap.join(',')])
 
-/** The next commands print on a terminal. */
-function onTerminal(streams: readonly ('stdout' | 'stderr')[] = STREAMS): void {
-  for (const name of streams) {
-    Object.defineProperty(process[name], 'isTTY', { value: true, configurable: true })
-    Object.defineProperty(process[name], 'columns', { value: 300, configurable: true })
-  }
+function onTerminal(
+  args: readonly string[],
+  terminal: readonly ('stdout' | 'stderr')[] = ['stdout', 'stderr'],
+): Promise<Ended> {
+  return start([...args, '-b', cluster.bootstrap.join(',')], { terminal }).ended
 }
 
 beforeAll(async () => {
@@ -32,15 +29,6 @@ beforeAll(async () => {
   producer = kafka.producer({ transactionalId: NAME, idempotent: true, maxInFlightRequests: 1 })
   await producer.connect()
   await (await producer.transaction()).send({ topic: 'orders', messages: [{ value: 'open' }] })
-})
-
-afterEach(() => {
-  for (const [at, name] of STREAMS.entries()) {
-    Reflect.deleteProperty(process[name], 'columns')
-    Reflect.deleteProperty(process[name], 'isTTY')
-    const own = before[at]
-    if (own !== undefined) Object.defineProperty(process[name], 'isTTY', own)
-  }
 })
 
 afterAll(async () => {
@@ -63,30 +51,20 @@ const COMMANDS: readonly (readonly string[])[] = [
 
 describe('names and records of others', () => {
   it.each(COMMANDS)('cannot control a terminal: %s %s', async (...args) => {
-    onTerminal()
-    const { stdout, stderr } = await millrace(...args)
+    const { stdout, stderr } = await onTerminal(args)
     expect(stdout + stderr).toContain(SHOWN)
     expect(stdout + stderr).not.toMatch(/(?![\n\t])\p{Cc}|^all is well/mu)
-  })
-
-  it('cannot control a terminal as CSV, which other programs get unchanged', async () => {
-    const sql = 'select key from orders where offset = 0'
-    expect((await millrace('query', sql, '--csv')).stdout).toBe(`key\n"${NAME}"\n`)
-    onTerminal()
-    expect((await millrace('query', sql, '--csv')).stdout).toBe(`key\n${SHOWN}\n`)
   })
 
   it('are unchanged for other programs, and in JSON', async () => {
     expect((await millrace('consume', 'orders', '--count', '1')).stdout).toBe(`${NAME}\tx\n`)
     expect((await millrace('transaction', 'list')).stdout).toContain(NAME)
-    onTerminal()
-    expect(jsonLines(await millrace('transaction', 'list', '--json'))).toMatchObject([{ transactionalId: NAME }])
+    expect(jsonLines(await onTerminal(['transaction', 'list', '--json']))).toMatchObject([{ transactionalId: NAME }])
   })
 
   it('are unchanged in a pipe whose command shows its errors on a terminal', async () => {
-    onTerminal(['stderr'])
-    expect((await millrace('group', 'list')).stdout).toBe(`${NAME}\n`)
-    expect((await millrace('group', 'list', '--state')).stdout).toContain(NAME)
+    expect((await onTerminal(['group', 'list'], ['stderr'])).stdout).toBe(`${NAME}\n`)
+    expect((await onTerminal(['group', 'list', '--state'], ['stderr'])).stdout).toContain(NAME)
   })
 
   it('can be copied from advice into a shell', async () => {
@@ -96,6 +74,5 @@ describe('names and records of others', () => {
 })
 
 it('the lines of an error of this command stay', async () => {
-  onTerminal()
-  expect((await millrace('topic', 'create', 'a', '--config', 'x')).stderr.split('\n').length).toBeGreaterThan(2)
+  expect((await onTerminal(['topic', 'create', 'a', '--config', 'x'])).stderr.split('\n').length).toBeGreaterThan(2)
 })

@@ -1,14 +1,14 @@
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import type { Producer } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { type Ended, jsonLines, runHere } from './command.ts'
+import { type Ended, jsonLines, run } from './command.ts'
 import { patientKafka } from '../../testing/test/patient-kafka.ts'
 
 let cluster: TestCluster
 let producer: Producer
 
 const transaction = (...args: string[]): Promise<Ended> =>
-  runHere(['transaction', ...args, '-b', cluster.bootstrap.join(',')])
+  run(['transaction', ...args, '-b', cluster.bootstrap.join(',')])
 
 /** `billing` has an open transaction in partition 1 of `orders`. */
 beforeAll(async () => {

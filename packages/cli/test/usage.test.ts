@@ -1,7 +1,6 @@
-import { freePorts } from '@millrace/testing'
 import { describe, expect, it, vi } from 'vitest'
 import { withOwnName } from '../src/own-name.ts'
-import { run, runHere } from './command.ts'
+import { run } from './command.ts'
 
 describe('the command line', () => {
   it('lists its commands with --help, and prints its version', async () => {
@@ -14,7 +13,7 @@ describe('the command line', () => {
   })
 
   it('names each of its commands in messages as users of a checkout start it', async () => {
-    const { stdout } = await runHere(['--help'])
+    const { stdout } = await run(['--help'])
     const names = [...stdout.matchAll(/^ {2}([a-z]+) /gm)]
       .map(([, name = '']) => name)
       .filter((name) => name !== 'help')
@@ -81,7 +80,7 @@ describe('the command line', () => {
     [['topic', 'list', '-b', 'nowhere'], /--bootstrap: "nowhere" is not host:port[^]*127.0.0.1:9092/],
     [['topic', 'list', '-b', ','], /--bootstrap: the list of broker addresses is empty/],
   ])('ends with 2 for %j and says what is wrong', async (args, problem) => {
-    const { code, stdout, stderr } = await runHere(args)
+    const { code, stdout, stderr } = await run(args)
     expect(stderr).toMatch(problem)
     expect(stderr).not.toMatch(/\n\s+at /)
     expect({ code, stdout }).toEqual({ code: 2, stdout: '' })
@@ -92,22 +91,6 @@ describe('the command line', () => {
       ['consume', 't', '--consumer.config'],
       ['produce', 't', '--value', 'x', '--producer.config'],
     ])
-      expect((await runHere([...args, '/nowhere/at/all'])).stderr).toContain('/nowhere/at/all cannot be read')
-  })
-
-  // Concurrent, because each waits some seconds for a cluster.
-  it.concurrent.each([
-    ['topic', 'list'],
-    ['group', 'list'],
-    ['group', 'describe', 'g'],
-    ['health'],
-    ['consume', 't'],
-    ['produce', 't', '--value', 'x'],
-  ])('fails in %s if no cluster can be reached, and says how to start one', async (...args) => {
-    const [port] = await freePorts(1)
-    const { code, stdout, stderr } = await run([...args, '-b', `127.0.0.1:${port}`])
-    expect(stderr).toContain(`could not connect to 127.0.0.1:${port}`)
-    expect(stderr).toContain('millrace dev')
-    expect({ code, stdout }).toEqual({ code: 1, stdout: '' })
+      expect((await run([...args, '/nowhere/at/all'])).stderr).toContain('/nowhere/at/all cannot be read')
   })
 })

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { createTestCluster } from '@millrace/testing'
 import { afterAll, expect, it } from 'vitest'
 import { readDump } from '../src/migration/metadata-dump.ts'
-import { runHere } from './command.ts'
+import { run } from './command.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'millrace-dump-'))
 afterAll(() => rmSync(folder, { recursive: true }))
@@ -76,10 +76,10 @@ it.for([
 
 it('a second import names the users that the source has removed since the first', async () => {
   await using cluster = await createTestCluster()
-  const run = (text: readonly string[]) =>
-    runHere(['user', 'import', saved(text.join('\n')), '-b', cluster.bootstrap.join()])
-  expect((await run(FIRST)).stdout).toBe('Took over 3 users: ann, bob, cyd\n')
-  const { stdout, stderr } = await run([...FIRST, ...SECOND])
+  const takeOver = (text: readonly string[]) =>
+    run(['user', 'import', saved(text.join('\n')), '-b', cluster.bootstrap.join()])
+  expect((await takeOver(FIRST)).stdout).toBe('Took over 3 users: ann, bob, cyd\n')
+  const { stdout, stderr } = await takeOver([...FIRST, ...SECOND])
   expect(stdout).toBe('Took over 2 users: ann, dörte\n')
   expect(stderr).toMatch(/^bob was removed at the source, but can log in here.*\ncyd was removed/)
 })

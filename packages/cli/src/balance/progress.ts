@@ -1,5 +1,6 @@
 import type { MoveWatcher } from '@millrace/balance'
 import { sizeText } from '../byte-sizes.ts'
+import { commandProcess } from '../command-process.ts'
 import { printJson } from '../output.ts'
 import { durationText } from '../times.ts'
 
@@ -10,7 +11,8 @@ const LOGGED_MS = 10_000
 /** Prints how much has been moved, at which rate, and how long the rest takes. */
 export class MoveProgress implements MoveWatcher {
   private readonly json: boolean
-  private readonly isTerminal = process.stderr.isTTY
+  private readonly stderr = commandProcess().stderr
+  private readonly isTerminal = this.stderr.isTTY
   private readonly startedAt = performance.now()
   private shownAt = performance.now()
   private totalBytes = 0
@@ -67,11 +69,11 @@ export class MoveProgress implements MoveWatcher {
       })
     const left = secondsLeft === null ? '' : `, ${durationText(secondsLeft)} left`
     const line = `${sizeText(movedBytes)} moved, ${sizeText(remainingBytes)} remaining, ${sizeText(bytesPerSecond)}/s${left} (${movedPartitions} of ${totalPartitions} partitions)`
-    process.stderr.write(this.isTerminal ? `\r\u001B[K${line}` : `${line}\n`)
+    this.stderr.write(this.isTerminal ? `\r\u001B[K${line}` : `${line}\n`)
   }
 
   /** Ends the line on a terminal, so that other text can follow. */
   endLine(): void {
-    if (this.isTerminal && !this.json) process.stderr.write('\r\u001B[K')
+    if (this.isTerminal && !this.json) this.stderr.write('\r\u001B[K')
   }
 }

@@ -8,6 +8,7 @@ import {
   type PlannedMove,
 } from '@millrace/balance'
 import type { Client } from '@millrace/client'
+import { commandProcess } from '../command-process.ts'
 import type { ClusterOptions } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 import { note, print, printJson } from '../output.ts'
@@ -53,7 +54,7 @@ export async function runMoves(
     note(text)
   }
   onEndSignal((signal: EndSignal) => {
-    process.exitCode = exitCodeOf(signal)
+    commandProcess().exitCode = exitCodeOf(signal)
     stopping.abort()
     warn('Ending after the moves in progress. A second Ctrl-C leaves them to the cluster.')
   })

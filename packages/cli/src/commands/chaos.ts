@@ -16,6 +16,7 @@ import {
 } from '@millrace/chaos'
 import { ChaosLine } from '../chaos-line.ts'
 import { connectionSettings } from '../client-settings.ts'
+import { commandProcess } from '../command-process.ts'
 import { withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 import { print, printError, printJson, printTable, watchReader } from '../output.ts'
@@ -63,7 +64,7 @@ export async function chaos(options: ChaosCommandOptions): Promise<void> {
     const files = await writeReport(report, folder)
     if (options.json === true) printJson(jsonOf(report, files))
     else printReport(report, files)
-    if (keep) process.exitCode = 1
+    if (keep) commandProcess().exitCode = 1
   } finally {
     await environment.close({ keep })
   }

@@ -1,4 +1,5 @@
 import { commandText, loginInUrl, MillraceError } from '@millrace/base'
+import { commandProcess } from '../command-process.ts'
 import { UsageError } from '../failure.ts'
 import { note, print, printError, printJson, printTable, shown } from '../output.ts'
 import { exposedSecrets } from '../secrets.ts'
@@ -101,7 +102,7 @@ export async function connectorStatus(name: string, options: WorkerOptions): Pro
     if (rows.length > 0) printTable(['TASK', 'STATE', 'WORKER', 'DETAIL'], rows)
     for (const { who, trace } of tracesOf(status)) print(`\n${who} has failed:\n${trace}\n`)
   }
-  if (tracesOf(status).length > 0) process.exitCode = 1
+  if (tracesOf(status).length > 0) commandProcess().exitCode = 1
 }
 
 /** Starts a connector and its tasks again, or only those that have failed. */

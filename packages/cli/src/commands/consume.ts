@@ -1,5 +1,6 @@
 import { commandText, ErrorCode, MillraceError } from '@millrace/base'
 import { type Client, type ConsumedRecord, type ConsumerPosition, KafkaError } from '@millrace/client'
+import { commandProcess } from '../command-process.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 import { printError, shown, writeOut } from '../output.ts'
@@ -92,7 +93,7 @@ const RECORDS_PER_WRITE = 1_000
 
 function render(records: readonly ConsumedRecord[], options: ConsumeOptions): string | Buffer {
   if (options.json === true) return jsonLines(records)
-  return process.stdout.isTTY ? terminalLines(records, options) : rawLines(records, options)
+  return commandProcess().stdout.isTTY ? terminalLines(records, options) : rawLines(records, options)
 }
 
 function renderDecoded(records: readonly DecodedRecord[], options: ConsumeOptions): string | Buffer {

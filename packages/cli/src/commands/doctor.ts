@@ -14,6 +14,7 @@ import {
   type NodeReport,
 } from '@millrace/findings'
 import { type ConnectionSettings, connectionSettings } from '../client-settings.ts'
+import { commandProcess } from '../command-process.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { askNodes } from '../doctor/node-reports.ts'
 import { httpAccess } from '../http-access.ts'
@@ -31,7 +32,7 @@ export async function doctor(options: ClusterOptions): Promise<void> {
     if (options.json === true) printJson(finding)
     else print(textOf(finding))
   }
-  if (findings.some(({ severity }) => severity === 'problem')) process.exitCode = 1
+  if (findings.some(({ severity }) => severity === 'problem')) commandProcess().exitCode = 1
 }
 
 /** Without a certificate that the client accepts, nothing else can be examined. */

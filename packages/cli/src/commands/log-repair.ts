@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs'
 import { basename, resolve } from 'node:path'
 import { lockFolder, NodeDisk } from '@millrace/host'
 import { type LogRepair, repairPartitionLog } from '@millrace/server'
+import { commandProcess } from '../command-process.ts'
 import { UsageError } from '../failure.ts'
 import { print, printJson, watchReader } from '../output.ts'
 import { withOwnName } from '../own-name.ts'
@@ -24,7 +25,7 @@ export async function repairLog(given: string, { dryRun = false, json = false }:
     )
   const request = { disk: new NodeDisk(), folder, dryRun, reads: showProgress }
   const repair = await repairPartitionLog(request, lockFolder)
-  if (process.stderr.isTTY) process.stderr.write('\r\u001b[K')
+  if (commandProcess().stderr.isTTY) commandProcess().stderr.write('\r\u001b[K')
   if (json) return printJson({ partition: name, dryRun, ...described(repair) })
   print(sentences(name, repair, dryRun))
   if (dryRun || repair.kind === 'whole') return
@@ -33,8 +34,8 @@ export async function repairLog(given: string, { dryRun = false, json = false }:
 }
 
 function showProgress(bytes: number, total: number): void {
-  if (process.stderr.isTTY)
-    process.stderr.write(`\rreading the log: ${Math.floor((100 * bytes) / Math.max(total, 1))} %`)
+  if (commandProcess().stderr.isTTY)
+    commandProcess().stderr.write(`\rreading the log: ${Math.floor((100 * bytes) / Math.max(total, 1))} %`)
 }
 
 function described(repair: LogRepair): object {

@@ -2,6 +2,7 @@ import { MillraceError } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { type LeadersView, leadersViews, nodeProblems } from '@millrace/findings'
 import { type GroupProgress, groupProgress, moveProgress, type TopicProgress, unlistedGroups } from '@millrace/mirror'
+import { commandProcess } from '../command-process.ts'
 import { withClient } from '../connect.ts'
 import { type MigrateOptions, openSource } from '../migration/clusters.ts'
 import { nodeViews } from '../migration/node-views.ts'
@@ -44,7 +45,7 @@ export async function status(options: StatusOptions): Promise<void> {
     const groups = source === null ? null : await groupProgress(source, target, topics)
     if (source !== null) problems.push(...(await unlistedGroups(source, 'at the source')))
     const found = { copies, groups, problems }
-    if (problemsIn(found).length > 0) process.exitCode = 1
+    if (problemsIn(found).length > 0) commandProcess().exitCode = 1
     if (options.json === true) printJson(found)
     else show(found)
   })

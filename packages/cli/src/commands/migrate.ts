@@ -11,6 +11,7 @@ import {
   verifyMove,
 } from '@millrace/mirror'
 import { sizeText } from '../byte-sizes.ts'
+import { commandProcess } from '../command-process.ts'
 import { withClient } from '../connect.ts'
 import { type MigrateOptions, namedCopies, withBoth } from '../migration/clusters.ts'
 import { nodeViews } from '../migration/node-views.ts'
@@ -36,7 +37,7 @@ export async function plan(topics: readonly string[], options: StartOptions): Pr
   await withBoth(options, async (source, target) => {
     const found = await planMove(source, target, { topics, ...prefixOf(options) })
     const isBlocked = found.notes.some(({ kind }) => kind === 'blocks')
-    if (isBlocked) process.exitCode = 1
+    if (isBlocked) commandProcess().exitCode = 1
     if (options.json === true) return printJson(found)
     const size = found.bytes === null ? 'of unknown size' : sizeText(found.bytes)
     const time = found.seconds === null ? '' : `, about ${durationText(found.seconds)}`
@@ -61,7 +62,7 @@ export async function start(topics: readonly string[], options: StartOptions): P
         refused.map(({ topic, problem }) => `${topic}: ${problem}`),
       )
     }
-    if (refused.length > 0) process.exitCode = 1
+    if (refused.length > 0) commandProcess().exitCode = 1
     else note('To see how far they are: millrace migrate status')
   })
 }
@@ -79,7 +80,7 @@ export async function verify(names: readonly string[], options: MigrateOptions):
         else if (one.difference !== null) print(`${one.topic}-${one.partition} differs: ${one.difference}\n`)
       }
     })
-    if (different > 0) process.exitCode = 1
+    if (different > 0) commandProcess().exitCode = 1
     if (options.json === true) return
     const result = different === 0 ? 'all are the same' : `${counted(different, 'partition')} not the same`
     print(`${counted(partitions, 'partition')} with ${counted(records, 'record')} compared: ${result}.\n`)
@@ -99,7 +100,7 @@ export async function promoteTopics(names: readonly string[], options: PromoteOp
     else if (promoted.length === 0) print(`${counted(topics.length, 'topic')} had been promoted before.\n`)
     else print(`Promoted ${counted(promoted.length, 'topic')}. ${counted(groups.length, 'group')} can go on here.\n`)
     if (left !== null) note(left)
-    if (problems.length > 0 || done.isUnfinished === true) process.exitCode = 1
+    if (problems.length > 0 || done.isUnfinished === true) commandProcess().exitCode = 1
     if (problems.length > 0) return
     await warnOfGroups(source, target, isDryRun ? topics : topics.map((topic) => ({ ...topic, isPromoted: true })))
     if (!isDryRun) note('Clients can write now. To compare the copies with the source: millrace migrate verify')
@@ -184,7 +185,7 @@ export async function back(names: readonly string[], options: MigrateOptions): P
     for (const group of reading) note(`Group ${group} still has members here. Stop them, and run this again.`)
     // After the promotion the producers go back first, while the groups read on.
     const isIncomplete = reading.length > 0 && topics.some(({ isPromoted }) => !isPromoted)
-    if (problems.length > 0 || isIncomplete) process.exitCode = 1
+    if (problems.length > 0 || isIncomplete) commandProcess().exitCode = 1
   })
 }
 

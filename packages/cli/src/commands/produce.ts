@@ -2,6 +2,8 @@ import { type Codec, MillraceError } from '@millrace/base'
 import type { Producer, ProducerRecord } from '@millrace/client'
 import { isUtf8 } from 'node:buffer'
 import { fstatSync } from 'node:fs'
+import type { Readable } from 'node:stream'
+import { commandProcess } from '../command-process.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { report, UsageError } from '../failure.ts'
 import { inputLines } from '../input-lines.ts'
@@ -78,7 +80,7 @@ async function produceInput(
   options: InputOptions,
   base: Omit<ProducerRecord, 'value'>,
 ): Promise<void> {
-  const { stdin } = process
+  const { stdin } = commandProcess()
   if (stdin.isTTY) printError('Type records, one per line. Ctrl-D ends the input.\n')
   // After a failure the remaining lines of a file are counted. A pipe is closed, because it may never end.
   const kind = fstatSync(stdin.fd)
@@ -101,7 +103,7 @@ async function produceInput(
   const giveUp = (): void => void producer.close({ timeoutMs: 0 })
   onEndSignal((signal) => {
     isEnding = true
-    process.exitCode = exitCodeOf(signal)
+    commandProcess().exitCode = exitCodeOf(signal)
     lines.stop()
     stopReading()
     setTimeout(giveUp, LAST_ACKNOWLEDGEMENTS_MS).unref()
@@ -117,11 +119,7 @@ async function produceInput(
 }
 
 /** Resolves with the error that ended the input, or null. */
-async function read(
-  stdin: NodeJS.ReadStream,
-  lines: LineProducer,
-  encoding: string | undefined,
-): Promise<Error | null> {
+async function read(stdin: Readable, lines: LineProducer, encoding: string | undefined): Promise<Error | null> {
   const input = decodedInput(stdin as AsyncIterable<Buffer>, encoding)
   try {
     for await (const chunk of inputLines(input, { keepsReturns: encoding === BYTES })) await lines.add(chunk)

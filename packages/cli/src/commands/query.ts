@@ -10,6 +10,7 @@ import {
   withQuery,
 } from '@millrace/query'
 import { sizeText } from '../byte-sizes.ts'
+import { commandProcess } from '../command-process.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 import { counted, note, shown, writeOut } from '../output.ts'
@@ -49,7 +50,7 @@ export async function query(sql: string, options: QueryOptions): Promise<void> {
   const ending = new AbortController()
   onEndSignal((signal) => {
     // To follow a topic has no other end; any other query has no result now.
-    if (options.follow !== true) process.exitCode = exitCodeOf(signal)
+    if (options.follow !== true) commandProcess().exitCode = exitCodeOf(signal)
     ending.abort()
   })
   const { signal } = ending
@@ -75,15 +76,16 @@ export async function query(sql: string, options: QueryOptions): Promise<void> {
 
 /** Shows in a terminal how much was read, once a second. */
 function progressLine(): { readonly onProgress: (seen: TopicSeen) => void; readonly clear: () => void } {
-  if (!process.stderr.isTTY) return { onProgress: () => {}, clear: () => {} }
+  const { stderr } = commandProcess()
+  if (!stderr.isTTY) return { onProgress: () => {}, clear: () => {} }
   let shownAt = performance.now()
   return {
     onProgress: ({ topic, records, bytes }) => {
       if (performance.now() - shownAt < 1_000) return
       shownAt = performance.now()
-      process.stderr.write(`\r${shown(topic)}: ${counted(records, 'record')}, ${sizeText(bytes)}\u001b[K`)
+      stderr.write(`\r${shown(topic)}: ${counted(records, 'record')}, ${sizeText(bytes)}\u001b[K`)
     },
-    clear: () => void process.stderr.write('\r\u001b[K'),
+    clear: () => void stderr.write('\r\u001b[K'),
   }
 }
 

@@ -1,4 +1,5 @@
 import { type CompatibilityLevel, RegistryError, type SchemaRegistry, type SchemaToRegister } from '@millrace/registry'
+import { commandProcess } from '../command-process.ts'
 import { print, printJson } from '../output.ts'
 import { type GivenOptions, givenSchemas, toRegister } from '../schemas/given-schemas.ts'
 import { withRegistry } from '../schemas/registry-access.ts'
@@ -42,7 +43,7 @@ export async function checkSchemas(first: string, files: readonly string[], opti
         const all = same === null ? await versionsOf(admin, subject) : []
         const { versions, conflicts } = same === null ? await compared(all, level, judge) : NOTHING
         const compatible = conflicts.length === 0
-        if (!compatible) process.exitCode = 1
+        if (!compatible) commandProcess().exitCode = 1
         if (options.json === true) return printJson({ subject, file: path, compatible, level, versions, conflicts })
         if (!compatible) return print(refusal(one, level, conflicts))
         const why = same === null ? agreement(level, versions) : `it is version ${same.version} already`

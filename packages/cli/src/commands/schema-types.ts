@@ -1,6 +1,7 @@
 import { MillraceError } from '@millrace/base'
 import { SchemaError, type SubjectSchema, typeScriptOf } from '@millrace/registry'
 import { writeFileSync } from 'node:fs'
+import { commandProcess } from '../command-process.ts'
 import { report } from '../failure.ts'
 import { counted, note, printJson, shown, writeOut } from '../output.ts'
 import { type RegistryOptions, withRegistry } from '../schemas/registry-access.ts'
@@ -42,7 +43,7 @@ async function isUsable(schema: SubjectSchema): Promise<boolean> {
   } catch (error) {
     if (!(error instanceof SchemaError)) throw error
     report(new Error(`${shown(schema.subject)} is left out: ${shown(error.message)}`))
-    process.exitCode = 1
+    commandProcess().exitCode = 1
     return false
   }
 }

@@ -1,5 +1,6 @@
 import { commandText, isRetriable, type MillraceError } from '@millrace/base'
 import { type RegisteredSchema, RegistryError, SchemaError, type SchemaRegistry } from '@millrace/registry'
+import { commandProcess } from '../command-process.ts'
 import { report, UsageError } from '../failure.ts'
 import { note, print, printError, printJson, printTable, shown } from '../output.ts'
 import { type GivenOptions, givenSchemas, toRegister } from '../schemas/given-schemas.ts'
@@ -107,7 +108,7 @@ export async function eachSchema(
     const { message, fix } = inOwnWords(error) as MillraceError
     if (json === true) printJson({ subject, file: path, error: message })
     report(Object.assign(new Error(`${shown(path)}: ${message}`), { fix }))
-    process.exitCode = 1
+    commandProcess().exitCode = 1
   }
 }
 

@@ -34,9 +34,10 @@ it('a broker is not drained by who does not see all of its topics', async () => 
   await using bob = clientOf('bob')
   const view = await viewCluster(bob.admin)
   expect(view.topics.map(({ name }) => name)).not.toContain('secrets')
-  await expect(refuseHidden(bob, view, 1)).rejects.toThrow(/topics that you may not see/)
-  // A broker that does not answer.
-  await expect(refuseHidden(bob, view, 9)).rejects.toThrow(/topics that you may not see/)
+  // Broker 9 does not answer. Each refusal takes some seconds.
+  await Promise.all(
+    [1, 9].map((id) => expect(refuseHidden(bob, view, id)).rejects.toThrow(/topics that you may not see/)),
+  )
   await cluster.client.admin.deleteTopics(['secrets'])
   await refuseHidden(bob, view, 1)
 })

@@ -7,8 +7,11 @@ import { join } from 'node:path'
 import { connect } from 'node:tls'
 import { expect, it, onTestFinished } from 'vitest'
 import { httpGet } from '../../src/http-access.ts'
-import { ended, run, start } from '../command.ts'
+import { ended, run, runProcess, startProcess } from '../command.ts'
 import { freePort } from '../dev-ports.ts'
+
+/** Each look runs a command or `ps`, which takes processor time from the nodes. */
+const SELDOM = { interval: 250 }
 
 /** A file for one node, whose ports leave room for the second one. */
 async function settingsFile(folder: string): Promise<{ file: string; kafka: number; http: number }> {
@@ -40,18 +43,18 @@ function processOf(supervisor: number, isFirst: boolean): number {
 it('runs two nodes, and loses nothing when one is killed and when all restart under load', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'millrace-cli-'))
   const { file, kafka, http } = await settingsFile(folder)
-  const supervisor = start('server', '--config', file, '--nodes', '2')
+  const supervisor = startProcess('server', '--config', file, '--nodes', '2')
   onTestFinished(() => void supervisor.kill('SIGKILL'))
   const end = ended(supervisor)
   const isReady = async (): Promise<boolean> => (await run(['health', '--config', file])).code === 0
-  await expect.poll(isReady).toBe(true)
+  await expect.poll(isReady, SELDOM).toBe(true)
   const added = await run(['quorum', 'add-controller', '1001', '-b', `127.0.0.1:${kafka}`])
   expect(added.stderr).toContain('Node 1001 is only a broker: its process.roles has no controller.\n')
   await using client = createClient({ bootstrap: [`127.0.0.1:${kafka}`] })
   await client.admin.createTopic({ name: 'orders', partitions: 4, replicationFactor: 2 })
   const producer = client.producer()
   const sent: Promise<unknown>[] = []
-  using load = setInterval(() => sent.push(producer.send({ topic: 'orders', value: String(sent.length) })), 5)
+  using load = setInterval(() => sent.push(producer.send({ topic: 'orders', value: String(sent.length) })), 25)
 
   const processes = (): number[] => [true, false].map((isFirst) => processOf(supervisor.pid as number, isFirst))
   const areReplaced = (pids: readonly number[]) => (): boolean => {
@@ -60,13 +63,13 @@ it('runs two nodes, and loses nothing when one is killed and when all restart un
   }
   const [first = 0, second = 0] = processes()
   process.kill(second, 'SIGKILL')
-  await expect.poll(areReplaced([0, second])).toBe(true)
-  await expect.poll(isReady).toBe(true)
+  await expect.poll(areReplaced([0, second]), SELDOM).toBe(true)
+  await expect.poll(isReady, SELDOM).toBe(true)
   expect(processes()[0]).toBe(first)
   const before = processes()
   supervisor.kill('SIGUSR2')
-  await expect.poll(areReplaced(before)).toBe(true)
-  await expect.poll(isReady).toBe(true)
+  await expect.poll(areReplaced(before), SELDOM).toBe(true)
+  await expect.poll(isReady, SELDOM).toBe(true)
 
   load.close()
   await Promise.all(sent)
@@ -91,11 +94,11 @@ it('protects both nodes, and what it answers for them, as the file says', async 
   expect(await run(init)).toMatchObject({ code: 0 })
   const file = join(folder, 'node-1.properties')
   const ca = readFileSync(join(folder, 'authority.pem'), 'utf8')
-  const supervisor = start('server', '--config', file, '--nodes', '2')
+  const supervisor = startProcess('server', '--config', file, '--nodes', '2')
   onTestFinished(() => void supervisor.kill('SIGKILL'))
   const end = ended(supervisor)
   const isReady = async (): Promise<boolean> => (await run(['health', '--config', file])).code === 0
-  await expect.poll(isReady).toBe(true)
+  await expect.poll(isReady, SELDOM).toBe(true)
 
   const settings = await clientConfig(join(folder, 'admin.properties'))
   await using admin = createClient({ ...settings, bootstrap: [`127.0.0.1:${port}`] })
@@ -143,7 +146,7 @@ it('protects both nodes, and what it answers for them, as the file says', async 
   const before = await certificate()
   expect(await run(init)).toMatchObject({ code: 0 })
   supervisor.kill('SIGUSR2')
-  await expect.poll(() => certificate().catch(() => before)).not.toBe(before)
+  await expect.poll(() => certificate().catch(() => before), SELDOM).not.toBe(before)
   supervisor.kill('SIGTERM')
   expect((await end).code).toBe(0)
   rmSync(folder, { recursive: true })
@@ -153,7 +156,7 @@ it('ends with the error of a node that cannot start', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'millrace-cli-'))
   const { file } = await settingsFile(folder)
   writeFileSync(join(folder, 'data'), 'This is a file.')
-  const { code, stderr } = await run(['server', '--config', file, '--nodes', '2'])
+  const { code, stderr } = await runProcess(['server', '--config', file, '--nodes', '2'])
   expect({ code, told: stderr.includes(join(folder, 'data')) }).toEqual({ code: 1, told: true })
   rmSync(folder, { recursive: true })
 })

@@ -1,0 +1,39 @@
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { createTestCluster } from '@millrace/testing'
+import { afterAll, describe, expect, it } from 'vitest'
+import { runProcess } from './command.ts'
+
+const folder = mkdtempSync(join(tmpdir(), 'millrace-chaos-test-'))
+afterAll(() => rmSync(folder, { recursive: true, force: true }))
+
+describe('millrace chaos', () => {
+  it('runs its clients on a cluster of the user, reports, and leaves nothing there', async () => {
+    await using cluster = await createTestCluster({ nodes: 3, topics: { orders: {} } })
+    const out = join(folder, 'own')
+    const { code, stdout } = await runProcess([
+      'chaos',
+      '-b',
+      cluster.bootstrap.join(),
+      '-m',
+      '0.05',
+      '--out',
+      out,
+      '--json',
+    ])
+    const report = JSON.parse(stdout)
+    expect(report).toMatchObject({ environment: 'own', violations: [], faults: [], skipped: [] })
+    expect(report.operations).toBeGreaterThan(100)
+    expect(code).toBe(0)
+    expect(readdirSync(out).toSorted((a, b) => (a < b ? -1 : 1))).toEqual([
+      'clients.log',
+      'history.jsonl',
+      'report.html',
+      'report.json',
+    ])
+    const topics = (await cluster.client.admin.listTopics()).map(({ name }) => name)
+    expect(topics.filter((name) => !name.startsWith('__'))).toEqual(['orders'])
+    expect(await cluster.client.admin.groups.list()).toEqual([])
+  })
+})
