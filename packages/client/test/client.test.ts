@@ -170,6 +170,7 @@ describe('a cluster that cannot be reached', () => {
     const running = at.consumer.run(() => void handled++)
     await expect.poll(() => handled).toBe(2)
     at.cluster.script(FetchApi, () => 'close', 10)
+    at.cluster.time.hurry()
     at.cluster.cut()
     await expect.poll(() => at.cluster.count(FetchApi)).toBeGreaterThan(12)
     at.cluster.write(TOPIC, 0, 'x')

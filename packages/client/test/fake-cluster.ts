@@ -22,8 +22,9 @@ import {
 import { encodeBatch, maxTimestamp, nextOffset, setBaseOffset } from '@millrace/records'
 import { createServer, type Server, type Socket } from 'node:net'
 import { createServer as createTlsServer, type TlsOptions } from 'node:tls'
-import { type Client, type ClientOptions, createClient } from '../src/index.ts'
+import { type Client, type ClientOptions, createClientIn } from '../src/index.ts'
 import { fetched, produced, recordsOf, versions } from './fake-answers.ts'
+import { FakeTime } from './fake-time.ts'
 
 /** The result of a script for a request: an answer, raw bytes, the end of the connection, no answer, or `pass` to let the next script decide. */
 export type Reply<R> = R | Buffer | 'close' | 'half-close' | 'silence' | 'pass'
@@ -58,6 +59,8 @@ export class FakeCluster implements AsyncDisposable {
   /** Every request with the API's name and the broker's id, in the order of arrival. */
   readonly seen: { readonly api: string; readonly broker: number; readonly request: unknown }[] = []
   readonly ports: number[] = []
+  /** The time of the clients. */
+  readonly time = new FakeTime()
   controller = 1
   /** Finalized features with their levels, such as `transaction.version`. */
   readonly features = new Map<string, number>()
@@ -92,7 +95,7 @@ export class FakeCluster implements AsyncDisposable {
   /** A client that is closed with the cluster. */
   client(options: Partial<ClientOptions> = {}): Client {
     const bootstrap = this.ports.map((port) => `127.0.0.1:${port}`)
-    const client = createClient({
+    const client = createClientIn(this.time.world, {
       bootstrap,
       requestTimeoutMs: 60_000,
       retryTimeoutMs: 60_000,
@@ -196,6 +199,7 @@ export class FakeCluster implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.clients.map((client) => client.close({ timeoutMs: 0 })))
+    this.time.close()
     this.cut()
     await Promise.all(this.servers.map((server) => new Promise((resolve) => server.close(resolve))))
   }
@@ -320,12 +324,12 @@ export class FakeCluster implements AsyncDisposable {
   }
 
   async fetch(request: FetchRequest, broker: number): Promise<FetchResponse> {
-    const deadline = Date.now() + request.maxWaitMs
+    const deadline = this.time.now() + request.maxWaitMs
     for (;;) {
       const answer = this.fetchNow(request, broker)
       const parts = answer.responses.flatMap(({ partitions }) => partitions)
       if (parts.some(({ errorCode, records }) => errorCode !== 0 || (records?.length ?? 0) > 0)) return answer
-      if (Date.now() >= deadline) return answer
+      if (this.time.now() >= deadline) return answer
       await new Promise((resolve) => setTimeout(resolve, 2))
     }
   }

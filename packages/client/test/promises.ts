@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { KafkaError } from '../src/index.ts'
 
-const TICK_MS = 5
+export const TICK_MS = 5
 
 /** Rejects if the promise takes longer than this. It counts ticks, not time, so that a busy machine does not let tests fail. */
 export async function within<T>(ms: number, promised: Promise<T>): Promise<T> {

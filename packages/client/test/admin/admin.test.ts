@@ -294,6 +294,7 @@ describe('the admin', () => {
     const { admin } = cluster.client()
     expect((await admin.offsetsAt(TOPIC, 1_500)).map((found) => found?.offset ?? null)).toEqual([1, null, null])
     expect(await admin.offsets(TOPIC, 0)).toEqual({ earliest: 0, latest: 3 })
+    cluster.time.hurry()
     expect((await failureOf(admin.offsets(TOPIC, 7))).message).toContain('partitions 0 to 2')
     expect((await failureOf(admin.offsetsAt('nowhere', 5))).message).toContain('no such topic')
     expect((await failureOf(admin.offsetsAt(TOPIC, Number.NaN))).message).toContain(

@@ -1,6 +1,5 @@
 import { ApiVersionsApi, ProduceApi, SaslHandshakeApi } from '@millrace/protocol'
 import { createServer, type Server, type Socket } from 'node:net'
-import { performance } from 'node:perf_hooks'
 import { setImmediate } from 'node:timers'
 import { afterEach, describe, expect, it } from 'vitest'
 import { createClient } from '../../src/index.ts'
@@ -112,6 +111,7 @@ describe('a connection', () => {
     const client = cluster.client({ bootstrap: [`127.0.0.1:${cluster.ports[0]}`] })
     const producer = client.producer({ deliveryTimeoutMs: 3_000 })
     const records = partitions.map((_, partition) => ({ topic: TOPIC, partition, value: 'x' }))
+    cluster.time.hurry()
     await expect(producer.sendAll(records)).rejects.toThrow(/not acknowledged/)
     const attempts = cluster.seen.filter(({ api, broker }) => api === ApiVersionsApi.name && broker === 2).length
     expect(attempts).toBeLessThan(30)
@@ -123,14 +123,10 @@ describe('a connection', () => {
     await producer.send({ topic: TOPIC, value: 'first' })
     cluster.script(ProduceApi, () => {
       // The answer is sent before, and is read afterwards.
-      setImmediate(() => standStill(5_500))
+      setImmediate(() => cluster.time.skip(5_500))
       return 'pass'
     })
     await producer.send({ topic: TOPIC, value: 'second' })
     expect(cluster.values(TOPIC)).toEqual(['first', 'second'])
   })
 })
-
-function standStill(ms: number): void {
-  for (const end = performance.now() + ms; performance.now() < end;);
-}

@@ -237,6 +237,7 @@ describe('a producer', () => {
     const producer = cluster.client().producer({ deliveryTimeoutMs: 20_000 })
     await producer.send({ topic: TOPIC, value: 'first' })
     withoutId().partitions[0]!.leader = 2
+    cluster.time.hurry()
     expect(await producer.send({ topic: TOPIC, value: 'second' })).toMatchObject({ offset: 0 })
   })
 

@@ -208,6 +208,7 @@ describe('a consumer', () => {
     expect(() => client.consumer({ assign: [], maxWaitMs: -1 })).toThrow(
       'maxWaitMs must be a number of at least 0, not -1',
     )
+    cluster.time.hurry()
     expect((await failureOf(readAll(consumer([{ topic: TOPIC, partition: 2 }])))).message).toContain(
       'partitions 0 to 1',
     )

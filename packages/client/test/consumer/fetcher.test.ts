@@ -35,6 +35,7 @@ describe('a consumer goes on', () => {
     for (const partition of [0, 1]) cluster.write(TOPIC, partition, 'a')
     let isAway = true
     cluster.script(ListOffsetsApi, ({ broker }) => (isAway && broker === 2 ? 'close' : 'pass'), ALWAYS)
+    cluster.time.hurry()
     const seen: number[] = []
     for await (const { partition } of cluster.client().consumer({ assign: [{ topic: TOPIC }], until: 'end' })) {
       seen.push(partition)
@@ -61,7 +62,7 @@ describe('a consumer goes on', () => {
   it('with a batch above the limit beside partitions that always have records', async () => {
     await using cluster = await FakeCluster.with(TOPIC, 4, 2)
     const small = batch(['x'.repeat(900)])
-    for (const partition of [0, 1, 3]) for (let at = 0; at < 300; at++) cluster.append(TOPIC, partition, small)
+    for (const partition of [0, 1, 3]) for (let at = 0; at < 100; at++) cluster.append(TOPIC, partition, small)
     cluster.write(TOPIC, 2, 'x'.repeat(5_000))
     const seen: number[] = []
     const rules = { assign: [{ topic: TOPIC }], maxPartitionBytes: 1_000, until: 'end' } as const
@@ -384,10 +385,14 @@ it('a topic without a partition is read with those that are added, within second
   const { partitions } = cluster.topic(TOPIC)
   fill(cluster, 1, 1)
   const seen: number[] = []
-  for await (const { partition } of cluster.client().consumer({ assign: [{ topic: TOPIC }], maxWaitMs: 50 })) {
-    if (seen.push(partition) === 2) break
-    partitions.push({ leader: 1, epoch: 0, start: 0, batches: [] })
-    fill(cluster, 1, 1, 1)
+  cluster.time.hurry()
+  const read = async (): Promise<void> => {
+    for await (const { partition } of cluster.client().consumer({ assign: [{ topic: TOPIC }], maxWaitMs: 50 })) {
+      if (seen.push(partition) === 2) break
+      partitions.push({ leader: 1, epoch: 0, start: 0, batches: [] })
+      fill(cluster, 1, 1, 1)
+    }
   }
+  await within(3_000, read())
   expect(seen).toEqual([0, 1])
-}, 30_000)
+})

@@ -100,7 +100,10 @@ const READERS: Record<string, (client: Client, options: Options, count: number) 
     return values
   },
 }
-type Options = RecordFormats<Uint8Array, string> & { onUndecodable?: (record: ConsumedRecord) => unknown }
+type Options = RecordFormats<Uint8Array, string> & {
+  maxWaitMs?: number
+  onUndecodable?: (record: ConsumedRecord) => unknown
+}
 
 async function start(values: readonly (string | null)[]): Promise<FakeCluster> {
   const cluster = await FakeCluster.start()
@@ -197,7 +200,9 @@ describe.each(Object.entries(READERS))('%s', (_, read) => {
     value.missing = '2'
     using reports = formatReports()
     const { events, warnings } = reports
-    const reading = read(cluster.client({ retryTimeoutMs: 100 }), { value }, 5)
+    const reading = read(cluster.client({ retryTimeoutMs: 100 }), { value, maxWaitMs: 20 }, 5)
+    await expect.poll(() => events.length).toBeGreaterThan(0)
+    cluster.time.hurry()
     await expect.poll(() => events.length).toBeGreaterThan(2)
     for (const text of ['1:x', '1:y']) fill(cluster, [text], 1)
     await expect.poll(() => value.decoded.toSorted()).toEqual(['a', 'x', 'y'])

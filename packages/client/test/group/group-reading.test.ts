@@ -45,6 +45,7 @@ describe('a partition whose offset a transaction is about to commit', () => {
     const seen: (string | null)[] = []
     const rules = { group: 'billing', topics: [TOPIC], value: text, maxWaitMs: 20 }
     const consumer = cluster.client().consumer(rules)
+    cluster.time.hurry()
     const running = consumer.run(({ value }) => void seen.push(value))
     await expect.poll(() => cluster.count(OffsetFetchApi)).toBeGreaterThan(0)
     group.refusal = ErrorCode.FENCED_MEMBER_EPOCH

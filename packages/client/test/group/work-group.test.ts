@@ -6,7 +6,8 @@ import type { WorkGroup } from '../../src/index.ts'
 import { FakeCluster } from '../fake-cluster.ts'
 import { within } from '../promises.ts'
 
-const SESSION_MS = 1_000
+/** It does not expire by itself, because the wall clock stands still. */
+const SESSION_MS = 200
 const ALWAYS = Number.POSITIVE_INFINITY
 
 let cluster: FakeCluster
@@ -57,7 +58,7 @@ async function passWithHeartbeats(): Promise<void> {
     const before = cluster.count(HeartbeatApi)
     pass(SESSION_MS / 4)
     // One may be on its way already, and the next one is answered when another one arrives.
-    await expect.poll(() => cluster.count(HeartbeatApi)).toBeGreaterThan(before + 2)
+    await expect.poll(() => cluster.count(HeartbeatApi), { interval: 5 }).toBeGreaterThan(before + 2)
   }
 }
 
@@ -154,7 +155,8 @@ describe('a member of a work group', () => {
     const loading = { throttleTimeMs: 0, errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, members: [] }
     cluster.script(LeaveGroupApi, () => loading, ALWAYS)
     cluster.coordinateGroups()
-    await within(10_000, group.close())
+    cluster.time.hurry()
+    await within(1_000, group.close())
     expect(cluster.count(LeaveGroupApi)).toBeGreaterThan(0)
     expect(parts).toEqual([])
   })

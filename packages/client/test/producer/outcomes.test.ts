@@ -43,10 +43,11 @@ describe('the error of a record', () => {
     [refusing(ErrorCode.TOPIC_AUTHORIZATION_FAILED), false],
   ] as const)('tells whether it may have been written (%s, %s)', async (reply, maybeWritten) => {
     await using cluster = await FakeCluster.with(TOPIC)
-    const producer = cluster.client().producer({ lingerMs: 0, deliveryTimeoutMs: 1_000 })
+    const producer = cluster.client().producer({ lingerMs: 0, deliveryTimeoutMs: 2_000 })
     // The limit of the next record must not pass before it is sent.
     await producer.send({ topic: TOPIC, value: 'first' })
     cluster.script(ProduceApi, typeof reply === 'function' ? reply : () => reply, 1_000)
+    cluster.time.hurry()
     expect(await failureOf<SendError>(producer.send({ topic: TOPIC, value: 'a' }))).toMatchObject({ maybeWritten })
   })
 

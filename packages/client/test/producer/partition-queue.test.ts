@@ -107,8 +107,10 @@ async function sendThrough(chaos: Chaos, seed: number): Promise<Outcome> {
     },
     1_000_000,
   )
+  // Each fault is followed by a backoff.
+  cluster.time.hurry()
   const client = cluster.client()
-  const producer = client.producer({ lingerMs: 0, batchBytes: 100, maxBatchBytes: 400 })
+  const producer = client.producer({ lingerMs: 0, batchBytes: 100, maxBatchBytes: 400, deliveryTimeoutMs: 3_600_000 })
   for (let round = 0; round < 20; round++) {
     const sends = Array.from({ length: 60 }, (_, at) =>
       producer

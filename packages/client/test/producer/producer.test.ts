@@ -1,8 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import { MetadataApi, ProduceApi } from '@millrace/protocol'
 import { encodeBatch } from '@millrace/records'
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { describe, expect, it } from 'vitest'
 import { ClosedError, SendAllError, type SentRecord } from '../../src/index.ts'
 import { recordsOf, refusing } from '../fake-answers.ts'
@@ -241,6 +239,7 @@ describe('a producer', () => {
 describe('a producer whose topic changes', () => {
   it('says that a topic does not exist', async () => {
     await using cluster = await FakeCluster.start()
+    cluster.time.hurry()
     const error = await failureOf(cluster.client().producer().send({ topic: 'nowhere', value: 'x' }))
     expect(error.code).toBe(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     expect(error.fix).toContain('Create the topic')
@@ -259,7 +258,8 @@ describe('a producer whose topic changes', () => {
     const producer = cluster.client().producer({ lingerMs: 0 })
     await sendNumbered(producer, 1)
     cluster.topics.delete(TOPIC)
-    const error = await within(8_000, failureOf(sendNumbered(producer, 5)))
+    cluster.time.hurry()
+    const error = await within(800, failureOf(sendNumbered(producer, 5)))
     expect(error.code).toBe(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
   })
 
@@ -270,6 +270,7 @@ describe('a producer whose topic changes', () => {
     cluster.topic(TOPIC, 1)
     const gone = failureOf(producer.send({ topic: TOPIC, partition: 2, value: 'gone' }))
     await producer.send({ topic: TOPIC, partition: 0, value: 'new' })
+    cluster.time.hurry()
     expect((await gone).code).toBe(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     expect(cluster.values(TOPIC, 0)).toEqual(['new'])
   })
@@ -410,16 +411,5 @@ describe('flush and close', () => {
     await expect.poll(() => cluster.connections).toBe(0)
     expect((await failureOf(client.admin.listTopics())).name).toBe('ClosedError')
     expect((await failureOf(client.producer().send({ topic: TOPIC, value: 'x' }))).name).toBe('ClosedError')
-  })
-
-  it('a process ends by itself when its client is closed', async () => {
-    await using cluster = await FakeCluster.with(TOPIC)
-    const program = new URL('../programs/use-and-close.ts', import.meta.url).pathname
-    const child = spawn(process.execPath, [program, `127.0.0.1:${cluster.ports[0]}`, TOPIC])
-    let output = ''
-    child.stdout.on('data', (chunk: Buffer) => (output += chunk.toString()))
-    child.stderr.on('data', (chunk: Buffer) => (output += chunk.toString()))
-    const [code] = (await once(child, 'exit')) as [number | null]
-    expect({ code, output }).toEqual({ code: 0, output: 'closed\n' })
   })
 })

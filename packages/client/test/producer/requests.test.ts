@@ -31,6 +31,7 @@ describe('a producer and its connections', () => {
     cluster.script(ProduceApi, () => how)
     const client = cluster.client()
     const producer = client.producer({ lingerMs: 0, requestTimeoutMs: 1 })
+    cluster.time.hurry()
     await sendNumbered(producer, 3)
     expect(cluster.values(TOPIC)).toEqual(numbered(3))
   })

@@ -115,7 +115,7 @@ describe('a record whose handler fails', () => {
   it('goes to another member without delay when its partition does', async () => {
     await using at = await scene(2)
     fill(at.cluster, ['a1', 'a2'])
-    const consumer = at.cluster.client().consumer(options)
+    const consumer = at.cluster.client().consumer({ ...options, maxWaitMs: 20 })
     let failures = 0
     const running = consumer.run({ retry: LONG }, () => {
       failures++
@@ -210,6 +210,7 @@ describe('a dead-letter topic', () => {
     await using at = await scene()
     fill(at.cluster, ['a1'])
     const handler = (): never => expect.fail('nothing is handled')
+    at.cluster.time.hurry()
     const running = at.cluster.client().consumer(options).run({ deadLetter: 'nowhere' }, handler)
     await expect(running).rejects.toMatchObject({
       codeName: 'UNKNOWN_TOPIC_OR_PARTITION',

@@ -81,7 +81,8 @@ describe('a member of a classic group', () => {
     const consumer = member(cluster)
     const running = consumer.run(() => undefined)
     await expect.poll(() => cluster.count(JoinGroupApi)).toBeGreaterThan(0)
-    await within(10_000, consumer.close())
+    cluster.time.hurry()
+    await within(1_000, consumer.close())
     await running
     // The group has never heard of it.
     expect(cluster.count(LeaveGroupApi)).toBe(0)
@@ -209,6 +210,7 @@ describe('the leader of a classic group', () => {
     const consumer = member(cluster, undefined, { metadataMaxAgeMs: 20 })
     const running = consumer.run(() => undefined)
     await expect.poll(() => consumer.assignment).toHaveLength(2)
+    cluster.time.hurry()
     cluster.topics.delete(TOPIC)
     await expect.poll(() => consumer.assignment, { timeout: 10_000 }).toHaveLength(0)
     await consumer.close()

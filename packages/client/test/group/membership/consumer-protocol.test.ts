@@ -34,6 +34,7 @@ describe('a member of a group in which the coordinator assigns the partitions', 
     const consumer = cluster.client().consumer({ group: 'billing', topics: ['orders', 'returns'] })
     const running = consumer.run(({ topic }) => void seen.push(topic))
     await expect.poll(() => seen).toEqual(['orders'])
+    cluster.time.hurry()
     isHidden = false
     await expect.poll(() => seen).toEqual(['orders', 'returns'])
     await consumer.close()
@@ -98,7 +99,8 @@ describe('a member of a group in which the coordinator assigns the partitions', 
     const consumer = cluster.client().consumer({ group: 'billing', topics: ['orders'] })
     const running = consumer.run(() => undefined)
     await expect.poll(() => cluster.count(ConsumerGroupHeartbeatApi)).toBeGreaterThan(0)
-    await within(10_000, consumer.close())
+    cluster.time.hurry()
+    await within(1_000, consumer.close())
     await running
   })
 
@@ -110,6 +112,7 @@ describe('a member of a group in which the coordinator assigns the partitions', 
     ScriptedGroup.on(cluster)
     const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
     const consumer = cluster.client().consumer({ group: 'billing', topics: ['orders'], instanceId: 'host-1' })
+    cluster.time.hurry()
     const running = consumer.run(() => undefined)
     await expect.poll(() => consumer.assignment).toHaveLength(1)
     await consumer.close()

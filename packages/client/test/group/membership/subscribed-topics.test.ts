@@ -38,6 +38,7 @@ it('a member with a pattern keeps a topic that a broker does not know for a mome
   isBehind = false
   await expect.poll(() => lists).toBeGreaterThan(before + 10)
   expect(subscriptions()).toEqual(['orders-a,orders-b'])
+  cluster.time.hurry()
   cluster.topics.delete('orders-b')
   await expect.poll(subscriptions, { timeout: 10_000 }).toEqual(['orders-a,orders-b', 'orders-a'])
   await consumer.close()
@@ -51,6 +52,7 @@ it('a member with a pattern finds a new topic within seconds', async () => {
   const running = consumer.run(() => undefined)
   await expect.poll(() => consumer.assignment).toHaveLength(1)
   cluster.topic('orders-b')
+  cluster.time.skip(2_000)
   await expect.poll(() => subscriptionsOf(cluster).at(-1), { timeout: 20_000 }).toBe('orders-a,orders-b')
   await consumer.close()
   await running

@@ -277,6 +277,7 @@ describe('a consumer that runs in transactions', () => {
     ScriptedGroup.on(cluster)
     const consumer = cluster.client().consumer({ group: 'g', topics: ['in'] })
     const attempts: Record<string, number[]> = { a: [], b: [] }
+    cluster.time.hurry()
     await consumer.runInTransactions(producerOf(cluster), ([record], _tx, { attempt }) => {
       attempts[Buffer.from(record?.value ?? []).toString()]?.push(attempt)
       if (Math.min(...Object.values(attempts).map(({ length }) => length)) >= 3) void consumer.close()
