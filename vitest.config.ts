@@ -13,6 +13,7 @@ type Settings = NonNullable<TestProjectInlineConfiguration['test']>
 
 const SLOW = 'packages/*/test/**/*.slow.test.ts'
 const PLANTED = 'packages/*/test/**/*.planted.test.ts'
+const SMOKE = 'test-e2e/test/smoke.test.ts'
 const CONNECTORS = 'test-e2e/test/connectors/**/*.test.ts'
 const CONTAINERS = 'test-e2e/test/containers.test.ts'
 
@@ -27,7 +28,7 @@ const EVERY_SUITE: Settings = {
 }
 
 const IN_PACKAGES: Settings = {
-  setupFiles: ['scripts/test-setup.ts'],
+  setupFiles: ['scripts/tests/setup.ts'],
   expect: { poll: { timeout: 240_000 } },
   // A worker runs many files, so that it loads and compiles each module once.
   isolate: false,
@@ -35,11 +36,18 @@ const IN_PACKAGES: Settings = {
   execArgv: ['--min-semi-space-size=64', '--max-semi-space-size=64'],
 }
 
-const SUITES: Readonly<Record<string, Settings>> = {
-  fast: { ...IN_PACKAGES, include: ['packages/*/test/**/*.test.ts'], exclude: ['**/node_modules/**', SLOW, PLANTED] },
+export const SUITES: Readonly<Record<string, Settings>> = {
+  fast: {
+    ...IN_PACKAGES,
+    include: ['packages/*/test/**/*.test.ts', SMOKE],
+    exclude: ['**/node_modules/**', SLOW, PLANTED],
+  },
   slow: { ...IN_PACKAGES, include: [SLOW] },
   planted: { ...IN_PACKAGES, include: [PLANTED] },
-  processes: { include: ['test-e2e/test/**/*.test.ts'], exclude: ['**/node_modules/**', CONNECTORS, CONTAINERS] },
+  processes: {
+    include: ['test-e2e/test/**/*.test.ts'],
+    exclude: ['**/node_modules/**', SMOKE, CONNECTORS, CONTAINERS],
+  },
   connectors: { include: ['packages/*/e2e/**/*.test.ts', CONNECTORS], expect: { poll: { timeout: 60_000 } } },
   containers: { include: [CONTAINERS] },
 }
@@ -49,5 +57,6 @@ export default defineConfig({
     projects: Object.entries(SUITES).map(([name, settings]) => ({ test: { name, ...EVERY_SUITE, ...settings } })),
     // Many tests wait for processes, sockets and timeouts; one worker for each core would leave the cores idle.
     maxWorkers: 2 * availableParallelism(),
+    coverage: { include: ['packages/*/src/**/*.ts'], reporter: ['json'], reportOnFailure: true },
   },
 })

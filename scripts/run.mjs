@@ -3,7 +3,7 @@
 import { spawn } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { constants } from 'node:os'
+import { constants, homedir } from 'node:os'
 import { dirname, join, delimiter } from 'node:path'
 import { isatty } from 'node:tty'
 import { fileURLToPath } from 'node:url'
@@ -12,25 +12,27 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)))
 const tools = join(root, '.tools')
 const PNPM = '11.28.11'
 const NODE_MAJOR = 24
+/** Where `npm run setup` installs what some tests need. */
+const testCache = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'millrace-tests')
+const E2E_SUITES = ['processes', 'connectors', 'containers']
 
 const COMMANDS = {
   start: ['packages/cli/src/main.js', 'dev', '-n', '3'],
   millrace: ['packages/cli/src/main.js'],
-  test: ['scripts/check.ts'],
-  check: ['scripts/check.ts'],
+  test: ['scripts/tests/main.ts'],
+  check: ['scripts/tests/main.ts'],
+  lint: ['scripts/tests/main.ts', '--type-aware'],
+  setup: ['scripts/setup/main.ts'],
   'example:revenue': ['packages/streams/test/example/revenue.ts'],
   'example:word-count': ['packages/streams/test/example/word-count.ts'],
   'example:fraud': ['packages/streams/test/example/fraud.ts'],
   'example:schemas': ['packages/registry/test/example/invoices.ts'],
   e2e: ['test-e2e/src/main.ts'],
-  'e2e:containers': ['node_modules/vitest/vitest.mjs', 'run', '--project', 'containers'],
-  'e2e:processes': ['node_modules/vitest/vitest.mjs', 'run', '--config', 'test-e2e/vitest.processes.config.ts'],
-  'e2e:connectors': ['node_modules/vitest/vitest.mjs', 'run', '--config', 'test-e2e/vitest.connectors.config.ts'],
   conformance: ['test-e2e/conformance/main.ts'],
   sim: ['packages/sim/src/cli.ts'],
   'sim:planted': ['packages/sim/src/planted/cli.ts'],
   'chaos:planted': ['test-e2e/src/chaos-planted/main.ts'],
-  hunt: ['scripts/hunt.ts'],
+  hunt: ['scripts/tests/hunt.ts'],
   bench: ['packages/client/bench/sdk.ts'],
   'bench:connect': ['test-e2e/src/debezium/bench.ts'],
   'bench:versus': ['test-e2e/src/versus/main.ts'],
@@ -145,27 +147,31 @@ async function installWhenChanged(node) {
 function environment(node) {
   const env = {
     ...process.env,
-    PATH: `${dirname(node)}${delimiter}${process.env.PATH ?? ''}`,
+    PATH: [dirname(node), process.env.PATH ?? '', join(testCache, 'bin')].join(delimiter),
     NODE_COMPILE_CACHE: join(root, '.cache', 'compile'),
   }
+  if (!env.KAFKA_LIBS && existsSync(join(testCache, 'kafka'))) env.KAFKA_LIBS = join(testCache, 'kafka')
   delete env.npm_config_prefix
   return env
 }
 
-/** `e2e NAME` and `e2e:NAME` run the program in the folder with this name. */
-function commandOf(name) {
-  const program = /^e2e:([\w-]+)$/.exec(name)?.[1]
-  if (program === undefined || COMMANDS[name] !== undefined) return COMMANDS[name]
-  const script = `test-e2e/src/${program}/main.ts`
-  return existsSync(join(root, script)) ? [script] : [...COMMANDS.e2e, program]
+/** `e2e NAME` runs the program in the folder with this name, or a suite of tests. Without a known name it lists them. */
+function commandOf(name, args) {
+  if (name === 'e2e') {
+    const [what, ...options] = args
+    const program = `test-e2e/src/${what}/main.ts`
+    if (E2E_SUITES.includes(what)) return ['node_modules/vitest/vitest.mjs', 'run', '--project', what, ...options]
+    if (existsSync(join(root, program))) return [program, ...options]
+  }
+  return Object.hasOwn(COMMANDS, name) ? [...COMMANDS[name], ...args] : undefined
 }
 
 function runCommand(node, name, args) {
-  const command = commandOf(name)
+  const command = commandOf(name, args)
   if (command === undefined)
     fail(`millrace: unknown command "${name}". Use one of: ${Object.keys(COMMANDS).join(', ')}.`)
-  const [script, ...fixed] = command
-  const child = spawn(node, [join(root, script), ...fixed, ...args], { stdio: 'inherit', env: environment(node) })
+  const [script, ...options] = command
+  const child = spawn(node, [join(root, script), ...options], { stdio: 'inherit', env: environment(node) })
   // A terminal sends Ctrl-C to the child too. Any other SIGINT reaches only this process.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
     process.on(signal, () => (signal === 'SIGINT' && isatty(0)) || child.kill(signal))
@@ -176,8 +182,7 @@ function runCommand(node, name, args) {
   child.on('exit', (code, signal) => process.exit(code ?? 128 + constants.signals[signal]))
 }
 
-const [first = 'start', ...rest] = process.argv.slice(2)
-const [name, args] = first === 'e2e' && rest.length > 0 ? [`e2e:${rest[0]}`, rest.slice(1)] : [first, rest]
+const [name = 'start', ...args] = process.argv.slice(2)
 if (Number(process.versions.node.split('.')[0]) < 20)
   fail(`millrace: Node 20 or newer is required, but this is ${process.versions.node}.`)
 await installTools()

@@ -1,6 +1,9 @@
 // The packages of this repository, as their manifests describe them.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
+
+/** The folder of the checkout. */
+export const ROOT = dirname(import.meta.dirname)
 
 /** The fields of a package.json that the scripts read. */
 export interface Manifest {

@@ -13,10 +13,11 @@ const lines = globSync('*/main.ts', { cwd: import.meta.dirname })
 process.stdout.write(`npm run e2e -- NAME [options]     NAME --help tells the options
 
 ${lines.join('')}
-Suites of tests: processes [FILE], connectors [FILE] (needs TEST_SERVERS), containers (needs a Docker engine)
+Suites of tests: processes [FILE], connectors [FILE], containers
 
-KAFKA_LIBS     a folder with the jars of Apache Kafka
-TEST_SERVERS   a folder with a program for each server, see packages/test-servers
+npm run setup     installs what they need: kcat, Apache Kafka, databases, a Docker engine
+KAFKA_LIBS        another folder with the jars of Apache Kafka
+TEST_SERVERS      another folder with a program for each server, see packages/test-servers
 `)
 if (unknown !== undefined && !unknown.startsWith('-')) {
   process.stderr.write(`\nThere is no program "${unknown}".\n`)

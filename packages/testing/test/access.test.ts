@@ -4,7 +4,7 @@ import { createTestCluster } from '../src/index.ts'
 import { answersOf, PROPERTIES, report } from './access/matrix.ts'
 import { RULE_SETS } from './access/rules.ts'
 
-// Written by `npm run e2e:access -- --record`.
+// Written by `npm run e2e -- access --record`.
 const KAFKA = readFileSync(new URL('access/kafka.txt', import.meta.url), 'utf8')
 
 // Other systems have only one loopback address without configuration.

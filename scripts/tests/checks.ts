@@ -1,0 +1,95 @@
+// The checks that are not test files: types, lint, format, layers, docs and a few seeds of the simulator.
+import { spawn } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { ROOT, workspaceManifests } from '../workspace.ts'
+
+export interface Check {
+  readonly name: string
+  /** The arguments of Node for each command, which run one after the other. */
+  readonly commands: readonly (readonly string[])[]
+}
+
+export interface CheckResult {
+  readonly name: string
+  readonly passed: boolean
+  readonly seconds: number
+  /** What the commands that failed have printed. */
+  readonly output: string
+}
+
+const OXLINT = ['node_modules/oxlint/bin/oxlint', '--deny-warnings']
+
+/** The next run checks only what has changed. One checker needs the least processor time, and tests use the other cores. */
+function tsc(project: string): readonly string[] {
+  const remembered = join('.cache', 'types', `${project.replaceAll('/', '-')}.tsbuildinfo`)
+  return [
+    'node_modules/typescript/bin/tsc',
+    '-p',
+    project,
+    '--checkers',
+    '1',
+    '--incremental',
+    '--tsBuildInfoFile',
+    remembered,
+  ]
+}
+
+/** Pure packages have a configuration of their own, without Node's types, and so has the console's code for browsers. */
+const OWN_PROJECTS = Array.from(workspaceManifests(ROOT).keys(), (name) => `packages/${name}/tsconfig.json`).filter(
+  (path) => existsSync(join(ROOT, path)),
+)
+
+/** Part of `npm test`. */
+export const QUICK_CHECKS: readonly Check[] = [
+  { name: 'format', commands: [['node_modules/oxfmt/bin/oxfmt', '--check', '.']] },
+  { name: 'lint', commands: [OXLINT] },
+  { name: 'layers', commands: [['scripts/layers.ts']] },
+  { name: 'docs', commands: [['scripts/docs.ts']] },
+  { name: 'types', commands: ['tsconfig.source.json', ...OWN_PROJECTS].map(tsc) },
+]
+
+/** The seeds are fixed, so that the check fails only because of a change. */
+export const SIMULATION: Check = {
+  name: 'simulation',
+  commands: [['packages/sim/src/cli.ts', '--first', '17', '--seeds', '3', '--jobs', '1']],
+}
+
+/** `npm run lint`. Each of them infers the types of all files, tests included, which takes as long as all fast tests. */
+export const TYPE_AWARE_CHECKS: readonly Check[] = [
+  { name: 'types of tests', commands: [tsc('tsconfig.json')] },
+  { name: 'type-aware lint', commands: [[...OXLINT, '--type-aware']] },
+]
+
+/** Runs every command of a check, also after one has failed. */
+export async function runCheck({ name, commands }: Check): Promise<CheckResult> {
+  const started = performance.now()
+  const failures: string[] = []
+  for (const args of commands) {
+    const failure = await failureOf(args)
+    if (failure !== null) failures.push(failure)
+  }
+  return {
+    name,
+    passed: failures.length === 0,
+    seconds: (performance.now() - started) / 1000,
+    output: failures.join(''),
+  }
+}
+
+/** Resolves with the output of a command that fails, and with null if it succeeds. */
+function failureOf(args: readonly string[]): Promise<string | null> {
+  // The type checker and the linter are Go programs. Fewer garbage collections save them processor time.
+  const env = { GOGC: '300', ...process.env }
+  const child = spawn(process.execPath, args, { cwd: ROOT, env, stdio: ['ignore', 'pipe', 'pipe'] })
+  const output: Buffer[] = []
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk: Buffer) => output.push(chunk))
+  return new Promise((resolve) => {
+    child.on('error', (error) => resolve(`${error.message}\n`))
+    child.on('close', (code, signal) =>
+      resolve(
+        code === 0 ? null : `${Buffer.concat(output).toString()}node ${args.join(' ')} ended with ${signal ?? code}\n`,
+      ),
+    )
+  })
+}

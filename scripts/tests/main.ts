@@ -1,0 +1,146 @@
+// `npm test`. The checks run beside the tests, and every step runs even if another one has failed.
+import { appendFileSync, existsSync } from 'node:fs'
+import { join, relative, resolve } from 'node:path'
+import { SUITES } from '../../vitest.config.ts'
+import { ROOT, workspaceManifests } from '../workspace.ts'
+import { parseOptions, positive, refuse } from './options.ts'
+import { type Check, type CheckResult, QUICK_CHECKS, runCheck, SIMULATION, TYPE_AWARE_CHECKS } from './checks.ts'
+import { StatusLine } from './status-line.ts'
+import { type FileResult, runSuites, type SuitesResult } from './suites.ts'
+
+/** For `npm test` on two quiet cores. Exceeding it is a warning, because a busy machine must not fail a run. */
+const BUDGET_SECONDS = 120
+const SLOWEST_FILES = 10
+
+const USAGE = `npm test                     types, lint, format, layers, docs, the fast tests, a few simulated clusters and a real one
+npm test -- PACKAGE...       all tests of packages, the slow ones included; or of a FILE or FOLDER
+npm run lint                 types of the tests, and the lint rules that need types
+
+  --suite NAME,...       only the tests of these suites: ${Object.keys(SUITES).join(', ')}
+  --workers N            so many test files at once (default: two for each core)
+  --coverage             prints the line coverage of each package, and writes coverage/coverage-final.json
+  --times FILE           appends the seconds and the path of each test file
+  --without-simulation   leaves out the simulated clusters
+  --json                 prints the results as JSON, and all else to standard error`
+
+const { values, positionals } = parseOptions(USAGE, {
+  suite: { type: 'string' },
+  workers: { type: 'string' },
+  coverage: { type: 'boolean', default: false },
+  times: { type: 'string' },
+  'type-aware': { type: 'boolean', default: false },
+  'without-simulation': { type: 'boolean', default: false },
+  json: { type: 'boolean', default: false },
+})
+
+interface Plan {
+  readonly checks: readonly Check[]
+  readonly suites: readonly string[]
+  readonly budgetSeconds?: number
+}
+
+function plan(): Plan {
+  if (values['type-aware']) return { checks: TYPE_AWARE_CHECKS, suites: [] }
+  if (values.suite !== undefined) return { checks: [], suites: values.suite.split(',').map(suiteOf) }
+  if (positionals.length > 0) return { checks: [], suites: Object.keys(SUITES).filter((name) => name !== 'planted') }
+  const checks = values['without-simulation'] ? QUICK_CHECKS : [...QUICK_CHECKS, SIMULATION]
+  return { checks, suites: ['fast'], budgetSeconds: BUDGET_SECONDS }
+}
+
+function suiteOf(name: string): string {
+  return Object.hasOwn(SUITES, name)
+    ? name
+    : refuse(`There is no suite "${name}". Use one of: ${Object.keys(SUITES).join(', ')}.`)
+}
+
+function filterOf(name: string): string {
+  const packages = Array.from(workspaceManifests(ROOT).keys())
+  const folder = name.replace(/^@millrace\//, '')
+  if (packages.includes(folder)) return join('packages', folder, '/')
+  if (!existsSync(name)) refuse(`"${name}" is no package, file or folder. The packages are: ${packages.join(', ')}.`)
+  // The slash keeps packages/connect from selecting packages/connect-s3.
+  return join(relative(ROOT, resolve(name)), name.endsWith('.ts') ? '' : '/')
+}
+
+const { checks, suites, budgetSeconds = Infinity } = plan()
+const filters = positionals.map(filterOf)
+const workers = values.workers === undefined ? undefined : positive('workers', values.workers)
+const status = new StatusLine(values.json ? process.stderr : process.stdout)
+const say = (text: string): void => void status.output.write(`${text}\n`)
+
+function sayStep({ name, passed, seconds }: Omit<CheckResult, 'output'>, detail = ''): void {
+  say(`${passed ? 'ok    ' : 'FAILED'}  ${name.padEnd(16)}${seconds.toFixed(1).padStart(7)} s  ${detail}`.trimEnd())
+}
+
+async function runChecks(): Promise<readonly CheckResult[]> {
+  const results: CheckResult[] = []
+  for (const check of checks) {
+    status.set('checks', check.name)
+    const result = await runCheck(check)
+    status.output.write(result.output)
+    sayStep(result)
+    results.push(result)
+  }
+  status.set('checks', null)
+  return results
+}
+
+async function runTests(): Promise<SuitesResult | null> {
+  if (suites.length === 0) return null
+  const progress = (text: string): void => status.set('tests', `tests, ${text}`)
+  progress('starting')
+  const result = await runSuites({
+    suites,
+    filters,
+    workers,
+    coverage: values.coverage,
+    output: status.output,
+    progress,
+  })
+  status.set('tests', null)
+  const sum = (key: 'passed' | 'failed' | 'skipped'): string =>
+    `${result.files.reduce((all, file) => all + file[key], 0)} ${key}`
+  sayStep(
+    { name: 'tests', ...result },
+    `${sum('passed')}, ${sum('failed')}, ${sum('skipped')} in ${result.files.length} files`,
+  )
+  return result
+}
+
+async function saySkipped(files: readonly FileResult[]): Promise<void> {
+  const skipping = files.filter(({ skipped }) => skipped > 0)
+  // Fast tests need nothing beside Node, so they are skipped only where they do not apply.
+  if (skipping.length === 0 || suites.every((suite) => suite === 'fast')) return
+  for (const { path, skipped } of skipping) say(`  ${skipped} skipped in ${path}`)
+  const { unmetRequirements } = await import('./requirements.ts')
+  for (const line of unmetRequirements(suites)) say(line)
+}
+
+function sayOverBudget(seconds: number, files: readonly FileResult[]): void {
+  say(
+    `Warning: this took ${seconds.toFixed(0)} s, and the budget on two quiet cores is ${budgetSeconds} s. The slowest files:`,
+  )
+  for (const file of files.toSorted((a, b) => b.seconds - a.seconds).slice(0, SLOWEST_FILES))
+    say(`${file.seconds.toFixed(1).padStart(7)} s  ${file.path}`)
+}
+
+const [checked, tested] = await Promise.all([runChecks(), runTests()])
+status[Symbol.dispose]()
+const seconds = performance.now() / 1000
+const { files = [], coverage = [] } = tested ?? {}
+for (const { package: name, covered, lines } of coverage)
+  say(`${name.padEnd(24)}${((100 * covered) / lines).toFixed(1).padStart(6)} %  ${covered} of ${lines} lines`)
+await saySkipped(files)
+if (seconds > budgetSeconds) sayOverBudget(seconds, files)
+if (values.times !== undefined)
+  appendFileSync(values.times, files.map((file) => `${file.seconds.toFixed(1)} ${file.path}\n`).join(''))
+const failed = [
+  ...checked.filter(({ passed }) => !passed).map(({ name }) => name),
+  ...(tested?.passed === false ? ['tests'] : []),
+]
+say(failed.length === 0 ? `All passed in ${seconds.toFixed(0)} s.` : `Failed: ${failed.join(', ')}.`)
+const json = values.json
+  ? `${JSON.stringify({ passed: failed.length === 0, seconds, checks: checked, tests: tested })}\n`
+  : ''
+// A test that has left a handle in Vitest must not keep the process alive.
+process.stdout.write(json, () => process.exit(failed.length === 0 ? 0 : 1))

@@ -1,0 +1,64 @@
+// What some tests need beside Node. Each test decides by itself whether it is skipped; this list explains it to the user.
+import { existsSync } from 'node:fs'
+import { delimiter, join } from 'node:path'
+import { HAS_SERVERS } from '../../packages/test-servers/src/index.ts'
+
+interface Requirement {
+  readonly name: string
+  readonly suites: readonly string[]
+  readonly isMet: () => boolean
+  readonly fix: string
+}
+
+function onPath(...programs: readonly string[]): boolean {
+  const folders = (process.env['PATH'] ?? '').split(delimiter)
+  return programs.every((program) => folders.some((folder) => existsSync(join(folder, program))))
+}
+
+const REQUIREMENTS: readonly Requirement[] = [
+  { name: 'kcat', suites: ['slow', 'processes'], isMet: () => onPath('kcat'), fix: 'npm run setup -- programs' },
+  {
+    name: 'Chromium',
+    suites: ['slow', 'processes'],
+    isMet: () => onPath('chromium'),
+    fix: 'npm run setup -- programs',
+  },
+  {
+    name: 'iptables, ip and mkfs.ext4',
+    suites: ['processes'],
+    isMet: () => onPath('iptables-restore', 'ip', 'mkfs.ext4'),
+    fix: 'npm run setup -- programs',
+  },
+  {
+    name: 'network namespaces and loop devices',
+    suites: ['processes'],
+    isMet: () => process.platform === 'linux' && process.getuid?.() === 0,
+    fix: 'run the tests as root on Linux',
+  },
+  {
+    name: 'Helm and Prometheus',
+    suites: ['slow'],
+    isMet: () => onPath('helm', 'prometheus', 'promtool'),
+    fix: 'npm run setup -- monitoring',
+  },
+  {
+    name: 'Apache Kafka',
+    suites: ['slow', 'processes', 'connectors'],
+    isMet: () => onPath('java') && Boolean(process.env['KAFKA_LIBS']),
+    fix: 'npm run setup -- kafka',
+  },
+  { name: 'Maven', suites: ['connectors'], isMet: () => onPath('mvn'), fix: 'install Maven and Java 17' },
+  {
+    name: 'databases, S3 and OpenSearch',
+    suites: ['connectors'],
+    isMet: () => HAS_SERVERS,
+    fix: 'npm run setup -- servers',
+  },
+]
+
+/** Returns a line for each thing that tests of these suites need and this machine lacks. */
+export function unmetRequirements(suites: readonly string[]): readonly string[] {
+  return REQUIREMENTS.filter((one) => one.suites.some((suite) => suites.includes(suite)) && !one.isMet()).map(
+    ({ name, fix }) => `Tests with ${name} are skipped on this machine. To run them: ${fix}`,
+  )
+}

@@ -1,0 +1,146 @@
+// What `npm run hunt` can run.
+import { existsSync, globSync, readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { SCENARIO_NAMES } from '../../packages/sim/src/run/scenarios.ts'
+import { HAS_SERVERS, WITHOUT_SERVERS } from '../../packages/test-servers/src/index.ts'
+import { ROOT } from '../workspace.ts'
+
+/** Random tests run so many times as many cases as in CI. */
+const DEPTH = '6'
+
+export interface Search {
+  readonly name: string
+  /** The parts that select it. */
+  readonly parts: readonly string[]
+  /** The arguments of Node. */
+  readonly args: (seconds: number) => readonly string[]
+  readonly env?: Readonly<Record<string, string>>
+  /** How long it runs in a round. Without this it ends when its work is done, and is stopped when its time is up. */
+  readonly seconds?: number
+  /** It plants bugs and has fixed seeds, so a second run tells nothing new. */
+  readonly isPlanted?: true
+  /** Why it cannot run on this machine, and how to change that. */
+  readonly unavailable?: string | undefined
+}
+
+const SIMULATOR = 'packages/sim/src/cli.ts'
+const VITEST = ['node_modules/vitest/vitest.mjs', 'run', '--reporter', 'dot', '--bail', '1']
+const SIMULATED = 'sim raft metadata replication groups transactions storage controller broker listener'.split(' ')
+const DRAWS_CASES = /inject\('depth'\)|MILLRACE_SEED|MILLRACE_DEPTH|from 'fast-check'/
+
+/** The package of a test file, or test-e2e. */
+function partOf(path: string): string {
+  const [first = '', second = ''] = path.split(/[/\\]/)
+  return first === 'packages' ? second : first
+}
+
+/** Whether a test file, or a fixture that it imports, follows the depth or the seed. */
+function isRandom(path: string): boolean {
+  const text = readFileSync(join(ROOT, path), 'utf8')
+  const imported = Array.from(text.matchAll(/from '(\.[^']+)'/g), ([, file = '']) => join(ROOT, dirname(path), file))
+  return (
+    DRAWS_CASES.test(text) || imported.some((file) => existsSync(file) && DRAWS_CASES.test(readFileSync(file, 'utf8')))
+  )
+}
+
+const TEST_FILES = globSync(['packages/*/{test,e2e}/**/*.test.ts', 'test-e2e/test/**/*.test.ts'], { cwd: ROOT })
+const PLANTED_FILES = TEST_FILES.filter((path) => path.endsWith('.planted.test.ts'))
+const RANDOM_FILES = TEST_FILES.filter((path) => !PLANTED_FILES.includes(path) && isRandom(path))
+
+/** Returns the searches of one round for these parts, or for all if there is none. */
+export function searchesFor(parts: readonly string[], seed: number): readonly Search[] {
+  const isChosen = (...names: readonly string[]): boolean =>
+    parts.length === 0 || names.some((name) => parts.includes(name))
+  const random = RANDOM_FILES.filter((path) => isChosen(partOf(path)))
+  const planted = PLANTED_FILES.filter((path) => isChosen(partOf(path), 'planted'))
+  const tests: Search = {
+    name: `random tests with MILLRACE_DEPTH=${DEPTH} MILLRACE_SEED=${seed}`,
+    parts: random.map(partOf),
+    // In another order each time, so that short hunts do not all run the same files.
+    args: () => [...VITEST, '--sequence.shuffle.files', `--sequence.seed=${seed}`, ...random],
+    env: { MILLRACE_DEPTH: DEPTH, MILLRACE_SEED: String(seed) },
+  }
+  return [...simulations(seed), ...realServers(seed), tests, ...plantedBugs(planted)].filter((one) =>
+    isChosen(...one.parts),
+  )
+}
+
+function simulations(seed: number): readonly Search[] {
+  const timed =
+    (...args: readonly string[]) =>
+    (seconds: number) => [...args, '--seconds', String(seconds)]
+  const scenario = (name: string, parts: readonly string[], seconds: number): Search => ({
+    name: `simulated clusters, ${name}`,
+    parts,
+    seconds,
+    args: timed(SIMULATOR, '--scenario', name),
+  })
+  return [
+    { name: 'simulated clusters', parts: SIMULATED, seconds: 120, args: timed(SIMULATOR) },
+    scenario(SCENARIO_NAMES[seed % SCENARIO_NAMES.length] as string, SIMULATED, 60),
+    scenario('real-clients', ['sim', 'client'], 60),
+    scenario('migration', ['sim', 'mirror'], 30),
+    {
+      name: 'single state machines',
+      parts: ['sim', 'raft', 'replication'],
+      seconds: 30,
+      args: timed(SIMULATOR, '--cores'),
+    },
+    { name: 'random lives of a log', parts: ['storage'], seconds: 60, args: timed('packages/storage/test/lives.ts') },
+    {
+      name: 'random programs of streams',
+      parts: ['streams'],
+      seconds: 60,
+      args: timed('packages/streams/test/model/search.ts'),
+    },
+  ]
+}
+
+function realServers(seed: number): readonly Search[] {
+  const timed =
+    (...args: readonly string[]) =>
+    (seconds: number) => [
+      ...args,
+      '--seed',
+      String(seed),
+      '--minutes',
+      String(seconds / 60),
+      '--out',
+      join('.cache', 'hunt', String(seed)),
+    ]
+  const applications = (database: string, part: string): Search => ({
+    name: `random applications on ${database}, seed ${seed}`,
+    parts: [part],
+    seconds: 60,
+    args: timed('test-e2e/src/random-applications/main.ts', '--database', database),
+    unavailable: HAS_SERVERS ? undefined : WITHOUT_SERVERS,
+  })
+  return [
+    { name: `chaos, seed ${seed}`, parts: ['chaos'], seconds: 300, args: timed('packages/cli/src/main.js', 'chaos') },
+    applications('postgres', 'connect-postgres'),
+    applications('mariadb', 'connect-mysql'),
+    applications('mysql', 'connect-mysql'),
+    {
+      name: `requests compared with Apache Kafka, seed ${seed}`,
+      parts: ['listener'],
+      args: () => ['test-e2e/src/compare/main.ts', '--sequences', '100', '--seed', String(seed)],
+      unavailable: process.env['KAFKA_LIBS']
+        ? undefined
+        : 'Apache Kafka is not installed. Run `npm run setup -- kafka`.',
+    },
+  ]
+}
+
+function plantedBugs(files: readonly string[]): readonly Search[] {
+  const search = (where: string, parts: readonly string[], args: readonly string[]): Search => ({
+    name: `bugs planted into ${where}`,
+    parts: ['planted', ...parts],
+    args: () => args,
+    isPlanted: true,
+  })
+  return [
+    search('state machines and logs', files.map(partOf), [...VITEST, ...files]),
+    search('simulated clusters', ['sim'], ['packages/sim/src/planted/cli.ts']),
+    search('real nodes', ['chaos'], ['test-e2e/src/chaos-planted/main.ts']),
+  ]
+}

@@ -1,0 +1,114 @@
+// Runs suites of vitest.config.ts. Vitest prints only failures; the results are returned.
+import { relative, sep } from 'node:path'
+import type { Writable } from 'node:stream'
+import {
+  type CliOptions,
+  MinimalReporter,
+  type Reporter,
+  startVitest,
+  type TestModule,
+  type TestState,
+  type Vitest,
+} from 'vitest/node'
+import { ROOT } from '../workspace.ts'
+
+export interface FileResult {
+  readonly path: string
+  readonly seconds: number
+  readonly passed: number
+  /** A file that cannot be loaded, or whose hook fails, counts as one failed test at least. */
+  readonly failed: number
+  readonly skipped: number
+}
+
+export interface LineCoverage {
+  readonly package: string
+  readonly covered: number
+  readonly lines: number
+}
+
+export interface SuitesResult {
+  readonly passed: boolean
+  readonly seconds: number
+  readonly files: readonly FileResult[]
+  /** Empty unless coverage was measured. */
+  readonly coverage: readonly LineCoverage[]
+}
+
+export interface SuitesOptions {
+  readonly suites: readonly string[]
+  /** Only files with one of these texts in their paths run; all if there is none. */
+  readonly filters: readonly string[]
+  readonly workers: number | undefined
+  readonly coverage: boolean
+  /** Where Vitest writes. */
+  readonly output: Writable
+  readonly progress: (text: string) => void
+}
+
+/** The part of Istanbul's coverage map that is read here. */
+interface CoverageMap {
+  files(): string[]
+  fileCoverageFor(path: string): { getLineCoverage(): Record<number, number> }
+}
+
+class FailuresOnly extends MinimalReporter {
+  override onInit(vitest: Vitest): void {
+    vitest.logger.printBanner = () => {}
+    super.onInit(vitest)
+  }
+
+  override reportTestSummary(): void {}
+}
+
+/** Resolves when all files have run. A run without a test file fails, and so does one with an unhandled error. */
+export async function runSuites(options: SuitesOptions): Promise<SuitesResult> {
+  const started = performance.now()
+  const files: FileResult[] = []
+  let total = 0
+  let passed = false
+  let coverage: readonly LineCoverage[] = []
+  const results: Reporter = {
+    onTestRunStart: (specifications) => void (total = specifications.length),
+    onTestModuleEnd(module) {
+      files.push(resultOf(module))
+      const failed = files.filter((file) => file.failed > 0).length
+      options.progress(`${files.length} of ${total} files${failed === 0 ? '' : `, ${failed} failed`}`)
+    },
+    onCoverage: (map) => void (coverage = byPackage(map as CoverageMap)),
+    onTestRunEnd: (modules, errors, reason) =>
+      void (passed = reason === 'passed' && errors.length === 0 && modules.length > 0),
+  }
+  const settings: CliOptions = {
+    root: ROOT,
+    run: true,
+    project: [...options.suites],
+    reporters: [new FailuresOnly(), results],
+    coverage: { enabled: options.coverage },
+    ...(options.workers === undefined ? {} : { maxWorkers: options.workers }),
+  }
+  const vitest = await startVitest([...options.filters], settings, {}, { stdout: options.output })
+  await vitest.close()
+  // Vitest sets the exit code for errors that no reporter is told about.
+  return { passed: passed && !process.exitCode, seconds: (performance.now() - started) / 1000, files, coverage }
+}
+
+function resultOf(module: TestModule): FileResult {
+  const count = (state: TestState): number => Array.from(module.children.allTests(state)).length
+  const { duration, collectDuration } = module.diagnostic()
+  return {
+    path: relative(ROOT, module.moduleId).replaceAll(sep, '/'),
+    seconds: (collectDuration + duration) / 1000,
+    passed: count('passed'),
+    failed: Math.max(count('failed'), module.state() === 'failed' ? 1 : 0),
+    skipped: count('skipped'),
+  }
+}
+
+function byPackage(map: CoverageMap): readonly LineCoverage[] {
+  const packages = Map.groupBy(map.files(), (path) => relative(ROOT, path).split(sep)[1] ?? '')
+  return Array.from(packages, ([name, paths]) => {
+    const hits = paths.flatMap((path) => Object.values(map.fileCoverageFor(path).getLineCoverage()))
+    return { package: name, covered: hits.filter((count) => count > 0).length, lines: hits.length }
+  }).toSorted((a, b) => a.package.localeCompare(b.package))
+}
