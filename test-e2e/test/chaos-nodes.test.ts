@@ -9,12 +9,12 @@ import { fileURLToPath } from 'node:url'
 import { type ChaosNode, createEnvironment, type Environment, whyNoNamespaces } from '@millrace/chaos'
 import { type Client, createClient } from '@millrace/client'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { MAIN } from '../src/cluster/node-program.ts'
+import { CLI } from '../src/cluster/node-program.ts'
 import { readBack } from '../src/cluster/clients/read-back.ts'
 
 const PROBE = fileURLToPath(new URL('./programs/probe-program.ts', import.meta.url))
 const missing = whyNoNamespaces()
-const why = missing === null ? '' : ` (skipped: ${missing})`
+const why = missing === null ? '' : ` (skipped: ${missing}; npm run setup -- programs installs programs)`
 
 describe.skipIf(missing !== null)(`nodes in namespaces${why}`, () => {
   let environment: Environment
@@ -169,7 +169,7 @@ describe.skipIf(missing !== null)(`a cluster in namespaces${why}`, () => {
   let client: Client
 
   beforeAll(async () => {
-    environment = await createEnvironment({ kind: 'namespaces', nodes: 3, program: [process.execPath, MAIN] })
+    environment = await createEnvironment({ kind: 'namespaces', nodes: 3, program: [process.execPath, CLI] })
     await Promise.all(environment.nodes.map((node) => node.start()))
     client = createClient({ bootstrap: [...environment.bootstrap] })
     await client.admin.waitForBrokers(3)

@@ -4,10 +4,10 @@ import { once } from 'node:events'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { describe, expect, it } from 'vitest'
 import { hasKafka, kafkaTool, type KafkaTool } from '../src/cluster/clients/kafka-tools.ts'
-import { MAIN } from '../src/cluster/process-cluster.ts'
+import { CLI } from '../src/cluster/node-program.ts'
 
 async function millrace(cluster: TestCluster, ...args: readonly string[]): Promise<string> {
-  const child = spawn(process.execPath, [MAIN, ...args, '-b', cluster.bootstrap.join(',')])
+  const child = spawn(process.execPath, [CLI, ...args, '-b', cluster.bootstrap.join(',')])
   let printed = ''
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk: Buffer) => (printed += chunk.toString()))
   const [code] = (await once(child, 'close')) as [number | null]

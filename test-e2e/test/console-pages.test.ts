@@ -10,6 +10,7 @@ import { CHROMIUM, startBrowser } from '../src/browser/chromium.ts'
 
 const MARKUP = `<img src=x onerror="window.ran=1">'&amp;`
 const GROUP = encodeURIComponent(MARKUP)
+const DESKTOP = { width: 1280, height: 720 }
 const PHONE = 390
 
 /** Each address, and whether the page shows a text with markup. */
@@ -44,6 +45,9 @@ const PAGES: readonly (readonly [address: string, hasMarkup: boolean])[] = [
 describe.skipIf(CHROMIUM === undefined)('a page of the console', () => {
   let cluster: TestCluster
   let browser: Browser
+  /** All tests use one tab, because each new one starts a process. */
+  let page: Page
+  let errors: string[] = []
 
   beforeAll(async () => {
     const value = { name: MARKUP, [MARKUP]: [MARKUP] }
@@ -65,10 +69,16 @@ describe.skipIf(CHROMIUM === undefined)('a page of the console', () => {
       body: JSON.stringify({ schema }),
     })
     browser = await startBrowser()
-    const page = await browser.newPage()
+    page = await browser.newPage({ viewport: DESKTOP })
+    page.on('pageerror', ({ message }) => errors.push(message))
+    page.on('console', (message) => {
+      const isAnswer = message.text().startsWith('Failed to load resource')
+      if (message.type() === 'error' && !isAnswer) errors.push(message.text())
+    })
+    // The policy of the page refuses foreign scripts, but not those of the debugger.
+    await page.addInitScript(AXE)
     await page.goto(`${cluster.console}/groups`)
     await page.getByRole('link', { name: MARKUP }).waitFor({ timeout: 60_000 })
-    await page.close()
   })
   afterAll(async () => {
     await browser?.close()
@@ -76,14 +86,9 @@ describe.skipIf(CHROMIUM === undefined)('a page of the console', () => {
   })
 
   it.each(PAGES)('shows text as text, and can be used by everybody: %s', async (address, hasMarkup) => {
-    const context = await browser.newContext({ colorScheme: 'light' })
-    const page = await context.newPage()
-    const errors: string[] = []
-    page.on('pageerror', ({ message }) => errors.push(message))
-    page.on('console', (message) => {
-      const isAnswer = message.text().startsWith('Failed to load resource')
-      if (message.type() === 'error' && !isAnswer) errors.push(message.text())
-    })
+    errors = []
+    await page.emulateMedia({ colorScheme: 'light' })
+    await page.setViewportSize(DESKTOP)
     await page.goto(`${cluster.console}${address}`)
     await expect.poll(() => textOf(page), { timeout: 60_000 }).toContain(hasMarkup ? '<img src=x onerror=' : '')
     expect(await page.locator('img').count()).toBe(0)
@@ -94,7 +99,6 @@ describe.skipIf(CHROMIUM === undefined)('a page of the console', () => {
     expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(PHONE)
     expect(await seriousProblems(page)).toEqual([])
     expect(errors).toEqual([])
-    await context.close()
   })
 })
 
@@ -110,9 +114,7 @@ const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.mi
 
 /** What people who use a keyboard, a screen reader or need contrast could not use. */
 async function seriousProblems(page: Page): Promise<readonly string[]> {
-  // The policy of the page refuses foreign scripts, but not those of the debugger.
-  await page.evaluate(AXE)
-  const { violations } = await page.evaluate<AxeResults>('axe.run()')
+  const { violations } = await page.evaluate<AxeResults>("axe.run({ resultTypes: ['violations'] })")
   return violations
     .filter(({ impact }) => impact === 'serious' || impact === 'critical')
     .flatMap(({ id, nodes }) => nodes.map(({ html }) => `${id}: ${html.slice(0, 200)}`))

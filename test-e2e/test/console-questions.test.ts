@@ -2,11 +2,11 @@
 import { appendFileSync } from 'node:fs'
 import { type Client, createClient } from '@millrace/client'
 import { TestAuthority } from '@millrace/test-servers'
-import { freePorts } from '@millrace/testing'
+import { freePorts } from '../../packages/testing/src/ports.ts'
 import type { Browser, Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { CHROMIUM, startBrowser } from '../src/browser/chromium.ts'
-import { ProcessCluster } from '../src/cluster/process-cluster.ts'
+import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../src/cluster/process-cluster.ts'
 import { addLoginListener, type LoginListener } from '../src/cluster/secure-listeners.ts'
 
 const USERS = { mara: 'mara-secret', ann: 'ann-secret', tracker: 'tracker-secret' }
@@ -73,6 +73,7 @@ describe.skipIf(CHROMIUM === undefined)('the console in a browser', () => {
   let listeners: readonly LoginListener[]
   let browser: Browser
   let url: string
+  let maraPage: Page
   let tracker: Client | undefined
   let writing: NodeJS.Timeout
 
@@ -88,6 +89,7 @@ describe.skipIf(CHROMIUM === undefined)('the console in a browser', () => {
     const [port] = await freePorts(1)
     url = `https://127.0.0.1:${port}`
     cluster = await ProcessCluster.prepare(3, [
+      ...FEW_INTERNAL_PARTITIONS,
       'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',
       'super.users=User:ANONYMOUS;User:mara',
     ])
@@ -102,6 +104,7 @@ describe.skipIf(CHROMIUM === undefined)('the console in a browser', () => {
     const views = tracker.producer({ onDelivery: () => undefined })
     writing = setInterval(() => views.write({ topic: 'page-views', value: 'x'.repeat(10_000) }), 100)
     browser = await startBrowser()
+    maraPage = await pageOf('mara')
   })
   afterAll(async () => {
     clearInterval(writing)
@@ -127,7 +130,8 @@ describe.skipIf(CHROMIUM === undefined)('the console in a browser', () => {
   }
 
   it.each(QUESTIONS)('answers: $question', async ({ clicks, typed = {}, answer }) => {
-    const page = await pageOf('mara')
+    const page = maraPage
+    await page.goto(url)
     for (const name of clicks)
       await page
         .getByRole('link', { name, exact: typeof name === 'string' })
@@ -140,7 +144,6 @@ describe.skipIf(CHROMIUM === undefined)('the console in a browser', () => {
     for (const text of answer)
       await expect.poll(() => page.locator('main').innerText(), { timeout: 60_000 }).toMatch(patternOf(text))
     expect(clicks.length).toBeLessThanOrEqual(3)
-    await page.context().close()
   })
 
   it('shows to a user who may read one topic only this topic, and changes nothing for them', async () => {

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { expect, it } from 'vitest'
 import { freePort } from '../../packages/cli/test/dev-ports.ts'
-import { MAIN } from '../src/cluster/node-program.ts'
+import { CLI } from '../src/cluster/node-program.ts'
 
 /** What `millrace demo --json` prints. */
 interface Line {
@@ -15,7 +15,7 @@ interface Line {
 it('the demo loses a broker and a program, but no position and no ride', async () => {
   const port = await freePort(3)
   const args = ['demo', '--break', '2', '--json', '--drivers', '600', '-p', String(port)]
-  const child = spawn(process.execPath, [MAIN, ...args], { stdio: ['ignore', 'pipe', 'inherit'] })
+  const child = spawn(process.execPath, [CLI, ...args], { stdio: ['ignore', 'pipe', 'inherit'] })
   const ended = once(child, 'exit')
   const lines: Line[] = []
   for await (const line of createInterface(child.stdout)) {

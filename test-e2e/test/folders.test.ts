@@ -9,8 +9,9 @@ import { ClusterView, waitFor, withWire } from '../src/cluster/cluster-view.ts'
 import { hasKafka, kafkaTool } from '../src/cluster/clients/kafka-tools.ts'
 import { batchesOnDisk } from '../src/cluster/disk/log-files.ts'
 import { badLines } from '../src/cluster/log-lines.ts'
-import { freePorts } from '@millrace/testing'
-import { MAIN, type NodeProcess, ProcessCluster } from '../src/cluster/process-cluster.ts'
+import { freePorts } from '../../packages/testing/src/ports.ts'
+import { CLI } from '../src/cluster/node-program.ts'
+import { type NodeProcess, ProcessCluster } from '../src/cluster/process-cluster.ts'
 
 const REPLICATED = 'replicated'
 const ALONE = 'alone'
@@ -286,7 +287,7 @@ describe('a second process', () => {
     const node = cluster.node(1)
     const file = `${node.configFile}.second`
     writeFileSync(file, change(readFileSync(node.configFile, 'utf8')))
-    const child = spawn(process.execPath, [MAIN, 'server', '--config', file], { stdio: ['ignore', 'pipe', 'pipe'] })
+    const child = spawn(process.execPath, [CLI, 'server', '--config', file], { stdio: ['ignore', 'pipe', 'pipe'] })
     let said = ''
     for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk: Buffer) => (said += chunk.toString()))
     const late = setTimeout(() => child.kill('SIGKILL'), 15_000)

@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { hasKafka, kafkaTool } from '../src/cluster/clients/kafka-tools.ts'
-import { MAIN } from '../src/cluster/process-cluster.ts'
+import { CLI } from '../src/cluster/node-program.ts'
 
 const GROUPS = Array.from({ length: 20 }, (_, at) => `group-${at}`)
 /** These groups commit continuously; the offsets of the others do not change. */
@@ -81,7 +81,7 @@ describe.skipIf(!hasKafka)('kafka-consumer-groups and millrace group describe un
 
   async function ours(): Promise<Map<string, Row>> {
     const bootstrap = cluster.bootstrap.join(',')
-    const { stdout } = await execute(process.execPath, [MAIN, 'group', 'describe', '--all', '-b', bootstrap])
+    const { stdout } = await execute(process.execPath, [CLI, 'group', 'describe', '--all', '-b', bootstrap])
     return rowsOf(stdout)
   }
 

@@ -5,7 +5,7 @@ import { promisify } from 'node:util'
 import { type Consumer, Kafka, logLevel } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { hasKafka, kafkaTool } from '../src/cluster/clients/kafka-tools.ts'
-import { MAIN } from '../src/cluster/process-cluster.ts'
+import { CLI } from '../src/cluster/node-program.ts'
 
 const EMPTY_GROUPS = 20
 const execute = promisify(execFile)
@@ -80,7 +80,7 @@ describe.skipIf(!hasKafka)('kafka-consumer-groups and millrace group', () => {
   async function said(ours: readonly string[], theirs: readonly string[]): Promise<{ ours: string; theirs: string }> {
     const bootstrap = cluster.bootstrap.join(',')
     const [{ stdout }, { out }] = await Promise.all([
-      execute(process.execPath, [MAIN, 'group', ...ours, '-b', bootstrap]),
+      execute(process.execPath, [CLI, 'group', ...ours, '-b', bootstrap]),
       kafkaTool('consumer-groups', ['--bootstrap-server', bootstrap, ...theirs]),
     ])
     return { ours: stdout, theirs: out }

@@ -7,7 +7,7 @@ import { delimiter, dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { freePorts } from '@millrace/testing'
+import { freePorts } from '../../packages/testing/src/ports.ts'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { freePort } from '../../packages/cli/test/dev-ports.ts'
 import { FIRST_RELEASE, releasedFile, releases } from '../src/cluster/released-program.ts'
@@ -161,10 +161,10 @@ describe.skipIf(NODE_22 === undefined).each([
 
   beforeAll(async () => {
     project = (await installations[from]) as string
+    await compile(project, scope, present)
   })
 
   it('runs a program that was compiled with strict types', async () => {
-    await compile(project, scope, present)
     expect(await run(project, 'node', ['program.js'])).toMatch(/^v24\..* read 20 orders/)
     expect(await run(project, 'node', ['program.js'], node22)).toMatch(/^v22\..* read 20 orders/)
   })
@@ -210,7 +210,6 @@ process.stdout.write(String([style.includes('@media'), script.includes('addEvent
   })
 
   it('can be bundled without further options', async () => {
-    await compile(project, scope, present)
     const esbuild = join(folder, 'esbuild', 'node_modules', '.bin', 'esbuild')
     for (const name of ['program', 'everything']) {
       const options = ['--bundle', '--platform=node', '--format=esm', `--outfile=${name}.mjs`]

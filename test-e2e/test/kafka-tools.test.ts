@@ -7,7 +7,8 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { ClusterView, waitFor } from '../src/cluster/cluster-view.ts'
 import { hasKafka, kafkaTool, type KafkaTool } from '../src/cluster/clients/kafka-tools.ts'
 import { badLines } from '../src/cluster/log-lines.ts'
-import { MAIN, ProcessCluster } from '../src/cluster/process-cluster.ts'
+import { CLI } from '../src/cluster/node-program.ts'
+import { ProcessCluster } from '../src/cluster/process-cluster.ts'
 
 /** The remaining lines of a typical server.properties of Kafka. */
 const KAFKA_LINES = [
@@ -208,7 +209,7 @@ describe('a properties file', () => {
     return new Promise((resolve) => {
       const child = execFile(
         process.execPath,
-        [MAIN, 'server', '--config', file],
+        [CLI, 'server', '--config', file],
         { timeout: 20_000 },
         (_error, out, said) => resolve({ code: child.exitCode, said, out, file }),
       )

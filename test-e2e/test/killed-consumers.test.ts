@@ -4,7 +4,7 @@ import { createClient } from '@millrace/client'
 import { Kafka, logLevel, type Producer } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { waitFor } from '../src/cluster/cluster-view.ts'
-import { ProcessCluster } from '../src/cluster/process-cluster.ts'
+import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../src/cluster/process-cluster.ts'
 import { type Place, Reader } from './programs/reader.ts'
 
 const PARTITIONS = 6
@@ -22,6 +22,7 @@ describe('a group of kafkajs consumers', () => {
 
   beforeAll(async () => {
     cluster = await ProcessCluster.start(3, [
+      ...FEW_INTERNAL_PARTITIONS,
       'group.initial.rebalance.delay.ms=0',
       'offsets.topic.replication.factor=3',
     ])
@@ -49,7 +50,7 @@ describe('a group of kafkajs consumers', () => {
       const messages = written.map((_, partition) => ({ partition, value: `v-${written[partition]}` }))
       await producer.send({ topic: TOPIC, messages })
       for (let partition = 0; partition < PARTITIONS; partition++) written[partition] = (written[partition] ?? 0) + 1
-      await sleep(5)
+      await sleep(25)
     }
   }
 

@@ -1,5 +1,5 @@
 // Kills the leader, a follower and the controller while other clients write with acks=all.
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, inject, it } from 'vitest'
 import { ClusterView } from '../src/cluster/cluster-view.ts'
 import { badLines } from '../src/cluster/log-lines.ts'
 import { ProcessCluster } from '../src/cluster/process-cluster.ts'
@@ -14,7 +14,7 @@ import {
   progress,
 } from '../src/cluster/clients/writers.ts'
 
-const ROUNDS = 2
+const ROUNDS = inject('depth')
 
 let cluster: ProcessCluster
 let view: ClusterView

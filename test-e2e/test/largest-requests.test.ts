@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { measureLargestRequests } from '../src/largest-requests/measure.ts'
 
-/** Those whose answers can be much larger than the request, and those that were the slowest. `npm run e2e:largest-requests` tries all. */
+/** Those whose answers can be much larger than the request, and those that were the slowest. `npm run e2e -- largest-requests` tries all. */
 const APIS = ['Fetch', 'Metadata', 'OffsetFetch', 'DescribeGroups', 'CreateTopics', 'AlterUserScramCredentials']
 
 it('a node with little memory answers the largest requests, and goes on serving others', async () => {

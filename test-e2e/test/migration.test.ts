@@ -7,10 +7,11 @@ import { type Client, createClient, text } from '@millrace/client'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { hasKafka } from '../src/cluster/clients/kafka-tools.ts'
-import { apacheKafka, MAIN, pathWithMillrace } from '../src/cluster/node-program.ts'
-import { ProcessCluster } from '../src/cluster/process-cluster.ts'
+import { apacheKafka, CLI, pathWithMillrace } from '../src/cluster/node-program.ts'
+import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../src/cluster/process-cluster.ts'
 
 const SOURCE = [
+  ...FEW_INTERNAL_PARTITIONS,
   'offsets.topic.replication.factor=1',
   'transaction.state.log.replication.factor=1',
   'transaction.state.log.min.isr=1',
@@ -67,7 +68,7 @@ describe.skipIf(!hasKafka)('from Apache Kafka', () => {
   })
 
   async function millrace(...args: string[]): Promise<string> {
-    const { stdout } = await run(process.execPath, [MAIN, ...args, '--command-config', to])
+    const { stdout } = await run(process.execPath, [CLI, ...args, '--command-config', to])
     return stdout
   }
 

@@ -8,7 +8,8 @@ import { readBack } from '../src/cluster/clients/read-back.ts'
 import { compare, KafkaJsWriter, longestGap, progress } from '../src/cluster/clients/writers.ts'
 import { Wire } from '../src/cluster/clients/wire.ts'
 
-const PAUSE_MS = 20_000
+/** Longer than the session of a broker, which is 9 s. */
+const PAUSE_MS = 12_000
 const NOT_LEADER = 6
 
 /** The results of pausing a leader. */
@@ -50,7 +51,7 @@ async function pauseLeader(cluster: ProcessCluster, view: ClusterView, choose: '
   await view.inSync(topic, 3)
   // kafkajs updates its metadata only from nodes to which it is connected, so one of them must not be the paused node.
   const bootstrap = cluster.nodes.filter(({ id }) => id !== victim).map(({ port: at }) => `127.0.0.1:${at}`)
-  const writer = await new KafkaJsWriter(bootstrap, topic, 500).start()
+  const writer = await new KafkaJsWriter(bootstrap, topic, 500).leisurely().start()
   await progress(writer, 100)
   const { port } = cluster.node(victim)
   const before = await Promise.all([1, 2, 3, 4, 5, 6].map(() => Wire.open(port)))

@@ -11,7 +11,7 @@ import { badLines } from '../src/cluster/log-lines.ts'
 import { ProcessCluster } from '../src/cluster/process-cluster.ts'
 import { readBack } from '../src/cluster/clients/read-back.ts'
 import type { Wire } from '../src/cluster/clients/wire.ts'
-import { KafkaJsWriter } from '../src/cluster/clients/writers.ts'
+import { KafkaJsWriter, progress } from '../src/cluster/clients/writers.ts'
 
 const SETTINGS = { 'min.insync.replicas': '2', 'file.delete.delay.ms': '100' }
 
@@ -81,25 +81,20 @@ async function readsAll(topic: string, writer: KafkaJsWriter): Promise<void> {
   expect(first).toEqual(writer.acknowledged)
 }
 
-const written = (writer: KafkaJsWriter, more: number): Promise<true> => {
-  const wanted = writer.acknowledged.length + more
-  return waitFor(`${more} more writes`, 30_000, () => (writer.acknowledged.length >= wanted ? true : null))
-}
-
 describe('a partition with a writing client', () => {
   it('moves to other nodes without loss, and its old folders are deleted', async () => {
     await view.createTopic('moved', [[1, 2, 3]], SETTINGS)
     await seed('moved', 5)
-    const writer = await new KafkaJsWriter(cluster.bootstrap, 'moved', 1_000).start()
-    await written(writer, 50)
+    const writer = await new KafkaJsWriter(cluster.bootstrap, 'moved', 1_000).leisurely().start()
+    await progress(writer, 50)
     expect(await alter('moved', [4, 2, 3])).toBe(ErrorCode.NONE)
     await arrived('moved')
     expect(await view.partition('moved')).toMatchObject({ leader: 4, replicas: [4, 2, 3] })
-    await written(writer, 50)
+    await progress(writer, 50)
     expect(await alter('moved', [1, 4])).toBe(ErrorCode.NONE)
     await arrived('moved')
     expect((await view.partition('moved')).replicas).toEqual([1, 4])
-    await written(writer, 50)
+    await progress(writer, 50)
     await writer.stop()
     for (const node of [2, 3]) await folderGoes(node, 'moved')
     for (const node of [1, 4]) expect(hasFolder(node, 'moved')).toBe(true)
@@ -109,14 +104,14 @@ describe('a partition with a writing client', () => {
   it('moves even if its new node is killed meanwhile', async () => {
     await view.createTopic('killed', [[1, 2, 3]], SETTINGS)
     await seed('killed', 20)
-    const writer = await new KafkaJsWriter(cluster.bootstrap, 'killed', 1_000).start()
+    const writer = await new KafkaJsWriter(cluster.bootstrap, 'killed', 1_000).leisurely().start()
     expect(await alter('killed', [4, 3])).toBe(ErrorCode.NONE)
     await cluster.node(4).kill('SIGKILL')
-    await written(writer, 20)
+    await progress(writer, 20)
     cluster.node(4).start()
     await cluster.node(4).listening()
     await arrived('killed')
-    await written(writer, 20)
+    await progress(writer, 20)
     await writer.stop()
     expect((await view.partition('killed')).replicas).toEqual([4, 3])
     for (const node of [1, 2]) await folderGoes(node, 'killed')
@@ -172,7 +167,7 @@ describe.skipIf(!hasKafka)('Kafka’s reassign-partitions', () => {
   it('executes a plan with a throttle, verifies it and removes the throttle', async () => {
     await view.createTopic('tool', [[1, 2, 3]], SETTINGS)
     await seed('tool', 3)
-    const writer = await new KafkaJsWriter(cluster.bootstrap, 'tool', 1_000).start()
+    const writer = await new KafkaJsWriter(cluster.bootstrap, 'tool', 1_000).leisurely().start()
     const file = plan('tool', [4, 2, 3])
     const executed = await tool('--execute', '--reassignment-json-file', file, '--throttle', '1000000')
     expect(executed).toContain('Successfully started partition reassignment for tool-0')
@@ -186,7 +181,7 @@ describe.skipIf(!hasKafka)('Kafka’s reassign-partitions', () => {
     expect(verified).toContain('Reassignment of partition tool-0 is completed.')
     expect(await throttles(2, 'tool')).toEqual({})
     for (const node of cluster.nodes) expect(await throttles(4, String(node.id))).toEqual({})
-    await written(writer, 20)
+    await progress(writer, 20)
     await writer.stop()
     await folderGoes(1, 'tool')
     await readsAll('tool', writer)
@@ -195,7 +190,7 @@ describe.skipIf(!hasKafka)('Kafka’s reassign-partitions', () => {
   it('lists and cancels a throttled reassignment', async () => {
     await view.createTopic('cancel', [[1, 2, 3]], SETTINGS)
     await seed('cancel', 5)
-    const writer = await new KafkaJsWriter(cluster.bootstrap, 'cancel', 1_000).start()
+    const writer = await new KafkaJsWriter(cluster.bootstrap, 'cancel', 1_000).leisurely().start()
     const file = plan('cancel', [1, 2, 4])
     await tool('--execute', '--reassignment-json-file', file, '--throttle', '20000')
     expect(await tool('--list')).toMatch(/cancel-0: replicas: 1,2,4,3\. adding: 4\. removing: 3\./)
@@ -208,7 +203,7 @@ describe.skipIf(!hasKafka)('Kafka’s reassign-partitions', () => {
     expect(await view.ask((wire) => under(wire, 'cancel'))).toBeNull()
     expect((await view.partition('cancel')).replicas).toEqual([1, 2, 3])
     expect(await throttles(2, 'cancel')).toEqual({})
-    await written(writer, 20)
+    await progress(writer, 20)
     await writer.stop()
     await folderGoes(4, 'cancel')
     await readsAll('cancel', writer)

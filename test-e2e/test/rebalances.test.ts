@@ -1,29 +1,38 @@
-// Changes the members of a group and restarts its coordinator while records are written. Longer tests are e2e:rebalance and e2e:rolling.
+// Changes the members of a group and restarts its coordinator while records are written. Longer tests are `npm run e2e -- rebalance` and `rolling`.
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { badLines } from '../src/cluster/log-lines.ts'
 import { unloggedRebalances } from '../src/cluster/members/rebalance-lines.ts'
 import { pausesOf } from '../src/cluster/members/pauses.ts'
 import { GroupScenario } from '../src/cluster/members/group-scenario.ts'
+import { CLASSIC_TIMES } from '../src/cluster/members/member.ts'
 import { measuredRebalances } from '../src/cluster/members/measured-rebalances.ts'
-import { ProcessCluster } from '../src/cluster/process-cluster.ts'
+import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../src/cluster/process-cluster.ts'
+
+let cluster: ProcessCluster
+
+beforeAll(async () => {
+  // In the new protocol the broker sets these times. Use those of the members of the classic protocol.
+  cluster = await ProcessCluster.start(3, [
+    ...FEW_INTERNAL_PARTITIONS,
+    `group.consumer.session.timeout.ms=${CLASSIC_TIMES.sessionTimeout}`,
+    `group.consumer.min.heartbeat.interval.ms=${CLASSIC_TIMES.heartbeatInterval}`,
+    `group.consumer.heartbeat.interval.ms=${CLASSIC_TIMES.heartbeatInterval}`,
+  ])
+})
+
+afterAll(() => cluster?.stop())
 
 describe.each(['kafkajs', 'platformatic'] as const)('a group of %s consumers while records are written', (client) => {
-  let cluster: ProcessCluster
   let scenario: GroupScenario
   let begunMs = 0
 
   beforeAll(async () => {
-    // In the new protocol the broker sets the session timeout. Use the same one as the members of the classic protocol.
-    cluster = await ProcessCluster.start(3, ['group.consumer.session.timeout.ms=6000'])
-    scenario = new GroupScenario(cluster, { client, partitions: 12, rate: 100, members: 4 })
+    scenario = new GroupScenario(cluster, { client, partitions: 12, rate: 60, members: 4 })
     await scenario.begin(cluster.bootstrap)
     begunMs = Date.now()
-  }, 120_000)
-
-  afterAll(async () => {
-    await scenario?.stop()
-    await cluster?.stop()
   })
+
+  afterAll(() => scenario?.stop())
 
   it('becomes stable after a member is killed, one leaves and one joins, and logs each cause', async () => {
     const [killed, left] = scenario.processes.running

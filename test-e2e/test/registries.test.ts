@@ -1,6 +1,6 @@
 // A few kills of `npm run e2e -- registries`.
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { ProcessCluster } from '../src/cluster/process-cluster.ts'
+import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../src/cluster/process-cluster.ts'
 import { RegistryRun, SETTINGS } from '../src/registries/registry-run.ts'
 
 const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
@@ -8,7 +8,7 @@ const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 let cluster: ProcessCluster
 let run: RegistryRun
 beforeAll(async () => {
-  cluster = await ProcessCluster.start(3, SETTINGS)
+  cluster = await ProcessCluster.start(3, [...SETTINGS, ...FEW_INTERNAL_PARTITIONS])
   run = await RegistryRun.begin(cluster, SEED)
 })
 afterAll(async () => {

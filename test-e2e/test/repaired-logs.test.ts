@@ -7,7 +7,8 @@ import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { ClusterView, waitFor } from '../src/cluster/cluster-view.ts'
 import { flip, segmentFiles } from '../src/cluster/disk/log-files.ts'
-import { MAIN, type NodeProcess, ProcessCluster } from '../src/cluster/process-cluster.ts'
+import { CLI } from '../src/cluster/node-program.ts'
+import { type NodeProcess, ProcessCluster } from '../src/cluster/process-cluster.ts'
 
 const RECORDS = 30
 const BROKEN = 12
@@ -31,7 +32,7 @@ interface Ended {
 }
 
 async function millrace(...args: string[]): Promise<Ended> {
-  const child = spawn(process.execPath, [MAIN, ...args], { stdio: ['ignore', 'pipe', 'pipe'] })
+  const child = spawn(process.execPath, [CLI, ...args], { stdio: ['ignore', 'pipe', 'pipe'] })
   const [out, err, [code]] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')])
   return { code: code as number | null, out, err }
 }

@@ -34,7 +34,7 @@ beforeAll(async () => {
   await view.askNode(1, async (wire) => {
     for (let at = 0; at < 40; at++) await wire.produce(TOPIC, `bulk-${at} `.padEnd(100_000, 'x'))
   })
-  writers = [await new KafkaJsWriter(cluster.bootstrap, TOPIC).start()]
+  writers = [await new KafkaJsWriter(cluster.bootstrap, TOPIC).leisurely().start()]
   if (hasKcat()) writers.push(new KcatWriter(cluster.bootstrap, TOPIC))
   await Promise.all(writers.map((writer) => progress(writer, 100)))
 })

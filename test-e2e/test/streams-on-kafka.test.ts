@@ -9,9 +9,10 @@ import { app as revenue } from '../../packages/streams/test/example/revenue.ts'
 import { app as wordCount } from '../../packages/streams/test/example/word-count.ts'
 import { hasKafka } from '../src/cluster/clients/kafka-tools.ts'
 import { apacheKafka } from '../src/cluster/node-program.ts'
-import { ProcessCluster } from '../src/cluster/process-cluster.ts'
+import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../src/cluster/process-cluster.ts'
 
 const ONE_NODE = [
+  ...FEW_INTERNAL_PARTITIONS,
   'offsets.topic.replication.factor=1',
   'transaction.state.log.replication.factor=1',
   'transaction.state.log.min.isr=1',

@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 import { Kafka, logLevel, type Producer } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { hasKafka, kafkaTool } from '../src/cluster/clients/kafka-tools.ts'
-import { MAIN } from '../src/cluster/process-cluster.ts'
+import { CLI } from '../src/cluster/node-program.ts'
 
 const TOPIC = 'orders'
 /** Older than any transaction can be, so that `find-hanging` looks at it. */
@@ -81,7 +81,7 @@ describe.skipIf(!hasKafka)('kafka-transactions', () => {
     'kafka-transactions': (start) => tool('abort', '--topic', TOPIC, '--partition', '1', '--start-offset', start),
     'millrace transaction': async () => {
       const args = ['transaction', 'abort', '--topic', TOPIC, '-b', cluster.bootstrap.join(',')]
-      return (await execute(process.execPath, [MAIN, ...args])).stdout
+      return (await execute(process.execPath, [CLI, ...args])).stdout
     },
   }
 
@@ -105,7 +105,7 @@ describe.skipIf(!hasKafka)('kafka-transactions', () => {
     await begin('young', 1)
     await forget('young')
     const args = ['transaction', 'abort', '--topic', `${TOPIC}:1`, '-b', cluster.bootstrap.join(',')]
-    await expect(execute(process.execPath, [MAIN, ...args])).rejects.toThrow(/too young.*\n.*15m/)
+    await expect(execute(process.execPath, [CLI, ...args])).rejects.toThrow(/too young.*\n.*15m/)
     expect(await tool('describe-producers', '--topic', TOPIC, '--partition', '1')).toMatch(/\s\d+\s*$/)
   })
 })

@@ -9,7 +9,7 @@ import { apacheKafka, MILLRACE, type NodeProgram } from '../cluster/node-program
 import { program } from '../program.ts'
 import { ProcessCluster } from '../cluster/process-cluster.ts'
 
-const USAGE = `npm run e2e:access -- [--record]
+const USAGE = `npm run e2e -- access [--record]
 Asks Apache Kafka and Millrace who may do what, and prints where their answers differ. Needs Linux, Java, and KAFKA_LIBS=<folder of Apache Kafka's jars>. --record writes the answers of Apache Kafka for the quick test of packages/testing.`
 const RECORDED = fileURLToPath(new URL('../../../packages/testing/test/access/kafka.txt', import.meta.url))
 

@@ -23,7 +23,10 @@ export const CHROMIUM = (process.env['PATH'] ?? '')
     }
   })
 
+if (CHROMIUM === undefined)
+  process.stdout.write('Skipping tests that need Chromium. To get it: npm run setup -- programs\n')
+
 export function startBrowser(): Promise<Browser> {
-  if (CHROMIUM === undefined) throw new Error('there is no chromium on the PATH')
+  if (CHROMIUM === undefined) throw new Error('there is no chromium on the PATH: run `npm run setup -- programs`')
   return chromium.launch({ executablePath: CHROMIUM, args: FLAGS })
 }

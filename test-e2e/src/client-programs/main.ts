@@ -6,7 +6,7 @@ import { ProcessCluster } from '../cluster/process-cluster.ts'
 import { ProgramRun, type RunOptions } from './run.ts'
 import { cleanAtSignal, program } from '../program.ts'
 
-const USAGE = `npm run e2e:client-programs -- [--minutes 5] [--seed N] [--lose-record]
+const USAGE = `npm run e2e -- client-programs [--minutes 5] [--seed N] [--lose-record]
 
 Random programs write, read, copy in transactions and create topics again with our client, and are closed or killed at any moment. Meanwhile the three brokers
 of Apache Kafka are killed with SIGKILL and started again. Then it checks that what was acknowledged is in the log, once if the producer is idempotent, and in
@@ -74,4 +74,4 @@ if (options === null) {
   process.stdout.write(`${USAGE}\n`)
   process.exitCode = 2
 } else if (hasKafka) process.exitCode = (await run(options)) ? 0 : 1
-else say('skipped: install Java and set KAFKA_LIBS to the folder with the jars of Apache Kafka')
+else say('skipped: needs Java and the jars of Apache Kafka. To get them: npm run setup -- kafka')

@@ -2,15 +2,20 @@
 import { spawnSync } from 'node:child_process'
 import { chmodSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
+import { bundledMain } from './bundle.ts'
 
 const root = join(import.meta.dirname, '../../..')
-/** The entry file of the command line. */
+/** Tests save processor time in ways that would distort what the programs of `npm run e2e` measure. */
+const isTest = process.env['VITEST'] !== undefined
+/** The entry file of the command line's sources. Planted bugs need it, and so do workers, which share classes with the connectors that they load. */
 export const MAIN = join(root, 'packages/cli/src/main.js')
+/** The entry file of the command line: in tests that of a bundle, which starts faster. */
+export const CLI = isTest ? await bundledMain(root) : MAIN
 
 /** Puts the program `millrace` into a folder, and returns a PATH with which shells find it. */
 export function pathWithMillrace(folder: string): string {
   const program = join(folder, 'millrace')
-  writeFileSync(program, `#!/bin/sh\nexec "${process.execPath}" "${MAIN}" "$@"\n`)
+  writeFileSync(program, `#!/bin/sh\nexec "${process.execPath}" "${CLI}" "$@"\n`)
   chmodSync(program, 0o755)
   return `${folder}${delimiter}${process.env['PATH']}`
 }
@@ -26,8 +31,11 @@ export interface NodeProgram {
 export const MILLRACE: NodeProgram = {
   lines: ({ httpPort }) => [`http.listener=127.0.0.1:${httpPort}`],
   prepare: () => {},
-  command: (configFile) => [process.execPath, MAIN, 'server', '--config', configFile],
+  command: (configFile) => [process.execPath, CLI, 'server', '--config', configFile],
 }
+
+/** For a JVM that ends before optimized code would pay off. */
+export const SHORT_JVM = ['-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1'] as const
 
 const CLUSTER_ID = 'MkU3OEVBNTcwNTJENDM2Qk'
 const LOG4J = `Configuration:
@@ -40,19 +48,19 @@ const LOG4J = `Configuration:
 /** Apache Kafka, started from the jars in the folder KAFKA_LIBS. Throws if this is not set. */
 export function apacheKafka(): NodeProgram {
   const libs = process.env['KAFKA_LIBS'] ?? ''
-  if (libs === '') throw new Error('set KAFKA_LIBS to the folder with the jars of Apache Kafka')
+  if (libs === '') throw new Error('the jars of Apache Kafka are missing: run `npm run setup -- kafka`')
   const classes = ['-cp', `${libs}/*`]
   return {
     lines: () => ['inter.broker.listener.name=PLAINTEXT'],
     prepare: (configFile) => {
       writeFileSync(`${configFile}.log4j2.yaml`, LOG4J)
       const tool = ['kafka.tools.StorageTool', 'format', '-t', CLUSTER_ID, '-c', configFile]
-      const { status, stderr } = spawnSync('java', [...classes, ...tool], { encoding: 'utf8' })
+      const { status, stderr } = spawnSync('java', [...SHORT_JVM, ...classes, ...tool], { encoding: 'utf8' })
       if (status !== 0) throw new Error(`cannot format the log directory of Kafka: ${stderr}`)
     },
     command: (configFile) => {
-      const options = ['-Xms512m', '-Xmx512m', '-XX:+UseG1GC', `-Dlog4j2.configurationFile=${configFile}.log4j2.yaml`]
-      return ['java', ...options, ...classes, 'kafka.Kafka', configFile]
+      const options = ['-Xms512m', '-Xmx512m', `-Dlog4j2.configurationFile=${configFile}.log4j2.yaml`]
+      return ['java', ...(isTest ? SHORT_JVM : ['-XX:+UseG1GC']), ...options, ...classes, 'kafka.Kafka', configFile]
     },
   }
 }

@@ -1,8 +1,10 @@
 // The released versions of Millrace, taken from the history of the repository, for tests of upgrades.
 import { spawnSync, type SpawnSyncReturns } from 'node:child_process'
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { bundledMain, createFolder } from './bundle.ts'
 import { MILLRACE, type NodeProgram } from './node-program.ts'
+import type { ProcessCluster } from './process-cluster.ts'
 
 /** The first release. Its nodes cannot replace a voter while they run. */
 export const FIRST_RELEASE = '95b6782'
@@ -15,16 +17,25 @@ const root = join(import.meta.dirname, '../../..')
 export const releases = RELEASES.filter((commit) => git('cat-file', '-e', `${commit}^{commit}`).status === 0)
 
 /** The nodes of a release. */
-export function releasedProgram(commit: string): NodeProgram {
-  const main = releasedMain(commit)
+export async function releasedProgram(commit: string): Promise<NodeProgram> {
+  const main = await releasedMain(commit)
   return { ...MILLRACE, command: (configFile) => [process.execPath, main, 'server', '--config', configFile] }
 }
 
-/** The entry file of a release's command line. Its dependencies are installed by the first call. */
-export function releasedMain(commit: string): string {
+/** The entry file of a release's command line. The first call installs and bundles it. */
+export async function releasedMain(commit: string): Promise<string> {
   const folder = join(root, '.cache', `released-${commit}`)
-  if (!existsSync(folder)) install(commit, folder)
-  return join(folder, 'packages', 'cli', 'src', 'main.js')
+  if (!existsSync(folder)) await createFolder(folder, (fresh) => install(commit, fresh))
+  return bundledMain(folder)
+}
+
+/** Starts a node again with the present version. */
+export async function upgradeNode(cluster: ProcessCluster, id: number): Promise<void> {
+  const node = cluster.node(id)
+  await node.kill('SIGTERM')
+  node.start(MILLRACE)
+  // A node listens before it serves clients. This waits until the cluster has it as a broker again.
+  await cluster.startAll()
 }
 
 /** The text of a file as it was released. */
@@ -35,16 +46,13 @@ export function releasedFile(commit: string, path: string): string {
 }
 
 function install(commit: string, folder: string): void {
-  mkdirSync(dirname(folder), { recursive: true })
-  const fresh = mkdtempSync(`${folder}-`)
   const archive = git('archive', commit)
   check(archive, 'git archive')
-  check(spawnSync('tar', ['-x', '-C', fresh], { input: archive.stdout }), 'tar')
+  check(spawnSync('tar', ['-x', '-C', folder], { input: archive.stdout }), 'tar')
   const pnpm = join(root, '.tools', 'node_modules', 'pnpm')
   const { bin } = JSON.parse(readFileSync(join(pnpm, 'package.json'), 'utf8')) as { bin: Record<string, string> }
   const entry = join(pnpm, bin['pnpm'] as string)
-  check(spawnSync(process.execPath, [entry, 'install', '--frozen-lockfile', '--prod'], { cwd: fresh }), 'pnpm install')
-  renameSync(fresh, folder)
+  check(spawnSync(process.execPath, [entry, 'install', '--frozen-lockfile', '--prod'], { cwd: folder }), 'pnpm install')
 }
 
 function git(...args: readonly string[]): SpawnSyncReturns<Buffer> {

@@ -1,6 +1,6 @@
 import { appendFileSync } from 'node:fs'
 import type { TestAuthority, TestCertificate } from '@millrace/test-servers'
-import { freePorts } from '@millrace/testing'
+import { freePorts } from '../../../packages/testing/src/ports.ts'
 import type { NodeProcess } from './process-cluster.ts'
 
 const USERS = { alice: 'alice-secret' }

@@ -8,7 +8,7 @@ import { drawSequence, type Kind, KINDS } from './sequence.ts'
 import { readySystem, startSystem, type System } from './systems.ts'
 import { program } from '../program.ts'
 
-const USAGE = `npm run e2e:compare -- [--sequences 1000] [--seed 1] [--kind ${KINDS.join('|')}] [--json]
+const USAGE = `npm run e2e -- compare [--sequences 1000] [--seed 1] [--kind ${KINDS.join('|')}] [--json]
 
 Sends random sequences of requests for groups, offsets and transactions to Apache Kafka and to Millrace, and compares the answers. For each difference it
 prints the seed and the shortest sequence of requests that shows it. Needs Linux, Java, and KAFKA_LIBS=<folder of Apache Kafka's jars>.

@@ -17,7 +17,7 @@ import {
   progress,
 } from '../cluster/clients/writers.ts'
 
-const USAGE = `npm run e2e:failover -- [KILLS] [--client kafkajs|librdkafka] [--json]
+const USAGE = `npm run e2e -- failover [KILLS] [--client kafkajs|librdkafka] [--json]
 
 Kills the leader's process KILLS times (default 10) while a client writes with acks=all: first kafkajs, then librdkafka with its default
 settings, started through kcat. With librdkafka the next kill follows ten seconds after the restart of a node.`

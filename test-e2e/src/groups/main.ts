@@ -12,7 +12,7 @@ import { cpuMs, descriptors, hasProc, residentBytes } from '../cluster/proc.ts'
 import { ProcessCluster } from '../cluster/process-cluster.ts'
 import { program } from '../program.ts'
 
-const USAGE = `npm run e2e:groups -- [--groups 1000] [--members 10] [--seconds 30] [--heartbeat-ms 3000] [--protocol classic|consumer] [--json]
+const USAGE = `npm run e2e -- groups [--groups 1000] [--members 10] [--seconds 30] [--heartbeat-ms 3000] [--protocol classic|consumer] [--json]
 Members of the classic protocol send a heartbeat every --heartbeat-ms. In the new protocol the coordinator sets the interval.`
 const { values, say } = program(USAGE, {
   groups: '1000',

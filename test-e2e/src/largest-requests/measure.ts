@@ -11,7 +11,7 @@ import {
   OffsetCommitApi,
 } from '@millrace/protocol'
 import { ClusterView, waitFor } from '../cluster/cluster-view.ts'
-import { MAIN, MILLRACE, type NodeProgram } from '../cluster/node-program.ts'
+import { CLI, MILLRACE, type NodeProgram } from '../cluster/node-program.ts'
 import { cpuMs, peakBytes, residentBytes } from '../cluster/proc.ts'
 import { type NodeProcess, ProcessCluster } from '../cluster/process-cluster.ts'
 import { Wire } from '../cluster/clients/wire.ts'
@@ -25,14 +25,7 @@ const ANSWER_MS = 60_000
 const PARTITIONS = 500
 const SMALL: NodeProgram = {
   ...MILLRACE,
-  command: (configFile) => [
-    process.execPath,
-    `--max-old-space-size=${HEAP_MB}`,
-    MAIN,
-    'server',
-    '--config',
-    configFile,
-  ],
+  command: (configFile) => [process.execPath, `--max-old-space-size=${HEAP_MB}`, CLI, 'server', '--config', configFile],
 }
 const LINES = [
   'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',

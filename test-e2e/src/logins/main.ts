@@ -16,7 +16,7 @@ import { type NodeProcess, ProcessCluster } from '../cluster/process-cluster.ts'
 import { addLoginListener } from '../cluster/secure-listeners.ts'
 import { Wire } from '../cluster/clients/wire.ts'
 
-const USAGE = `npm run e2e:logins -- [--seconds 60] [--rate 1000] [--plaintext]
+const USAGE = `npm run e2e -- logins [--seconds 60] [--rate 1000] [--plaintext]
 Fails to log in to a cluster of its own, which it starts on this machine, over TLS or without.`
 const TOPIC = 'logins'
 const PAUSE_MS = 5

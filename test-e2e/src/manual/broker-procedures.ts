@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { expect } from 'vitest'
 import { freePort } from '../../../packages/cli/test/dev-ports.ts'
 import { waitFor } from '../cluster/cluster-view.ts'
-import { MAIN, MILLRACE } from '../cluster/node-program.ts'
+import { CLI, MILLRACE } from '../cluster/node-program.ts'
 import { commandOf } from './page.ts'
 import { idsOf, type Procedure, voters } from './procedure.ts'
 import { PARTITIONS, type Site, TOPIC } from './site.ts'
@@ -15,7 +15,7 @@ function runAs(site: Site, count: number): void {
   const command = commandOf('operating', 'millrace server --config server.properties --nodes')
   const [, ...args] = command.replace('auto', String(count)).split(' ')
   const argsWith = (file: string): string[] => args.map((arg) => (arg === 'server.properties' ? file : arg))
-  site.node(3).program = { ...MILLRACE, command: (file) => [process.execPath, MAIN, ...argsWith(file)] }
+  site.node(3).program = { ...MILLRACE, command: (file) => [process.execPath, CLI, ...argsWith(file)] }
 }
 
 async function restartBySignal(site: Site): Promise<void> {
@@ -46,21 +46,9 @@ export const BROKERS: readonly Procedure[] = [
     },
   },
   {
-    name: 'empty a broker, and remove it',
-    site: { nodes: 4 },
-    run: async (site) => {
-      const draining = await site.begun('operating', 'millrace cluster drain 1 --remove')
-      await waitFor('an empty broker', 60_000, () => (/stop/i.test(draining.printed()) ? true : null))
-      expect(await site.holders()).toEqual([2, 3, 4])
-      await site.stop(1)
-      expect(await draining.ended).toMatchObject({ code: 0 })
-      expect(idsOf((await site.client.admin.describeCluster()).brokers)).toEqual([2, 3, 4])
-      expect(await voters(site)).toEqual([2, 3])
-    },
-  },
-  {
     name: 'take a drained broker back',
     site: { nodes: 4 },
+    follows: true,
     run: async (site) => {
       await site.run('operating', 'millrace cluster drain 1', { ' --remove': '' })
       expect(await site.holders()).toEqual([2, 3, 4])
@@ -70,14 +58,17 @@ export const BROKERS: readonly Procedure[] = [
     },
   },
   {
-    name: 'remove a lost broker',
+    name: 'empty a broker, and remove it',
     site: { nodes: 4 },
+    follows: true,
     run: async (site) => {
-      await site.node(3).kill('SIGKILL')
-      rmSync(site.node(3).data, { recursive: true })
-      await site.run('operating', 'millrace cluster drain 1 --remove', { '1': '3' })
-      expect(await site.holders()).toEqual([1, 2, 4])
-      expect(await voters(site)).toEqual([1, 2])
+      const draining = await site.begun('operating', 'millrace cluster drain 1 --remove')
+      await waitFor('an empty broker', 60_000, () => (/stop/i.test(draining.printed()) ? true : null))
+      expect(await site.holders()).toEqual([2, 3, 4])
+      await site.stop(1)
+      expect(await draining.ended).toMatchObject({ code: 0 })
+      expect(idsOf((await site.client.admin.describeCluster()).brokers)).toEqual([2, 3, 4])
+      expect(await voters(site)).toEqual([2, 3])
     },
   },
   {
@@ -96,6 +87,18 @@ export const BROKERS: readonly Procedure[] = [
       expect(await site.client.admin.reassignments()).toEqual([])
       await site.run('operating', 'millrace cluster balance --throttle')
       expect(await site.holders()).toEqual([1, 2, 3, 4])
+    },
+  },
+  {
+    name: 'remove a lost broker',
+    site: { nodes: 4 },
+    follows: true,
+    run: async (site) => {
+      await site.node(3).kill('SIGKILL')
+      rmSync(site.node(3).data, { recursive: true })
+      await site.run('operating', 'millrace cluster drain 1 --remove', { '1': '3' })
+      expect(await site.holders()).toEqual([1, 2, 4])
+      expect(await voters(site)).toEqual([1, 2])
     },
   },
   {

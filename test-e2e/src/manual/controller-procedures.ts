@@ -1,21 +1,53 @@
 // Changing the controllers, their addresses and their folders.
 import { mkdirSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { freePorts } from '@millrace/testing'
+import { freePorts } from '../../../packages/testing/src/ports.ts'
 import { expect } from 'vitest'
 import { waitFor } from '../cluster/cluster-view.ts'
 import { type Procedure, voters } from './procedure.ts'
 
 export const CONTROLLERS: readonly Procedure[] = [
   {
-    name: 'replace a controller',
+    name: 'give a node that began with the id of another one its own',
     site: { later: 1 },
     run: async (site) => {
+      const node = site.node(4)
+      site.set(4, 'node.id', '3')
+      node.start()
+      const refusal = /node\.id=3 belongs to the node at/
+      await waitFor('the refusal', 60_000, () =>
+        refusal.test(`${node.output().join()}${node.errors()}`) ? true : null,
+      )
+      await node.kill('SIGTERM')
+      rmSync(node.data, { recursive: true })
+      site.set(4, 'node.id', '4')
       await site.start(4)
+      await site.client.admin.waitForBrokers(4)
+      expect(await voters(site)).toEqual([1, 2, 3])
+    },
+  },
+  {
+    name: 'replace a controller',
+    site: { nodes: 4 },
+    follows: true,
+    run: async (site) => {
       await site.run('operating', 'millrace quorum add-controller 4')
       expect(await voters(site)).toEqual([1, 2, 3, 4])
       await site.run('operating', 'millrace quorum remove-controller 1')
       expect(await voters(site)).toEqual([2, 3, 4])
+    },
+  },
+  {
+    name: 'move the metadata log to a folder of its own',
+    run: async (site) => {
+      const { data } = site.node(1)
+      await site.stop(1)
+      mkdirSync(`${data}-metadata`)
+      renameSync(join(data, '__cluster_metadata'), join(`${data}-metadata`, '__cluster_metadata'))
+      site.set(1, 'metadata.log.dir', `${data}-metadata`)
+      await site.start(1)
+      await site.whole()
+      expect(await voters(site)).toEqual([1, 2, 3])
     },
   },
   {
@@ -34,38 +66,6 @@ export const CONTROLLERS: readonly Procedure[] = [
       }
       await Promise.all(ids.map((id) => site.start(id)))
       await site.whole()
-    },
-  },
-  {
-    name: 'move the metadata log to a folder of its own',
-    run: async (site) => {
-      const { data } = site.node(1)
-      await site.stop(1)
-      mkdirSync(`${data}-metadata`)
-      renameSync(join(data, '__cluster_metadata'), join(`${data}-metadata`, '__cluster_metadata'))
-      site.set(1, 'metadata.log.dir', `${data}-metadata`)
-      await site.start(1)
-      await site.whole()
-      expect(await voters(site)).toEqual([1, 2, 3])
-    },
-  },
-  {
-    name: 'give a node that began with the id of another one its own',
-    site: { later: 1 },
-    run: async (site) => {
-      const node = site.node(4)
-      site.set(4, 'node.id', '3')
-      node.start()
-      const refusal = /node\.id=3 belongs to the node at/
-      await waitFor('the refusal', 60_000, () =>
-        refusal.test(`${node.output().join()}${node.errors()}`) ? true : null,
-      )
-      await node.kill('SIGTERM')
-      rmSync(node.data, { recursive: true })
-      site.set(4, 'node.id', '4')
-      await site.start(4)
-      await site.client.admin.waitForBrokers(4)
-      expect(await voters(site)).toEqual([1, 2, 3])
     },
   },
 ]

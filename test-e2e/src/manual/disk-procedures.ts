@@ -23,17 +23,25 @@ export const DISKS: readonly Procedure[] = [
     },
   },
   {
-    name: 'add a log directory, also as the first one',
+    name: 'restore a log directory from a backup',
+    follows: true,
     run: async (site) => {
       const { data } = site.node(1)
       await site.stop(1)
-      site.set(1, 'log.dirs', `${data}-new,${data}`)
+      cpSync(data, `${data}-backup`, { recursive: true })
+      await site.start(1)
+      await site.whole()
+      await site.more()
+      await site.stop(1)
+      rmSync(data, { recursive: true })
+      renameSync(`${data}-backup`, data)
       await site.start(1)
       await site.whole()
     },
   },
   {
     name: 'give up a log directory',
+    follows: true,
     run: async (site) => {
       const { data } = site.node(1)
       await site.stop(1)
@@ -50,27 +58,8 @@ export const DISKS: readonly Procedure[] = [
     },
   },
   {
-    name: 'restore a log directory from a backup',
-    run: async (site) => {
-      const { data } = site.node(1)
-      await site.stop(1)
-      cpSync(data, `${data}-backup`, { recursive: true })
-      await site.start(1)
-      await site.whole()
-      await site.more()
-      await site.stop(1)
-      rmSync(data, { recursive: true })
-      renameSync(`${data}-backup`, data)
-      await site.start(1)
-      await site.whole()
-    },
-  },
-  {
-    name: 'restart one node after the other, as in an upgrade',
-    run: (site) => site.restartInTurn(),
-  },
-  {
     name: 'repair a damaged log without a copy',
+    follows: true,
     run: async (site) => {
       const { data } = site.node(3)
       await site.view.createTopic('alone', [[3]])
@@ -89,16 +78,35 @@ export const DISKS: readonly Procedure[] = [
     },
   },
   {
-    name: 'change flush.mode, and change it back',
+    name: 'accept the loss of a partition whose only disk is lost',
+    follows: true,
     run: async (site) => {
-      for (const mode of ['pagecache', 'fsync']) {
-        for (const { id } of site.cluster.nodes) site.set(id, 'flush.mode', mode)
-        await site.restartInTurn()
-      }
+      await site.view.createTopic('single', [[3]])
+      const producer = site.client.producer()
+      await producer.send({ topic: 'single', value: 'lost' })
+      await site.stop(3)
+      rmSync(site.node(3).data, { recursive: true })
+      await site.start(3)
+      await site.whole()
+      await site.run('operating', 'millrace topic elect TOPIC --unclean', { TOPIC: 'single' })
+      await producer.send({ topic: 'single', value: 'after' })
+      expect((await readBack(site.cluster.bootstrap, 'single', 0)).values).toEqual(['after'])
+    },
+  },
+  {
+    name: 'add a log directory, also as the first one',
+    follows: true,
+    run: async (site) => {
+      const { data } = site.node(1)
+      await site.stop(1)
+      site.set(1, 'log.dirs', `${data}-new,${data}`)
+      await site.start(1)
+      await site.whole()
     },
   },
   {
     name: 'make room on a full disk',
+    follows: true,
     run: async (site) => {
       const { data } = site.node(1)
       const small = `${data}-small`
@@ -128,19 +136,21 @@ export const DISKS: readonly Procedure[] = [
       }
     },
   },
+]
+
+export const RESTARTS: readonly Procedure[] = [
   {
-    name: 'accept the loss of a partition whose only disk is lost',
+    name: 'restart one node after the other, as in an upgrade',
+    run: (site) => site.restartInTurn(),
+  },
+  {
+    name: 'change flush.mode, and change it back',
+    follows: true,
     run: async (site) => {
-      await site.view.createTopic('alone', [[3]])
-      const producer = site.client.producer()
-      await producer.send({ topic: 'alone', value: 'lost' })
-      await site.stop(3)
-      rmSync(site.node(3).data, { recursive: true })
-      await site.start(3)
-      await site.whole()
-      await site.run('operating', 'millrace topic elect TOPIC --unclean', { TOPIC: 'alone' })
-      await producer.send({ topic: 'alone', value: 'after' })
-      expect((await readBack(site.cluster.bootstrap, 'alone', 0)).values).toEqual(['after'])
+      for (const mode of ['pagecache', 'fsync']) {
+        for (const { id } of site.cluster.nodes) site.set(id, 'flush.mode', mode)
+        await site.restartInTurn()
+      }
     },
   },
 ]

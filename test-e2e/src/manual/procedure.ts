@@ -5,6 +5,8 @@ export interface Procedure {
   /** What the operator wants. */
   readonly name: string
   readonly site?: Omit<SiteOptions, 'cut'>
+  /** Whether it may run on the cluster that the procedure before it has left, which saves starting one. */
+  readonly follows?: true
   readonly run: (site: Site) => Promise<void>
 }
 

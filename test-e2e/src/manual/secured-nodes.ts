@@ -3,8 +3,8 @@ import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { freePort } from '../../../packages/cli/test/dev-ports.ts'
-import { MILLRACE } from '../cluster/node-program.ts'
-import { MAIN, type ProcessCluster } from '../cluster/process-cluster.ts'
+import { CLI, MILLRACE } from '../cluster/node-program.ts'
+import type { ProcessCluster } from '../cluster/process-cluster.ts'
 
 /**
  * Makes the settings in the folder `secure` of the cluster, and lets the nodes start with them. The nodes get one more listener, without security, for the
@@ -13,14 +13,14 @@ import { MAIN, type ProcessCluster } from '../cluster/process-cluster.ts'
 export async function secureNodes({ folder, nodes }: ProcessCluster, lines: readonly string[]): Promise<void> {
   const port = await freePort(nodes.length)
   const options = ['--port', String(port), '--nodes', String(nodes.length)]
-  execFileSync(process.execPath, [MAIN, 'security', 'init', 'secure', ...options], { cwd: folder })
+  execFileSync(process.execPath, [CLI, 'security', 'init', 'secure', ...options], { cwd: folder })
   for (const node of nodes) {
     const file = join(folder, 'secure', `node-${node.id}.properties`)
     const flags = (): string[] =>
       overridesOf(file, node.port)
         .concat(lines)
         .flatMap((line) => ['--override', line])
-    node.program = { ...MILLRACE, command: () => [process.execPath, MAIN, 'server', '--config', file, ...flags()] }
+    node.program = { ...MILLRACE, command: () => [process.execPath, CLI, 'server', '--config', file, ...flags()] }
   }
 }
 

@@ -5,7 +5,7 @@ import { TestAuthority } from '@millrace/test-servers'
 import { expect } from 'vitest'
 import { freePort } from '../../../packages/cli/test/dev-ports.ts'
 import { waitFor } from '../cluster/cluster-view.ts'
-import { MAIN, MILLRACE } from '../cluster/node-program.ts'
+import { CLI, MILLRACE } from '../cluster/node-program.ts'
 import { NodeProcess } from '../cluster/process-cluster.ts'
 import { addLoginListener } from '../cluster/secure-listeners.ts'
 import type { Procedure } from './procedure.ts'
@@ -13,7 +13,93 @@ import type { Procedure } from './procedure.ts'
 /** The answer to the former password, if the command that was cut off had replaced or removed it. */
 const REFUSED = 'invalid credentials'
 
-export const SECURITY: readonly Procedure[] = [
+export const ACCESS: readonly Procedure[] = [
+  {
+    name: 'set and remove quotas',
+    run: async (site) => {
+      const limits = {
+        '--user alice': 'producer_byte_rate=10MB',
+        '--user alice --client import': 'producer_byte_rate=50MB',
+        '--client-defaults': 'request_percentage=25',
+        '--ip-defaults': 'connection_creation_rate=20',
+      }
+      for (const [entity, limit] of Object.entries(limits))
+        await site.run('security-reference', `millrace quota set ${entity} ${limit}`)
+      expect((await site.run('security-reference', 'millrace quota list')).trim().split('\n')).toHaveLength(6)
+      for (const entity of Object.keys(limits))
+        await site.run(
+          'security-reference',
+          'millrace quota remove',
+          { '--user alice': entity },
+          'There is no such quota',
+        )
+      expect(await site.run('security-reference', 'millrace quota list')).toBe('There are no quotas.\n')
+    },
+  },
+  {
+    name: 'limit the connections while the brokers run',
+    follows: true,
+    run: async (site) => {
+      const { admin } = site.client
+      const ids = site.cluster.nodes.map(({ id }) => id)
+      const limit = async (most: string | null): Promise<void> => {
+        for (const id of ids)
+          await admin.configs.alter([{ type: 'broker', name: `${id}`, changes: { 'max.connections.per.ip': most } }])
+      }
+      await limit('0')
+      await using late = createClient({ bootstrap: site.cluster.bootstrap, retryTimeoutMs: 2_000 })
+      await expect(late.admin.describeCluster()).rejects.toBeInstanceOf(Error)
+      await site.more()
+      await limit(null)
+      expect((await late.admin.describeCluster()).brokers).toHaveLength(ids.length)
+    },
+  },
+  {
+    name: 'make a secured cluster from nothing',
+    follows: true,
+    run: async (site) => {
+      const port = await freePort(3)
+      await site.run('security', 'millrace security init secure', { secure: `secure --port ${port}` })
+      const nodes = [1, 2, 3].map((id) => {
+        const args = ['server', '--config', site.file(`secure/node-${id}.properties`)] as const
+        const program = { ...MILLRACE, command: () => [process.execPath, CLI, ...args] as const }
+        return new NodeProcess(id, { port: port + id - 1, peerPort: 0, httpPort: 0 }, site.file('secure'), program)
+      })
+      try {
+        for (const node of nodes) node.start()
+        await Promise.all(nodes.map((node) => node.listening()))
+        await using client = createClient({
+          ...(await clientConfig(site.file('secure/admin.properties'))),
+          bootstrap: [`127.0.0.1:${port}`],
+        })
+        await client.admin.waitForBrokers(3)
+        await client.admin.createTopic({ name: 'orders', replicationFactor: 3 })
+        await client.producer().send({ topic: 'orders', value: 'order 1' })
+      } finally {
+        await Promise.all(nodes.map((node) => node.kill('SIGKILL')))
+      }
+    },
+  },
+  {
+    name: 'turn on access control, and set rules',
+    follows: true,
+    run: async (site) => {
+      for (const { id } of site.cluster.nodes) {
+        site.set(id, 'authorizer.class.name', 'org.apache.kafka.metadata.authorizer.StandardAuthorizer')
+        site.set(id, 'super.users', 'User:admin;User:ANONYMOUS')
+      }
+      await site.restartInTurn()
+      for (const rule of ['--topic orders', '--topic orders- --prefixed', '--group billing', '--cluster'])
+        await site.run('security-users', `millrace acl add ${rule}`)
+      const listed = async (): Promise<string> => site.run('security-users', 'millrace acl list')
+      expect(await listed()).toMatch(/ann +allow +read/)
+      await site.run('security-users', 'millrace acl remove --topic orders')
+      expect(await listed()).not.toMatch(/ann +allow +read/)
+    },
+  },
+]
+
+export const CERTIFICATES_AND_USERS: readonly Procedure[] = [
   {
     name: 'encrypt the connections between nodes while all are stopped, and replace a certificate while they run',
     run: async (site) => {
@@ -61,8 +147,23 @@ export const SECURITY: readonly Procedure[] = [
     },
   },
   {
+    name: 'add a user, give access, and remove both',
+    site: { secured: true },
+    follows: true,
+    run: async (site) => {
+      writeFileSync(site.file('password'), 'secret')
+      await site.run('security-users', 'millrace user add alice', { alice: 'alice --password-file password' })
+      await site.run('security-users', 'millrace acl add --topic orders --user ann', { ann: 'alice' })
+      expect(await site.run('security-users', 'millrace user list')).toContain('alice')
+      await site.run('security-users', 'millrace acl remove --topic orders', { ann: 'alice' })
+      await site.run('security-users', 'millrace user remove alice', {}, 'has no password')
+      expect(await site.run('security-users', 'millrace user list')).not.toContain('alice')
+    },
+  },
+  {
     name: "replace the administrator's password",
     site: { secured: true },
+    follows: true,
     run: async (site) => {
       const settings = site.file('secure/admin.properties')
       const old = readFileSync(settings, 'utf8')
@@ -75,44 +176,6 @@ export const SECURITY: readonly Procedure[] = [
       await waitFor('the new password', 30_000, () => site.run('security-users', 'millrace user list'))
       writeFileSync(settings, old)
       await expect(site.run('security-users', 'millrace user list')).rejects.toThrow('password')
-    },
-  },
-  {
-    name: 'add a user, give access, and remove both',
-    site: { secured: true },
-    run: async (site) => {
-      writeFileSync(site.file('password'), 'secret')
-      await site.run('security-users', 'millrace user add alice', { alice: 'alice --password-file password' })
-      await site.run('security-users', 'millrace acl add --topic orders --user ann', { ann: 'alice' })
-      expect(await site.run('security-users', 'millrace user list')).toContain('alice')
-      await site.run('security-users', 'millrace acl remove --topic orders', { ann: 'alice' })
-      await site.run('security-users', 'millrace user remove alice', {}, 'has no password')
-      expect(await site.run('security-users', 'millrace user list')).not.toContain('alice')
-    },
-  },
-  {
-    name: 'make a secured cluster from nothing',
-    run: async (site) => {
-      const port = await freePort(3)
-      await site.run('security', 'millrace security init secure', { secure: `secure --port ${port}` })
-      const nodes = [1, 2, 3].map((id) => {
-        const args = ['server', '--config', site.file(`secure/node-${id}.properties`)] as const
-        const program = { ...MILLRACE, command: () => [process.execPath, MAIN, ...args] as const }
-        return new NodeProcess(id, { port: port + id - 1, peerPort: 0, httpPort: 0 }, site.file('secure'), program)
-      })
-      try {
-        for (const node of nodes) node.start()
-        await Promise.all(nodes.map((node) => node.listening()))
-        await using client = createClient({
-          ...(await clientConfig(site.file('secure/admin.properties'))),
-          bootstrap: [`127.0.0.1:${port}`],
-        })
-        await client.admin.waitForBrokers(3)
-        await client.admin.createTopic({ name: 'orders', replicationFactor: 3 })
-        await client.producer().send({ topic: 'orders', value: 'order 1' })
-      } finally {
-        await Promise.all(nodes.map((node) => node.kill('SIGKILL')))
-      }
     },
   },
   {
@@ -136,61 +199,6 @@ export const SECURITY: readonly Procedure[] = [
       await site.restartInTurn()
       writeFileSync(settings, renamed(old))
       await site.run('security-users', 'millrace user list')
-    },
-  },
-  {
-    name: 'turn on access control, and set rules',
-    run: async (site) => {
-      for (const { id } of site.cluster.nodes) {
-        site.set(id, 'authorizer.class.name', 'org.apache.kafka.metadata.authorizer.StandardAuthorizer')
-        site.set(id, 'super.users', 'User:admin;User:ANONYMOUS')
-      }
-      await site.restartInTurn()
-      for (const rule of ['--topic orders', '--topic orders- --prefixed', '--group billing', '--cluster'])
-        await site.run('security-users', `millrace acl add ${rule}`)
-      const listed = async (): Promise<string> => site.run('security-users', 'millrace acl list')
-      expect(await listed()).toMatch(/ann +allow +read/)
-      await site.run('security-users', 'millrace acl remove --topic orders')
-      expect(await listed()).not.toMatch(/ann +allow +read/)
-    },
-  },
-  {
-    name: 'set and remove quotas',
-    run: async (site) => {
-      const limits = {
-        '--user alice': 'producer_byte_rate=10MB',
-        '--user alice --client import': 'producer_byte_rate=50MB',
-        '--client-defaults': 'request_percentage=25',
-        '--ip-defaults': 'connection_creation_rate=20',
-      }
-      for (const [entity, limit] of Object.entries(limits))
-        await site.run('security-reference', `millrace quota set ${entity} ${limit}`)
-      expect((await site.run('security-reference', 'millrace quota list')).trim().split('\n')).toHaveLength(6)
-      for (const entity of Object.keys(limits))
-        await site.run(
-          'security-reference',
-          'millrace quota remove',
-          { '--user alice': entity },
-          'There is no such quota',
-        )
-      expect(await site.run('security-reference', 'millrace quota list')).toBe('There are no quotas.\n')
-    },
-  },
-  {
-    name: 'limit the connections while the brokers run',
-    run: async (site) => {
-      const { admin } = site.client
-      const ids = site.cluster.nodes.map(({ id }) => id)
-      const limit = async (most: string | null): Promise<void> => {
-        for (const id of ids)
-          await admin.configs.alter([{ type: 'broker', name: `${id}`, changes: { 'max.connections.per.ip': most } }])
-      }
-      await limit('0')
-      await using late = createClient({ bootstrap: site.cluster.bootstrap, retryTimeoutMs: 2_000 })
-      await expect(late.admin.describeCluster()).rejects.toBeInstanceOf(Error)
-      await site.more()
-      await limit(null)
-      expect((await late.admin.describeCluster()).brokers).toHaveLength(ids.length)
     },
   },
 ]

@@ -68,7 +68,7 @@ export class Site {
     this.cut = cut
     this.view = new ClusterView(cluster)
     this.client = createClient({ bootstrap: cluster.bootstrap })
-    this.writer = new KafkaJsWriter(cluster.bootstrap, TOPIC)
+    this.writer = new KafkaJsWriter(cluster.bootstrap, TOPIC).leisurely()
     const connection = secured
       ? { MILLRACE_COMMAND_CONFIG: 'secure/admin.properties' }
       : { MILLRACE_BOOTSTRAP: cluster.bootstrap.join() }
@@ -220,15 +220,22 @@ export class Site {
     return { printed: () => out, ended, kill: () => void child.kill('SIGKILL') }
   }
 
-  /** Ends the writer, and returns how many records were acknowledged and which of them the topic or the reader lacks. */
-  async result(): Promise<{ readonly written: number; readonly lost: readonly string[] }> {
+  /** Resolves when the controllers vote again, which one with a new disk does only after it has copied the metadata. */
+  async allVote(): Promise<void> {
+    await waitFor('three voters', 60_000, async () => {
+      const { voters, observers } = await this.view.ask((wire) => wire.quorum())
+      return (voters.length === VOTERS && !observers.some((id) => voters.includes(id))) || null
+    })
+  }
+
+  /** Returns the acknowledged records that the topic lacks. Rejects if the reader lacks some. */
+  async lost(): Promise<readonly string[]> {
     await this.more()
-    await this.writer.stop()
-    const { acknowledged, prefix } = this.writer
+    const acknowledged = [...this.writer.acknowledged]
     const { values } = await readBack(this.bootstrap(), TOPIC, 0)
-    const { lost } = compare(acknowledged, values, prefix)
+    const { lost } = compare(acknowledged, values, this.writer.prefix)
     await waitFor('the reader', 60_000, () => (acknowledged.every((value) => this.seen.has(value)) ? true : null))
-    return { written: acknowledged.length, lost }
+    return lost
   }
 
   private bootstrap(): string[] {

@@ -29,6 +29,7 @@ async function leaveHanging(site: Site, transactionalId: string, partition: numb
 export const TRANSACTIONS: readonly Procedure[] = [
   {
     name: 'abort a transaction that stays open',
+    follows: true,
     run: async (site) => {
       const [began, goOn] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
       const open = site.client.producer({ transactionalId: 'billing' }).transaction(async (transaction) => {
@@ -49,6 +50,7 @@ export const TRANSACTIONS: readonly Procedure[] = [
   },
   {
     name: 'end a transaction that hangs',
+    follows: true,
     run: async (site) => {
       await leaveHanging(site, 'lost', 3)
       await site.client.producer().send({ topic: TOPIC, partition: 3, value: 'behind it' })

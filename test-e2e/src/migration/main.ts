@@ -41,7 +41,7 @@ async function main(): Promise<boolean> {
   const nodes = whole('nodes', 1)
   if (values['lost-site']) return loseSite({ seconds: whole('seconds', 1), nodes }, say)
   if (!hasKafka) {
-    say('skipped: install Java and set KAFKA_LIBS to the folder with the jars of Apache Kafka')
+    say('skipped: needs Java and the jars of Apache Kafka. To get them: npm run setup -- kafka')
     return false
   }
   if (values.speed) return compareSpeed({ records: whole('records', 1), nodes }, say)

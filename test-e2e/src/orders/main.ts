@@ -7,7 +7,7 @@ import { OrderRun, type Outcome } from './order-run.ts'
 import { ProcessCluster } from '../cluster/process-cluster.ts'
 import { cleanAtSignal, exitWith, program } from '../program.ts'
 
-const USAGE = `npm run e2e:orders -- [--minutes 10] [--orders 100000] [--seed N] [--client ${ORDER_CLIENTS.join('|')}] [--json]
+const USAGE = `npm run e2e -- orders [--minutes 10] [--orders 100000] [--seed N] [--client ${ORDER_CLIENTS.join('|')}] [--json]
 
 Three workers handle orders, 10,000 a minute unless --orders tells their number. Meanwhile workers and brokers are killed or stand still, as the seed says.`
 const { values, say } = program(USAGE, {

@@ -16,7 +16,7 @@ import {
 import { ProcessCluster } from '../cluster/process-cluster.ts'
 import { exitWith, program } from '../program.ts'
 
-const USAGE = `npm run e2e:rebalance -- [--seconds 180] [--members 10] [--partitions 30] [--rate 600] [--seed N] [--client ${MEMBER_CLIENTS.join('|')}] [--json]`
+const USAGE = `npm run e2e -- rebalance [--seconds 180] [--members 10] [--partitions 30] [--rate 600] [--seed N] [--client ${MEMBER_CLIENTS.join('|')}] [--json]`
 const { values, say } = program(USAGE, {
   seconds: '180',
   members: '10',

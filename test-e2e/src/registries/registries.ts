@@ -1,8 +1,8 @@
 // Schema registries of one cluster, each in a process of its own.
 import { join } from 'node:path'
-import { freePorts } from '@millrace/testing'
+import { freePorts } from '../../../packages/testing/src/ports.ts'
 import { waitFor } from '../cluster/cluster-view.ts'
-import { MAIN } from '../cluster/node-program.ts'
+import { CLI } from '../cluster/node-program.ts'
 import { SupervisedProcess } from '../cluster/supervised-process.ts'
 
 const READY_MS = 90_000
@@ -26,7 +26,7 @@ export async function createRegistries(
   { bootstrap, folder }: { readonly bootstrap: readonly string[]; readonly folder: string },
 ): Promise<readonly RegistryProcess[]> {
   return (await freePorts(count)).map((port) => {
-    const args = [MAIN, 'registry', '--bootstrap', bootstrap.join(), '--listener', `127.0.0.1:${port}`]
+    const args = [CLI, 'registry', '--bootstrap', bootstrap.join(), '--listener', `127.0.0.1:${port}`]
     return {
       url: `http://127.0.0.1:${port}`,
       process: new SupervisedProcess(args, join(folder, `registry-${port}.log`)),

@@ -16,7 +16,7 @@ import { apacheKafka, MILLRACE } from '../cluster/node-program.ts'
 import { ProcessCluster } from '../cluster/process-cluster.ts'
 import { exitWith, program } from '../program.ts'
 
-const USAGE = `npm run e2e:rolling -- [--client kafkajs|platformatic] [--members 10] [--add 10] [--partitions 900] [--rate 200] [--json] [--kafka]
+const USAGE = `npm run e2e -- rolling [--client kafkajs|platformatic] [--members 10] [--add 10] [--partitions 900] [--rate 200] [--json] [--kafka]
 kafkajs uses the classic group protocol, platformatic the new one (KIP-848). Without --client, both are tested. --kafka tests Apache Kafka instead of Millrace
 (needs Java and KAFKA_LIBS=<folder of its jars>). Its log has no rebalances, so only the pauses of members are reported.`
 const { values, say } = program(USAGE, {

@@ -15,7 +15,7 @@ import { program } from '../program.ts'
 const SERVICES = ['millrace', 'kafkajs', 'platformatic'] as const
 type Service = (typeof SERVICES)[number]
 
-const USAGE = `npm run e2e:services -- [--client ${SERVICES.join('|')}] [--rate 50] [--json]
+const USAGE = `npm run e2e -- services [--client ${SERVICES.join('|')}] [--rate 50] [--json]
 
 Runs the service of test-e2e/src/services with each client while orders are written. Prints the figures of docs/client-comparison.md.`
 const { values, say } = program(USAGE, {

@@ -7,7 +7,7 @@ import { differences } from './results.ts'
 import { writeShopInput } from './shop-input.ts'
 import { exitWith, program } from '../program.ts'
 
-const USAGE = `npm run e2e:streams-faults -- [--records 1000000] [--kills 20] [--seed N] [--json]
+const USAGE = `npm run e2e -- streams-faults [--records 1000000] [--kills 20] [--seed N] [--json]
 
 Two workers read the records twice: undisturbed, and while processes are killed, as the seed says. The kills are spread evenly over the records.`
 const { values, say, whole } = program(USAGE, {

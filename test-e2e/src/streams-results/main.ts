@@ -9,7 +9,7 @@ import { isMainThread, parentPort, threadId, Worker, workerData } from 'node:wor
 import { compare, type Recording, RULES } from '../../../packages/streams/test/kafka-streams/comparison.ts'
 import { program } from '../program.ts'
 
-const USAGE = `npm run e2e:streams-results -- [--records 100000] [--seed N] [--topology "left join"]
+const USAGE = `npm run e2e -- streams-results [--records 100000] [--seed N] [--topology "left join"]
 Needs Java 17 and Maven, which downloads Kafka Streams once.`
 const { values } = program(USAGE, {
   records: '100000',

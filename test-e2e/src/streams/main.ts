@@ -11,7 +11,7 @@ import { KillableProcess } from '../cluster/killable-process.ts'
 import { ProcessCluster } from '../cluster/process-cluster.ts'
 import { program } from '../program.ts'
 
-const USAGE = `npm run e2e:streams -- [--records 200000] [--kills 3] [--words 1000] [--json]
+const USAGE = `npm run e2e -- streams [--records 200000] [--kills 3] [--words 1000] [--json]
 Needs Java and KAFKA_LIBS=<folder of Apache Kafka's jars, with Kafka Streams>. Kills a broker and the application in turn, each --kills times.`
 const { values: options, say } = program(USAGE, {
   records: '200000',

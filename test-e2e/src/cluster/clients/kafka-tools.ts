@@ -1,8 +1,11 @@
 // Runs Apache Kafka's command line tools from the jars in the folder KAFKA_LIBS. Without it, tests that need them are skipped.
-import { spawn, spawnSync } from 'node:child_process'
+import { type ChildProcessWithoutNullStreams, execFileSync, spawn, spawnSync } from 'node:child_process'
+import { createHash } from 'node:crypto'
 import { once } from 'node:events'
-import { existsSync } from 'node:fs'
-import { join } from 'node:path'
+import { existsSync, readFileSync } from 'node:fs'
+import { delimiter, join } from 'node:path'
+import { createFolder } from '../bundle.ts'
+import { SHORT_JVM } from '../node-program.ts'
 
 const TOOLS = 'org.apache.kafka.tools'
 const CLASSES = {
@@ -37,24 +40,41 @@ const libs = process.env['KAFKA_LIBS'] ?? ''
 export const hasKafka = libs !== '' && existsSync(libs) && spawnSync('java', ['-version']).status === 0
 
 if (!hasKafka)
-  process.stdout.write('Java or KAFKA_LIBS=<folder of jars> is missing: skipping tests that need Kafka’s tools\n')
+  process.stdout.write('Skipping tests that need Java and Kafka’s jars. To get them: npm run setup -- kafka\n')
 
-const OPTIONS = ['-Xmx256m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-Xshare:auto', '-cp', `${libs}/*`]
+const OPTIONS = ['-Xmx256m', ...SHORT_JVM]
+const JARS = `${libs}/*`
 const LIMIT_MS = 60_000
 
-/** Java runs the source of the server only where its compiler is installed. */
-const hasCompiler = hasKafka && spawnSync('javac', ['-version']).status === 0
+let compiled: Promise<string | null> | undefined
 let server: ToolServer | null = null
 
 /** Runs a tool until it ends, but kills it after a minute. */
 export async function kafkaTool(name: KafkaTool, args: readonly string[], input = ''): Promise<ToolRun> {
-  if (!hasCompiler || server?.isBusy === true) return runAlone(name, args, input)
-  if (server === null || server.hasEnded) server = new ToolServer()
+  const classes = await (compiled ??= compileServer())
+  if (classes === null || server?.isBusy === true) return runAlone(name, args, input)
+  if (server === null || server.hasEnded) server = new ToolServer(classes)
   return server.run(name, args, input)
 }
 
+/** Returns the folder with the classes of `tool-server.java`, or null if Java's compiler is not installed. */
+async function compileServer(): Promise<string | null> {
+  const source = join(import.meta.dirname, 'tool-server.java')
+  const hash = createHash('sha256').update(readFileSync(source)).digest('hex').slice(0, 16)
+  const folder = join(import.meta.dirname, '../../../../.cache', `tool-server-${hash}`)
+  if (existsSync(folder)) return folder
+  if (spawnSync('javac', ['-version']).status !== 0) return null
+  await createFolder(folder, (fresh) => {
+    execFileSync('javac', [...SHORT_JVM.map((option) => `-J${option}`), '-proc:none', '-cp', JARS, '-d', fresh, source])
+  })
+  return folder
+}
+
 async function runAlone(name: KafkaTool, args: readonly string[], input: string): Promise<ToolRun> {
-  const child = spawn('java', [...OPTIONS, CLASSES[name], ...args], { timeout: LIMIT_MS, killSignal: 'SIGKILL' })
+  const child = spawn('java', [...OPTIONS, '-cp', JARS, CLASSES[name], ...args], {
+    timeout: LIMIT_MS,
+    killSignal: 'SIGKILL',
+  })
   let out = ''
   let err = ''
   child.stdout.on('data', (chunk: Buffer) => (out += chunk.toString()))
@@ -67,13 +87,14 @@ async function runAlone(name: KafkaTool, args: readonly string[], input: string)
 
 /** The process of `tool-server.java`, which runs the tools of a test file. It ends with this process, because its standard input closes. */
 class ToolServer {
-  private readonly child = spawn('java', [...OPTIONS, join(import.meta.dirname, 'tool-server.java')])
+  private readonly child: ChildProcessWithoutNullStreams
   private answer: ((run: ToolRun) => void) | null = null
   private out = ''
   private err = ''
   hasEnded = false
 
-  constructor() {
+  constructor(classes: string) {
+    this.child = spawn('java', [...OPTIONS, '-cp', `${classes}${delimiter}${JARS}`, 'ToolServer'])
     const { stdin, stdout, stderr } = this.child
     stdout.setEncoding('latin1').on('data', (chunk: string) => this.heard(chunk))
     stderr.on('data', (chunk: Buffer) => (this.err += chunk.toString()))

@@ -17,8 +17,13 @@ export interface NumberedWriter {
   readonly acknowledged: readonly string[]
   /** The times of these acknowledgements, in milliseconds of the monotonic clock. */
   readonly times: readonly number[]
+  /** Writes without pauses until this many records are acknowledged. */
+  hurry?(goal: number): void
   stop(): Promise<void>
 }
+
+/** The pause of a leisurely writer between two records. */
+const LEISURE_MS = 50
 
 /** Writes with kafkajs. Repeats each record until it is acknowledged, then writes the next. */
 export class KafkaJsWriter implements NumberedWriter {
@@ -33,6 +38,7 @@ export class KafkaJsWriter implements NumberedWriter {
   readonly prefix = 'js'
   private stopped = false
   private running: Promise<void> = Promise.resolve()
+  private goal = Infinity
 
   /**
    * Without a response, kafkajs repeats a request to the same node until its metadata is older than `metadataMaxAgeMs`. The default is suitable
@@ -63,6 +69,16 @@ export class KafkaJsWriter implements NumberedWriter {
     return this
   }
 
+  /** Pauses between records, except while `progress` waits for them. Without pauses the writer and the nodes keep a core busy. */
+  leisurely(): this {
+    this.goal = 0
+    return this
+  }
+
+  hurry(goal: number): void {
+    this.goal = Math.max(this.goal, goal)
+  }
+
   async stop(): Promise<void> {
     this.stopped = true
     await this.running
@@ -75,6 +91,7 @@ export class KafkaJsWriter implements NumberedWriter {
       while (!(await this.send(value))) if (this.stopped) return
       this.acknowledged.push(value)
       this.times.push(performance.now())
+      if (this.acknowledged.length >= this.goal) await sleep(LEISURE_MS)
     }
   }
 
@@ -114,9 +131,15 @@ const QUICK: Readonly<Record<string, string>> = {
   'linger.ms': '0',
 }
 
-/** Whether kcat is installed. */
+let isKcatInstalled: boolean | undefined
+
+/** Whether kcat is installed. The first call says how to get it if it is not. */
 export function hasKcat(): boolean {
-  return spawnSync('kcat', ['-V']).error === undefined
+  if (isKcatInstalled === undefined) {
+    isKcatInstalled = spawnSync('kcat', ['-V']).error === undefined
+    if (!isKcatInstalled) process.stdout.write('Skipping what needs kcat. To get it: npm run setup -- programs\n')
+  }
+  return isKcatInstalled
 }
 
 /**
@@ -183,6 +206,7 @@ export class KcatWriter implements NumberedWriter {
 /** Waits until `count` more records are acknowledged. */
 export async function progress(writer: NumberedWriter, count: number, timeoutMs = 30_000): Promise<void> {
   const goal = writer.acknowledged.length + count
+  writer.hurry?.(goal)
   const deadline = performance.now() + timeoutMs
   while (writer.acknowledged.length < goal) {
     if (performance.now() > deadline)

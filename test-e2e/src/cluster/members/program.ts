@@ -1,8 +1,5 @@
 // Runs a group member in a separate process.
-import { joinByKafkaJs } from './kafkajs.ts'
 import type { Join, MemberClient, MemberOptions, MemberReport } from './member.ts'
-import { joinByMillrace, joinByMillraceClassic } from './millrace.ts'
-import { joinByPlatformatic } from './platformatic.ts'
 import { ReadingsWriter } from './readings.ts'
 
 const options = JSON.parse(process.argv[2] ?? '{}') as MemberOptions
@@ -29,13 +26,15 @@ process.on('disconnect', () => process.exit(0))
 process.on('uncaughtException', failed)
 process.on('unhandledRejection', failed)
 
-const JOINS: Readonly<Record<MemberClient, Join>> = {
-  kafkajs: joinByKafkaJs,
-  platformatic: joinByPlatformatic,
-  millrace: joinByMillrace,
-  'millrace-classic': joinByMillraceClassic,
+/** A member loads only its own client, so that it starts quickly. */
+const JOINS: Readonly<Record<MemberClient, () => Promise<Join>>> = {
+  kafkajs: async () => (await import('./kafkajs.ts')).joinByKafkaJs,
+  platformatic: async () => (await import('./platformatic.ts')).joinByPlatformatic,
+  millrace: async () => (await import('./millrace.ts')).joinByMillrace,
+  'millrace-classic': async () => (await import('./millrace.ts')).joinByMillraceClassic,
 }
-const leave = await JOINS[options.client](options, { read: (reading) => readings.add(reading), send, failed })
+const join = await JOINS[options.client]()
+const leave = await join(options, { read: (reading) => readings.add(reading), send, failed })
 send({ kind: 'started' })
 process.on('message', () => {
   void leave()

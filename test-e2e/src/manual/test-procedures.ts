@@ -1,0 +1,32 @@
+// Tests procedures of docs/operating.md and of the pages docs/security*.md on a cluster that is written to and read from.
+import { afterAll, describe, expect, inject, it } from 'vitest'
+import type { Procedure } from './procedure.ts'
+import { Site } from './site.ts'
+
+const UNDISTURBED = ['undisturbed', false] as const
+const REPEATED = ['cut off and repeated', true] as const
+
+/** Each step is cut off in the middle and repeated. At a greater depth each procedure gets a new cluster, and also runs undisturbed. */
+export function testProcedures(procedures: readonly Procedure[]): void {
+  const isDeep = inject('depth') > 1
+  let site: Site | undefined
+  /** The procedure that has left `site` in order. */
+  let passed: Procedure | undefined
+
+  afterAll(() => site?.close())
+
+  describe.each(procedures)('$name', (procedure) => {
+    it.each(isDeep ? [UNDISTURBED, REPEATED] : [REPEATED])('%s', async (_how, cut) => {
+      const follows = !isDeep && procedure.follows === true && passed === procedures[procedures.indexOf(procedure) - 1]
+      passed = undefined
+      if (follows && site !== undefined) await site.allVote()
+      else {
+        await site?.close()
+        site = await Site.open({ ...procedure.site, cut })
+      }
+      await procedure.run(site)
+      expect(await site.lost()).toEqual([])
+      passed = procedure
+    })
+  })
+}

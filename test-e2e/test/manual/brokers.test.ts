@@ -1,0 +1,4 @@
+import { BROKERS } from '../../src/manual/broker-procedures.ts'
+import { testProcedures } from '../../src/manual/test-procedures.ts'
+
+testProcedures(BROKERS)

@@ -1,0 +1,4 @@
+import { DISKS } from '../../src/manual/disk-procedures.ts'
+import { testProcedures } from '../../src/manual/test-procedures.ts'
+
+testProcedures(DISKS)
