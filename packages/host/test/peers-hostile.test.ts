@@ -5,7 +5,7 @@ import { connect, createServer } from 'node:net'
 import type { AddressInfo, Socket } from 'node:net'
 import { join } from 'node:path'
 import { Client, credentials, Metadata, status } from '@grpc/grpc-js'
-import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { RateLimitedLog } from '@millrace/base'
 import type { Address, Listener, PeerHandler, PeerStream } from '@millrace/base'
 import { ask, GrpcPeers, MAX_FRAME_BYTES, MemoryLogger, SystemClock, untilReal } from '../src/index.ts'
@@ -305,9 +305,15 @@ describe('a node that opens streams', () => {
   })
 
   test('closes the stream when the other side accepts the connection and sends nothing', async () => {
-    const address = await server(() => {})
+    const connected = Promise.withResolvers<Socket>()
+    const address = await server(connected.resolve)
     const handler = new RecordingHandler()
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+    onTestFinished(() => void vi.useRealTimers())
     new GrpcPeers().open(address, 'control', Buffer.from('hi'), handler)
+    await connected.promise
+    vi.advanceTimersByTime(5000)
+    vi.useRealTimers()
     await untilReal(() => handler.events.length > 0, 'the end')
     expect(handler.end).toBe('closed broken no answer within 5000 ms')
   })

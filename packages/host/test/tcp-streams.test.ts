@@ -108,7 +108,7 @@ test('a closed stream destroys the connection after a while if the client never 
   let received = 0
   let closed = false
   socket.on('close', () => (closed = true))
-  await new Promise((resolve) => setTimeout(resolve, 4000))
+  await untilReal(() => stream.unsentBytes === undefined, 'the end of the socket')
   socket.on('data', (chunk: Buffer) => (received += chunk.length))
   socket.resume()
   await untilReal(() => closed, 'the connection to be cut')

@@ -1,10 +1,9 @@
-import { createTestCluster } from '@millrace/testing'
 import { expect, test } from 'vitest'
 import { movedTopics, moveProgress, promote, promoteWithoutSource, startMove, verifyMove } from '../src/index.ts'
-import { besides } from './sites.ts'
+import { besides, smallCluster } from './sites.ts'
 
 test('a topic comes over with its offsets, and clients can write once it was promoted', async () => {
-  await using source = await createTestCluster()
+  await using source = await smallCluster()
   await using target = await besides(source)
   await source.client.admin.createTopic({ name: 'orders', partitions: 2, configs: { 'retention.ms': '86400000' } })
   await source.send(
@@ -36,8 +35,8 @@ test('a topic comes over with its offsets, and clients can write once it was pro
 })
 
 test('a topic whose source has got more partitions is not promoted without them', async () => {
-  await using source = await createTestCluster()
-  await using target = await createTestCluster()
+  await using source = await smallCluster()
+  await using target = await smallCluster()
   await source.client.admin.createTopic({ name: 'orders' })
   await startMove(source.client, target.client, { topics: [] })
   await source.client.admin.createPartitions('orders', 2)
@@ -50,7 +49,7 @@ test('a topic whose source has got more partitions is not promoted without them'
 })
 
 test('a promotion without the source ends the copied transactions only, also after an attempt that was cut off', async () => {
-  await using source = await createTestCluster()
+  await using source = await smallCluster()
   await using target = await besides(source)
   await source.client.admin.createTopic({ name: 'orders' })
   await startMove(source.client, target.client, { topics: [] })
@@ -75,8 +74,8 @@ test('a promotion without the source ends the copied transactions only, also aft
 })
 
 test('a copy that somebody gave more partitions than its source has can be promoted, and a trial changes nothing', async () => {
-  await using source = await createTestCluster()
-  await using target = await createTestCluster()
+  await using source = await smallCluster()
+  await using target = await smallCluster()
   await source.client.admin.createTopic({ name: 'orders' })
   await startMove(source.client, target.client, { topics: [] })
   await target.client.admin.createPartitions('orders', 2)
@@ -90,8 +89,8 @@ test('a copy that somebody gave more partitions than its source has can be promo
 })
 
 test('a topic that was deleted at the source does not end the comparison of the others', async () => {
-  await using source = await createTestCluster()
-  await using target = await createTestCluster()
+  await using source = await smallCluster()
+  await using target = await smallCluster()
   await source.client.admin.createTopics([{ name: 'a' }, { name: 'b' }])
   await startMove(source.client, target.client, { topics: [] })
   await source.client.admin.deleteTopic('a')

@@ -2,7 +2,7 @@ import { createClient } from '@millrace/client'
 import { createTestCluster } from '@millrace/testing'
 import { expect, test } from 'vitest'
 import { movedTopics, moveProgress, promote, startMove } from '../src/index.ts'
-import { before, besides, ORDERS, replacing, Sites } from './sites.ts'
+import { before, besides, ORDERS, replacing, Sites, smallCluster } from './sites.ts'
 
 const AT_ONCE = { topics: [], quietMs: 0 }
 
@@ -85,8 +85,8 @@ test('a look that began before a promotion cannot change an offset afterwards', 
 })
 
 test('commands with another cluster than that of the brokers do not bring its quotas here', async () => {
-  await using source = await createTestCluster()
-  await using wrong = await createTestCluster({ topics: { orders: { records: [{ value: 'one' }] } } })
+  await using source = await smallCluster()
+  await using wrong = await smallCluster({ topics: { orders: { records: [{ value: 'one' }] } } })
   await using target = await besides(source)
   await wrong.client.admin.quotas.alter([{ entity: { user: 'alice' }, quotas: { producer_byte_rate: 1 } }])
   await startMove(wrong.client, target.client, { topics: [] })
@@ -112,8 +112,8 @@ test('a promotion creates the partitions that the source has just got', async ()
 })
 
 test('a copy whose settings are refused here is not promoted', async () => {
-  await using source = await createTestCluster({ topics: { orders: {} } })
-  await using target = await createTestCluster({ properties: { 'log.cleaner.max.compaction.lag.ms': '5' } })
+  await using source = await smallCluster({ topics: { orders: {} } })
+  await using target = await smallCluster({ properties: { 'log.cleaner.max.compaction.lag.ms': '5' } })
   await startMove(source.client, target.client, { topics: [] })
   await source.client.admin.alterTopicConfigs('orders', { 'retention.ms': '-1', 'min.compaction.lag.ms': '7' })
   expect(await promote(source.client, target.client, AT_ONCE)).toMatchObject({
@@ -124,7 +124,7 @@ test('a copy whose settings are refused here is not promoted', async () => {
 
 test('a copy is not promoted while groups of the source have no coordinator', async () => {
   await using source = await createTestCluster({ nodes: 3, properties: { 'offsets.topic.replication.factor': '1' } })
-  await using target = await createTestCluster()
+  await using target = await smallCluster()
   const { admin } = source.client
   await admin.createTopic({ name: 'orders', assignments: [[1]] })
   await admin.groups.alterOffsets('billing', [{ ...ORDERS, offset: 0 }])
@@ -141,7 +141,7 @@ test('a copy is not promoted while groups of the source have no coordinator', as
 })
 
 test('a promotion ends a transaction whose marker the source has deleted before it was copied', async () => {
-  await using source = await createTestCluster({ topics: { orders: {} } })
+  await using source = await smallCluster({ topics: { orders: {} } })
   await using target = await besides(source)
   const { admin } = target.client
   const limit = (bytes: string): Promise<unknown> =>
@@ -162,15 +162,15 @@ test('a promotion ends a transaction whose marker the source has deleted before 
 })
 
 test('a copy that a second command creates at the same moment is not refused', async () => {
-  await using source = await createTestCluster({ topics: { orders: {} } })
-  await using target = await createTestCluster()
+  await using source = await smallCluster({ topics: { orders: {} } })
+  await using target = await smallCluster()
   const late = before(target.client, 'createTopics', () => startMove(source.client, target.client, { topics: [] }))
   expect(await startMove(source.client, late, { topics: [] })).toMatchObject({ known: ['orders'], refused: [] })
 })
 
 test('a start refuses names that stand for no topic, and topics of that name that are no copies', async () => {
-  await using source = await createTestCluster({ topics: { orders: {}, prices: {} } })
-  await using target = await createTestCluster({ topics: { prices: {} } })
+  await using source = await smallCluster({ topics: { orders: {}, prices: {} } })
+  await using target = await smallCluster({ topics: { prices: {} } })
   expect(await startMove(source.client, target.client, { topics: ['orders', 'prices', 'paymnts*'] })).toMatchObject({
     created: ['orders'],
     refused: [
@@ -181,7 +181,7 @@ test('a start refuses names that stand for no topic, and topics of that name tha
 })
 
 test('a broker that is down at the start does not cost the copies a replica', async () => {
-  await using source = await createTestCluster({ nodes: 3 })
+  await using source = await smallCluster({ nodes: 3 })
   await source.client.admin.createTopic({ name: 'orders', replicationFactor: 3 })
   await using target = await besides(source, 3)
   await target.stop(3)

@@ -3,8 +3,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Client } from '@millrace/client'
 import { encodeBatch, type NewRecord } from '@millrace/records'
-import { createTestCluster, type TestCluster } from '@millrace/testing'
+import { createTestCluster, type TestCluster, type TestClusterOptions } from '@millrace/testing'
 import { onTestFinished } from 'vitest'
+
+/** A cluster whose internal topics have two partitions instead of 50, which cost more than the rest of a test. */
+export function smallCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
+  const few = { 'offsets.topic.num.partitions': '2', 'transaction.state.log.num.partitions': '2' }
+  return createTestCluster({ ...options, properties: { ...few, ...options.properties } })
+}
 
 /** A cluster whose nodes can copy topics of another one. */
 export async function besides(source: TestCluster, nodes = 1): Promise<TestCluster> {
@@ -12,7 +18,7 @@ export async function besides(source: TestCluster, nodes = 1): Promise<TestClust
   onTestFinished(() => rmSync(folder, { recursive: true }))
   const file = join(folder, 'source.properties')
   writeFileSync(file, `bootstrap.servers=${source.bootstrap.join()}\n`)
-  return createTestCluster({ nodes, properties: { 'migration.source.config': file } })
+  return smallCluster({ nodes, properties: { 'migration.source.config': file } })
 }
 
 /** A record as `key=value`, as `key=` for a deletion, or whole. */
@@ -36,7 +42,7 @@ export class Sites implements AsyncDisposable {
 
   static async create(configs: Readonly<Record<string, string>> = {}): Promise<Sites> {
     const topics = { orders: { partitions: 1, configs: { 'retention.ms': '-1', ...configs } } }
-    return new Sites(await createTestCluster({ topics }), await createTestCluster({ topics }))
+    return new Sites(await smallCluster({ topics }), await smallCluster({ topics }))
   }
 
   /**

@@ -1,7 +1,7 @@
 // An echo server, started with a low limit of file descriptors. Prints its port, and ends at any uncaught error.
 import { writeSync } from 'node:fs'
 import type { ByteHandler, ByteStream } from '@millrace/base'
-import { TcpStreams } from '../../src/index.ts'
+import { TcpStreams } from '../../src/streams/tcp-streams.ts'
 
 const accept = (stream: ByteStream): ByteHandler => ({
   opened: () => {},

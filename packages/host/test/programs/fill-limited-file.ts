@@ -1,7 +1,8 @@
 // Appends to a file up to the file size limit of the process, where the kernel first makes a short write. Prints the result.
 import { readFileSync, statSync } from 'node:fs'
 import type { File } from '@millrace/base'
-import { ask, NodeDisk, untilReal } from '../../src/index.ts'
+import { ask, untilReal } from '../../src/contract/contract-case.ts'
+import { NodeDisk } from '../../src/disk/node-disk.ts'
 
 const path = process.argv[2] as string
 const file = await ask<File>({ until: untilReal, end: async () => {} }, (done) =>

@@ -1,7 +1,7 @@
 // Accepts streams on the port in its arguments and sends the address to its parent process. With `open` before the port it opens a stream to
 // that port instead, and sends a message when it is open.
 import type { Accepted } from '@millrace/base'
-import { GrpcPeers } from '../../src/index.ts'
+import { GrpcPeers } from '../../src/peers/grpc-peers.ts'
 
 const [order = '', port = order] = process.argv.slice(2)
 const at = { host: '127.0.0.1', port: Number(port) }

@@ -1,7 +1,10 @@
 // Writes to a Raft store as fast as it can and prints the index of every completed entry, until it is killed.
 import { writeSync } from 'node:fs'
 import type { RaftStore } from '@millrace/base'
-import { LevelStoreFactory, MemoryLogger, SystemClock, SystemTimers } from '../../src/index.ts'
+import { SystemClock } from '../../src/clock.ts'
+import { MemoryLogger } from '../../src/memory-logger.ts'
+import { LevelStoreFactory } from '../../src/raft-store/level-store-factory.ts'
+import { SystemTimers } from '../../src/timers.ts'
 
 const timers = new SystemTimers(new SystemClock())
 let last = 0

@@ -13,7 +13,7 @@ import {
   type TlsSettings,
 } from '@millrace/base'
 import { TestAuthority, type TestCertificate } from '@millrace/test-servers'
-import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { afterAll, afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import {
   addressProblem,
   ask,
@@ -25,6 +25,7 @@ import {
   TcpStreams,
   untilReal,
 } from '../../src/index.ts'
+import { KeyWatch } from '../../src/tls/key-watch.ts'
 import type { TlsOptions } from '../../src/tls/node-tls.ts'
 import { TcpStream } from '../../src/streams/tcp-stream.ts'
 import { holdTo } from '../contracts.ts'
@@ -280,6 +281,11 @@ describe('a listener with TLS', () => {
   })
 
   test('uses a new certificate when its file changes, keeps the old one when the new one is damaged, and closes no connection', async () => {
+    const start = Reflect.get(KeyWatch.prototype, 'start')
+    const watch = vi.spyOn(KeyWatch.prototype, 'start').mockImplementation(function (this: KeyWatch, changed) {
+      start.call(this, changed, 20)
+    })
+    onTestFinished(() => watch.mockRestore())
     const path = join(authority.folder, 'renewed.pem')
     copyFileSync(node.path, path)
     await listen(tlsSettings(store('keystore', 'PEM', path)))

@@ -103,12 +103,12 @@ function any(draw: Draw, schema: Schema | boolean): Schema {
 }
 
 test('what fits a schema fits all that are compatible with it, and most others refuse some of it', async () => {
+  const ajv = new Ajv({ strict: false })
   const seen = { compatible: 0, refused: 0, unclear: 0 }
   await eachDrawn('json', 150, (draw) => {
     const writer = schema(draw, 3)
     const reader = draw.chance(75) ? (changed(draw, writer, 3) as Schema) : schema(draw, 2)
     const problems = jsonSchema.parse(JSON.stringify(reader), []).problems(jsonSchema.parse(JSON.stringify(writer), []))
-    const ajv = new Ajv({ strict: false })
     const [isWritten, isRead] = [ajv.compile(writer), ajv.compile(reader)]
     const values = Array.from({ length: 60 }, () => value(draw, writer)).filter((one) => isWritten(one))
     const refused = values.find((one) => !isRead(one))

@@ -9,9 +9,12 @@ import { noted } from '../rest/registry.ts'
 import { interrupted } from './interrupted.ts'
 import { openLog, schema, schemaKey } from './opened-log.ts'
 
+/** Each of the 50 partitions that this topic has by default costs as much as one of a test. */
+const properties = { 'transaction.state.log.num.partitions': '1' }
+
 let cluster: TestCluster
 beforeAll(async () => {
-  cluster = await createTestCluster()
+  cluster = await createTestCluster({ properties })
 })
 afterAll(() => cluster.close())
 
@@ -34,7 +37,7 @@ describe('the topic', () => {
   })
 
   test('gets as many replicas as the state of transactions', async () => {
-    await using large = await createTestCluster({ nodes: 3 })
+    await using large = await createTestCluster({ nodes: 3, properties })
     await using log = await openLog(large, { topic: '_schemas' })
     await log.current()
     const { partitions } = await large.client.admin.describeTopic('_schemas')
@@ -275,7 +278,7 @@ describe('a topic that is deleted and created again', () => {
 })
 
 test('brokers that are away at the start or later are waited for, and calls say so in time', async () => {
-  await using own = await createTestCluster()
+  await using own = await createTestCluster({ properties })
   own.kill(1)
   await using log = await openLog(own, { topic: '_schemas', timeoutMs: 500 })
   const outcome = (): Promise<string> =>
@@ -322,7 +325,7 @@ test('a write waits for longer while others write, and fails when nobody does', 
 })
 
 test('a write whose commit gets no answer says so, and the next one knows what has become of it', async () => {
-  await using own = await createTestCluster()
+  await using own = await createTestCluster({ properties })
   const client = interrupted(own.client, async (send) => {
     const sent = await send()
     own.kill(1)
@@ -339,7 +342,7 @@ test('a write whose commit gets no answer says so, and the next one knows what h
 })
 
 test('a schema that an old release wrote with another order of fields is gone after its deletion and compaction', async () => {
-  await using own = await createTestCluster({ properties: { 'log.cleaner.backoff.ms': '100' } })
+  await using own = await createTestCluster({ properties: { ...properties, 'log.cleaner.backoff.ms': '100' } })
   const configs = {
     'cleanup.policy': 'compact',
     'segment.ms': '1000',
@@ -377,6 +380,7 @@ test('a user needs only rights for the topic and the transactional id', async ()
   await using own = await createTestCluster({
     users: { admin: 'secret', registry: 'secret' },
     properties: {
+      ...properties,
       'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
       'super.users': 'User:admin',
     },
