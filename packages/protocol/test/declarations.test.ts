@@ -1,15 +1,17 @@
-// Compares every declaration with Kafka's own schemas, field by field, in the declared versions. The schemas are reference data beside
-// the repository, not in it. Without them the test is skipped, and says so.
+// Compares every declaration with Kafka's own schemas, field by field, in the declared versions. The schemas are not in the
+// repository: `npm run setup -- kafka` unpacks them from the jar of Kafka's clients.
 import { existsSync, readFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { homedir } from 'node:os'
+import { join } from 'node:path'
 import { LONG_MAX, ZERO_UUID } from '@millrace/base'
 import type { FieldMap, Message, Type } from '@millrace/schema'
 import { describe, expect, test } from 'vitest'
 import { APIS } from '../src/index.ts'
 
-const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..')
-const folder = join(root, '..', 'shared', 'reference', 'kafka-schemas', 'clients')
+const cache = join(process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'), 'millrace-tests')
+const folder = join(cache, 'kafka', 'common', 'message')
+const hasSchemas = existsSync(folder)
+const why = hasSchemas ? '' : ' (skipped without them: run `npm run setup -- kafka`)'
 
 interface KafkaField {
   readonly name: string
@@ -172,7 +174,7 @@ function expected(message: Message<unknown>): { head: unknown; lines: Line[] } {
 
 const messages = APIS.flatMap((api) => [api.request, api.response]).map((message) => [message.name, message] as const)
 
-describe.skipIf(!existsSync(folder))("declarations agree with Kafka's schemas (skipped without the schemas)", () => {
+describe.skipIf(!hasSchemas)(`declarations agree with Kafka's schemas${why}`, () => {
   test.each(messages)('%s', (_name, message) => {
     expect(ours(message)).toEqual(expected(message))
   })
