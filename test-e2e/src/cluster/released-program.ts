@@ -52,7 +52,9 @@ function install(commit: string, folder: string): void {
   const pnpm = join(root, '.tools', 'node_modules', 'pnpm')
   const { bin } = JSON.parse(readFileSync(join(pnpm, 'package.json'), 'utf8')) as { bin: Record<string, string> }
   const entry = join(pnpm, bin['pnpm'] as string)
-  check(spawnSync(process.execPath, [entry, 'install', '--frozen-lockfile', '--prod'], { cwd: folder }), 'pnpm install')
+  // Only what the command line needs, without the connectors and the tools of tests.
+  const options = ['--frozen-lockfile', '--prod', '--filter-prod', '{packages/cli}...']
+  check(spawnSync(process.execPath, [entry, 'install', ...options], { cwd: folder }), 'pnpm install')
 }
 
 function git(...args: readonly string[]): SpawnSyncReturns<Buffer> {
