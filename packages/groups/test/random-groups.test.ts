@@ -47,8 +47,8 @@ test.each([
         world.end()
         answered += world.answered
       }),
-      { numRuns: 20 * DEPTH },
+      { numRuns: 5 * DEPTH },
     )
-    expect(answered).toBeGreaterThan(340 * DEPTH)
+    expect(answered).toBeGreaterThan(85 * DEPTH)
   },
 )

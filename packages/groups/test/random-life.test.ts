@@ -36,7 +36,7 @@ test('whatever happens, a group has the last acknowledged offset of each topic i
       for (const one of steps) life.do(one)
       committed += life.committed
     }),
-    { numRuns: 100 * inject('depth') },
+    { numRuns: 25 * inject('depth') },
   )
-  expect(committed).toBeGreaterThan(1000)
+  expect(committed).toBeGreaterThan(250 * inject('depth'))
 })

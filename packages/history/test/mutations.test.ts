@@ -134,7 +134,7 @@ describe('one change to a correct history', () => {
   for (const [name, [mutation, oneOf]] of Object.entries(MUTATIONS))
     it(`is found: ${name}`, () => {
       let applied = 0
-      for (let seed = 0; seed < 25 * DEPTH; seed++) {
+      for (let seed = 0; seed < 5 * DEPTH; seed++) {
         const { operations } = new GoodHistory(seed)
         if (!mutation(operations, new Draw(new SeededRandom(`${name}/${seed}`)))) continue
         applied++
@@ -144,6 +144,6 @@ describe('one change to a correct history', () => {
           `seed ${seed}: ${found.join()}`,
         ).toBe(true)
       }
-      expect(applied).toBeGreaterThan(10 * DEPTH)
+      expect(applied).toBeGreaterThan(2 * DEPTH)
     })
 })

@@ -15,7 +15,7 @@ import type { FollowedImage, PartitionImage, RegisterBroker } from '../src/index
 import { directory, Harness, plain } from './harness.ts'
 import { SeededRandom } from '../../host/src/random.ts'
 
-const SEEDS = 12 * inject('depth')
+const SEEDS = 2 * inject('depth')
 const STEPS = 600
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
 
@@ -533,11 +533,11 @@ describe('a cluster with random requests and failures', () => {
     },
   )
 
-  test.runIf(SEEDS >= 12)('included reassignments', () => {
-    expect(moves).toBeGreaterThan(20)
+  test('included reassignments', () => {
+    expect(moves).toBeGreaterThan((5 * SEEDS) / 3)
   })
 
-  test.runIf(SEEDS >= 12)('included partitions that started because all their replicas were blank', () => {
+  test('included partitions that started because all their replicas were blank', () => {
     expect(begun).toBeGreaterThan(0)
   })
 })

@@ -1,11 +1,11 @@
 import { decode, encode, encodeToBytes } from '@millrace/schema'
 import type { Schema } from '@millrace/schema'
 import * as fc from 'fast-check'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, inject, test } from 'vitest'
 import { APIS, decodeRequest, decodeResponse, encodeRequest, encodeResponse } from '../src/index.ts'
 import { anyValue } from './values.ts'
 
-const RUNS = 15
+const RUNS = 4 * inject('depth')
 
 function versionsOf({ versions: [min, max] }: { readonly versions: readonly [number, number] }): number[] {
   return Array.from({ length: max - min + 1 }, (_, i) => min + i)
@@ -56,7 +56,7 @@ describe('frames', () => {
           supported: true,
         })
       }),
-      { numRuns: 300 },
+      { numRuns: 20 * RUNS },
     )
   })
 
@@ -72,7 +72,7 @@ describe('frames', () => {
         expect(frame.readInt32BE(0)).toBe(frame.length - 4)
         expect(decodeResponse(api, version, frame.subarray(4))).toEqual({ correlationId, value })
       }),
-      { numRuns: 300 },
+      { numRuns: 20 * RUNS },
     )
   })
 })

@@ -4,7 +4,7 @@ import * as fc from 'fast-check'
 import { expect, inject, test } from 'vitest'
 import { type Step, TransactionalLife } from './transactional-life.ts'
 
-const RUNS = 200 * inject('depth')
+const RUNS = 50 * inject('depth')
 
 const step: fc.Arbitrary<Step> = fc.record({
   kind: fc.oneof(

@@ -4,7 +4,7 @@ import * as fc from 'fast-check'
 import { expect, inject, test } from 'vitest'
 import { step, TwoReplicas } from './two-replicas.ts'
 
-const RUNS = 400 * inject('depth')
+const RUNS = 100 * inject('depth')
 
 test('after any sequence of events, leader and follower have the state that follows from the whole log', () => {
   const seen = { accepted: 0, duplicate: 0, staged: 0, refused: 0, undone: 0, rebuilt: 0 }

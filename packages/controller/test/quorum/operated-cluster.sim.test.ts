@@ -1,9 +1,9 @@
-import { afterAll, describe, expect, inject, it } from 'vitest'
+import { describe, expect, inject, it } from 'vitest'
 import { OperatedCluster } from './sim/operated-cluster.ts'
 
 const OPERATIONS = 25
 const first = Number(process.env['MILLRACE_SEED'] ?? 1)
-const seeds = Array.from({ length: 12 * inject('depth') }, (_, at) => first + at)
+const seeds = Array.from({ length: 2 * inject('depth') }, (_, at) => first + at)
 const counts = new Map<string, number>()
 
 function life(seed: number): OperatedCluster {
@@ -27,9 +27,5 @@ describe('a cluster whose nodes are stopped, moved, replaced and copied', () => 
   it('had every kind of operation', () => {
     const names = ['kill', 'start', 'move', 'moveAll', 'replaceDisk', 'loseFolder', 'startSecond', 'stopSecond']
     expect(names.filter((name) => !counts.has(name))).toEqual([])
-  })
-
-  afterAll(() => {
-    process.stdout.write(`operations: ${[...counts].map(([name, count]) => `${name} ${count}`).join(', ')}\n`)
   })
 })

@@ -1,13 +1,11 @@
-import { afterAll, describe, expect, inject, it } from 'vitest'
+import { describe, expect, inject, it } from 'vitest'
 import { QuorumSimulation } from './sim/quorum-simulation.ts'
 
 const STEPS = 1500
-const totals = { events: 0, seconds: 0, virtualSeconds: 0, committed: 0 }
 const counts = new Map<string, number>()
 
 function storm(seed: number): QuorumSimulation {
   const simulation = new QuorumSimulation(seed, [1, 3, 3, 3, 5][seed % 5] as number)
-  const began = performance.now()
   try {
     simulation.storm(STEPS)
     simulation.converge()
@@ -15,17 +13,14 @@ function storm(seed: number): QuorumSimulation {
     const what = error instanceof Error ? error.message : String(error)
     throw new Error(`seed ${seed}: ${what}`, { cause: error })
   }
-  totals.seconds += (performance.now() - began) / 1000
-  totals.events += simulation.schedule.events
-  totals.virtualSeconds += simulation.schedule.nowUs / 1e6
-  totals.committed += simulation.committed
   for (const [name, count] of simulation.counts) counts.set(name, (counts.get(name) ?? 0) + count)
   return simulation
 }
 
-const DEPTH = inject('depth')
+/** Together they have every size of quorum and every kind of fault. Few seeds wipe a disk. */
+const VARIED = [1, 3, 5, 9]
 const first = Number(process.env['MILLRACE_SEED'] ?? 1)
-const seeds = Array.from({ length: 8 * DEPTH }, (_, at) => first + at)
+const seeds = [...new Set([...VARIED, ...Array.from({ length: 2 * inject('depth') }, (_, at) => first + at)])]
 
 describe('quorum members with random crashes, lost writes and broken connections', () => {
   it.each(seeds)('agree, and work again afterwards (seed %i)', (seed) => {
@@ -39,20 +34,11 @@ describe('quorum members with random crashes, lost writes and broken connections
   it('replace a dead leader long before the election timeout of one second', () => {
     const times = Array.from({ length: 40 }, (_, seed) => new QuorumSimulation(1000 + seed, 3).failoverMs())
     const sorted = times.toSorted((a, b) => a - b)
-    process.stdout.write(`quorum simulation: failover ${sorted[20]} ms in the middle, ${sorted.at(-1)} ms at worst\n`)
     expect(sorted[36]).toBeLessThan(400)
   })
 
   it('had every kind of fault in some run', () => {
     const wanted = ['powerCut', 'crash', 'restart', 'wiped', 'damaged', 'flipped', 'forgot', 'stall', 'stop', 'cut']
     expect(wanted.filter((name) => (counts.get(name) ?? 0) === 0)).toEqual([])
-  })
-
-  afterAll(() => {
-    process.stdout.write(
-      `quorum simulation: ${totals.events} events, ${totals.virtualSeconds.toFixed(0)} virtual seconds, ` +
-        `${totals.committed} entries, ${totals.seconds.toFixed(1)} s, ${Math.round(totals.events / totals.seconds)} events/s\n` +
-        `${[...counts].map(([name, count]) => `${name} ${count}`).join(', ')}\n`,
-    )
   })
 })

@@ -67,11 +67,8 @@ describe('a quorum of three', () => {
     three.start()
     const first = await three.leads()
     await three.commit('before')
-    const beganUs = three.schedule.nowUs
     three.kill(first.id)
     const second = await three.leads()
-    const tookMs = (three.schedule.nowUs - beganUs) / 1000
-    process.stdout.write(`quorum: a killed leader was replaced after ${tookMs.toFixed(0)} ms\n`)
     expect(second.id).not.toBe(first.id)
     await three.commit('after')
     for (const member of three.members.values()) expect(member.applied).toEqual(['before', 'after'])

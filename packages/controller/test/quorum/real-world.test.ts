@@ -111,16 +111,10 @@ describe('three members over gRPC and on LevelDB', () => {
     for (const id of [1, 2, 3]) members.set(id, await start(id, ports))
     await commit('first')
 
-    const began = performance.now()
     const count = 2000
     for (let at = 0; at < count; at++) leader()?.quorum.propose(encoder.encode(`entry ${at} ${'x'.repeat(100)}`))
     await untilReal(() => all().every(({ applied }) => applied.length === count + 1), 'all of them')
-    const tookMs = performance.now() - began
     for (let at = 0; at < 50; at++) await commit(`one at a time ${at}`)
-    const oneMs = (performance.now() - began - tookMs) / 50
-    process.stdout.write(
-      `quorum over gRPC and LevelDB: ${count} entries at once in ${tookMs.toFixed(0)} ms, one at a time ${oneMs.toFixed(1)} ms each\n`,
-    )
     expect(readdirSync(join(folder, 'node-1')).some((name) => name.endsWith('.mrsnap'))).toBe(true)
 
     const former = leader() as Running

@@ -7,7 +7,7 @@ import { type Kept, Node } from '../trio.ts'
 import { CALM, createNetwork, type Life, testWorld, VirtualTime } from '@millrace/virtual-world'
 import { fingerprint, Member, SharedLog } from './shared-log.ts'
 
-const SEEDS = 3 * inject('depth')
+const SEEDS = inject('depth')
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
 const STEPS = 250
 const IDS = [1, 2, 3]

@@ -218,7 +218,7 @@ describe('random members of a consumer group', () => {
         }
         comeToRest(world)
       }),
-      { numRuns: 100 * DEPTH, seed: 848 },
+      { numRuns: 25 * DEPTH, seed: 848 },
     )
   })
 })

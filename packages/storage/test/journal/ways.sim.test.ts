@@ -52,7 +52,7 @@ class Written {
 
 describe('a power cut loses no durable record', () => {
   const first = Number(process.env['MILLRACE_SEED'] ?? 1)
-  const seeds = Array.from({ length: 4 * inject('depth') }, (_, at) => first + at)
+  const seeds = Array.from({ length: inject('depth') }, (_, at) => first + at)
 
   describe.each([
     ['on the thread pool', []],

@@ -16,7 +16,7 @@ import {
 } from '../log-fixture.ts'
 import { SimWorld, TestRandom } from '../sim-world.ts'
 
-/** Number of steps between two crashes; `.ci/run` tries every step. */
+/** Number of steps between two crashes; `npm run hunt` tries every step. */
 const STRIDE = inject('depth') > 1 ? 1 : 5
 const FIRST = '/data/topic-0/00000000000000000000.log'
 
