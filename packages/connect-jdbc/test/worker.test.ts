@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
 import type { Worker } from '@millrace/connect'
-import { createTestCluster, type TestCluster } from '@millrace/testing'
+import type { TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { configure, startTestWorker } from '../../connect/test/workers.ts'
+import { configure, startCluster, startTestWorker } from '../../connect/test/workers.ts'
 import { jdbcSink, jdbcSource } from '../src/index.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'connect-jdbc-'))
@@ -14,7 +14,7 @@ const file = join(folder, 'test.db')
 let cluster: TestCluster
 let worker: Worker
 beforeAll(async () => {
-  cluster = await createTestCluster()
+  cluster = await startCluster()
   const properties = { 'key.converter': 'JsonConverter', 'value.converter': 'JsonConverter' }
   worker = await startTestWorker(cluster, { connectors: [jdbcSink, jdbcSource], properties })
 })

@@ -1,15 +1,15 @@
 // The sink and the source in a worker, with a topic and a bucket.
 import type { Worker } from '@millrace/connect'
-import { createTestCluster, type TestCluster } from '@millrace/testing'
+import type { TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { configure, startTestWorker } from '../../connect/test/workers.ts'
+import { configure, startCluster, startTestWorker } from '../../connect/test/workers.ts'
 import { s3Sink, s3Source } from '../src/index.ts'
 import { S3Server } from './s3-server.ts'
 
 let cluster: TestCluster
 let worker: Worker
 beforeAll(async () => {
-  cluster = await createTestCluster()
+  cluster = await startCluster()
   const properties = { 'value.converter': 'JsonConverter', 'value.converter.schemas.enable': 'false' }
   worker = await startTestWorker(cluster, { connectors: [s3Sink, s3Source], properties })
 })

@@ -1,15 +1,15 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createTestCluster, type TestCluster, text } from '@millrace/testing'
+import { type TestCluster, text } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { SinkConnector, SinkTask } from '../src/connector.ts'
-import { ask, create, startTestWorker, statesOf } from './workers.ts'
+import { ask, create, startCluster, startTestWorker, statesOf } from './workers.ts'
 
 let cluster: TestCluster
 const folder = mkdtempSync(join(tmpdir(), 'connect-disturbances-'))
 beforeAll(async () => {
-  cluster = await createTestCluster({ nodes: 1, topics: { stuck: {}, kept: {}, recreated: {} } })
+  cluster = await startCluster({ nodes: 1, topics: { stuck: {}, kept: {}, recreated: {} } })
 })
 afterAll(async () => {
   await cluster.close()

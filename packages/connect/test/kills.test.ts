@@ -1,13 +1,13 @@
 // Workers that are killed at any moment: nothing is lost, and with transactions nothing is written twice.
 import type { ChildProcess } from 'node:child_process'
-import { once } from 'node:events'
 import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { createTestCluster, type TestCluster } from '@millrace/testing'
-import { afterAll, beforeAll, expect, it } from 'vitest'
-import { ask, startWorkerProcess } from './workers.ts'
+import type { TestCluster } from '@millrace/testing'
+import { afterAll, beforeAll, it } from 'vitest'
+import { quickenHeartbeats } from './heartbeats.ts'
+import { ask, startCluster, startTestWorker, startWorkerProcess, type WorkerProcess } from './workers.ts'
 
 const KILLS = 4
 
@@ -15,7 +15,7 @@ let cluster: TestCluster
 const folder = mkdtempSync(join(tmpdir(), 'connect-kills-'))
 const children = new Set<ChildProcess>()
 beforeAll(async () => {
-  cluster = await createTestCluster({ nodes: 1 })
+  cluster = await startCluster({ nodes: 1 })
 })
 afterAll(async () => {
   for (const child of children) child.kill('SIGKILL')
@@ -23,22 +23,9 @@ afterAll(async () => {
   rmSync(folder, { recursive: true })
 })
 
-interface Running {
-  readonly url: string
-  kill(): Promise<void>
-}
-
 /** Starts a worker as a process, and resolves when it is ready. */
-async function startProcess(properties: Readonly<Record<string, string>>): Promise<Running> {
-  const { url, child } = await startWorkerProcess(cluster, properties, (one) => children.add(one))
-  return {
-    url,
-    async kill() {
-      children.delete(child)
-      child.kill('SIGKILL')
-      await once(child, 'exit')
-    },
-  }
+function startProcess(properties: Readonly<Record<string, string>>): Promise<WorkerProcess> {
+  return startWorkerProcess(cluster, properties, (child) => children.add(child))
 }
 
 async function valuesIn(topic: string): Promise<readonly string[]> {
@@ -48,7 +35,7 @@ async function valuesIn(topic: string): Promise<readonly string[]> {
   return values
 }
 
-it('writes each line once and in order while workers are killed', async () => {
+it.concurrent('writes each line once and in order while workers are killed', async ({ expect }) => {
   const from = join(folder, 'exact.in')
   const properties = { 'group.id': 'exact', 'exactly.once.source.support': 'enabled', 'session.timeout.ms': '10000' }
   await cluster.client.admin.createTopic({ name: 'exact', partitions: 1 })
@@ -73,21 +60,26 @@ it('writes each line once and in order while workers are killed', async () => {
       await sleep(40 * kill)
     }
     await worker.kill()
+    // The group would wait for the session timeout.
+    await cluster.client.admin.groups.removeMembers('exact')
     worker = await startProcess(properties)
   }
   write()
   await expect
-    .poll(async () => (await valuesIn('exact')).length, { timeout: 200_000, interval: 500 })
+    .poll(async () => (await valuesIn('exact')).length, { timeout: 200_000, interval: 200 })
     .toBeGreaterThanOrEqual(written.length)
   expect(await valuesIn('exact')).toEqual(written)
   await worker.kill()
 })
 
-it('stores every record although a worker with half of the tasks is killed, and another one takes over', async () => {
+it.concurrent('stores every record although a worker with half of the tasks is killed, and another one takes over', async ({
+  expect,
+}) => {
   const to = join(folder, 'shared.out')
-  const properties = { 'group.id': 'shared', 'session.timeout.ms': '10000' }
+  const properties = { 'group.id': 'shared' }
   await cluster.client.admin.createTopic({ name: 'shared', partitions: 4 })
-  const [first, second] = [await startProcess(properties), await startProcess(properties)]
+  const first = await startProcess({ ...properties, 'session.timeout.ms': '10000' })
+  await using second = quickenHeartbeats(await startTestWorker(cluster, { properties }))
   const config = { 'connector.class': 'file-sink', file: to, topics: 'shared', 'tasks.max': '4' }
   expect((await ask(second, 'PUT', '/connectors/shared/config', config)).status).toBe(201)
   const workersOfTasks = async (): Promise<readonly string[]> => {
@@ -109,7 +101,6 @@ it('stores every record although a worker with half of the tasks is killed, and 
     const stored = new Set(readFileSync(to, 'utf8').split('\n'))
     return values.filter((value) => !stored.has(value))
   }
-  await expect.poll(missing, { timeout: 200_000, interval: 500 }).toEqual([])
+  await expect.poll(missing, { timeout: 200_000, interval: 200 }).toEqual([])
   await expect.poll(workersOfTasks).toEqual(Array.from({ length: 4 }, () => hosts[1]))
-  await second.kill()
 })

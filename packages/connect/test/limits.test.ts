@@ -1,7 +1,6 @@
-import { createTestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
 import { readWorkerConfig } from '../src/index.ts'
-import { startTestWorker, workerProperties } from './workers.ts'
+import { startCluster, startTestWorker, workerProperties } from './workers.ts'
 
 const MIB = 1024 * 1024
 
@@ -11,7 +10,7 @@ it('all tasks of a worker have 256 MiB together', () => {
 })
 
 it('a request to the REST API has at most 16 MiB', async () => {
-  await using cluster = await createTestCluster({ nodes: 1 })
+  await using cluster = await startCluster({ nodes: 1 })
   const worker = await startTestWorker(cluster)
   const statusOf = async (bytes: number): Promise<number> => {
     const [start, end] = ['{"connector.class":"none","note":"', '"}']

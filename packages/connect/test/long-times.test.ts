@@ -1,19 +1,19 @@
 // People write a year, or the largest number of Java, for "never". A timer of Node ends at once then.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { createTestCluster, type TestCluster, text } from '@millrace/testing'
+import { type TestCluster, text } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import type { SinkConnector } from '../src/connector.ts'
 import { pause } from '../src/pause.ts'
 import { readWorkerConfig } from '../src/settings/worker-config.ts'
 import { Numbers } from './numbers.ts'
-import { create, startTestWorker, workerProperties } from './workers.ts'
+import { create, startCluster, startTestWorker, workerProperties } from './workers.ts'
 
 const YEAR_MS = '31536000000'
 const LONGEST_MS = '9223372036854775807'
 
 let cluster: TestCluster
 beforeAll(async () => {
-  cluster = await createTestCluster({ nodes: 1, topics: { numbers: {}, orders: {} } })
+  cluster = await startCluster({ nodes: 1, topics: { numbers: {}, orders: {} } })
 })
 afterAll(async () => {
   await cluster.close()

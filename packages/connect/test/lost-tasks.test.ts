@@ -1,6 +1,5 @@
 // What a worker had begun when it lost its tasks or the lead. Here only the wall clock stands still: `standstill.test.ts` stops whole processes.
 import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises'
-import { createTestCluster } from '@millrace/testing'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import type { SinkClosing, SinkContext, SourceConnector } from '../src/connector.ts'
 import { NOTHING } from '../src/record.ts'
@@ -8,7 +7,7 @@ import { SinkDelivery } from '../src/tasks/sink-delivery.ts'
 import type { SourceItem } from '../src/tasks/source-loop.ts'
 import { Planner, type PlannerParts } from '../src/worker/planner.ts'
 import { LOG } from './logs.ts'
-import { ask, create, startTestWorker } from './workers.ts'
+import { ask, create, startCluster, startTestWorker } from './workers.ts'
 
 /** For longer than the session of a worker. */
 function standStill(): void {
@@ -24,7 +23,7 @@ function listSource(items: SourceItem[] = []): SourceConnector {
 }
 
 it('a restart right after a standstill leaves no task behind', async () => {
-  await using cluster = await createTestCluster()
+  await using cluster = await startCluster()
   await using worker = await startTestWorker(cluster, { connectors: [listSource()] })
   await create(worker, 'list', { 'connector.class': 'list' })
   const lost = worker.assignments.runner('list', 0)
@@ -37,7 +36,7 @@ it('a restart right after a standstill leaves no task behind', async () => {
 })
 
 it('a source that has lost its task does not write the offsets that it could not write before', async () => {
-  await using cluster = await createTestCluster({ nodes: 3 })
+  await using cluster = await startCluster({ nodes: 3 })
   const { admin } = cluster.client
   await admin.createTopic({ name: 'values', assignments: [[1]] })
   await admin.createTopic({ name: 'connect-offsets', assignments: [[3]], configs: { 'cleanup.policy': 'compact' } })
@@ -60,7 +59,7 @@ it('a source that has lost its task does not write the offsets that it could not
 })
 
 it('a worker that stops waits for a task that is being paused, which commits its last offset', async () => {
-  await using cluster = await createTestCluster({ topics: { values: {} } })
+  await using cluster = await startCluster({ topics: { values: {} } })
   const polling = Promise.withResolvers<SourceItem[]>()
   const source: SourceConnector = { ...listSource(), createTask: () => ({ poll: () => polling.promise }) }
   const properties = { 'task.shutdown.graceful.timeout.ms': '200000', 'offset.flush.timeout.ms': '200000' }

@@ -1,14 +1,14 @@
-import { createTestCluster, type TestCluster } from '@millrace/testing'
+import type { TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import type { SourceConnector } from '../src/connector.ts'
 import type { SourceMap } from '../src/record.ts'
 import type { Worker } from '../src/worker/worker.ts'
-import { ask, create, startTestWorker } from './workers.ts'
+import { ask, create, startCluster, startTestWorker } from './workers.ts'
 
 let cluster: TestCluster
 let worker: Worker
 beforeAll(async () => {
-  cluster = await createTestCluster({ nodes: 1, topics: { places: {} } })
+  cluster = await startCluster({ nodes: 1, topics: { places: {} } })
   worker = await startTestWorker(cluster, { connectors: [places] })
 })
 afterAll(async () => {

@@ -4,18 +4,17 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createTestCluster, type TestCluster, text } from '@millrace/testing'
+import { type TestCluster, text } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { NOTHING } from '../src/record.ts'
 import { AtLeastOnceDelivery, type DeliveryParts } from '../src/tasks/source-delivery.ts'
 import { Numbers } from './numbers.ts'
-import { ask, create, startTestWorker, statesOf } from './workers.ts'
+import { ask, create, startCluster, startTestWorker, statesOf } from './workers.ts'
 
 let cluster: TestCluster
 const folder = mkdtempSync(join(tmpdir(), 'connect-positions-'))
 beforeAll(async () => {
-  cluster = await createTestCluster({
-    nodes: 3,
+  cluster = await startCluster({
     properties: { 'transaction.abort.timed.out.transaction.cleanup.interval.ms': '200' },
   })
 })
@@ -24,8 +23,8 @@ afterAll(async () => {
   rmSync(folder, { recursive: true })
 })
 
-async function valuesOf(topic: string, count: number): Promise<readonly (string | null)[]> {
-  return (await cluster.records(topic, { count, value: text, timeoutMs: 60_000 })).map(({ value }) => value)
+async function valuesOf(topic: string, count: number, from = cluster): Promise<readonly (string | null)[]> {
+  return (await from.records(topic, { count, value: text, timeoutMs: 60_000 })).map(({ value }) => value)
 }
 
 /** A schema registry that has no time for any request. */
@@ -176,20 +175,21 @@ it('writes nothing after a transaction that the cluster has aborted, before its 
 it.each(['all', 'none'])(
   'writes after a pause what the topic could not take before it, with errors.tolerance=%s',
   async (tolerance) => {
+    await using trio = await startCluster({ nodes: 3 })
     const [file, topic] = [join(folder, tolerance), `away-${tolerance}`]
     writeFileSync(file, 'one\ntwo\n')
-    await cluster.client.admin.createTopic({ name: topic, assignments: [[3]] })
+    await trio.client.admin.createTopic({ name: topic, assignments: [[3]] })
     const replicas = ['config', 'offset', 'status'].map((kind) => [`${kind}.storage.replication.factor`, '3'])
     const properties = { 'group.id': tolerance, 'offset.flush.timeout.ms': '500', ...Object.fromEntries(replicas) }
-    await using worker = await startTestWorker(cluster, { properties })
-    cluster.kill(3)
+    await using worker = await startTestWorker(trio, { properties })
+    trio.kill(3)
     await create(worker, 'read', { 'connector.class': 'file-source', file, topic, 'errors.tolerance': tolerance })
     await expect.poll(() => worker.budget.usedBytes).toBeGreaterThan(0)
     await ask(worker, 'PUT', '/connectors/read/pause')
     await expect.poll(() => statesOf(worker, 'read')).toEqual(['PAUSED', 'PAUSED'])
-    await cluster.start(3)
+    await trio.start(3)
     await ask(worker, 'PUT', '/connectors/read/resume')
-    expect(await valuesOf(topic, 2)).toEqual(['one', 'two'])
+    expect(await valuesOf(topic, 2, trio)).toEqual(['one', 'two'])
   },
 )
 

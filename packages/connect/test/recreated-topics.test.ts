@@ -1,13 +1,13 @@
 // A topic that was deleted and created again has nothing but its name in common with the one before.
-import { createTestCluster, type TestCluster } from '@millrace/testing'
+import type { TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import type { SinkConnector } from '../src/connector.ts'
 import type { SinkOffset, SinkRecord, TopicPartition } from '../src/record.ts'
-import { create, startTestWorker } from './workers.ts'
+import { create, startCluster, startTestWorker } from './workers.ts'
 
 let cluster: TestCluster
 beforeAll(async () => {
-  cluster = await createTestCluster({ nodes: 1 })
+  cluster = await startCluster({ nodes: 1 })
 })
 afterAll(async () => {
   await cluster.close()

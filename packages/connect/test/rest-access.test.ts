@@ -1,9 +1,9 @@
 import { request } from 'node:http'
-import { createTestCluster, type TestCluster } from '@millrace/testing'
+import type { TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import type { SinkConnector } from '../src/connector.ts'
 import type { Worker } from '../src/worker/worker.ts'
-import { ask, create, startTestWorker } from './workers.ts'
+import { ask, create, startCluster, startTestWorker } from './workers.ts'
 
 const PASSWORD = 'swordfish'
 const FILLED = 'perch-in-a-variable'
@@ -35,7 +35,7 @@ const login: SinkConnector = {
 
 beforeAll(async () => {
   process.env['MILLRACE_TEST_FILLED'] = FILLED
-  cluster = await createTestCluster({ nodes: 1, topics: { any: {} } })
+  cluster = await startCluster({ nodes: 1, topics: { any: {} } })
   const properties = {
     'rest.allowed.hosts': 'connect.example.com',
     'config.providers': 'env',

@@ -1,10 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { createTestCluster, type TestCluster } from '@millrace/testing'
+import type { TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import type { SourceConnector } from '../src/connector.ts'
 import { readWorkerConfig } from '../src/settings/worker-config.ts'
 import type { Worker } from '../src/worker/worker.ts'
-import { startTestWorker, workerProperties } from './workers.ts'
+import { quickenHeartbeats } from './heartbeats.ts'
+import { startCluster, startTestWorker, workerProperties } from './workers.ts'
 
 const USERS = { worker: 'its-own', ada: 'pass:word', eve: 'other' }
 
@@ -27,7 +28,7 @@ const dividing: SourceConnector = {
 }
 
 beforeAll(async () => {
-  cluster = await createTestCluster({ nodes: 1, topics: { any: {} }, users: USERS })
+  cluster = await startCluster({ nodes: 1, topics: { any: {} }, users: USERS })
   const properties = {
     'rest.users': 'ada',
     'security.protocol': 'SASL_SSL',
@@ -37,8 +38,8 @@ beforeAll(async () => {
     'sasl.jaas.config': `org.apache.kafka.common.security.plain.PlainLoginModule required username="worker" password="${USERS.worker}";`,
   }
   workers = [
-    await startTestWorker(cluster, { connectors: [dividing], properties }),
-    await startTestWorker(cluster, { connectors: [dividing], properties }),
+    quickenHeartbeats(await startTestWorker(cluster, { connectors: [dividing], properties })),
+    quickenHeartbeats(await startTestWorker(cluster, { connectors: [dividing], properties })),
   ]
   while (!workers.some(({ assignments }) => assignments.isLeader)) await sleep(50)
 })

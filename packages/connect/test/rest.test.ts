@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
-import { createTestCluster, type TestCluster } from '@millrace/testing'
+import type { TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import type { Worker } from '../src/worker/worker.ts'
-import { ask, create, startTestWorker } from './workers.ts'
+import { ask, create, startCluster, startTestWorker } from './workers.ts'
 
 interface Call {
   readonly method: string
@@ -47,7 +47,7 @@ const OWN = /^\/(?:$|connector-plugins(\?|$)|admin\/loggers(?:$|\/root$|\/org\.a
 let cluster: TestCluster
 let worker: Worker
 beforeAll(async () => {
-  cluster = await createTestCluster({ nodes: 1, topics: { lines: {} } })
+  cluster = await startCluster({ nodes: 1, topics: { lines: {} } })
   writeFileSync(join(folder, 'in.txt'), 'one\ntwo\nthree\n')
   const json = { 'key.converter': 'JsonConverter', 'value.converter': 'JsonConverter' }
   worker = await startTestWorker(cluster, { properties: json })

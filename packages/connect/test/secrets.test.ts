@@ -1,13 +1,13 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createTestCluster, type TestCluster } from '@millrace/testing'
+import type { TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import type { SinkConnector } from '../src/connector.ts'
 import { resolveReferences } from '../src/settings/config-providers.ts'
 import { readWorkerConfig } from '../src/settings/worker-config.ts'
 import type { Worker } from '../src/worker/worker.ts'
-import { ask, create, startTestWorker, workerProperties } from './workers.ts'
+import { ask, create, startCluster, startTestWorker, workerProperties } from './workers.ts'
 
 const PROVIDERS = 'org.apache.kafka.common.config.provider'
 const SETTINGS = {
@@ -37,7 +37,7 @@ const login: SinkConnector<{ readonly password: { readonly type: 'PASSWORD'; rea
 
 beforeAll(async () => {
   writeFileSync(file, `password=${SECRET}\n`)
-  cluster = await createTestCluster({ nodes: 1, topics: { any: {} } })
+  cluster = await startCluster({ nodes: 1, topics: { any: {} } })
   worker = await startTestWorker(cluster, { connectors: [login], properties: SETTINGS })
 })
 afterAll(async () => {

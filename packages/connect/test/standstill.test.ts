@@ -1,26 +1,29 @@
 // A worker that stood still, for example in a suspended machine, while the group has given its tasks to others.
 import type { ChildProcess } from 'node:child_process'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
-import { createTestCluster, type TestCluster, text as asText } from '@millrace/testing'
-import { afterAll, beforeAll, expect, it } from 'vitest'
+import { type TestCluster, text as asText } from '@millrace/testing'
+import { afterAll, beforeAll, it } from 'vitest'
 import type { Worker } from '../src/worker/worker.ts'
+import { quickenHeartbeats } from './heartbeats.ts'
 import { counting } from './programs/counting.ts'
 import { lastValues } from './programs/last-values.ts'
-import { ask, startTestWorker, startWorkerProcess, statesOf, type WorkerProcess } from './workers.ts'
+import { ask, startCluster, startTestWorker, startWorkerProcess, statesOf, type WorkerProcess } from './workers.ts'
 
 const fileOf = (name: string): string => fileURLToPath(new URL(`programs/${name}.ts`, import.meta.url))
 
-let cluster: TestCluster
+const folder = mkdtempSync(join(tmpdir(), 'connect-standstill-'))
 let server: Server
 const children: ChildProcess[] = []
 const stored = new Map<string, string>()
 const seen: string[] = []
 const tasks = { stopped: 0 }
 beforeAll(async () => {
-  cluster = await createTestCluster({ nodes: 1, topics: { values: {} } })
   server = createServer((request, response) => {
     void text(request).then((value) => {
       if (request.url === '/stopped') tasks.stopped++
@@ -33,24 +36,25 @@ beforeAll(async () => {
   })
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
 })
-afterAll(async () => {
+afterAll(() => {
   for (const child of children) child.kill('SIGKILL')
   server.closeAllConnections()
   server.close()
-  await cluster.close()
+  rmSync(folder, { recursive: true })
 })
 
-function startProcess(properties: Readonly<Record<string, string>>): Promise<WorkerProcess> {
-  return startWorkerProcess(cluster, properties, (child) => children.push(child))
+/** The tests run at the same time, because each waits for the session of this worker to end. */
+function startProcess(cluster: TestCluster, properties: Readonly<Record<string, string>> = {}): Promise<WorkerProcess> {
+  return startWorkerProcess(cluster, { ...properties, 'session.timeout.ms': '10000' }, (child) => children.push(child))
 }
 
 async function metricsOf({ url }: Pick<Worker, 'url'>): Promise<string> {
   return (await fetch(`${url}/metrics`)).text()
 }
 
-it('does not replace the values that the next task has stored', async () => {
-  const properties = { 'session.timeout.ms': '10000', 'plugin.path': fileOf('last-values') }
-  const frozen = await startProcess(properties)
+it.concurrent('does not replace the values that the next task has stored', async ({ expect }) => {
+  await using cluster = await startCluster({ topics: { values: {} } })
+  const frozen = await startProcess(cluster, { 'plugin.path': fileOf('last-values') })
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
   const config = { 'connector.class': 'last-values', topics: 'values', url }
   expect((await ask(frozen, 'PUT', '/connectors/last/config', config)).status).toBe(201)
@@ -62,9 +66,9 @@ it('does not replace the values that the next task has stored', async () => {
   ])
   await expect.poll(() => metricsOf(frozen)).toContain('records_total{connector="last",task="0"} 2')
   frozen.child.kill('SIGSTOP')
-  await using second = await startTestWorker(cluster, { connectors: [lastValues], properties })
+  await using second = quickenHeartbeats(await startTestWorker(cluster, { connectors: [lastValues] }))
   await cluster.send('values', [{ key: 'a', value: '3' }])
-  await expect.poll(() => seen, { interval: 500 }).toEqual(['1', '2', '3'])
+  await expect.poll(() => seen).toEqual(['1', '2', '3'])
   frozen.child.kill('SIGCONT')
   await expect.poll(() => metricsOf(frozen)).toContain('millrace_connect_tasks 0')
   await expect.poll(() => tasks.stopped).toBeGreaterThan(0)
@@ -76,9 +80,9 @@ it('does not replace the values that the next task has stored', async () => {
   expect(second.assignments.tasks).toHaveLength(1)
 })
 
-it('writes no older records after those of the next task', async () => {
-  const properties = { 'group.id': 'counting', 'session.timeout.ms': '10000', 'plugin.path': fileOf('counting') }
-  const frozen = await startProcess(properties)
+it.concurrent('writes no older records after those of the next task', async ({ expect }) => {
+  await using cluster = await startCluster({ topics: { values: {} } })
+  const frozen = await startProcess(cluster, { 'plugin.path': fileOf('counting') })
   expect((await ask(frozen, 'PUT', '/connectors/counting/config', { 'connector.class': 'counting' })).status).toBe(201)
   const writers = async (): Promise<readonly number[]> =>
     (await cluster.records('counted', { key: asText })).map(({ key }) => Number(key))
@@ -88,7 +92,7 @@ it('writes no older records after those of the next task', async () => {
   await cluster.records('counted', { count: (await writers()).length + 400, timeoutMs: 200_000 })
   frozen.child.kill('SIGUSR2')
   cluster.slow(1, 0)
-  await using second = await startTestWorker(cluster, { connectors: [counting], properties })
+  await using second = quickenHeartbeats(await startTestWorker(cluster, { connectors: [counting] }))
   await expect.poll(() => second.assignments.tasks.length).toBe(1)
   const before = (await writers()).length
   await expect.poll(async () => (await writers()).length, { interval: 500 }).toBeGreaterThan(before + 1_000)
@@ -103,4 +107,35 @@ it('writes no older records after those of the next task', async () => {
   // Only the next task began again, at the last offset.
   const returns = values.filter((value, at) => value <= (values[at - 1] ?? 0))
   expect(returns.length).toBeLessThanOrEqual(1)
+})
+
+it.concurrent('shows who runs a task after its former worker has stood still for a while', async ({ expect }) => {
+  await using cluster = await startCluster({ topics: { values: {} } })
+  const frozen = await startProcess(cluster)
+  const config = { 'connector.class': 'file-sink', topics: 'values', file: join(folder, 'out') }
+  expect((await ask(frozen, 'PUT', '/connectors/write/config', config)).status).toBe(201)
+  await expect.poll(() => statesOf(frozen, 'write')).toEqual(['RUNNING', 'RUNNING'])
+
+  await using second = quickenHeartbeats(await startTestWorker(cluster))
+  const workers = (): readonly (string | undefined)[] => [
+    second.statuses.connector('write')?.worker_id,
+    second.statuses.task('write', 0)?.worker_id,
+  ]
+  const { host } = new URL(second.url)
+  frozen.child.kill('SIGSTOP')
+  await expect.poll(workers).toEqual([host, host])
+  frozen.child.kill('SIGCONT')
+  // It notices that others have its tasks, ends its own, and joins the group again.
+  await expect
+    .poll(() => second.assignments.generation)
+    .toBeGreaterThan(second.statuses.task('write', 0)?.generation ?? 0)
+  await expect.poll(async () => (await fetch(`${frozen.url}/metrics`)).text()).toContain('millrace_connect_tasks 0')
+  await second.statuses.topic.readToEnd()
+  expect(workers()).toEqual([host, host])
+  // Not even for a moment, which the topic would tell.
+  const records = await cluster.records('connect-status', { key: asText, value: asText })
+  const own = records
+    .filter(({ key }) => key === 'status-task-write-0')
+    .map(({ value }) => (JSON.parse(value ?? '') as { readonly worker_id: string }).worker_id)
+  expect(own.slice(own.indexOf(host))).toEqual(own.slice(own.indexOf(host)).fill(host))
 })

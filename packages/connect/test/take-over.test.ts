@@ -2,9 +2,9 @@
 import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createTestCluster, text } from '@millrace/testing'
+import { text } from '@millrace/testing'
 import { expect, it } from 'vitest'
-import { ask, startTestWorker, statesOf } from './workers.ts'
+import { ask, startCluster, startTestWorker, statesOf } from './workers.ts'
 
 interface Recorded {
   readonly topics: Readonly<Record<string, readonly { readonly key: string | null; readonly value: string | null }[]>>
@@ -15,7 +15,7 @@ it('continues the connectors of Kafka Connect from their offsets', async () => {
   const recorded = readFileSync(new URL('golden/worker.json', import.meta.url), 'utf8').replaceAll('/folder', folder)
   const { topics } = JSON.parse(recorded) as Recorded
   const configs = { 'cleanup.policy': 'compact' }
-  await using cluster = await createTestCluster({
+  await using cluster = await startCluster({
     nodes: 1,
     topics: {
       lines: {},

@@ -1,9 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { createTestCluster, type TestCluster } from '@millrace/testing'
+import type { TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import type { SinkConnector } from '../src/connector.ts'
 import type { Worker } from '../src/worker/worker.ts'
-import { ask, startTestWorker, statesOf } from './workers.ts'
+import { quickenHeartbeats } from './heartbeats.ts'
+import { ask, startCluster, startTestWorker, statesOf } from './workers.ts'
 
 let cluster: TestCluster
 let leader: Worker
@@ -23,10 +24,10 @@ const counting: SinkConnector = {
 }
 
 beforeAll(async () => {
-  cluster = await createTestCluster({ nodes: 1, topics: { any: { partitions: 2 } } })
+  cluster = await startCluster({ nodes: 1, topics: { any: { partitions: 2 } } })
   const workers = [
-    await startTestWorker(cluster, { connectors: [counting] }),
-    await startTestWorker(cluster, { connectors: [counting] }),
+    quickenHeartbeats(await startTestWorker(cluster, { connectors: [counting] })),
+    quickenHeartbeats(await startTestWorker(cluster, { connectors: [counting] })),
   ]
   while (!workers.some(({ assignments }) => assignments.isLeader)) await sleep(50)
   leader = workers.find(({ assignments }) => assignments.isLeader) as Worker

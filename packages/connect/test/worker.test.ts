@@ -2,17 +2,17 @@ import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFil
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { createTestCluster, type TestCluster, text } from '@millrace/testing'
+import { type TestCluster, text } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { SinkConnector, SourceConnector, SourceTask } from '../src/connector.ts'
 import type { SinkRecord, SourceRecord } from '../src/record.ts'
 import type { Worker } from '../src/worker/worker.ts'
-import { ask, create, startTestWorker, statesOf } from './workers.ts'
+import { ask, create, startCluster, startTestWorker, statesOf } from './workers.ts'
 
 let cluster: TestCluster
 const folder = mkdtempSync(join(tmpdir(), 'connect-'))
 beforeAll(async () => {
-  cluster = await createTestCluster({ nodes: 1, topics: { 'c-lines': {}, 'd-json': {} } })
+  cluster = await startCluster({ nodes: 1, topics: { 'c-lines': {}, 'd-json': {} } })
 })
 afterAll(async () => {
   await cluster.close()

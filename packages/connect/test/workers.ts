@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
-import type { TestCluster } from '@millrace/testing'
+import { createTestCluster, type TestCluster, type TestClusterOptions } from '@millrace/testing'
 import { expect } from 'vitest'
 import type { Connector } from '../src/connector.ts'
 import { readWorkerConfig } from '../src/settings/worker-config.ts'
@@ -11,6 +11,12 @@ import { LOG } from './logs.ts'
 export interface TestWorkerOptions {
   readonly connectors?: readonly Connector[]
   readonly properties?: Readonly<Record<string, string>>
+}
+
+/** A test cluster whose internal topics have few partitions: fifty of each would take half of the processor time of a test. */
+export function startCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
+  const few = { 'offsets.topic.num.partitions': 3, 'transaction.state.log.num.partitions': 3 }
+  return createTestCluster({ ...options, properties: { ...few, ...options.properties } })
 }
 
 /** The settings of a worker for tests, on a free port. Each group has topics of its own. */
