@@ -165,8 +165,9 @@ describe('the memory for decisions has a limit', () => {
 
   test('however many names a client asks about', () => {
     const authorizer = create()
-    for (let at = 0; at < 100_000; at++)
-      expect(authorizer.isAllowed(ANN, READ, at % 2 === 0 ? TOPIC : GROUP, `a${at}`)).toBe(at % 2 === 0)
+    const isWrong = (at: number): boolean =>
+      authorizer.isAllowed(ANN, READ, at % 2 === 0 ? TOPIC : GROUP, `a${at}`) !== (at % 2 === 0)
+    expect([...Array(100_000).keys()].filter(isWrong)).toEqual([])
     expect(authorizer.keptBytes).toBeLessThan(5 * MIB)
   })
 
@@ -182,8 +183,8 @@ describe('the memory for decisions has a limit', () => {
   test('and all callers together have one, however many connect', () => {
     const authorizer = create()
     const callers = Array.from({ length: 100 }, (_, at) => caller(`user-${at}`))
-    for (const one of callers)
-      for (let at = 0; at < 5_000; at++) authorizer.isAllowed(one, READ, TOPIC, `a${'b'.repeat(200)}${at}`)
+    const names = Array.from({ length: 5_000 }, (_, at) => `a${'b'.repeat(200)}${at}`)
+    for (const one of callers) for (const name of names) authorizer.isAllowed(one, READ, TOPIC, name)
     expect(authorizer.keptBytes).toBeLessThanOrEqual(32 * MIB)
     for (const one of callers) expect(authorizer.isAllowed(one, READ, TOPIC, 'a')).toBe(true)
   })

@@ -12,7 +12,8 @@ function framed(...bodies: readonly Uint8Array[]): Buffer {
 }
 
 function bodyOf(length: number, seed = 1): Buffer {
-  return Buffer.from(Array.from({ length }, (_, at) => (at * 31 + seed) & 0xff))
+  const period = Uint8Array.from({ length: 256 }, (_, at) => at * 31 + seed)
+  return Buffer.alloc(length, period)
 }
 
 function all(frames: FrameAssembler): Buffer[] {

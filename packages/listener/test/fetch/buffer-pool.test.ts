@@ -21,7 +21,8 @@ describe('the buffer pool', () => {
     buffers.giveBack(one)
     buffers.giveBack(other)
     expect(buffers.allocatedBytes).toBe(2 * BUFFER_BYTES)
-    expect([buffers.borrow(), buffers.borrow()]).toEqual([other, one])
+    expect(buffers.borrow()).toBe(other)
+    expect(buffers.borrow()).toBe(one)
   })
 
   test('accepts a returned buffer once', () => {
@@ -30,9 +31,10 @@ describe('the buffer pool', () => {
     buffers.giveBack(one)
     buffers.giveBack(one)
     buffers.giveBack(new Uint8Array(BUFFER_BYTES))
-    expect(returned).toEqual([one])
+    expect(returned).toHaveLength(1)
+    expect(returned[0]).toBe(one)
     expect(buffers.borrow()).toBe(one)
-    expect(buffers.borrow()).not.toBe(one)
+    expect(buffers.borrow() === one).toBe(false)
   })
 
   test('leaves a buffer to a borrower that keeps it for seconds, and replaces it', () => {
@@ -44,11 +46,12 @@ describe('the buffer pool', () => {
     buffers.trim()
     expect(buffers.available).toBe(1)
     const another = buffers.borrow()
-    expect([slow, quick]).not.toContain(another)
+    expect(another === slow || another === quick).toBe(false)
     buffers.giveBack(slow)
     expect(returned).toEqual([])
     buffers.giveBack(quick)
-    expect(returned).toEqual([quick])
+    expect(returned).toHaveLength(1)
+    expect(returned[0]).toBe(quick)
     expect(buffers.allocatedBytes).toBe(2 * BUFFER_BYTES)
   })
 
