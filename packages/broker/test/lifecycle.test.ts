@@ -331,7 +331,9 @@ describe('ISR changes', () => {
     cluster.controller.onAlter = () => 'ignore'
     cluster.broker(2).kill()
     // A follower that is down leaves an ISR only if records were written since.
-    for (let at = 0; at < 50; at++) expect((await cluster.broker(1).produce('t', ['a'], 1, at)).error).toBe(NONE)
+    // All in one turn, so that the partitions begin to lag together also on a busy machine.
+    const produces = Array.from({ length: 50 }, (_, at) => cluster.broker(1).produce('t', ['a'], 1, at))
+    for (const { error } of await Promise.all(produces)) expect(error).toBe(NONE)
     const sizes = (): readonly number[] =>
       cluster.controller.received.flatMap((frame) => (frame.kind === 'alterPartitions' ? [frame.items.length] : []))
     await eventually(() => expect(sizes().reduce((sum, size) => sum + size, 0)).toBe(50))

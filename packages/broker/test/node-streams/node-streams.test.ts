@@ -1,5 +1,6 @@
+import { randomBytes } from 'node:crypto'
 import type { ByteHandler, ByteStream, Listener } from '@millrace/base'
-import { DirectNetwork, memoryWorld, SeededRandom } from '@millrace/host'
+import { DirectNetwork, memoryWorld } from '@millrace/host'
 import { Hello } from '@millrace/rpc'
 import { expect, test } from 'vitest'
 import { helloOf } from '../../../rpc/test/hello-of.ts'
@@ -79,16 +80,10 @@ async function turns(count: number): Promise<void> {
   for (let at = 0; at < count; at++) await new Promise((resolve) => setImmediate(resolve))
 }
 
-function randomBytes(length: number, seed: string): Uint8Array {
-  const bytes = new Uint8Array(length)
-  new SeededRandom(seed).fill(bytes)
-  return bytes
-}
-
 test('bytes arrive whole and in order, also if a request is larger than any frame', async () => {
   const { opener, accepted } = await pair()
-  const request = randomBytes(20 * 1024 * 1024 + 7, 'request')
-  const answer = randomBytes(5 * 1024 * 1024, 'answer')
+  const request = randomBytes(20 * 1024 * 1024 + 7)
+  const answer = randomBytes(5 * 1024 * 1024)
   let written = 0
   expect(
     opener.stream?.write([request.subarray(0, 3), new Uint8Array(0), request.subarray(3)], () => void written++),
@@ -108,7 +103,7 @@ test('a side that does not read keeps the other from sending more than the windo
   await opener.until(() => opener.events.length > 0)
   accepted.stream?.pause()
   let written = 0
-  const part = randomBytes(WINDOW_BYTES / 2, 'part')
+  const part = randomBytes(WINDOW_BYTES / 2)
   for (let count = 0; count < 4; count++) opener.stream?.write([part], () => void written++)
   await turns(5)
   expect([accepted.length, written]).toStrictEqual([0, 2])
