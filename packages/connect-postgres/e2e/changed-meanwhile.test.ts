@@ -3,13 +3,27 @@ import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { encodeValue, isUnavailable } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { changeOf, idsOf } from '../../change-events/test/records.ts'
 import { commitUntil, connectTo, createDatabase, startServer } from './databases.ts'
 
+const ROWS = 4_000
 /** Its rows are more than what the connector reads at once, so the snapshot has not begun with the next tables. */
 const LARGE = `CREATE TABLE a (id integer PRIMARY KEY, note text);
-  INSERT INTO a SELECT n, repeat('x', 1000) FROM generate_series(1, 20000) AS n`
+  INSERT INTO a SELECT n, repeat('x', 1000) FROM generate_series(1, ${ROWS}) AS n`
+
+/** How long the connector waits for the answer to a query. */
+const ANSWER_MS = 30_000
+
+/** Lets the next timer with this delay fire after a moment. */
+function shortenNextTimer(delayMs: number): Disposable {
+  const real = setTimeout
+  const spy = vi.spyOn(globalThis, 'setTimeout').mockImplementation((callback, ms, ...args) => {
+    if (ms === delayMs) spy.mockRestore()
+    return real(callback, ms === delayMs ? 100 : ms, ...args)
+  })
+  return spy
+}
 
 let server: TestServer
 beforeAll(async () => {
@@ -32,7 +46,7 @@ describe.skipIf(!HAS_SERVERS)('a snapshot', () => {
     await using run = await database.read()
     await run.take(1)
     await database.sql.query(statement)
-    await run.take(19_999)
+    await run.take(ROWS - 1)
     expect(idsOf(await run.take(ids.length))).toEqual(ids)
   })
 
@@ -40,9 +54,9 @@ describe.skipIf(!HAS_SERVERS)('a snapshot', () => {
     const next = LARGE.replaceAll(/\ba\b/g, 'b')
     await using database = await createDatabase(server, `CREATE TABLE "A" (id integer PRIMARY KEY); ${LARGE}; ${next}`)
     await using run = await database.read()
-    await run.take(20_001)
+    await run.take(ROWS + 1)
     await database.sql.query("SET lock_timeout = '10s'; ALTER TABLE a ADD more text")
-    expect(await run.take(19_999)).toHaveLength(19_999)
+    expect(await run.take(ROWS - 1)).toHaveLength(ROWS - 1)
   })
 })
 
@@ -115,8 +129,11 @@ it.skipIf(!HAS_SERVERS)(
     const port = String((proxy.address() as AddressInfo).port)
     const run = await database.read({ 'database.port': port, 'snapshot.mode': 'no_data' })
     await expect.poll(() => run.told.statuses.at(-1)).toMatch(/^reading changes/)
+    await database.sql.query('INSERT INTO t VALUES (0)')
+    expect(idsOf(await run.take(1))).toEqual([0])
     // Nobody answers on these connections any more. New ones work.
     for (const socket of open) socket.unpipe().pause()
+    using _ = shortenNextTimer(ANSWER_MS)
     await database.sql.query(
       "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = current_database() AND application_name LIKE 'millrace%'",
     )

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { runSource, type SourceRun, type SourceRunOptions } from '@millrace/connect'
 import { startServer, type TestServer } from '@millrace/test-servers'
 import { Client } from 'pg'
+import { onTestFinished } from 'vitest'
 import { postgres } from '../src/connector.ts'
 
 /** A database of its own for a test, on a server that tests share. */
@@ -75,18 +76,25 @@ async function dropSlots(admin: Client, database: string): Promise<void> {
     if (rows.length === 0) return
     for (const { name, active } of rows)
       if (!active) await admin.query('SELECT pg_drop_replication_slot($1)', [name]).catch(() => undefined)
-    await sleep(50)
+    await sleep(10)
   }
 }
 
 /** Takes what comes until a condition is true, and commits it. */
 export async function commitUntil(run: SourceRun, isTrue: () => Promise<boolean> | boolean): Promise<void> {
   while (!(await isTrue())) {
-    await run.take(1, 200).catch((error: Error) => {
+    await run.take(1, 50).catch((error: Error) => {
       if (!error.message.startsWith('only 0')) throw error
     })
     await run.commit()
   }
+}
+
+/** Moves `Date.now` forward for the rest of the test, which ends the connector's pauses between its searches. */
+export function skipAhead(ms: number): void {
+  const { now } = Date
+  Date.now = () => now() + ms
+  onTestFinished(() => void (Date.now = now))
 }
 
 export { startServer }

@@ -1,12 +1,16 @@
 // Where the connector goes on: after a restart, with slots that others hold, that are lost or new, and beside long transactions.
-import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
+import type { Client } from 'pg'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { changeOf, idsOf } from '../../change-events/test/records.ts'
-import { commitUntil, connectTo, createDatabase, startServer } from './databases.ts'
+import { commitUntil, connectTo, createDatabase, skipAhead, startServer } from './databases.ts'
 
 const TABLE = 'CREATE TABLE items (id integer PRIMARY KEY, note text)'
+
+/** Runs a shell command in the data directory of the server, which may be in a container. */
+async function runOnServer(sql: Client, command: string): Promise<void> {
+  await sql.query(`COPY (SELECT 1 WHERE false) TO PROGRAM '${command}'`)
+}
 
 let server: TestServer
 beforeAll(async () => {
@@ -204,12 +208,12 @@ it.skipIf(!HAS_SERVERS)('the connector tells when the server has become silent',
   await using run = await database.read({ 'snapshot.mode': 'no_data', 'status.update.interval.ms': '100' })
   await commitUntil(run, () => run.told.statuses[0]?.startsWith('reading changes') === true)
   const { rows } = await sql.query<{ pid: number }>('SELECT active_pid AS pid FROM pg_replication_slots')
-  const pid = rows[0]?.pid ?? 0
-  process.kill(pid, 'SIGSTOP')
+  const pid = rows[0]?.pid
+  await runOnServer(sql, `kill -s STOP ${pid}`)
   try {
     await expect.poll(() => run.told.statuses[0]).toContain('no message from PostgreSQL for')
   } finally {
-    process.kill(pid, 'SIGCONT')
+    await runOnServer(sql, `kill -s CONT ${pid}`)
   }
   await sql.query('INSERT INTO items VALUES (4)')
   expect(idsOf(await run.take(1))).toEqual([4])
@@ -220,7 +224,7 @@ it.skipIf(!HAS_SERVERS)(
   async () => {
     await using large = await createDatabase(
       server,
-      `${TABLE}; INSERT INTO items SELECT n, repeat('x', 2000) FROM generate_series(1, 20000) AS n`,
+      `${TABLE}; INSERT INTO items SELECT n, repeat('x', 2000) FROM generate_series(1, 6000) AS n`,
     )
     const { sql } = large
     await sql.query("ALTER SYSTEM SET max_slot_wal_keep_size = '64MB'")
@@ -236,10 +240,15 @@ it.skipIf(!HAS_SERVERS)(
       }
     }
     await fill(3)
-    await expect.poll(async () => (await run.take(100), warnings.length)).toBeGreaterThan(0)
+    while (warnings.length === 0) {
+      // The connector looks at its slot every two seconds, and only while its rows are taken.
+      skipAhead(2_000)
+      await run.take(100)
+    }
     expect(warnings[0]).toContain('max_slot_wal_keep_size')
     await fill(6)
     await sql.query('CHECKPOINT')
+    skipAhead(2_000)
     const takeAll = async (): Promise<void> => {
       for (;;) await run.take(1000)
     }
@@ -271,9 +280,8 @@ it.skipIf(!HAS_SERVERS)(
     await first.take(1)
     await first.commit()
     await first.stop()
-    const { rows } = await database.sql.query<{ data_directory: string }>('SHOW data_directory')
+    await runOnServer(database.sql, ': >standby.signal')
     await own.kill()
-    writeFileSync(join(rows[0]?.data_directory ?? '', 'standby.signal'), '')
     await own.start()
     const sql = await connectTo(own, properties['database.dbname'])
     await sql.query('SELECT pg_promote()')

@@ -1,13 +1,13 @@
 // What the connector publishes: the tables that it reads, also later ones, so that programs can do what they did before.
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { SourceRecord } from '@millrace/connect'
+import type { SourceRecord, SourceRun } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { PostgresConfig } from '../src/config.ts'
 import { OwnPublications, type Placement } from '../src/publications/own-publications.ts'
 import { asLostConnection, LostConnection } from '../src/server/errors.ts'
 import { changeOf, idsOf } from '../../change-events/test/records.ts'
-import { commitUntil, connectTo, createDatabase, startServer } from './databases.ts'
+import { commitUntil, connectTo, createDatabase, skipAhead, startServer } from './databases.ts'
 
 let server: TestServer
 beforeAll(async () => {
@@ -71,17 +71,24 @@ it.skipIf(!HAS_SERVERS)('the status says which tables of the lists are not there
   await other.stop().catch(() => undefined)
   await sql.query('CREATE SCHEMA pubic; CREATE TABLE "order" (id integer PRIMARY KEY)')
   await sql.query('CREATE TABLE pubic.t (id integer PRIMARY KEY)')
+  skipAhead(60_000)
   await expect.poll(last).toMatch(/table.include.list .*nothing: orders \(/)
 })
 
 describe.skipIf(!HAS_SERVERS)('a table that is created later', () => {
+  /** The connector's pause after it has found a table locked. */
+  const LOCKED_MS = 5_000
+  const isWaiting = ({ told }: SourceRun): boolean =>
+    told.statuses.at(-1)?.endsWith('that write into public.later') === true
+
   it('comes with its first rows, and then with its changes', async () => {
     await using database = await createDatabase(server, 'CREATE TABLE orders (id integer PRIMARY KEY)')
     const { sql, read } = database
     await using run = await read({ 'snapshot.mode': 'no_data' })
     await expect.poll(isReading(run)).toBe(true)
-    await sql.query('CREATE TABLE later (id integer PRIMARY KEY, note text); INSERT INTO later VALUES (1), (2), (3)')
-    await sql.query("UPDATE later SET note = 'x' WHERE id = 2; DELETE FROM later WHERE id = 3")
+    // One transaction, so that the connector cannot find the table between the statements.
+    await sql.query(`CREATE TABLE later (id integer PRIMARY KEY, note text); INSERT INTO later VALUES (1), (2), (3);
+      UPDATE later SET note = 'x' WHERE id = 2; DELETE FROM later WHERE id = 3`)
     expect((await run.take(2)).map(changeOf)).toEqual([
       ['r', { id: 1, note: null }],
       ['r', { id: 2, note: 'x' }],
@@ -172,14 +179,15 @@ describe.skipIf(!HAS_SERVERS)('a table that is created later', () => {
     await using run = await read()
     await commitUntil(run, isReading(run))
     const program = await connectTo(server, properties['database.dbname'])
-    await sql.query('CREATE TABLE later (id integer PRIMARY KEY)')
-    await program.query('BEGIN; INSERT INTO later VALUES (1)')
+    await program.query(
+      'BEGIN; CREATE TABLE later (id integer PRIMARY KEY); COMMIT; BEGIN; INSERT INTO later VALUES (1)',
+    )
     await sql.query('INSERT INTO orders VALUES (5)')
     expect(idsOf(await run.take(1))).toEqual([5])
-    const isWaiting = (): boolean => run.told.statuses.at(-1)?.endsWith('that write into public.later') === true
-    await commitUntil(run, isWaiting)
+    await commitUntil(run, () => isWaiting(run))
     await program.query('COMMIT')
     await program.end()
+    skipAhead(LOCKED_MS)
     expect(idsOf(await run.take(1))).toEqual([1])
   })
 
@@ -201,6 +209,7 @@ describe.skipIf(!HAS_SERVERS)('a table that is created later', () => {
         await Promise.race([next, sleep(300)])
         await programs[(at + 1) % 2]?.query('COMMIT')
         await next
+        if (isWaiting(run)) skipAhead(LOCKED_MS)
       }
     })()
     const rows = await run.take(1, 60_000).finally(() => done.abort())
