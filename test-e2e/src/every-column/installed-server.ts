@@ -1,19 +1,23 @@
-// Databases in versions that the programs of `TEST_SERVERS` do not have. micromamba installs them from conda-forge, once for each machine.
+// Databases in versions that `@millrace/test-servers` does not have. micromamba installs them from conda-forge, once for each machine.
 import { type ChildProcess, execFile, execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { chmodSync, closeSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
-import { homedir, tmpdir, userInfo } from 'node:os'
+import { tmpdir, userInfo } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import type { TestServer } from '@millrace/test-servers'
+import { TEST_CACHE, type TestServer } from '@millrace/test-servers'
 import { freePorts } from '@millrace/testing'
 
 export type InstalledName = 'postgresql=18' | 'mysql-server=8'
 
 /** False on machines that cannot install them. Tests that need them are skipped there. */
 export const CAN_INSTALL = spawnSync('micromamba', ['--version']).status === 0
+if (!CAN_INSTALL)
+  process.stdout.write(
+    'Skipping tests that need PostgreSQL 18 or MySQL 8.4. To get them, put micromamba on the PATH.\n',
+  )
 
 const run = promisify(execFile)
 const START_MS = 120_000
@@ -21,9 +25,8 @@ const LOGIN = { HOST: '127.0.0.1', USER: 'test', PASSWORD: 'test', DATABASE: 'te
 
 /** Installs the server if it is missing. Two tests at once share one installation. */
 async function installed(name: InstalledName): Promise<string> {
-  const cache = join(process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache'), 'test-servers')
-  mkdirSync(cache, { recursive: true })
-  const folder = join(cache, `conda-${name.replace('=', '-')}`)
+  mkdirSync(TEST_CACHE, { recursive: true })
+  const folder = join(TEST_CACHE, `conda-${name.replace('=', '-')}`)
   const install = `[ -e "$0/.complete" ] || { rm -rf "$0" && micromamba create -y -q -p "$0" -c conda-forge "$1" && touch "$0/.complete"; }`
   await run('flock', [`${folder}.lock`, 'sh', '-c', install, folder, name])
   return folder
@@ -54,13 +57,19 @@ async function preparePostgres({ home, folder, port }: Place): Promise<readonly 
     '--encoding=UTF8',
     '--locale=C.UTF-8',
   ]
-  const [program = '', ...args] = withoutRoot([join(home, 'bin/initdb'), `--pgdata=${data}`, ...login])
+  const [program = '', ...args] = withoutRoot([join(home, 'bin/initdb'), `--pgdata=${data}`, '--no-sync', ...login])
   await run(program, args)
   const postgres = join(home, 'bin/postgres')
   const [alone = '', ...options] = withoutRoot([postgres, '--single', '-D', data, 'postgres'])
   execFileSync(alone, options, { input: 'CREATE DATABASE test\n', stdio: ['pipe', 'ignore', 'pipe'] })
   const server = [postgres, '-D', data, '-p', String(port)]
-  const settings = ['listen_addresses=127.0.0.1', 'unix_socket_directories=', 'wal_level=logical', 'jit=off']
+  const settings = [
+    'listen_addresses=127.0.0.1',
+    'unix_socket_directories=',
+    'wal_level=logical',
+    'jit=off',
+    'fsync=off',
+  ]
   return withoutRoot([...server, ...settings.flatMap((one) => ['-c', one])])
 }
 

@@ -2,14 +2,17 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createTestCluster, type TestCluster } from '@millrace/testing'
+import type { TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { type ColumnKind, nameOf } from '../../src/every-column/column-kind.ts'
 import type { Row } from '../../src/databases/connection.ts'
+import { startSmallCluster } from '../../src/databases/small-cluster.ts'
 import { type Server, SERVERS } from '../../src/every-column/servers.ts'
 import { KillableWorker } from '../../src/cluster/killable-worker.ts'
 
 const SESSION_MS = 30_000
+/** Each look takes requests to the worker and a new consumer or a query. */
+const SELDOM = { interval: 200 }
 const JSON_WITH_SCHEMAS = {
   'key.converter': 'JsonConverter',
   'key.converter.schemas.enable': 'true',
@@ -26,7 +29,7 @@ let cluster: TestCluster
 let worker: KillableWorker
 const folder = mkdtempSync(join(tmpdir(), 'every-column-'))
 beforeAll(async () => {
-  cluster = await createTestCluster({ nodes: 1 })
+  cluster = await startSmallCluster()
   worker = await KillableWorker.create(folder)
   await worker.configure({ bootstrap: cluster.bootstrap, isExact: false, sessionMs: SESSION_MS })
 })
@@ -64,7 +67,7 @@ async function changesFrom(name: string, topic: string, count: number): Promise<
       const status = await worker.ask('GET', `/connectors/${name}/status`)
       const trace = /"trace":"[^"]{0,500}/.exec(JSON.stringify(status))?.[0]
       return trace ?? (await changesIn(topic).catch(() => [])).length
-    })
+    }, SELDOM)
     .toBe(count)
   return changesIn(topic)
 }
@@ -137,7 +140,7 @@ describe.each(SERVERS)('$name', ({ name, isThere, start }) => {
             const status = JSON.stringify(await worker.ask('GET', `/connectors/${prefix}-${table}/status`))
             const rows = await server.ask(`SELECT id FROM ${table}`).catch(() => [])
             return /"trace":"[^"]{0,500}/.exec(status)?.[0] ?? rows.length
-          })
+          }, SELDOM)
           .toBe(6)
         expect([table, await differences(server, table)]).toEqual([table, []])
       }

@@ -2,13 +2,16 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createTestCluster } from '@millrace/testing'
 import { Client } from 'pg'
 import { expect, it } from 'vitest'
+import { startSmallCluster } from '../../src/databases/small-cluster.ts'
 import { CAN_INSTALL, startInstalled } from '../../src/every-column/installed-server.ts'
 import { KillableWorker } from '../../src/cluster/killable-worker.ts'
 
 const SESSION_MS = 30_000
+/** The connector uses its slot every two or three seconds. */
+const IDLE_LIMIT = '5s'
+const WAITING = "SELECT pid FROM pg_locks WHERE locktype = 'advisory' AND NOT granted"
 
 it.skipIf(!CAN_INSTALL)('a snapshot takes longer than PostgreSQL 18 allows programs and idle slots', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'long-snapshots-'))
@@ -27,10 +30,12 @@ it.skipIf(!CAN_INSTALL)('a snapshot takes longer than PostgreSQL 18 allows progr
   await sql.query('CREATE TABLE orders (id integer PRIMARY KEY)')
   await sql.query('INSERT INTO orders SELECT generate_series(1, 5)')
   await sql.query(`ALTER DATABASE ${database} SET transaction_timeout = '1s'`)
-  await sql.query("ALTER SYSTEM SET idle_replication_slot_timeout = '5s'")
+  await sql.query(`ALTER SYSTEM SET idle_replication_slot_timeout = '${IDLE_LIMIT}'`)
   await sql.query('SELECT pg_reload_conf()')
+  // The snapshot lasts until the test gives up this lock.
+  await sql.query('SELECT pg_advisory_lock(1)')
 
-  const cluster = stack.use(await createTestCluster({ nodes: 1 }))
+  const cluster = stack.use(await startSmallCluster())
   const worker = await KillableWorker.create(folder)
   stack.defer(() => worker.process.kill('SIGTERM'))
   await worker.configure({ bootstrap: cluster.bootstrap, isExact: false, sessionMs: SESSION_MS })
@@ -43,11 +48,22 @@ it.skipIf(!CAN_INSTALL)('a snapshot takes longer than PostgreSQL 18 allows progr
     'database.dbname': database,
     'topic.prefix': 'long',
     'snapshot.select.statement.overrides': 'public.orders',
-    'snapshot.select.statement.overrides.public.orders': 'SELECT * FROM orders WHERE pg_sleep(3) IS NOT NULL',
+    'snapshot.select.statement.overrides.public.orders':
+      'SELECT * FROM orders WHERE pg_advisory_lock_shared(1) IS NOT NULL',
   })
+  const waiting = async (): Promise<readonly unknown[]> => (await sql.query<object>(WAITING)).rows
+  await expect.poll(waiting).toHaveLength(1)
+  const snapshot = await waiting()
+  const { rows: limits } = await sql.query<{ end: Date }>(`SELECT now() + interval '${IDLE_LIMIT}' AS end`)
+  const usedLater = async (): Promise<unknown> =>
+    (await sql.query('SELECT FROM pg_replication_slots WHERE inactive_since > $1', [limits[0]?.end])).rowCount
+  await expect.poll(usedLater).toBe(1)
+  // It is then that PostgreSQL gives up slots.
+  await sql.query('CHECKPOINT')
+  expect(await waiting()).toEqual(snapshot)
+  await sql.query('SELECT pg_advisory_unlock(1)')
+
   const changes = async (): Promise<readonly string[]> => {
-    // It is then that PostgreSQL gives up slots.
-    await sql.query('CHECKPOINT')
     const found: string[] = []
     const assign = [{ topic: 'long.public.orders' }]
     for await (const { value } of cluster.client.consumer({ assign, until: 'end' })) {
@@ -57,7 +73,7 @@ it.skipIf(!CAN_INSTALL)('a snapshot takes longer than PostgreSQL 18 allows progr
     return found
   }
   const rows = ['r 1', 'r 2', 'r 3', 'r 4', 'r 5']
-  await expect.poll(() => changes().catch(() => []), { interval: 500 }).toEqual(rows)
+  await expect.poll(() => changes().catch(() => []), { interval: 200 }).toEqual(rows)
   await sql.query('INSERT INTO orders VALUES (6)')
   await expect.poll(changes).toEqual([...rows, 'c 6'])
 })
