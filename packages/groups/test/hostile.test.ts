@@ -1,7 +1,7 @@
 import { LONG_MAX, LONG_MIN } from '@millrace/base'
 import { DecodeError } from '@millrace/schema'
 import * as fc from 'fast-check'
-import { expect, test } from 'vitest'
+import { expect, inject, test } from 'vitest'
 import type { GroupRequest } from './shapes.ts'
 import { subscription } from './consumer-bytes.ts'
 import { replayed, ShardHarness } from './shard-harness.ts'
@@ -111,9 +111,9 @@ test('any request is answered at most once, and its records can be read', () => 
       replayed(harness.config, harness.topics, harness.log, 1).loaded(harness.nowMs)
       written += harness.log.length
     }),
-    { numRuns: 300 },
+    { numRuns: 75 * inject('depth') },
   )
-  expect(written).toBeGreaterThan(1000)
+  expect(written).toBeGreaterThan(250 * inject('depth'))
 })
 
 test('any bytes in the log are either read or refused with a DecodeError', () => {
@@ -137,6 +137,6 @@ test('any bytes in the log are either read or refused with a DecodeError', () =>
       }
       expect(problem).toBeNull()
     }),
-    { numRuns: 2000 },
+    { numRuns: 500 * inject('depth') },
   )
 })

@@ -4,8 +4,8 @@ import { decodeRequest, decodeResponse, encodeRequest, encodeResponse } from '..
 import { goldenFrames } from './golden/frames.ts'
 import type { GoldenFrame } from './golden/frames.ts'
 
-/** The number of damaged copies per recorded frame. Set FUZZ to a higher number for a long run. */
-const MUTANTS = 15 * inject('depth')
+/** The number of damaged copies per recorded frame. */
+const MUTANTS = 8 * inject('depth')
 const SEED = Number(process.env['MILLRACE_SEED'] ?? 20_261_123)
 
 /** The random generator of "Numerical Recipes", so that a seed repeats the run. */

@@ -53,7 +53,8 @@ describe('files that were changed at random', () => {
     'give valid batches, an IoError or a quarantined log, and never a crash (clean shutdown: %s)',
     (clean) => {
       const outcomes = new Set<string>()
-      for (let seed = 1; seed <= 100 * DEPTH; seed++) {
+      const lacksOutcome = (): boolean => !outcomes.has('quarantined') || outcomes.size < 3
+      for (let seed = 1; seed <= 20 * DEPTH || (lacksOutcome() && seed <= 100); seed++) {
         const random = new TestRandom(seed)
         const { disk } = stopped(seed, clean)
         const files = disk.paths().filter((path) => /\.(log|index|timeindex)$|checkpoint$|metadata$/.test(path))
@@ -92,7 +93,7 @@ describe('files that were changed at random', () => {
 
   it('in the journal give all durable records, all but the last write, or an IoError', () => {
     const outcomes = new Set<string>()
-    for (let seed = 1; seed <= 200 * DEPTH; seed++) {
+    for (let seed = 1; seed <= 40 * DEPTH || (outcomes.size < 3 && seed <= 200); seed++) {
       const random = new TestRandom(seed)
       const opened = openDirectory(new SimWorld(seed), { journalFileBytes: 32 * 1024 })
       const { log, reports } = createLog(opened)

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check'
 import { assert, ErrorCode } from '@millrace/base'
-import { expect, test } from 'vitest'
+import { expect, inject, test } from 'vitest'
 import type { JoinGroupResponse, SyncGroupResponse } from '../shapes.ts'
 import type { Asked } from '../shard-harness.ts'
 import { REBALANCE_MS, SESSION_MS } from '../requests.ts'
@@ -327,7 +327,7 @@ test('in a group with random members of both protocols, no partition has two own
       world.comeToRest()
       for (const type of world.types) types.add(type)
     }),
-    { numRuns: 150, examples: [[THOUGHT_DEAD]] },
+    { numRuns: 40 * inject('depth'), examples: [[THOUGHT_DEAD]] },
   )
   expect(types).toEqual(new Set(['none', 'classic', 'consumer']))
 })

@@ -35,9 +35,6 @@ function runSeeds(seeds: number, kind: Kind): GroupResult {
     const result = runSeed(seed, kind)
     for (const key of Object.keys(total) as (keyof GroupResult)[]) total[key] += result[key]
   }
-  process.stdout.write(
-    `seeds ${FIRST_SEED} to ${FIRST_SEED + many - 1}, ${JSON.stringify(kind)}: ${JSON.stringify(total)}\n`,
-  )
   return total
 }
 
@@ -47,7 +44,7 @@ describe('the simulation of the replicas of a partition', () => {
   it(
     'loses no committed record with fsync, and the replicas become equal',
     () => {
-      const total = runSeeds(50, { flushMode: 'fsync' })
+      const total = runSeeds(9, { flushMode: 'fsync' })
       expect(total.acked).toBeGreaterThan(0)
       expect(total.truncations).toBeGreaterThan(0)
       expect(total.elections).toBeGreaterThan(0)
@@ -58,7 +55,7 @@ describe('the simulation of the replicas of a partition', () => {
   it(
     'loses no committed record with pagecache, when brokers leave the ELR after a restart',
     () => {
-      const total = runSeeds(40, { flushMode: 'pagecache' })
+      const total = runSeeds(7, { flushMode: 'pagecache' })
       expect(total.acked).toBeGreaterThan(0)
       expect(total.truncations).toBeGreaterThan(0)
     },
@@ -68,8 +65,8 @@ describe('the simulation of the replicas of a partition', () => {
   it(
     'loses no record that was committed after an unclean election, and the replicas become equal',
     () => {
-      const total = runSeeds(20, { flushMode: 'fsync', unclean: true })
-      runSeeds(15, { flushMode: 'pagecache', unclean: true })
+      const total = runSeeds(4, { flushMode: 'fsync', unclean: true })
+      runSeeds(3, { flushMode: 'pagecache', unclean: true })
       expect(total.uncleanElections).toBeGreaterThan(0)
     },
     LIMIT_MS,

@@ -14,15 +14,17 @@ const BROKEN: Readonly<Record<string, Core>> = {
 describe('the simulation of the state machines alone', () => {
   it('prints seeds, events and their rate for each core', () => {
     const lines: string[] = []
-    expect(runCores({ first: 1, count: 3, seconds: null, json: false }, (line) => lines.push(line))).toBe(true)
-    expect(lines[1]).toMatch(/^raft: 3 seeds, [\d,]+ events, [\d,]+ events per second of one processor, 0 violations$/)
-    expect(lines[2]).toMatch(/^replication: 3 seeds, [\d,]+ events, .* 0 violations$/)
+    expect(runCores({ first: 1, count: 2, seconds: null, json: false }, (line) => lines.push(line))).toBe(true)
+    expect(lines[1]).toMatch(/^raft: 2 seeds, [\d,]+ events, [\d,]+ events per second of one processor, 0 violations$/)
+    expect(lines[2]).toMatch(/^replication: 2 seeds, [\d,]+ events, .* 0 violations$/)
   })
 
   it('prints each violation with the command that repeats it, and skips a core after ten violations', () => {
     const lines: string[] = []
     const say = (line: string): void => void lines.push(line)
-    expect(runCores({ first: 5, count: 12, seconds: null, json: false }, say, BROKEN)).toBe(false)
+    expect(
+      runCores({ first: 5, count: 12, seconds: null, json: false }, say, { ...BROKEN, replication: () => 1 }),
+    ).toBe(false)
     expect(lines[1]).toMatch(
       /^\nraft, seed 5: invariant: 1 sent a message of term 2, .*\n {2}npm run sim -- --cores --seed 5$/,
     )

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { runInWorker, runJobs } from '../../src/run/jobs.ts'
 import { seedsOf } from '../../src/run/many.ts'
 import { addReport, newSummary, printSummary, type RunReport } from '../../src/run/report.ts'
@@ -54,12 +54,16 @@ describe('many runs', () => {
   })
 
   it('that hang or kill their process count as failures, and the other seeds still run', async () => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+    onTestFinished(() => void vi.useRealTimers())
     const seeds = [1, 2, 3, 4]
+    const next = (): number | null => {
+      if (seeds[0] === 2) setImmediate(() => vi.advanceTimersByTime(10_000))
+      return seeds.shift() ?? null
+    }
     const done: RunReport[] = []
-    await runInWorker(
-      { script: new URL('unruly-worker.ts', import.meta.url), hangMs: 10_000 },
-      () => seeds.shift() ?? null,
-      (each) => done.push(each),
+    await runInWorker({ script: new URL('unruly-worker.ts', import.meta.url), hangMs: 10_000 }, next, (each) =>
+      done.push(each),
     )
     expect(done.map(({ seed, violation }) => [seed, violation?.detail])).toEqual([
       [1, undefined],

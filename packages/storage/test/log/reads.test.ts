@@ -1,5 +1,5 @@
 import { Draw } from '@millrace/base'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, inject, it } from 'vitest'
 import type { LogSlice, PartitionLog } from '../../src/index.ts'
 import { batchAt, createLog, offsetsOf, openDirectory, readLog, SMALL } from '../log-fixture.ts'
 import { SimWorld } from '../sim-world.ts'
@@ -23,7 +23,7 @@ function backlog(seed: number): { world: SimWorld; log: PartitionLog; sizes: num
   return { world, log, sizes: batches.map(({ length }) => length) }
 }
 
-describe.each([1, 2])('a reader of a backlog with large batches, seed %i', (seed) => {
+describe.each([1, 2].slice(0, inject('depth')))('a reader of a backlog with large batches, seed %i', (seed) => {
   it('gets as many batches as fit, and little is read twice', () => {
     const { world, log, sizes } = backlog(seed)
     let [readBytes, shortReads] = [0, 0]

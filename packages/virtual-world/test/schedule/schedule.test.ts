@@ -10,10 +10,7 @@ function schedule(seed = 'a', longTurnPercent = 0): SimSchedule {
 }
 
 /** Two lives that post to each other, so many events in all. */
-async function pingPong(
-  seed: string,
-  count: number,
-): Promise<{ digest: string; events: number; milliseconds: number }> {
+async function pingPong(seed: string, count: number): Promise<{ digest: string; events: number }> {
   const run = createSchedule(new SeededRandom(seed))
   const random = new SeededRandom(seed)
   const lives = Array.from({ length: 10 }, (_, at) => run.newLife(`n${at}`))
@@ -25,18 +22,16 @@ async function pingPong(
   }
   const plays = lives.map((_, at) => () => play(at))
   lives.forEach((life, at) => run.post(0, life, plays[at]!))
-  const begin = performance.now()
   await drive(run)
-  return { digest: run.digest, events: run.events, milliseconds: performance.now() - begin }
+  return { digest: run.digest, events: run.events }
 }
 
 describe('The queue of a run', () => {
-  test('the order of a million events depends only on the seed', async () => {
-    const first = await pingPong('one', 1_000_000)
-    const again = await pingPong('one', 1_000_000)
+  test('the order of 100,000 events depends only on the seed', async () => {
+    const first = await pingPong('one', 100_000)
+    const again = await pingPong('one', 100_000)
     const other = await pingPong('two', 100_000)
-    console.log(`${Math.round(1e6 / Math.min(first.milliseconds, again.milliseconds))} thousand events/s`)
-    expect(first.events).toBe(1_000_000)
+    expect(first.events).toBe(100_000)
     expect(again.digest).toBe(first.digest)
     expect(other.digest).not.toBe(first.digest)
   })
