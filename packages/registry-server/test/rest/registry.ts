@@ -1,3 +1,5 @@
+import { type IncomingMessage, request as httpRequest } from 'node:http'
+import { text as readText } from 'node:stream/consumers'
 import type { Logger } from '@millrace/base'
 import type { Limits } from '../../src/subjects/limits.ts'
 import type { RegistryAccess } from '../../src/rest/access.ts'
@@ -61,10 +63,16 @@ export class TestRegistry {
   async send(request: string, body?: unknown, headers: Readonly<Record<string, string>> = {}): Promise<Answer> {
     const [method = '', path = ''] = request.split(' ')
     const type = { 'content-type': 'application/vnd.schemaregistry.v1+json' }
-    const text = body === undefined ? {} : { body: typeof body === 'string' ? body : JSON.stringify(body) }
-    const response = await fetch(this.url + path, { method, headers: { ...type, ...headers }, ...text })
-    const answer = await response.text()
-    return { status: response.status, body: parsed(answer), type: response.headers.get('content-type') ?? '' }
+    const sent = body === undefined ? '' : typeof body === 'string' ? body : JSON.stringify(body)
+    const length = { 'content-length': Buffer.byteLength(sent) }
+    // Random tests send thousands of requests, and fetch needs several times as much processor time for each.
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      httpRequest(this.url + path, { method, headers: { ...type, ...length, ...headers } }, resolve)
+        .on('error', reject)
+        .end(sent)
+    })
+    const answer = await readText(response)
+    return { status: response.statusCode ?? 0, body: parsed(answer), type: response.headers['content-type'] ?? '' }
   }
 
   async register(subject: string, schema: string | object, further: object = {}): Promise<string | number> {
