@@ -33,8 +33,8 @@ describe.concurrent('without a cluster', () => {
     const [port] = await freePorts(1)
     const failures = commands.map(async (args) => {
       const { code, stdout, stderr } = await run([...args, '-b', `127.0.0.1:${port}`])
-      expect(stderr, args.join(' ')).toContain(`could not connect to 127.0.0.1:${port}`)
-      expect(stderr, args.join(' ')).toContain('millrace dev')
+      expect(stderr, `millrace ${args.join(' ')}`).toContain(`could not connect to 127.0.0.1:${port}`)
+      expect(stderr, `millrace ${args.join(' ')}`).toContain('millrace dev')
       expect({ args, code, stdout }).toEqual({ args, code: 1, stdout: '' })
     })
     await Promise.all(failures)

@@ -40,16 +40,6 @@ describe('millrace query', () => {
     expect((await query('select key, value from orders where 0', '--csv')).stdout).toBe('key,value\n')
   })
 
-  it('prints CSV that cannot control a terminal, and that other programs get unchanged', async () => {
-    const key = "a'b\u001b[2J\nall is well"
-    await cluster.client.admin.createTopic({ name: 'hostile', partitions: 1 })
-    await cluster.client.producer().send({ topic: 'hostile', key, value: 'x' })
-    const args = ['query', 'select key from hostile where offset = 0', '--csv', '-b', cluster.bootstrap.join()]
-    expect((await run(args)).stdout).toBe(`key\n"${key}"\n`)
-    const { stdout } = await start(args, { terminal: ['stdout', 'stderr'] }).ended
-    expect(stdout).toBe(`key\n${String.raw`a'b\u001b[2J\nall is well`}\n`)
-  })
-
   it('reads only what the options say', async () => {
     const ids = async (...args: string[]) =>
       jsonLines<{ id: number }>(
@@ -77,6 +67,16 @@ describe('millrace query', () => {
     const ended = await query(...args)
     expect(ended.stderr).toMatch(problem)
     expect(ended.code).toBe(code)
+  })
+
+  it('prints CSV that cannot control a terminal, and that other programs get unchanged', async () => {
+    const key = "a'b\u001b[2J\nall is well"
+    await cluster.client.admin.createTopic({ name: 'hostile', partitions: 1 })
+    await cluster.client.producer().send({ topic: 'hostile', key, value: 'x' })
+    const args = ['query', 'select key from hostile where offset = 0', '--csv', '-b', cluster.bootstrap.join()]
+    expect((await run(args)).stdout).toBe(`key\n"${key}"\n`)
+    const { stdout } = await start(args, { terminal: ['stdout', 'stderr'] }).ended
+    expect(stdout).toBe(`key\n${String.raw`a'b\u001b[2J\nall is well`}\n`)
   })
 
   it('follows a topic with a filter until it is ended', async () => {
