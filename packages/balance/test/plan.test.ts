@@ -1,11 +1,11 @@
 import { SeededRandom } from '@millrace/host'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, inject, it } from 'vitest'
 import type { PlannedBroker, PlannedPartition } from '../src/layout.ts'
 import { groupsOf } from '../src/groups.ts'
 import { type Plan, planBalance, planDrain } from '../src/plan.ts'
 
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
-const SEEDS = Array.from({ length: 50 * Number(process.env['MILLRACE_DEPTH'] ?? 1) }, (_, at) => FIRST + at)
+const SEEDS = Array.from({ length: 50 * inject('depth') }, (_, at) => FIRST + at)
 
 interface Case {
   readonly brokers: readonly PlannedBroker[]

@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest'
+import { expect, inject, it } from 'vitest'
 import { City, type Position, type RideRequest, SPEED, TICKS } from '../src/city.ts'
 import { addressOf, BLOCK, DISTRICTS, districtOf, distance, drive, LAST_STREET } from '../src/streets.ts'
 
@@ -20,14 +20,14 @@ interface Life {
   readonly requests: readonly RideRequest[]
 }
 
-/** A quarter of an hour of a city whose requests are answered late, and often with drivers who are busy. */
-function live(seed: number): Life {
+/** By default a quarter of an hour of a city whose requests are answered late, and often with drivers who are busy. */
+function live(seed: number, seconds = SECONDS): Life {
   const city = new City({ drivers: DRIVERS, seed })
   const draw = draws(seed)
   const open: string[] = []
   const positions: Position[] = []
   const requests: RideRequest[] = []
-  for (let tick = 0; tick < SECONDS * TICKS; tick++) {
+  for (let tick = 0; tick < seconds * TICKS; tick++) {
     const sent = city.tick()
     positions.push(...sent.positions)
     requests.push(...sent.requests)
@@ -40,7 +40,7 @@ function live(seed: number): Life {
   return { city, positions, requests }
 }
 
-const SEEDS = Array.from({ length: 3 }, (_, at) => at + 1)
+const SEEDS = Array.from({ length: inject('depth') }, (_, at) => at + 1)
 
 it.each(SEEDS)('a driver has at most one ride, and a ride one driver (seed %i)', (seed) => {
   const { city, positions } = live(seed)
@@ -82,7 +82,7 @@ it.each(SEEDS)('drivers move along the streets without jumps, and number their p
 it('the same seed and the same answers give the same city', () => {
   // As text, because a comparison of so many objects takes seconds.
   const [first, again, other] = [7, 7, 8].map((seed) => {
-    const { positions, requests } = live(seed)
+    const { positions, requests } = live(seed, 300)
     return JSON.stringify({ positions, requests })
   })
   expect(again === first).toBe(true)

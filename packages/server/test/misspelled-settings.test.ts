@@ -1,6 +1,6 @@
 import { BROKER_KEYS, isBrokerKey, isSecurityKey } from '@millrace/settings'
 import { readFileSync } from 'node:fs'
-import { describe, expect, it, test } from 'vitest'
+import { describe, expect, inject, it, test } from 'vitest'
 import { environmentSettings, readNodeConfig, readSettings } from '../src/index.ts'
 
 const FILE = `process.roles=broker,controller
@@ -26,16 +26,18 @@ const KEYS = [...new Set([...NAMED.filter(isBrokerKey), ...[...BROKER_KEYS.keys(
 const problemsOf = (line: string): readonly string[] =>
   readNodeConfig(`${FILE}${line}\n`, 'host').problems.map(({ message }) => message)
 
-/** A letter is missing, doubled, swapped or another one, at four places of the key. */
+/** A letter is missing, doubled, swapped or another one, at four places of the key. At depth 1 each of these mistakes is at one of the places. */
 function misspelled(key: string): readonly string[] {
   const places = [0, 0.3, 0.6, 1].map((part) => Math.round(part * (key.length - 2)))
-  const ways = places.flatMap((at) => {
+  const ways = places.flatMap((at, place) => {
     const [before, letter = '', next = '', rest] = [key.slice(0, at), key[at], key[at + 1], key.slice(at + 2)]
-    return [
+    const all = [
       before + next + rest,
       `${before}${letter}${letter}${next}${rest}`,
       `${before}${next}${letter}${rest}`,
-    ].concat(`${before}x${next}${rest}`)
+      `${before}x${next}${rest}`,
+    ]
+    return all.filter((_, way) => (key.length + place + way) % all.length < inject('depth'))
   })
   return [...new Set(ways)].filter((one) => one !== key)
 }

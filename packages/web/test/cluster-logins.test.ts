@@ -4,6 +4,9 @@ import { createTestCluster } from '@millrace/testing'
 import { expect, it, vi } from 'vitest'
 import { ClusterLogins } from '../src/cluster-logins.ts'
 
+/** Longer than the time for which a check is retried. */
+const AFTER_RETRIES_MS = 16_000
+
 const basic = (login: string): string => `Basic ${Buffer.from(login).toString('base64')}`
 
 it('names the user of a cluster whose password is right', async () => {
@@ -32,8 +35,10 @@ it('a login is checked again after a minute, also when the time was set back', a
     vi.spyOn(performance, 'now').mockImplementation(() => steady() + 61_000),
   ]
   try {
-    logins.check(basic('ada:secret')).catch(() => undefined)
+    const check = logins.check(basic('ada:secret')).catch(() => undefined)
     await asked
+    clocks[1]?.mockImplementation(() => steady() + 61_000 + AFTER_RETRIES_MS)
+    await check
   } finally {
     successor.close()
     for (const clock of clocks) clock.mockRestore()
@@ -49,8 +54,14 @@ it('sixteen users can log in at a time, and the next one must try again', async 
   const logins = new ClusterLogins({ connection: { bootstrap, sasl }, claim: 'sub' })
   const logIn = (password: number) =>
     logins.check(`Basic ${Buffer.from(`ada:${password}`).toString('base64')}`).catch(() => 'no answer')
-  for (let at = 0; at < 16; at++) void logIn(at)
+  const checks = Array.from({ length: 16 }, (_, at) => logIn(at))
   expect(await logIn(16)).toEqual({ problem: 'busy' })
+  await expect.poll(() => sockets.length).toBeGreaterThanOrEqual(16)
+  const steady = performance.now.bind(performance)
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => steady() + AFTER_RETRIES_MS)
+  for (const socket of sockets) socket.destroy()
+  await Promise.all(checks)
+  clock.mockRestore()
   silent.close()
   for (const socket of sockets) socket.destroy()
 })

@@ -40,6 +40,9 @@ function countsOf(mixes: readonly Mix[]): ReadonlyMap<FaultKind, number> {
   return counts
 }
 
+/** An hour with all faults on three nodes, for each seed. */
+const HOURS = SEEDS.map((seed) => mixesOf(seed))
+
 describe('the schedule of faults', () => {
   test('is the same for the same seed, and another one for another seed', () => {
     expect(mixesOf(7)).toEqual(mixesOf(7))
@@ -50,7 +53,7 @@ describe('the schedule of faults', () => {
     for (const seed of SEEDS) {
       // Half a minute is left for replicas that are not in sync yet.
       expect(countsOf(mixesOf(seed, { minutes: 9.5 })).size).toBe(FAULTS.length)
-      expect(Math.min(...countsOf(mixesOf(seed)).values())).toBeGreaterThanOrEqual(5)
+      expect(Math.min(...countsOf(HOURS[seed] ?? []).values())).toBeGreaterThanOrEqual(5)
     }
   })
 
@@ -64,7 +67,7 @@ describe('the schedule of faults', () => {
   })
 
   test('has faults of one or two kinds at a time, of which none is active twice', () => {
-    const mixes = SEEDS.flatMap((seed) => mixesOf(seed))
+    const mixes = HOURS.flat()
     const sizes = mixes.map(({ faults }) => new Set(faults.map(({ kind }) => kind)).size)
     expect(new Set(sizes)).toEqual(new Set([0, 1, 2]))
     expect(
@@ -85,7 +88,7 @@ describe('the schedule of faults', () => {
   })
 
   test('pauses nodes for 5 to 60 seconds', () => {
-    const pauses = SEEDS.flatMap((seed) => mixesOf(seed))
+    const pauses = HOURS.flat()
       .flatMap(({ faults }) => faults)
       .filter(({ kind }) => kind === 'pause')
       .map(({ forMs }) => forMs)
@@ -120,7 +123,7 @@ describe('the schedule of faults', () => {
   })
 
   test('never hits a node that another fault has already, except during a rolling restart', () => {
-    const pairs = SEEDS.flatMap((seed) => mixesOf(seed)).flatMap(({ faults }) => overlapping(faults))
+    const pairs = HOURS.flat().flatMap(({ faults }) => overlapping(faults))
     const same = pairs.filter(([one, other]) => one.nodes.some((node) => other.nodes.includes(node)))
     expect(same.filter((pair) => !pair.some(({ kind }) => kind === 'rolling-restart'))).toEqual([])
   })
