@@ -58,9 +58,8 @@ function connectorsFor({ settings }: TestServer, endpoint: string): readonly obj
   return connectors.map(({ name, config }) => ({ name, config: { ...config, ...servers[name] } }))
 }
 
-async function until(isTrue: () => Promise<boolean>): Promise<number> {
-  while (!(await isTrue())) await sleep(5)
-  return performance.now()
+async function until(isTrue: () => Promise<boolean>): Promise<void> {
+  while (!(await isTrue())) await sleep(50)
 }
 
 it.skipIf(!HAS_SERVERS)('copies each row into another database and into an index', async () => {
@@ -105,12 +104,8 @@ it.skipIf(!HAS_SERVERS)('copies each row into another database and into an index
     const { rows } = await shop.query<{ id: number }>(
       "insert into orders (item, price) values ('pen', 12.50) returning id",
     )
-    const since = performance.now()
     const { id } = rows[0] as { id: number }
-    const [copied, indexed] = await Promise.all([until(inCopy(id)), until(inIndex(id))])
-    process.stdout.write(
-      `Row ${row} was in the other database after ${Math.round(copied - since)} ms, and in the index after ${Math.round(indexed - since)} ms.\n`,
-    )
+    await Promise.all([until(inCopy(id)), until(inIndex(id))])
   }
   const { _source: document } = (await (await fetch(`${endpoint}/orders/_doc/1`)).json()) as { _source: object }
   expect(document).toMatchObject({

@@ -7,16 +7,18 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { HAS_SERVERS, startServer, type TestServer } from '@millrace/test-servers'
-import { createTestCluster, freePorts, type TestCluster } from '@millrace/testing'
+import { freePorts, type TestCluster } from '@millrace/testing'
 import { integer, sample } from 'fast-check'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import { endSessions } from '../../connect/e2e/sessions.ts'
+import { startCluster } from '../../connect/test/workers.ts'
 
 const root = fileURLToPath(new URL('../../../', import.meta.url))
 const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 
 const SETTINGS = {
   'group.id': 'workers',
-  'session.timeout.ms': 6_000,
+  'session.timeout.ms': 15_000,
   'memory.bytes': 4 << 20,
   'offset.flush.interval.ms': 200,
   'config.storage.topic': 'configs',
@@ -57,6 +59,7 @@ describe.skipIf(!HAS_SERVERS)('a worker with the sink for Elasticsearch', () => 
     worker?.kill('SIGKILL')
     await ended
     worker = null
+    await endSessions(cluster)
   }
 
   async function create(name: string, config: Readonly<Record<string, string>>): Promise<void> {
@@ -87,7 +90,7 @@ describe.skipIf(!HAS_SERVERS)('a worker with the sink for Elasticsearch', () => 
   beforeAll(async () => {
     const [port] = await freePorts(1)
     url = `http://127.0.0.1:${port}`
-    ;[cluster, server] = await Promise.all([createTestCluster({ nodes: 1 }), startServer('opensearch')])
+    ;[cluster, server] = await Promise.all([startCluster(), startServer('opensearch')])
     const settings = { ...SETTINGS, 'bootstrap.servers': cluster.bootstrap.join(), listeners: url }
     writeFileSync(
       join(folder, 'worker.properties'),
@@ -144,9 +147,12 @@ describe.skipIf(!HAS_SERVERS)('a worker with the sink for Elasticsearch', () => 
       })
       await producer.sendAll(records)
     }
+    const killed = new AbortController()
     const producing = (async () => {
       for (let from = 0; from < numbers.length; from += 20) {
+        const isLast = killed.signal.aborted
         await produce(from)
+        if (isLast) return
         await sleep(100)
       }
     })()
@@ -156,6 +162,7 @@ describe.skipIf(!HAS_SERVERS)('a worker with the sink for Elasticsearch', () => 
       await Promise.all([hasWorker && killWorker(), hasServer && server.kill()])
       await Promise.all([hasWorker && startWorker(), hasServer && server.start()])
     }
+    killed.abort()
     await producing
     const documents = async (): Promise<ReadonlyMap<string, unknown>> => {
       await search('POST', '/items/_refresh')

@@ -1,15 +1,14 @@
 // The files of the sink, as programs see them that have nothing to do with it.
 import { runSink } from '@millrace/connect'
-import { HAS_SERVERS } from '@millrace/test-servers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { s3Sink } from '../src/index.ts'
 import { S3Server } from '../test/s3-server.ts'
 import { SAMPLE, SAMPLE_VALUES } from '../test/sample.ts'
-import { installJudge, judge } from './judge.ts'
+import { HAS_PYTHON, installJudge, judge } from './judge.ts'
 
 let server: S3Server
 beforeAll(async () => {
-  if (HAS_SERVERS) await installJudge()
+  if (HAS_PYTHON) await installJudge()
   server = await S3Server.start()
 })
 afterAll(() => server[Symbol.asyncDispose]())
@@ -50,7 +49,7 @@ const FIRST = {
 }
 const { names: _, ...SAME } = SAMPLE_VALUES[1] as (typeof SAMPLE_VALUES)[number]
 const SECOND = { ...SAME, day: '2024-10-04', clock: '00:00:00' }
-describe.skipIf(!HAS_SERVERS)('files of the sink', () => {
+describe.skipIf(!HAS_PYTHON)('files of the sink', () => {
   it.each(['none', 'snappy', 'gzip', 'brotli', 'zstd'])('are Parquet for pyarrow and duckdb: %s', async (codec) => {
     const seen = await judge(...(await written('Parquet', { 'parquet.codec': codec })))
     const names = { 1: 'one', 2: null }

@@ -4,10 +4,6 @@ import decimal
 import json
 import sys
 
-import duckdb
-import fastavro
-import pyarrow.parquet as parquet
-
 
 def plain(value):
     if isinstance(value, (datetime.datetime, datetime.date, datetime.time)):
@@ -27,9 +23,14 @@ def plain(value):
 
 path = sys.argv[1]
 if path.endswith(".avro"):
+    import fastavro
+
     with open(path, "rb") as file:
         seen = {"fastavro": [plain(row) for row in fastavro.reader(file)]}
 else:
+    import duckdb
+    import pyarrow.parquet as parquet
+
     table = parquet.read_table(path)
     found = duckdb.connect(config={"autoinstall_known_extensions": "false"}).execute("select * from read_parquet(?)", [path])
     names = [column[0] for column in found.description]

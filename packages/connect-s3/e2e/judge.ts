@@ -1,13 +1,21 @@
-import { execFile } from 'node:child_process'
+import { execFile, spawnSync } from 'node:child_process'
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { homedir, tmpdir } from 'node:os'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { TEST_CACHE } from '@millrace/test-servers'
 
 const run = promisify(execFile)
 const PACKAGES = ['pyarrow', 'fastavro', 'duckdb', 'cramjam', 'pytz']
-const FOLDER = join(process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache'), 'test-servers', 'file-judge')
+const FOLDER = join(TEST_CACHE, 'file-judge')
 const PROGRAM = join(import.meta.dirname, 'judge.py')
+
+/** False on machines that cannot install the Python packages. */
+export const HAS_PYTHON = spawnSync('python3', ['-c', 'import ensurepip, venv']).status === 0
+if (!HAS_PYTHON)
+  process.stdout.write(
+    'Skipping tests that need pyarrow, duckdb and fastavro. To get them, install python3 and python3-venv.\n',
+  )
 
 /** Installs the Python packages that read the files, unless they are there. */
 export async function installJudge(): Promise<void> {

@@ -2,17 +2,18 @@
 import type { ChildProcess } from 'node:child_process'
 import { join } from 'node:path'
 import { HAS_SERVERS } from '@millrace/test-servers'
-import { createTestCluster, type TestCluster } from '@millrace/testing'
+import type { TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { configure, startWorkerProcess, type WorkerProcess } from '../../connect/test/workers.ts'
+import { endSessions } from '../../connect/e2e/sessions.ts'
+import { configure, startCluster, startWorkerProcess, type WorkerProcess } from '../../connect/test/workers.ts'
 import { TestBucket } from './bucket.ts'
 
 const PARTITIONS = 2
 /** How many records of a partition an object has. */
-const FLUSH_SIZE = 180
+const FLUSH_SIZE = 90
 /** How many records each partition gets before a worker is killed. An object is always open then, and large enough for a part. */
-const ROUNDS = [120, 120, 90]
-const REST = 2 * FLUSH_SIZE - 330
+const ROUNDS = [60, 90, 15]
+const REST = 2 * FLUSH_SIZE - 165
 const TEXT = 'x'.repeat(100_000)
 
 let cluster: TestCluster
@@ -20,7 +21,7 @@ let bucket: TestBucket
 const children = new Set<ChildProcess>()
 beforeAll(async () => {
   if (!HAS_SERVERS) return
-  cluster = await createTestCluster({ nodes: 1 })
+  cluster = await startCluster()
   bucket = await TestBucket.start()
 })
 afterAll(async () => {
@@ -32,7 +33,7 @@ afterAll(async () => {
 function startWorker(): Promise<WorkerProcess> {
   const properties = {
     'group.id': 'workers',
-    'session.timeout.ms': '6000',
+    'session.timeout.ms': '15000',
     'memory.bytes': String(64 << 20),
     'value.converter': 'JsonConverter',
     'value.converter.schemas.enable': 'false',
@@ -80,11 +81,14 @@ describe.skipIf(!HAS_SERVERS)('the S3 sink in a worker', () => {
       await expect.poll(async () => (await bucket.uploadIds()).some((id) => !known.has(id))).toBe(true)
       for (const id of await bucket.uploadIds()) known.add(id)
       await worker.kill()
+      await endSessions(cluster)
       worker = await startWorker()
     }
     await send(PARTITIONS * REST)
-    await expect.poll(async () => (await countsById()).size, { interval: 1_000 }).toBe(sent)
-    expect([...(await countsById()).values()].filter((count) => count !== 1)).toEqual([])
+    await expect.poll(async () => (await bucket.keys()).length).toBeGreaterThanOrEqual(sent / FLUSH_SIZE)
+    const counts = await countsById()
+    expect(counts.size).toBe(sent)
+    expect([...counts.values()].filter((count) => count !== 1)).toEqual([])
     await expect.poll(() => bucket.uploadIds()).toEqual([])
     await worker.kill()
   })
