@@ -3,14 +3,15 @@ import type { ChildProcess } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { HAS_SERVERS, startServer, type TestServer } from '@millrace/test-servers'
-import { createTestCluster, type TestCluster } from '@millrace/testing'
+import type { TestCluster } from '@millrace/testing'
 import { Client } from 'pg'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, inject, it } from 'vitest'
+import { endSessions } from '../../connect/e2e/sessions.ts'
 import { type Draw, drawOf } from '../../connect/test/draw.ts'
-import { configure, startWorkerProcess, type WorkerProcess } from '../../connect/test/workers.ts'
+import { configure, startCluster, startWorkerProcess, type WorkerProcess } from '../../connect/test/workers.ts'
 
 const PLUGIN = fileURLToPath(new URL('../src/index.ts', import.meta.url))
-const ROUNDS = 4 * Number(process.env['MILLRACE_DEPTH'] ?? 1)
+const ROUNDS = 4 * inject('depth')
 const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 
 describe.skipIf(!HAS_SERVERS)('while the worker and the database are killed', () => {
@@ -19,8 +20,7 @@ describe.skipIf(!HAS_SERVERS)('while the worker and the database are killed', ()
   let child: ChildProcess | null = null
   let worker: WorkerProcess
   beforeAll(async () => {
-    const properties = { 'group.min.session.timeout.ms': '1000' }
-    ;[cluster, server] = await Promise.all([createTestCluster({ properties }), startServer('postgres')])
+    ;[cluster, server] = await Promise.all([startCluster(), startServer('postgres')])
   })
   afterAll(async () => {
     child?.kill('SIGKILL')
@@ -31,8 +31,7 @@ describe.skipIf(!HAS_SERVERS)('while the worker and the database are killed', ()
   async function startWorker(group: string): Promise<WorkerProcess> {
     const properties = {
       'group.id': group,
-      'session.timeout.ms': '3000',
-      'heartbeat.interval.ms': '500',
+      'session.timeout.ms': '15000',
       'exactly.once.source.support': 'enabled',
       'value.converter': 'JsonConverter',
       'value.converter.schemas.enable': 'false',
@@ -49,8 +48,9 @@ describe.skipIf(!HAS_SERVERS)('while the worker and the database are killed', ()
     if (isWorker) await worker.kill()
     else await server.kill()
     await writing
-    if (isWorker) await startWorker(group)
-    else await server.start()
+    if (!isWorker) return server.start()
+    await endSessions(cluster)
+    await startWorker(group)
   }
 
   async function ask(sql: string): Promise<readonly Readonly<Record<string, unknown>>[]> {

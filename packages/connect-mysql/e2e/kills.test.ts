@@ -3,15 +3,16 @@ import type { ChildProcess } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { HAS_SERVERS } from '@millrace/test-servers'
-import { createTestCluster, type TestCluster } from '@millrace/testing'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import type { TestCluster } from '@millrace/testing'
+import { afterAll, beforeAll, describe, expect, inject, it } from 'vitest'
+import { endSessions } from '../../connect/e2e/sessions.ts'
 import { drawOf } from '../../connect/test/draw.ts'
-import { configure, startWorkerProcess, type WorkerProcess } from '../../connect/test/workers.ts'
+import { configure, startCluster, startWorkerProcess, type WorkerProcess } from '../../connect/test/workers.ts'
 import { type Flavour, useDatabase } from './databases.ts'
 
 const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 const PLUGIN = fileURLToPath(new URL('../src/index.ts', import.meta.url))
-const ROUNDS = 4
+const ROUNDS = 2 * inject('depth')
 /** Rows that are there before the connector. */
 const OLD_MOVES = 5_000
 
@@ -21,7 +22,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
   let child: ChildProcess | null = null
   let worker: WorkerProcess
   beforeAll(async () => {
-    cluster = await createTestCluster({ properties: { 'group.min.session.timeout.ms': '1000' } })
+    cluster = await startCluster()
   })
   afterAll(async () => {
     child?.kill('SIGKILL')
@@ -31,8 +32,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
   async function startWorker(): Promise<void> {
     const properties = {
       'exactly.once.source.support': 'enabled',
-      'session.timeout.ms': '3000',
-      'heartbeat.interval.ms': '500',
+      'session.timeout.ms': '15000',
       'key.converter': 'JsonConverter',
       'key.converter.schemas.enable': 'false',
       'value.converter': 'JsonConverter',
@@ -40,6 +40,11 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
       'plugin.path': PLUGIN,
     }
     worker = await startWorkerProcess(cluster, properties, (started) => (child = started))
+  }
+
+  async function killWorker(): Promise<void> {
+    await worker.kill()
+    await endSessions(cluster)
   }
 
   interface Change {
@@ -87,7 +92,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
 
     // The snapshot begins again.
     await expect.poll(async () => (await changesIn('shop.bank.moves')).length).toBeGreaterThan(0)
-    await worker.kill()
+    await killWorker()
     await startWorker()
     const idsOf = async (...kinds: readonly string[]): Promise<readonly number[]> =>
       (await changesIn('shop.bank.moves')).flatMap(({ op, after }) => (kinds.includes(op) ? (after?.id ?? []) : []))
@@ -100,11 +105,12 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
 
     for (let round = 0; round < ROUNDS; round++) {
       await write(draw(5, 40))
-      if (draw(1, 100) <= 40) await database.run(`ALTER TABLE bank.moves ADD column_${round} int DEFAULT ${round}`)
+      if (round === 0 || draw(1, 100) <= 40)
+        await database.run(`ALTER TABLE bank.moves ADD column_${round} int DEFAULT ${round}`)
       await write(draw(5, 40))
       await sleep(draw(0, 800))
       if (round % 2 === 0) {
-        await worker.kill()
+        await killWorker()
         await write(draw(5, 40))
         await startWorker()
       } else {

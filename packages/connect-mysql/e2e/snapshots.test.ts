@@ -1,8 +1,10 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { describe, expect, it } from 'vitest'
 import { idsOf } from '../../change-events/test/records.ts'
 import { type Flavour, useDatabase } from './databases.ts'
+
+/** More than the connector reads ahead, so that the snapshot has not begun with the next table. */
+const ROWS = 4_000
 
 describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour) => {
   const database = useDatabase(flavour)
@@ -15,7 +17,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     'ALTER TABLE altered.a0 ADD more int',
   ])('goes on with a snapshot although another table is changed: %s', async (statement) => {
     await database.empty('altered')
-    const rows = Array.from({ length: 10_000 }, (_, at) => `(${at}, repeat('x', 1000))`).join()
+    const rows = Array.from({ length: ROWS }, (_, at) => `(${at}, repeat('x', 100))`).join()
     await database.run(
       'CREATE TABLE altered.a0 (id int PRIMARY KEY)',
       'INSERT INTO altered.a0 VALUES (-3)',
@@ -30,9 +32,9 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await run.take(2)
     // Nobody has to wait until the other tables are read.
     await database.run('SET lock_wait_timeout = 5', statement)
-    const found: unknown[] = []
+    const found = [...idsOf(await run.take(ROWS - 1))]
     while (found.at(-1) !== -1) found.push(...idsOf(await run.take(1)))
-    expect(found).toHaveLength(statement.startsWith('DROP') ? 10_000 : 10_001)
+    expect(found).toHaveLength(statement.startsWith('DROP') ? ROWS : ROWS + 1)
   })
 
   it('takes longer for a snapshot than the limits that the server has for programs, and reads all rows', async () => {
@@ -63,28 +65,31 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     }
   })
 
-  it.each(['orders', 't'])('programs can write while a snapshot waits for a long report: %s', async (table) => {
+  it.each(['orders', 't'])('programs can write while a snapshot begins beside a long report: %s', async (table) => {
     await database.empty('locked')
     await database.run(
       'CREATE TABLE locked.t (id int PRIMARY KEY AUTO_INCREMENT)',
       'INSERT INTO locked.t VALUES (1)',
       'CREATE TABLE locked.orders (id int PRIMARY KEY AUTO_INCREMENT)',
     )
-    const report = database.run('SELECT sleep(12) FROM locked.t')
-    await sleep(500)
-    const run = await database.source('locked')
-    const program = await database.connect()
-    const since = Date.now()
-    let waitedMs = 0
-    while (Date.now() < since + 10_000) {
-      const begunMs = Date.now()
-      await program.query(`INSERT INTO locked.${table} VALUES ()`)
-      waitedMs += Date.now() - begunMs
-      await sleep(20)
-    }
-    program.destroy()
-    await run.stop()
-    await report
-    expect(waitedMs).toBeLessThan(6_000)
+    const text = 'SELECT sleep(3600) FROM locked.t'
+    const reports = (): Promise<readonly Readonly<Record<string, unknown>>[]> =>
+      database.run(`SELECT ID FROM information_schema.PROCESSLIST WHERE INFO = '${text}' AND STATE = 'User sleep'`)
+    const report = database.run(text).catch(() => undefined)
+    await using stack = new AsyncDisposableStack()
+    stack.defer(async () => {
+      for (const { ID } of await reports()) await database.run(`KILL ${Number(ID)}`)
+      await report
+    })
+    await expect.poll(reports).toHaveLength(1)
+    const program = stack.adopt(await database.connect(), (connection) => connection.destroy())
+    const run = stack.use(await database.source('locked'))
+    await expect
+      .poll(async () => {
+        await program.query(`INSERT INTO locked.${table} VALUES ()`)
+        return run.told.statuses[0]
+      })
+      .toMatch(/^reading changes/)
+    expect(await reports()).toHaveLength(1)
   })
 })

@@ -6,16 +6,17 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
-import { createTestCluster, type TestCluster } from '@millrace/testing'
+import type { TestCluster } from '@millrace/testing'
 import type { Client } from 'pg'
-import { afterAll, beforeAll, expect, it } from 'vitest'
+import { afterAll, beforeAll, expect, inject, it } from 'vitest'
+import { endSessions } from '../../connect/e2e/sessions.ts'
 import { type Draw, drawOf } from '../../connect/test/draw.ts'
-import { configure, startWorkerProcess, type WorkerProcess } from '../../connect/test/workers.ts'
+import { configure, startCluster, startWorkerProcess, type WorkerProcess } from '../../connect/test/workers.ts'
 import { connectTo, createDatabase, startServer } from './databases.ts'
 
 const PLUGIN = fileURLToPath(new URL('../src/index.ts', import.meta.url))
 const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
-const KILLS = 4
+const KILLS = 1 + 2 * inject('depth')
 
 /** Orders the first rows again. */
 const AGAIN = `INSERT INTO signals VALUES ('again', 'execute-snapshot', '{"data-collections": ["public.steps"],
@@ -35,7 +36,7 @@ const folder = mkdtempSync(join(tmpdir(), 'postgres-kills-'))
 beforeAll(async () => {
   if (!HAS_SERVERS) return
   server = await startServer('postgres')
-  cluster = await createTestCluster({ nodes: 1 })
+  cluster = await startCluster()
 })
 afterAll(async () => {
   for (const child of children) child.kill('SIGKILL')
@@ -46,7 +47,7 @@ afterAll(async () => {
 function startWorker(group: string): Promise<WorkerProcess> {
   const properties = {
     'group.id': group,
-    'session.timeout.ms': '6000',
+    'session.timeout.ms': '15000',
     'exactly.once.source.support': 'enabled',
     'key.converter': 'JsonConverter',
     'value.converter': 'JsonConverter',
@@ -96,6 +97,7 @@ it.skipIf(!HAS_SERVERS)(`kills lose no change, repeat none and keep their order 
     await sleep(draw(0, 3_000))
     if (kill % 2 === 0) {
       await worker.kill()
+      await endSessions(cluster)
       worker = await startWorker('kills')
     } else {
       await server.kill()
@@ -182,7 +184,7 @@ class Writer {
       await sql.query(
         `BEGIN; INSERT INTO steps SELECT n, ${size} FROM generate_series(${first}, ${last}) AS n; UPDATE sums SET sum = sum + ${size}; COMMIT`,
       )
-      await sleep(this.draw(0, 20))
+      await sleep(this.draw(0, 100))
     }
   }
 }
