@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createClient } from '@millrace/client'
 import { TestAuthority } from '@millrace/test-servers'
-import { type Admin, ConfigResourceTypes, Kafka, logLevel } from 'kafkajs'
+import kafkajs, { type Admin, Kafka, logLevel } from 'kafkajs'
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest'
 import { ClusterView, waitFor } from '../src/cluster/cluster-view.ts'
 import { MILLRACE } from '../src/cluster/node-program.ts'
@@ -71,7 +71,10 @@ async function expectNothingLost(): Promise<void> {
   const committed = await withAdmin((admin) => admin.fetchOffsets({ groupId: GROUP, topics: [TOPIC] }))
   expect(committed).toMatchObject([{ topic: TOPIC, partitions: [{ partition: 0, offset: '7' }] }])
   const { resources } = await withAdmin((admin) =>
-    admin.describeConfigs({ includeSynonyms: false, resources: [{ type: ConfigResourceTypes.TOPIC, name: TOPIC }] }),
+    admin.describeConfigs({
+      includeSynonyms: false,
+      resources: [{ type: kafkajs.ConfigResourceTypes.TOPIC, name: TOPIC }],
+    }),
   )
   const set = new Map(resources[0]?.configEntries.map(({ configName, configValue }) => [configName, configValue]))
   expect(Object.keys(CONFIG).map((key) => [key, set.get(key)])).toEqual(Object.entries(CONFIG))
