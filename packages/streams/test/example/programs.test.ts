@@ -2,9 +2,8 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
-import { createTestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
-import { stateFolder } from '../run/workers.ts'
+import { startCluster, stateFolder } from '../run/workers.ts'
 
 /** The first lines that a program prints, without its colours and times. */
 async function output(name: string, { count, broker }: { count: number; broker: string }): Promise<string[]> {
@@ -23,7 +22,7 @@ async function output(name: string, { count, broker }: { count: number; broker: 
 }
 
 it('the examples run with one command, and print their results', async () => {
-  await using cluster = await createTestCluster()
+  await using cluster = await startCluster()
   const [broker = ''] = cluster.bootstrap
   const run = (name: string, count: number): Promise<string[]> => output(name, { count, broker })
   const [revenue, words, fraud] = await Promise.all([run('revenue.ts', 2), run('word-count.ts', 6), run('fraud.ts', 1)])

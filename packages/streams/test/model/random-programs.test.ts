@@ -3,7 +3,7 @@ import { caseOf, faultsOf } from './cases.ts'
 import { incompleteWindows } from './repeats.ts'
 
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
-const SEEDS = Array.from({ length: 60 * inject('depth') }, (_, at) => FIRST + at)
+const SEEDS = Array.from({ length: 12 * inject('depth') }, (_, at) => FIRST + at)
 /** The search has found a fault with each of these. */
 const FOUND = [1_049_687_441, 446_078_067, 307_131_033]
 

@@ -3,10 +3,9 @@ import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { json } from '@millrace/client'
 import { type App, count, type Stream, streams } from '@millrace/streams'
-import { createTestCluster } from '@millrace/testing'
 import { expect, it, onTestFinished } from 'vitest'
 import { visitCounts } from './stopping-program.ts'
-import { startWorker, stateFolder } from './workers.ts'
+import { startCluster, startWorker, stateFolder } from './workers.ts'
 
 const STOPPING = fileURLToPath(new URL('stopping-program.ts', import.meta.url))
 
@@ -19,7 +18,7 @@ function counts(): App {
 
 it('the last result of a window has all of its records after a crash', async () => {
   const at = (...times: readonly number[]) => times.map((timestamp) => ({ key: 'ada', value: '1', timestamp }))
-  await using cluster = await createTestCluster({ topics: { visits: { records: at(1000, 1001, 1002) } } })
+  await using cluster = await startCluster({ topics: { visits: { records: at(1000, 1001, 1002) } } })
   const { groups } = cluster.client.admin
   const options = { stateDir: await stateFolder(), guarantee: 'atLeastOnce' } as const
   const processed = () => cluster.caughtUp('counts', { timeoutMs: 60_000 })
@@ -39,7 +38,7 @@ it('the last result of a window has all of its records after a crash', async () 
 
 it('a worker that stood still writes no older results after those of the next one', async () => {
   const visitsOf = (...pages: readonly string[]) => pages.map((value) => ({ key: 'ada', value }))
-  await using cluster = await createTestCluster({ topics: { visits: { records: visitsOf('home', 'stop') } } })
+  await using cluster = await startCluster({ topics: { visits: { records: visitsOf('home', 'stop') } } })
   const members = async () => (await cluster.client.admin.groups.describe(['visits']))[0]?.members.length
   const results = () => cluster.records('counts', { value: json<{ n: number }>() })
   const frozen = spawn(process.execPath, [STOPPING, cluster.bootstrap[0] ?? '', await stateFolder()], {

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { json } from '@millrace/client'
 import { type App, count, type Duration, type Stream, streams, type Worker } from '@millrace/streams'
-import { createTestCluster, type TestCluster } from '@millrace/testing'
+import type { TestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
-import { startWorker, stateFolder } from './workers.ts'
+import { startCluster, startWorker, stateFolder } from './workers.ts'
 
 /** Counts in short windows, behind an internal topic. */
 function counts(idle: Duration, call?: (ms: number) => Promise<unknown>): App {
@@ -24,7 +24,7 @@ const closed = (cluster: TestCluster, windows: number) =>
 it('counts the records that came while no worker ran, after a quiet time', async () => {
   const start = Date.now() - 60_000
   const at = (...times: readonly number[]) => times.map((ms) => ({ value: '1', timestamp: start + ms }))
-  await using cluster = await createTestCluster({ topics: { in: { records: at(0) } } })
+  await using cluster = await startCluster({ topics: { in: { records: at(0) } } })
   const stateDir = await stateFolder()
   const first = await startWorker(cluster, counts('200ms'), { stateDir })
   // By the clock, because the topic is quiet.
@@ -37,7 +37,7 @@ it('counts the records that came while no worker ran, after a quiet time', async
 })
 
 it('records whose event time is that of their arrival get into topics', async () => {
-  await using cluster = await createTestCluster({ topics: { in: {} } })
+  await using cluster = await startCluster({ topics: { in: {} } })
   const app = streams('arrivals')
   const input = app.stream('in', { value: json<number>(), at: 'arrival' }) as Stream<string, number>
   input.keyBy(() => 'all').to('out')
@@ -50,7 +50,7 @@ it('records whose event time is that of their arrival get into topics', async ()
 })
 
 it('event time waits for a call, also behind keyBy and after a quiet time', async () => {
-  await using cluster = await createTestCluster({ topics: { in: {} } })
+  await using cluster = await startCluster({ topics: { in: {} } })
   await using worker = await startWorker(
     cluster,
     counts('200ms', (ms) => sleep(ms, ms)),
@@ -70,7 +70,7 @@ it('an as-of join finds a price that is older than the order, also behind keyBy'
     prices: { records: [{ key: '4711', value: JSON.stringify(price), timestamp: start }] },
     orders: { records: [{ key: 'tea', value: '10', timestamp: start + 60_000 }] },
   }
-  await using cluster = await createTestCluster({ topics })
+  await using cluster = await startCluster({ topics })
   const app = streams('shop', { idle: '200ms' })
   const orders = app.stream('orders', { value: json<number>() }) as Stream<string, number>
   const prices = app.stream('prices', { value: json<typeof price>() }).keyBy(({ product }) => product)
@@ -85,7 +85,7 @@ it('in a backlog behind keyBy, a timer fires before the next record of its key',
     value: `${2 ** at}`,
     timestamp: start + ms,
   }))
-  await using cluster = await createTestCluster({ topics: { in: { records } } })
+  await using cluster = await startCluster({ topics: { in: { records } } })
   const app = streams('sessions', { idle: '200ms' })
   const input = app.stream('in', { value: json<number>() }).keyBy(() => 'all')
   const sums = input.process('quiet', {

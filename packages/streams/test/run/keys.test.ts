@@ -1,8 +1,7 @@
 import { json } from '@millrace/client'
 import { type App, count, streams } from '@millrace/streams'
-import { createTestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
-import { startWorker, stateFolder } from './workers.ts'
+import { startCluster, startWorker, stateFolder } from './workers.ts'
 
 interface Place {
   readonly shop: string
@@ -25,7 +24,7 @@ function counting(): App {
 }
 
 it('counts objects with the same fields in another order together, in whichever partition they were', async () => {
-  await using cluster = await createTestCluster({ topics: { sales: { partitions: 4, records: SALES } } })
+  await using cluster = await startCluster({ topics: { sales: { partitions: 4, records: SALES } } })
   const address = 'http://here'
   await using worker = await startWorker(cluster, counting(), { stateDir: await stateFolder(), address })
   const counts = await cluster.records('counts', { count: 2, timeoutMs: 60_000 })
@@ -41,7 +40,7 @@ it('counts objects with the same fields in another order together, in whichever 
 })
 
 it('an application that began with an earlier version finds its state', async () => {
-  await using cluster = await createTestCluster({
+  await using cluster = await startCluster({
     topics: { sales: { records: SALES }, 'shop-topology': { configs: { 'cleanup.policy': 'compact' } } },
   })
   // What that version has stored does not say how keys are sorted.

@@ -5,18 +5,21 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { json } from '@millrace/client'
 import type { RunOptions } from '@millrace/streams'
-import { createTestCluster, type TestCluster } from '@millrace/testing'
-import { expect, it, onTestFinished } from 'vitest'
+import type { TestCluster } from '@millrace/testing'
+import { expect, inject, it, onTestFinished } from 'vitest'
 import { type Sale, sales } from './program.ts'
-import { startWorker, stateFolder } from './workers.ts'
+import { startCluster, startWorker, stateFolder, untilRecords } from './workers.ts'
 
 const PROGRAM = fileURLToPath(new URL('program.ts', import.meta.url))
 const CITIES: Readonly<Record<string, string>> = { north: 'Oslo', south: 'Rome', east: 'Kyoto', west: 'Rome' }
 const SHOPS = [...Object.keys(CITIES), 'new']
 
-function startCluster(nodes = 1): Promise<TestCluster> {
+function salesCluster(nodes = 1): Promise<TestCluster> {
   const cities = Object.entries(CITIES).map(([key, city]) => ({ key, value: JSON.stringify(city), timestamp: 1000 }))
-  return createTestCluster({ nodes, topics: { sales: { partitions: 3 }, cities: { partitions: 3, records: cities } } })
+  return startCluster({
+    nodes,
+    topics: { sales: { partitions: 3 }, cities: { partitions: 3, records: cities }, totals: {} },
+  })
 }
 
 function someSales(count: number, from = 0): Sale[] {
@@ -30,7 +33,8 @@ interface Total {
 
 /** The results of each city: how many there are, and the last one. */
 async function results(cluster: TestCluster, count: number): Promise<unknown> {
-  const found = await cluster.records('totals', { count, timeoutMs: 280_000, value: json<Total>() })
+  await untilRecords(cluster, 'totals', count)
+  const found = await cluster.records('totals', { count, value: json<Total>() })
   const cities = Map.groupBy(found, ({ key }) => key)
   return Object.fromEntries(Array.from(cities, ([city, own]) => [city, [own.length, own.at(-1)?.value]]))
 }
@@ -54,7 +58,7 @@ function startProcess(cluster: TestCluster, stateDir: string, options: Partial<R
 }
 
 it('counts each record once while workers are killed', async () => {
-  await using cluster = await startCluster()
+  await using cluster = await salesCluster()
   const stateDir = await stateFolder()
   let worker = startProcess(cluster, stateDir)
   const all: Sale[] = []
@@ -65,7 +69,7 @@ it('counts each record once while workers are killed', async () => {
       'sales',
       next.map((value) => ({ value })),
     )
-    await cluster.records('totals', { count: all.length - 250, timeoutMs: 60_000 }).catch(() => undefined)
+    await untilRecords(cluster, 'totals', all.length - 250)
     worker.kill('SIGKILL')
     await once(worker, 'exit')
     // The group would wait for the session timeout.
@@ -76,19 +80,20 @@ it('counts each record once while workers are killed', async () => {
 })
 
 it('counts each record once while workers are killed during uploads, downloads and takeovers', async () => {
-  await using cluster = await startCluster()
+  await using cluster = await salesCluster()
   const options = { standbys: 1, snapshots: { to: await stateFolder(), every: '200ms' } } as const
   const folders = [await stateFolder(), await stateFolder()]
   const workers = folders.map((folder) => startProcess(cluster, folder, options))
   const all: Sale[] = []
-  for (const [round, afterMs] of [2500, 800, 1600, 1200, 2000, 3000].entries()) {
+  const delaysMs = [2500, 800, 1600, 1200, 2000, 3000]
+  for (let round = 0; round < 4 * inject('depth'); round++) {
     const next = someSales(200, all.length)
     all.push(...next)
     await cluster.send(
       'sales',
       next.map((value) => ({ value })),
     )
-    await sleep(afterMs)
+    await sleep(delaysMs[round % delaysMs.length])
     const [worker, folder = ''] = [workers[round % 2], folders[round % 2]]
     worker?.kill('SIGKILL')
     if (worker?.signalCode === null) await once(worker, 'exit')
@@ -101,7 +106,7 @@ it('counts each record once while workers are killed during uploads, downloads a
 })
 
 it('a worker that stood still writes nothing when others have its tasks', async () => {
-  await using cluster = await startCluster()
+  await using cluster = await salesCluster()
   const all = someSales(2000)
   await cluster.send(
     'sales',
@@ -123,7 +128,7 @@ it('a worker that stood still writes nothing when others have its tasks', async 
 })
 
 it('counts each record once while brokers are killed', async () => {
-  await using cluster = await startCluster(3)
+  await using cluster = await salesCluster(3)
   await using _ = await startWorker(cluster, sales(), { stateDir: await stateFolder() })
   const all: Sale[] = []
   for (const broker of [1, 2, 3]) {
@@ -142,7 +147,7 @@ it('counts each record once while brokers are killed', async () => {
 })
 
 it('stops when its disk is full, and continues when there is space', async () => {
-  await using cluster = await startCluster()
+  await using cluster = await salesCluster()
   const stateDir = await stateFolder()
   // A limit for the size of files has the same effect on the database as a full disk.
   const limited = 'ulimit -f 8 && exec "$0" "$@"'
@@ -168,7 +173,7 @@ it('stops when its disk is full, and continues when there is space', async () =>
 })
 
 it('two workers share the tasks, and a third one gets some of them', async () => {
-  await using cluster = await startCluster()
+  await using cluster = await salesCluster()
   const stateDir = await stateFolder()
   await using first = await startWorker(cluster, sales(), { stateDir })
   await using second = await startWorker(cluster, sales(), { stateDir })

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Format, json, text } from '@millrace/client'
 import { type App, avg, count, type Stream, streams, sum } from '@millrace/streams'
-import { createTestCluster, type TestCluster } from '@millrace/testing'
+import type { TestCluster } from '@millrace/testing'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { startWorker, stateFolder } from './workers.ts'
+import { startCluster, startWorker, stateFolder } from './workers.ts'
 
 const order = (value: number) => [{ key: 'ada', value: `${value}` }]
 
@@ -14,7 +14,7 @@ function version(add: (orders: Stream<string, number>) => void): App {
 }
 
 it('refuses a version with another kind of aggregate of the same name', async () => {
-  await using cluster = await createTestCluster({ topics: { orders: { records: order(5) } } })
+  await using cluster = await startCluster({ topics: { orders: { records: order(5) } } })
   const stateDir = await stateFolder()
   const [before, after] = [avg, sum].map((kind) =>
     version((orders) => orders.aggregate<{ spend: number | null }>('totals', { spend: kind((one) => one) }).to('out')),
@@ -30,7 +30,7 @@ it('refuses a version with another kind of aggregate of the same name', async ()
 it.each(['the same disk', 'another disk'])(
   'a step begins without state if an earlier one of its name was given up, on %s',
   async (disk) => {
-    await using cluster = await createTestCluster({ topics: { orders: { records: order(5) } } })
+    await using cluster = await startCluster({ topics: { orders: { records: order(5) } } })
     const stateDir = await stateFolder()
     const counting = version((orders) => orders.aggregate('totals', { n: count() }).to('out'))
     const first = await startWorker(cluster, counting, { stateDir })
@@ -100,7 +100,7 @@ async function counts(cluster: TestCluster): Promise<unknown> {
 }
 
 it('a table has the old values of what has changed since the last commit, also on another disk', async () => {
-  await using cluster = await createTestCluster(COMPACTED)
+  await using cluster = await startCluster(COMPACTED)
   const first = await startWorker(cluster, cities(), { stateDir: await stateFolder() })
   await sendUser(cluster, 'ann', 'Bern')
   await cluster.records('cities', { count: 1, timeoutMs: 60_000 })
@@ -113,7 +113,7 @@ it('a table has the old values of what has changed since the last commit, also o
 
 it('a table whose topic was created again loses the values of the old one, if it may go on', async () => {
   const records = ['ann', 'bob'].map((key) => ({ key, value: { city: 'Bern' } }))
-  await using cluster = await createTestCluster({ topics: { users: { records } } })
+  await using cluster = await startCluster({ topics: { users: { records } } })
   const stateDir = await stateFolder()
   const first = await startWorker(cluster, cities(), { stateDir })
   await expect.poll(() => counts(cluster)).toEqual({ Bern: 2 })
@@ -128,7 +128,7 @@ it('a table whose topic was created again loses the values of the old one, if it
 })
 
 it('a table deletes a key, although its topic has forgotten the deletion while no worker ran', async () => {
-  await using cluster = await createTestCluster(COMPACTED)
+  await using cluster = await startCluster(COMPACTED)
   const stateDir = await stateFolder()
   const first = await startWorker(cluster, cities(), { stateDir })
   await sendUser(cluster, 'ann', 'Bern')
@@ -146,7 +146,7 @@ it('a table deletes a key, although its topic has forgotten the deletion while n
 it('a table deletes all keys that its topic has forgotten, although the task fails after some of them', async () => {
   const keys = Array.from({ length: 20 }, (_, at) => `${at}`)
   const records = keys.map((key) => ({ key, value: { city: 'Bern' } }))
-  await using cluster = await createTestCluster({ topics: { users: { records } } })
+  await using cluster = await startCluster({ topics: { users: { records } } })
   let left = Infinity
   const prepareEncode = async (): Promise<void> => {
     // In this time a commit becomes due, so those before this key are committed.
@@ -169,7 +169,7 @@ it('a table deletes all keys that its topic has forgotten, although the task fai
 
 it('a table keeps the keys that its topic has in other bytes than the state', async () => {
   const records = ['{ "name": "ann", "id": 1 }', '{"name":"bob","id":2}'].map((key) => ({ key, value: '1' }))
-  await using cluster = await createTestCluster({
+  await using cluster = await startCluster({
     topics: { visits: { configs: { 'cleanup.policy': 'compact' }, records } },
   })
   const app = streams('directory', { idle: '1h' })
@@ -194,7 +194,7 @@ it('a table keeps the keys that its topic has in other bytes than the state', as
 
 it('a table has its values on another disk, too, although its topic deletes old records', async () => {
   const records = [{ key: '7', value: '"ada"' }]
-  await using cluster = await createTestCluster({ topics: { users: { records }, orders: {} } })
+  await using cluster = await startCluster({ topics: { users: { records }, orders: {} } })
   const shop = version((orders) => orders.to('copies'))
   const users = shop.table('users', { value: json<string>() })
   const orders = shop.stream('orders', { value: json<number>() }) as Stream<string, number>
@@ -213,7 +213,7 @@ it('a table has its values on another disk, too, although its topic deletes old 
 
 it('a table keeps its values when a new version replaces the first input of its part', async () => {
   const records = [{ key: '7', value: '"ada"' }]
-  await using cluster = await createTestCluster({ topics: { users: { records }, orders: {}, sales: {} } })
+  await using cluster = await startCluster({ topics: { users: { records }, orders: {}, sales: {} } })
   const joining = (topic: string): App => {
     const app = streams('shop')
     const orders = app.stream(topic, { value: json<number>() }) as Stream<string, number>
@@ -235,7 +235,7 @@ it('a table keeps its values when a new version replaces the first input of its 
 
 it('goes on with a table of an earlier version, which had no changelog', async () => {
   const records = ['ann', 'bob'].map((key) => ({ key, value: { city: 'Bern' } }))
-  await using cluster = await createTestCluster({ topics: { users: { records } } })
+  await using cluster = await startCluster({ topics: { users: { records } } })
   const { admin } = cluster.client
   const first = await startWorker(cluster, cities(), { stateDir: await stateFolder() })
   await expect.poll(() => counts(cluster)).toEqual({ Bern: 2 })
@@ -255,7 +255,7 @@ it('goes on with a table of an earlier version, which had no changelog', async (
 })
 
 it('reads all of an input that is created again while it runs', async () => {
-  await using cluster = await createTestCluster({ topics: { orders: { records: [...order(1), ...order(2)] } } })
+  await using cluster = await startCluster({ topics: { orders: { records: [...order(1), ...order(2)] } } })
   const { admin } = cluster.client
   const copying = version((orders) => orders.to('copies'))
   await using _ = await startWorker(cluster, copying, { stateDir: await stateFolder() })

@@ -1,6 +1,7 @@
 // Counts the records of each key in windows and joins them with a table. Runs until it is killed.
 import { json } from '@millrace/client'
 import { type App, count, type RunOptions, streams, sum } from '@millrace/streams'
+import { quickenHeartbeats } from './heartbeats.ts'
 
 export interface Sale {
   readonly shop: string
@@ -22,10 +23,12 @@ export function sales(): App {
 
 const [, path = '', brokers, stateDir = '', options = '{}'] = process.argv
 if (path.endsWith('program.ts') && brokers !== undefined)
-  await sales().run({
-    brokers: [brokers],
-    stateDir,
-    sessionTimeout: '6s',
-    commitInterval: '20ms',
-    ...(JSON.parse(options) as Partial<RunOptions>),
-  })
+  quickenHeartbeats(
+    await sales().run({
+      brokers: [brokers],
+      stateDir,
+      sessionTimeout: '6s',
+      commitInterval: '20ms',
+      ...(JSON.parse(options) as Partial<RunOptions>),
+    }),
+  )

@@ -1,17 +1,16 @@
 import { join } from 'node:path'
 import type { NewOffset } from '@millrace/client'
 import { streams } from '@millrace/streams'
-import { createTestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
 import { runSettings } from '../../src/run/options.ts'
 import { State } from '../../src/run/state.ts'
 import { TaskLoop } from '../../src/run/task-loop.ts'
-import { stateFolder } from './workers.ts'
+import { startCluster, stateFolder } from './workers.ts'
 
 const TOPIC = 'app-between-repartition'
 
 it('deletes records between two parts only as far as the group has passed them', async () => {
-  await using cluster = await createTestCluster({ topics: { in: {}, out: {}, [TOPIC]: {} } })
+  await using cluster = await startCluster({ topics: { in: {}, out: {}, [TOPIC]: {} } })
   const { client, bootstrap } = cluster
   await using producer = client.producer({ transactionalId: 'writer' })
   // The end of the transaction takes an offset after that of the record.

@@ -1,8 +1,7 @@
 import { json } from '@millrace/client'
 import { type App, count, type Stream, streams, sum } from '@millrace/streams'
-import { createTestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
-import { startWorker, stateFolder } from './workers.ts'
+import { startCluster, startWorker, stateFolder } from './workers.ts'
 
 const HOUR = 3_600_000
 
@@ -29,7 +28,7 @@ async function all<T>(entries: AsyncIterable<T>): Promise<T[]> {
 it('answers queries by key and range, also for windows, and tells which worker has a key', async () => {
   // Keys that begin alike, and one whose next bytes look like the start of a window.
   const keys = ['a', 'ab', 'a\0', 'b', 'c', 'd', 'e', 'f']
-  await using cluster = await createTestCluster({
+  await using cluster = await startCluster({
     topics: { events: { partitions: 3 }, prices: { records: [{ key: 'tea', value: '2' }] } },
   })
   const start = async (port: number) =>
@@ -76,7 +75,7 @@ it('answers queries by key and range, also for windows, and tells which worker h
 })
 
 it('reports lag, event time and the size of the state, also for Prometheus', async () => {
-  await using cluster = await createTestCluster({ topics: { events: {}, prices: {} } })
+  await using cluster = await startCluster({ topics: { events: {}, prices: {} } })
   await using worker = await startWorker(cluster, sales(), { stateDir: await stateFolder() })
   await cluster.send('events', events(['a', 'b']))
   await cluster.caughtUp('sales', { timeoutMs: 60_000 })
@@ -100,7 +99,7 @@ it('reports lag, event time and the size of the state, also for Prometheus', asy
 })
 
 it('rejects a query while a task begins, for a key and for all entries', async () => {
-  await using cluster = await createTestCluster({ topics: { events: { records: [{ key: 'a', value: '1' }] } } })
+  await using cluster = await startCluster({ topics: { events: { records: [{ key: 'a', value: '1' }] } } })
   const stateDir = await stateFolder()
   const app = streams('counts')
   const input = app.stream('events', { value: json<number>() }) as Stream<string, number>

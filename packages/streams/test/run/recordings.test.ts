@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs'
 import { testDriver } from '@millrace/streams'
-import { createTestCluster, type TestCluster, type TestTopic } from '@millrace/testing'
+import type { TestCluster, TestTopic } from '@millrace/testing'
 import { expect, it } from 'vitest'
 import { topology, TOPOLOGIES } from '../kafka-streams/topologies.ts'
-import { startWorker, stateFolder } from './workers.ts'
+import { startCluster, startWorker, stateFolder } from './workers.ts'
 
 type Input = readonly [topic: string, key: string, value: number | null, time: number]
 type Output = readonly [key: string | null, value: string | null, time: number]
@@ -42,7 +42,7 @@ async function withWorker(name: string, check: (cluster: TestCluster) => Promise
       .filter(([one]) => one === wanted)
       .map(([, key, value, timestamp]) => ({ key, value: value === null ? null : JSON.stringify(value), timestamp })),
   })
-  await using cluster = await createTestCluster({ topics: { a: topic('a'), b: topic('b') } })
+  await using cluster = await startCluster({ topics: { a: topic('a'), b: topic('b') } })
   await using _ = await startWorker(cluster, topology(name), { stateDir: await stateFolder() })
   await check(cluster)
 }

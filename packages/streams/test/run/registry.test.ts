@@ -2,9 +2,9 @@ import { createServer } from 'node:http'
 import { schemaRegistry } from '@millrace/registry'
 import { type Registry, startRegistry, topicLog } from '@millrace/registry-server'
 import { type App, type Stream, streams, testDriver } from '@millrace/streams'
-import { createTestCluster, freePorts, type TestCluster } from '@millrace/testing'
+import { freePorts, type TestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
-import { LOG, startWorker, stateFolder } from './workers.ts'
+import { LOG, startCluster, startWorker, stateFolder } from './workers.ts'
 
 const text = { type: 'string' } as const
 const ORDER = {
@@ -72,7 +72,7 @@ function pairs(url: string): App {
 }
 
 it('reads, keeps and writes values with schemas, also after the registry was away', async () => {
-  await using cluster = await createTestCluster({ topics: { orders: {}, pairs: {} }, timeoutMs: 60_000 })
+  await using cluster = await startCluster({ topics: { orders: {}, pairs: {} }, timeoutMs: 60_000 })
   const [port = 0] = await freePorts(1)
   const url = `http://127.0.0.1:${port}`
   let running = await startAt(port, cluster)

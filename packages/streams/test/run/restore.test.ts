@@ -1,8 +1,8 @@
 import { json } from '@millrace/client'
 import { type App, count, type Stream, streams } from '@millrace/streams'
-import { createTestCluster, type TestCluster } from '@millrace/testing'
+import type { TestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
-import { startWorker, stateFolder } from './workers.ts'
+import { startCluster, startWorker, stateFolder } from './workers.ts'
 
 function counts(topic = 'letters', idle = '1h' as const): App {
   const app = streams('counts', { idle })
@@ -22,7 +22,7 @@ async function totals(cluster: TestCluster, results: number): Promise<unknown> {
 it('begins without state in a new cluster, also if the disk has one of the same application', async () => {
   const stateDir = await stateFolder()
   for (const text of ['aab', 'abcde']) {
-    await using cluster = await createTestCluster({ topics: { letters: { records: letters(text) } } })
+    await using cluster = await startCluster({ topics: { letters: { records: letters(text) } } })
     await using _ = await startWorker(cluster, counts(), { stateDir })
     const expected = Object.fromEntries(text.split('').map((one) => [one, text.split(one).length - 1]))
     expect(await totals(cluster, text.length)).toEqual(expected)
@@ -32,7 +32,7 @@ it('begins without state in a new cluster, also if the disk has one of the same 
 it.each(['exactlyOnce', 'atLeastOnce'] as const)(
   'does not count twice when the cluster has forgotten the offsets: %s',
   async (guarantee) => {
-    await using cluster = await createTestCluster({ topics: { letters: { records: letters('aa') } } })
+    await using cluster = await startCluster({ topics: { letters: { records: letters('aa') } } })
     const [own, other] = [await stateFolder(), await stateFolder()]
     const first = await startWorker(cluster, counts(), { stateDir: own, guarantee })
     expect(await totals(cluster, 2)).toEqual({ a: 2 })
@@ -54,7 +54,7 @@ it.each(['exactlyOnce', 'atLeastOnce'] as const)(
 )
 
 it('begins anew when the offsets and all internal topics were deleted, and refuses when some were', async () => {
-  await using cluster = await createTestCluster({ topics: { letters: { records: letters('aa') } } })
+  await using cluster = await startCluster({ topics: { letters: { records: letters('aa') } } })
   const { admin } = cluster.client
   const app = streams('counts', { idle: '100ms' })
   const all = app.stream('letters') as Stream<string, Uint8Array>
@@ -78,7 +78,7 @@ it('begins anew when the offsets and all internal topics were deleted, and refus
 })
 
 it('an open transaction in one input does not hold back the others for ever', async () => {
-  await using cluster = await createTestCluster({ topics: { letters: {}, digits: {} } })
+  await using cluster = await startCluster({ topics: { letters: {}, digits: {} } })
   const app = streams('counts', { idle: '500ms' })
   const all = app.stream(['letters', 'digits']) as Stream<string, Uint8Array>
   all.aggregate('by-key', { n: count() }).to('totals')
@@ -97,13 +97,13 @@ it('an open transaction in one input does not hold back the others for ever', as
 })
 
 it('has a folder for each task, whatever the name of the topic', async () => {
-  await using cluster = await createTestCluster({ topics: { global: { records: letters('a') } } })
+  await using cluster = await startCluster({ topics: { global: { records: letters('a') } } })
   await using _ = await startWorker(cluster, counts('global'), { stateDir: await stateFolder() })
   expect(await totals(cluster, 1)).toEqual({ a: 1 })
 })
 
 it('topics that are joined with a common one get as many partitions', async () => {
-  await using cluster = await createTestCluster({
+  await using cluster = await startCluster({
     topics: { small: { partitions: 2 }, other: { partitions: 2 }, large: { partitions: 3 } },
   })
   const app = streams('joined')

@@ -1,17 +1,16 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, json } from '@millrace/client'
 import { type App, type Stream, streams } from '@millrace/streams'
-import { createTestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
 import type { Topology } from '../../src/graph/topology.ts'
 import { runSettings } from '../../src/run/options.ts'
 import { checkTopology, type Versions } from '../../src/run/stored-topology.ts'
-import { startWorker, stateFolder } from './workers.ts'
+import { startCluster, startWorker, stateFolder } from './workers.ts'
 
 // Workers of two versions of a program run side by side while one replaces the other.
 
 it('a worker of the old version can start again, and leaves the tasks to the new one', async () => {
-  await using cluster = await createTestCluster({ topics: { orders: {} } })
+  await using cluster = await startCluster({ topics: { orders: {} } })
   const version = (isNext: boolean): App => {
     const app = streams('shop')
     const orders = app.stream('orders', { value: json<number>() }) as Stream<string, number>
@@ -32,7 +31,7 @@ it('a worker of the old version can start again, and leaves the tasks to the new
 })
 
 it('an old version does not take the place of a newer one while nobody can tell whether that runs', async () => {
-  await using cluster = await createTestCluster({ topics: { orders: {} } })
+  await using cluster = await startCluster({ topics: { orders: {} } })
   const { client } = cluster
   const version = (topic: string): Topology => {
     const app = streams('shop')
@@ -58,7 +57,7 @@ it('an old version does not take the place of a newer one while nobody can tell 
 })
 
 it('a new version that reads one more topic first doubles no result', async () => {
-  await using cluster = await createTestCluster({ topics: { orders: { partitions: 2 }, refunds: { partitions: 2 } } })
+  await using cluster = await startCluster({ topics: { orders: { partitions: 2 }, refunds: { partitions: 2 } } })
   const value = json<string>()
   const [called, answered] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
   const version = (isNext: boolean, callMs: number): App => {
@@ -78,7 +77,7 @@ it('a new version that reads one more topic first doubles no result', async () =
   const leader = await startWorker(cluster, version(false, 0), { stateDir: await stateFolder() })
   await using _ = await startWorker(cluster, version(true, 0), { stateDir: await stateFolder() })
   // An old worker that was started again during the replacement.
-  await using old = await startWorker(cluster, version(false, 2_000), { stateDir: await stateFolder() })
+  await using old = await startWorker(cluster, version(false, 1_000), { stateDir: await stateFolder() })
   await expect.poll(() => old.tasks.map(({ state }) => state)).toEqual(['running'])
   const partition = Number(old.tasks[0]?.id.at(-1))
   await using producer = cluster.client.producer()
@@ -93,7 +92,7 @@ it('a new version that reads one more topic first doubles no result', async () =
 })
 
 it('a new version that separates two inputs reads both', async () => {
-  await using cluster = await createTestCluster({ topics: { orders: {}, refunds: {} } })
+  await using cluster = await startCluster({ topics: { orders: {}, refunds: {} } })
   const [before, after] = [streams('shop'), streams('shop')]
   before.stream(['orders', 'refunds']).to('all')
   for (const topic of ['refunds', 'orders']) after.stream(topic).to('all')

@@ -1,9 +1,8 @@
 import { randomBytes } from 'node:crypto'
 import { json } from '@millrace/client'
 import { type App, max, type Stream, streams } from '@millrace/streams'
-import { createTestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
-import { startWorker, stateFolder } from './workers.ts'
+import { startCluster, startWorker, stateFolder } from './workers.ts'
 
 interface Rate {
   readonly rate: number
@@ -31,7 +30,7 @@ const PROGRAMS: Readonly<Record<string, (app: App, rates: Stream<string, Rate>) 
 }
 
 it.each(Object.keys(PROGRAMS))('%s keeps thousands of values of a key', async (name) => {
-  await using cluster = await createTestCluster({ topics: { rates: { records }, orders: {} } })
+  await using cluster = await startCluster({ topics: { rates: { records }, orders: {} } })
   const app = streams('rates', { idle: '1h' })
   PROGRAMS[name]?.(app, app.stream('rates', { value: json<Rate>() }) as Stream<string, Rate>)
   await using worker = await startWorker(cluster, app, { stateDir: await stateFolder() })

@@ -1,9 +1,9 @@
 import { mkdir, rm } from 'node:fs/promises'
 import { json } from '@millrace/client'
 import { type App, count, type Stream, streams, type Worker } from '@millrace/streams'
-import { createTestCluster, type TestCluster } from '@millrace/testing'
+import type { TestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
-import { startWorker, stateFolder } from './workers.ts'
+import { startCluster, startWorker, stateFolder } from './workers.ts'
 
 const PARTITIONS = 2
 /** More changes than a worker may lack when it takes a task over. */
@@ -26,7 +26,7 @@ function running({ tasks }: Worker): string[] {
 }
 
 it('a task moves to a new worker only when that has a copy of the state', async () => {
-  await using cluster = await createTestCluster({ topics: { events: { partitions: PARTITIONS } } })
+  await using cluster = await startCluster({ topics: { events: { partitions: PARTITIONS } } })
   await using first = await startWorker(cluster, counts(), { stateDir: await stateFolder(), standbys: 1 })
   for (let partition = 0; partition < PARTITIONS; partition++) await sendAll(cluster, partition)
   await cluster.caughtUp('counts', { timeoutMs: 60_000 })
@@ -47,7 +47,7 @@ it('a task moves to a new worker only when that has a copy of the state', async 
 })
 
 it('a worker that lost its disk reads only the changes after the last snapshot', async () => {
-  await using cluster = await createTestCluster({ topics: { events: {} } })
+  await using cluster = await startCluster({ topics: { events: {} } })
   const [stateDir, to] = [await stateFolder(), await stateFolder()]
   const options = { stateDir, snapshots: { to, every: '1s' } } as const
   const first = await startWorker(cluster, counts(), options)

@@ -1,8 +1,7 @@
 import { json } from '@millrace/client'
 import { type App, count, streams } from '@millrace/streams'
-import { createTestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
-import { startWorker, stateFolder } from './workers.ts'
+import { startCluster, startWorker, stateFolder } from './workers.ts'
 
 interface Order {
   readonly city: string
@@ -30,7 +29,7 @@ const properties = {
 it('internal topics have all settings on which results depend, whatever the defaults of the cluster are', async () => {
   const at = Date.UTC(2024, 0, 1, 12, 30)
   const records = [{ value: JSON.stringify({ city: 'Rome', at }) }]
-  await using cluster = await createTestCluster({ properties, topics: { orders: { records }, counts: {} } })
+  await using cluster = await startCluster({ properties, topics: { orders: { records }, counts: {} } })
   const { admin } = cluster.client
   // As an earlier version has created it.
   await admin.createTopic({ name: 'cities-per-hour-repartition', configs: { 'retention.ms': '-1' } })
@@ -52,7 +51,7 @@ it('internal topics have all settings on which results depend, whatever the defa
 })
 
 it('creates the topic for failed records, as it does with those of results', async () => {
-  await using cluster = await createTestCluster({
+  await using cluster = await startCluster({
     topics: { lines: { records: [{ value: 'no JSON' }, { value: '"a"' }] } },
     properties: { 'auto.create.topics.enable': 'false' },
   })
@@ -68,7 +67,7 @@ it.each(['a new topic', 'a topic that does not take it'])('a large record that f
   const large = 'x'.repeat(2_000_000)
   const configs = { 'max.message.bytes': '5000000' }
   const existing = kind === 'a new topic' ? {} : { failed: {} }
-  await using cluster = await createTestCluster({ topics: { lines: { configs }, ...existing } })
+  await using cluster = await startCluster({ topics: { lines: { configs }, ...existing } })
   const app = streams('lines')
   app.stream('lines', { value: json<string>() }).to('copies')
   await using _ = await startWorker(cluster, app, {
@@ -85,7 +84,7 @@ it.each(['a new topic', 'a topic that does not take it'])('a large record that f
 })
 
 it('refuses an application that shares internal topics or transactional ids with another one', async () => {
-  await using cluster = await createTestCluster({ topics: { orders: {}, 'eu-orders': {}, sales: {}, 'eu-sales': {} } })
+  await using cluster = await startCluster({ topics: { orders: {}, 'eu-orders': {}, sales: {}, 'eu-sales': {} } })
   const version = (name: string, topic: string, store: string): App => {
     const app = streams(name)
     app.stream(topic).aggregate(store, { n: count() })

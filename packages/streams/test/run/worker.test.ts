@@ -1,8 +1,8 @@
 import { createClient, type Format, json, text } from '@millrace/client'
 import { type App, count, type Duration, type RunOptions, type Stream, streams, sum } from '@millrace/streams'
-import { createTestCluster, type TestCluster } from '@millrace/testing'
+import type { TestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
-import { startWorker, stateFolder } from './workers.ts'
+import { startCluster, startWorker, stateFolder } from './workers.ts'
 
 function words(): App {
   const app = streams('words')
@@ -29,7 +29,7 @@ async function totals(cluster: TestCluster, results: number): Promise<unknown> {
 const line = (words: string) => [{ value: JSON.stringify(words) }]
 
 it.each(['exactlyOnce', 'atLeastOnce'] as const)('%s: continues with its state after a restart', async (guarantee) => {
-  await using cluster = await createTestCluster({ topics: { lines: { partitions: 2 } } })
+  await using cluster = await startCluster({ topics: { lines: { partitions: 2 } } })
   const options: Pick<RunOptions, 'guarantee' | 'stateDir'> = { guarantee, stateDir: await stateFolder() }
   await using first = await startWorker(cluster, words(), options)
   await cluster.send('lines', [...line('to be or'), ...line('not to be')])
@@ -41,7 +41,7 @@ it.each(['exactlyOnce', 'atLeastOnce'] as const)('%s: continues with its state a
 })
 
 it('restores its state on another disk, and an old state whose part of the changelog was deleted', async () => {
-  await using cluster = await createTestCluster({ topics: { lines: { records: line('a a') } } })
+  await using cluster = await startCluster({ topics: { lines: { records: line('a a') } } })
   const [old, other] = [await stateFolder(), await stateFolder()]
   await using first = await startWorker(cluster, words(), { stateDir: old })
   expect(await totals(cluster, 2)).toEqual({ a: 2 })
@@ -61,7 +61,7 @@ it('restores its state on another disk, and an old state whose part of the chang
 })
 
 it('sets timers that are far in the future', async () => {
-  await using cluster = await createTestCluster({ topics: { lines: {} } })
+  await using cluster = await startCluster({ topics: { lines: {} } })
   const app = streams('expiring')
   const lines = app.stream('lines', { value: json<string>() }) as Stream<string, string>
   lines.aggregate('counts', { n: count() }, { ttl: '30d' }).to('totals')
@@ -72,7 +72,7 @@ it('sets timers that are far in the future', async () => {
 
 it('writes results with the event time of their records, which can be far in the future', async () => {
   const appointment = Date.UTC(2099, 0, 1)
-  await using cluster = await createTestCluster({ topics: { appointments: { records: line(`${appointment}`) } } })
+  await using cluster = await startCluster({ topics: { appointments: { records: line(`${appointment}`) } } })
   const app = streams('calendar')
   app.stream('appointments', { value: json<string>(), at: Number }).to('reminders')
   await using _ = await startWorker(cluster, app, { stateDir: await stateFolder() })
@@ -83,7 +83,7 @@ it('writes results with the event time of their records, which can be far in the
 it('does not use its state on another cluster', async () => {
   const stateDir = await stateFolder()
   for (const count of [2, 1]) {
-    await using cluster = await createTestCluster({ topics: { lines: { records: line('a '.repeat(count).trim()) } } })
+    await using cluster = await startCluster({ topics: { lines: { records: line('a '.repeat(count).trim()) } } })
     await using _ = await startWorker(cluster, words(), { stateDir })
     expect(await totals(cluster, count)).toEqual({ a: count })
   }
@@ -94,7 +94,7 @@ it.each([
   { version: 'a version with another part before', hasOthers: true },
 ])('a record that was late is late for the next worker, too: $version', async ({ hasOthers }) => {
   const at = (timestamp: number) => [{ value: '"ada"', timestamp }]
-  await using cluster = await createTestCluster({ topics: { events: { records: at(100_000) }, others: {} } })
+  await using cluster = await startCluster({ topics: { events: { records: at(100_000) }, others: {} } })
   const version = (isNext: boolean): App => {
     const app = streams('windows', { idle: '1h' })
     if (isNext) app.stream('others').to('copies')
@@ -115,7 +115,7 @@ it.each([
 })
 
 it('stops when records were deleted before they were processed, unless it may go on with the others', async () => {
-  await using cluster = await createTestCluster({ topics: { lines: { records: line('a') } } })
+  await using cluster = await startCluster({ topics: { lines: { records: line('a') } } })
   const stateDir = await stateFolder()
   await using first = await startWorker(cluster, words(), { stateDir })
   await totals(cluster, 1)
@@ -132,7 +132,7 @@ it('stops when records were deleted before they were processed, unless it may go
 
 it('a new version that waits longer for late records still closes the windows that are open', async () => {
   const at = (timestamp: number) => ({ key: 'ada', value: '1', timestamp })
-  await using cluster = await createTestCluster({ topics: { events: { records: [at(100_000)] } } })
+  await using cluster = await startCluster({ topics: { events: { records: [at(100_000)] } } })
   const version = (late: Duration): App => {
     const app = streams('windows', { idle: '1h' })
     const events = app.stream('events', { value: json<number>() }) as Stream<string, number>
@@ -150,7 +150,7 @@ it('a new version that waits longer for late records still closes the windows th
 })
 
 it('refuses a version that would lose state', async () => {
-  await using cluster = await createTestCluster({ topics: { numbers: {} } })
+  await using cluster = await startCluster({ topics: { numbers: {} } })
   const version = (name: string, aggregates: { readonly n: ReturnType<typeof sum> }): App => {
     const app = streams('versions')
     const numbers = app.stream('numbers', { value: json<number>() }) as Stream<string, number>
@@ -169,7 +169,7 @@ it('refuses a version that would lose state', async () => {
 })
 
 it('reads partitions that are added while it runs', async () => {
-  await using cluster = await createTestCluster({ topics: { orders: {}, prices: {} } })
+  await using cluster = await startCluster({ topics: { orders: {}, prices: {} } })
   const app = streams('shop')
   const prices = app.globalTable('prices', { value: text })
   const orders = app.stream('orders', { value: text })
@@ -193,7 +193,7 @@ it('reads partitions that are added while it runs', async () => {
 })
 
 it('refuses an input that has more partitions than the state', async () => {
-  await using cluster = await createTestCluster({ topics: { numbers: {} } })
+  await using cluster = await startCluster({ topics: { numbers: {} } })
   const app = streams('totals')
   const numbers = app.stream('numbers', { value: json<number>() }) as Stream<string, number>
   numbers.aggregate('counts', { n: count() }).to('totals')
@@ -207,7 +207,7 @@ it('refuses an input that has more partitions than the state', async () => {
 })
 
 it('a new version with another part before the old one continues with its state', async () => {
-  await using cluster = await createTestCluster({ topics: { lines: { records: line('a b') }, others: {} } })
+  await using cluster = await startCluster({ topics: { lines: { records: line('a b') }, others: {} } })
   const stateDir = await stateFolder()
   await using old = await startWorker(cluster, words(), { stateDir })
   expect(await totals(cluster, 2)).toEqual({ a: 1, b: 1 })
@@ -225,7 +225,7 @@ it('a new version with another part before the old one continues with its state'
 })
 
 it('refuses a group that has consumers', async () => {
-  await using cluster = await createTestCluster({ topics: { lines: {} } })
+  await using cluster = await startCluster({ topics: { lines: {} } })
   const consumer = cluster.client.consumer({ group: 'words', topics: ['lines'], protocol: 'classic' })
   const reading = consumer.run(() => undefined)
   await cluster.stable('words')
@@ -237,7 +237,7 @@ it('refuses a group that has consumers', async () => {
 })
 
 it('writes records that fail to a dead letter topic, and stops without one', async () => {
-  await using cluster = await createTestCluster({ topics: { lines: { records: [{ key: 'k', value: 'no JSON' }] } } })
+  await using cluster = await startCluster({ topics: { lines: { records: [{ key: 'k', value: 'no JSON' }] } } })
   await using failing = await startWorker(cluster, words(), { stateDir: await stateFolder() })
   await expect(failing.finished).rejects.toThrow('topic lines partition 0 offset 0')
   const onError = { deadLetter: 'failed-lines' }
@@ -250,7 +250,7 @@ it('writes records that fail to a dead letter topic, and stops without one', asy
 
 it('a call without an answer fails after its timeout, and its record is written to the dead letter topic', async () => {
   const records = [{ value: '1' }, { value: '2' }]
-  await using cluster = await createTestCluster({ topics: { numbers: { records }, failed: {} } })
+  await using cluster = await startCluster({ topics: { numbers: { records }, failed: {} } })
   const app = streams('calls')
   app
     .stream('numbers', { value: json<number>() })
@@ -265,7 +265,7 @@ it('a call without an answer fails after its timeout, and its record is written 
 it.each(['exactlyOnce', 'atLeastOnce'] as const)(
   'closes while a call never answers, and repeats its record after the next start: %s',
   async (guarantee) => {
-    await using cluster = await createTestCluster({ topics: { numbers: { records: [{ value: '1' }] } } })
+    await using cluster = await startCluster({ topics: { numbers: { records: [{ value: '1' }] } } })
     const called = Promise.withResolvers<void>()
     const version = (call: (value: number) => Promise<number>): App => {
       const app = streams('calls')
@@ -290,7 +290,7 @@ it.each(['exactlyOnce', 'atLeastOnce'] as const)(
 )
 
 it('refuses an input that does not exist', async () => {
-  await using cluster = await createTestCluster()
+  await using cluster = await startCluster()
   await expect(startWorker(cluster, words(), { stateDir: await stateFolder() })).rejects.toThrow(
     'The topic lines, which words reads, does not exist.',
   )
@@ -302,7 +302,7 @@ it('each worker has the whole of a global table, and its changes', async () => {
     prices: { partitions: 3, records: [price('tea', 2), price('cake', 3), price('soup', 5)] },
     orders: { partitions: 2 },
   }
-  await using cluster = await createTestCluster({ topics })
+  await using cluster = await startCluster({ topics })
   const app = streams('shop')
   const prices = app.globalTable('prices', { value: json<number>() })
   app
@@ -361,7 +361,7 @@ it.each([
   { schema: 'a schema', errors: [] },
   { schema: 'no schema', errors: [new Error('there is no schema')] },
 ])('groups values and takes them back after a restart, with $schema for its own topics', async ({ errors }) => {
-  await using cluster = await createTestCluster({ topics: { users: { records: [{ key: 'ada', value: 'London' }] } } })
+  await using cluster = await startCluster({ topics: { users: { records: [{ key: 'ada', value: 'London' }] } } })
   const version = (): App => {
     const app = streams('cities')
     const users = app.table('users', { value: schemaFormat(...errors) })
@@ -385,7 +385,7 @@ it.each([
 
 it('loads the schemas of a global table and of results, and loses no record while that fails', async () => {
   const topics = { prices: { records: [{ key: 'tea', value: '2' }] }, orders: { records: [{ value: 'tea' }] } }
-  await using cluster = await createTestCluster({ topics })
+  await using cluster = await startCluster({ topics })
   const app = streams('shop')
   const prices = app.globalTable('prices', { value: schemaFormat() })
   app
@@ -397,7 +397,7 @@ it('loads the schemas of a global table and of results, and loses no record whil
 })
 
 it('joins inputs with different numbers of partitions only after keyBy', async () => {
-  await using cluster = await createTestCluster({ topics: { small: { partitions: 2 }, large: { partitions: 3 } } })
+  await using cluster = await startCluster({ topics: { small: { partitions: 2 }, large: { partitions: 3 } } })
   const app = (isRekeyed: boolean): App => {
     const joined = streams('joined')
     const [small, large] = ['small', 'large'].map((name) => {
@@ -421,7 +421,7 @@ it('a result or a value of the state that is too large is an error of its record
     { key: 'a', value: '2000000' },
     { key: 'a', value: '1' },
   ]
-  await using cluster = await createTestCluster({ topics: { sizes: { records: sizes } } })
+  await using cluster = await startCluster({ topics: { sizes: { records: sizes } } })
   const app = streams('texts')
   const input = app.stream('sizes', { value: json<number>() }) as Stream<string, number>
   input.map((length) => 'x'.repeat(length)).to('out')
@@ -432,7 +432,7 @@ it('a result or a value of the state that is too large is an error of its record
 })
 
 it('a global table goes on after its schema registry did not answer once', async () => {
-  await using cluster = await createTestCluster({
+  await using cluster = await startCluster({
     topics: { orders: {}, prices: { records: [{ key: 'tea', value: '2' }] } },
   })
   const failures: Error[] = []
@@ -452,7 +452,7 @@ it('a global table goes on after its schema registry did not answer once', async
 
 it('a global table begins anew when its topic is created again', async () => {
   const records = ['tea', 'milk'].map((key) => ({ key, value: '2' }))
-  await using cluster = await createTestCluster({ topics: { orders: {}, prices: { records } } })
+  await using cluster = await startCluster({ topics: { orders: {}, prices: { records } } })
   const app = streams('shop')
   const prices = app.globalTable('prices', { value: json<number>() })
   const orders = app.stream('orders', { value: json<string>() }) as Stream<string, string>

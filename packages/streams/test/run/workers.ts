@@ -3,12 +3,19 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Logger } from '@millrace/base'
 import type { App, RunOptions, Worker } from '@millrace/streams'
-import type { TestCluster } from '@millrace/testing'
+import { createTestCluster, type TestCluster, type TestClusterOptions } from '@millrace/testing'
 import { onTestFinished } from 'vitest'
+import { quickenHeartbeats } from './heartbeats.ts'
 
 const ignore = (): void => undefined
 /** A log that keeps nothing. */
 export const LOG: Logger = { debug: ignore, info: ignore, warn: ignore, error: ignore, child: () => LOG }
+
+/** A test cluster whose internal topics have few partitions: fifty of each would take half of the processor time of a test. */
+export function startCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
+  const few = { 'offsets.topic.num.partitions': 3, 'transaction.state.log.num.partitions': 3 }
+  return createTestCluster({ ...options, properties: { ...few, ...options.properties } })
+}
 
 /** A folder for the state, which is deleted after the test. */
 export async function stateFolder(): Promise<string> {
@@ -21,10 +28,19 @@ export async function stateFolder(): Promise<string> {
  * Starts a worker with a long session timeout, because other tests may take the processor for long. Declare it with `await using` after the cluster, so that
  * it is closed first.
  */
-export function startWorker(
+export async function startWorker(
   cluster: Pick<TestCluster, 'bootstrap'>,
   app: App,
   options: Partial<RunOptions> & Pick<RunOptions, 'stateDir'>,
 ): Promise<Worker> {
-  return app.run({ brokers: cluster.bootstrap, sessionTimeout: '30s', commitInterval: '20ms', ...options })
+  return quickenHeartbeats(
+    await app.run({ brokers: cluster.bootstrap, sessionTimeout: '30s', commitInterval: '20ms', ...options }),
+  )
+}
+
+/** Resolves when a topic has so many records. It reads each once: `cluster.records` reads all of them again and again, which slows a worker in another process down. */
+export async function untilRecords(cluster: TestCluster, topic: string, count: number): Promise<void> {
+  const consumer = cluster.client.consumer({ assign: [{ topic }] })
+  let left = count
+  for await (const batch of consumer.batches()) if ((left -= batch.length) <= 0) return
 }

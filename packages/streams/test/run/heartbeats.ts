@@ -1,0 +1,12 @@
+import type { Worker } from '@millrace/streams'
+
+/**
+ * Lets a worker learn of a rebalance within 100 ms instead of 3 s. No setting does that: the interval follows from the session timeout, which has to stay long
+ * on a busy machine.
+ */
+export function quickenHeartbeats(worker: Worker): Worker {
+  const member = worker['group']['member']
+  Object.assign(member, { heartbeatMs: 100 })
+  member['wakeUp'].ring()
+  return worker
+}
