@@ -45,24 +45,21 @@ const SMALL = 120_000_000
 const LARGE = 200_000_000
 const HUGE = 2 ** 40
 const zeros = (bytes: number): Buffer => Buffer.alloc(bytes)
+const FASTEST = { level: 1 }
+const gzip = (content: Buffer | string): Buffer => gzipSync(content, FASTEST)
 const EMPTY = { type: 'record', name: 'Empty', fields: [] }
 const BLOCK = /a block has more bytes.* set avro.block.max.bytes/
 const GROUP = /a group of rows needs more bytes of memory.* set parquet.group.max.bytes/
 const LONG_RUN = /a run of equal values is longer than its page/
 
 const FILES: readonly (readonly [what: string, name: string, content: () => Buffer, error: RegExp])[] = [
-  ['a line without an end', 'json.gz', () => gzipSync(zeros(SMALL)), /a line has more bytes.* set record.max.bytes/],
+  ['a line without an end', 'json.gz', () => gzip(zeros(SMALL)), /a line has more bytes.* set record.max.bytes/],
   ['a line without an end, with zstd', 'json.zst', () => zstdCompressSync(zeros(SMALL)), /set record.max.bytes/],
-  ['bytes without a line', 'txt.gz', () => gzipSync(zeros(SMALL)), /set record.max.bytes/],
+  ['bytes without a line', 'txt.gz', () => gzip(zeros(SMALL)), /set record.max.bytes/],
   ['very many lists in a line', 'json', () => Buffer.from(`[${'[],'.repeat(5e6)}[]]`), /set record.max.elements/],
-  ['a row without an end', 'csv.gz', () => gzipSync(Buffer.alloc(SMALL, 'a,')), /set record.max.bytes/],
+  ['a row without an end', 'csv.gz', () => gzip(Buffer.alloc(SMALL, 'a,')), /set record.max.bytes/],
   ['lines in quotes without an end', 'csv', () => Buffer.from(`a\n"${'aa\n'.repeat(4e7)}`), /set record.max.bytes/],
-  [
-    'very many fields',
-    'csv.gz',
-    () => gzipSync(`a\n${','.repeat(9e7)}\n`),
-    /a row has more fields.*record.max.elements/,
-  ],
+  ['very many fields', 'csv.gz', () => gzip(`a\n${','.repeat(9e7)}\n`), /a row has more fields.*record.max.elements/],
   ['very many columns', 'csv', () => Buffer.from(`${'a,'.repeat(2e6)}a\n1\n`), /set record.max.elements/],
   ['records without bytes', 'avro', () => avro(EMPTY, zeros(0), { count: HUGE }), /set record.max.elements/],
   [
@@ -71,7 +68,12 @@ const FILES: readonly (readonly [what: string, name: string, content: () => Buff
     () => avro({ type: 'array', items: EMPTY }, Buffer.concat([long(HUGE), zeros(99)])),
     /more than 10000 elements without any bytes/,
   ],
-  ['a block that grows', 'avro', () => avro('bytes', deflateRawSync(zeros(LARGE)), { codec: 'deflate' }), BLOCK],
+  [
+    'a block that grows',
+    'avro',
+    () => avro('bytes', deflateRawSync(zeros(LARGE), FASTEST), { codec: 'deflate' }),
+    BLOCK,
+  ],
   ['a zstd block', 'avro', () => avro('bytes', zstdCompressSync(zeros(LARGE)), { codec: 'zstandard' }), BLOCK],
   ['a snappy block', 'avro', () => avro('bytes', Buffer.from('ffffffff0f00000000', 'hex'), { codec: 'snappy' }), BLOCK],
   [
@@ -105,7 +107,7 @@ const FILES: readonly (readonly [what: string, name: string, content: () => Buff
     GROUP,
   ],
   ...(['gzip', 'zstd'] as const).map((codec) => {
-    const compress = codec === 'gzip' ? gzipSync : zstdCompressSync
+    const compress = codec === 'gzip' ? gzip : zstdCompressSync
     const file = () => parquetFile({ values: 9, content: compress(zeros(LARGE)), bytes: 99 }, { codec: CODEC[codec] })
     return [
       `a page that grows more than it claims, with ${codec}`,

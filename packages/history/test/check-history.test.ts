@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, inject, it } from 'vitest'
 import { checkHistory } from '../src/check-history.ts'
 import type { Operation } from '../src/operation.ts'
 import { GoodHistory } from './good-history.ts'
@@ -68,7 +68,7 @@ function poll(text: string, more: Partial<Operation> = {}): Operation {
 
 describe('a valid history', () => {
   it('has no violations, with any seed', () => {
-    for (let seed = 0; seed < 400; seed++) {
+    for (let seed = 0; seed < 80 * inject('depth'); seed++) {
       const { operations } = new GoodHistory(seed)
       expect(checkHistory(operations), `seed ${seed}`).toEqual([])
     }

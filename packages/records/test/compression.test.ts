@@ -4,7 +4,7 @@ import * as fc from 'fast-check'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, inject, it } from 'vitest'
 import { compress, compressAsync, inflate, inflateAsync, InvalidBatch } from '../src/index.ts'
 
 const CODECS: readonly Codec[] = ['none', 'gzip', 'snappy', 'lz4', 'zstd']
@@ -19,7 +19,7 @@ describe.each(CODECS)('codec %s', (codec) => {
         const bytes = Buffer.concat(Array.from({ length: times }, () => seed))
         expect(Buffer.compare(inflate(codec, compress(codec, bytes), bytes.length + 1), bytes)).toBe(0)
       }),
-      { numRuns: 60 },
+      { numRuns: 15 * inject('depth') },
     )
   })
 
@@ -75,11 +75,11 @@ describe.each(PACKING)('invalid %s data', (codec) => {
           expect(inflatedBytes(codec, mutant, limit)).toBeLessThanOrEqual(limit)
         },
       ),
-      { numRuns: 2_000 },
+      { numRuns: 500 * inject('depth') },
     )
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), (noise) => inflatedBytes(codec, noise, limit) <= limit),
-      { numRuns: 1_000 },
+      { numRuns: 250 * inject('depth') },
     )
   })
 })

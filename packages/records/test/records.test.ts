@@ -1,6 +1,6 @@
 import type { Codec } from '@millrace/base'
 import * as fc from 'fast-check'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, inject, it } from 'vitest'
 import {
   baseTimestamp,
   checkProducedBatch,
@@ -127,7 +127,7 @@ describe('invalid records', () => {
           expectVerdicts(batch)
         },
       ),
-      { numRuns: 2_000 },
+      { numRuns: 500 * inject('depth') },
     )
   })
 

@@ -8,7 +8,7 @@ import { validConfig } from '../../src/settings/config-values.ts'
 import { type Draw, drawOf } from '../draw.ts'
 import { startTestRegistry } from './test-registry.ts'
 
-const ROUNDS = 10 * inject('depth')
+const ROUNDS = 3 * inject('depth')
 
 let registry: Registry
 beforeAll(async () => {

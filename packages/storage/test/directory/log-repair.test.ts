@@ -1,5 +1,5 @@
 import { baseOffset, isGap, nextOffset } from '@millrace/records'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, inject, it } from 'vitest'
 import { type PartitionLog, repairLog, type RepairOutcome } from '../../src/index.ts'
 import { batchAt, createLog, openDirectory, readAll, SMALL } from '../log-fixture.ts'
 import { SimWorld, TestRandom } from '../sim-world.ts'
@@ -153,7 +153,7 @@ describe('the repair of a quarantined log', () => {
 
   it('keeps every batch that is neither damaged nor next to a damaged one', () => {
     const whole = reopenedWhole()
-    for (let seed = 0; seed < 150; seed++) {
+    for (let seed = 0; seed < 25 * inject('depth'); seed++) {
       const random = new TestRandom(seed)
       const world = quarantined()
       const touched = new Set<number>()

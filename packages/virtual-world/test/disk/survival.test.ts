@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import * as fc from 'fast-check'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, inject, test } from 'vitest'
 import type { File } from '@millrace/base'
 import type { DiskFaults } from '../../src/interfaces.ts'
 import { Bench } from './fixture.ts'
@@ -276,7 +276,7 @@ describe('Whatever a program does', () => {
           program.bench.restart('power-cut')
           program.checkSurvivors()
         }),
-        { numRuns: 200 },
+        { numRuns: 50 * inject('depth') },
       )
     expect(check).not.toThrow()
   })
@@ -290,7 +290,7 @@ describe('Whatever a program does', () => {
           program.bench.restart('power-cut')
           program.checkPlatter()
         }),
-        { numRuns: 200 },
+        { numRuns: 50 * inject('depth') },
       )
     expect(check).not.toThrow()
   })

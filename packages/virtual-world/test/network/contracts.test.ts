@@ -1,6 +1,6 @@
 import { peersContract, streamsContract } from '@millrace/host'
 import type { ContractCase } from '@millrace/host'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, inject, test } from 'vitest'
 import { drive } from '../../src/schedule/drive.ts'
 import type { SimSchedule } from '../../src/schedule/schedule.ts'
 import { bench } from './bench.ts'
@@ -29,7 +29,7 @@ function holdTo(what: string, cases: readonly ContractCase[]): void {
 
 const at = { host: 'a', port: 0 }
 
-for (const seed of ['one', 'two', 'three']) {
+for (const seed of ['one', 'two', 'three'].slice(0, inject('depth'))) {
   holdTo(
     `simulated peers, seed ${seed}`,
     peersContract(async () => {
