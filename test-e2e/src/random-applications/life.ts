@@ -5,7 +5,6 @@ import { Application, TOPICS } from './application.ts'
 import { type Draw, pick, type World } from './dialect.ts'
 import { differences, missingNotes, Replay } from './replay.ts'
 
-const STEPS = 300
 /** How long topics may get no record before they are complete. A worker may need several attempts, with pauses that grow. */
 const PATIENCE_MS = 100_000
 const LOOK_MS = 300
@@ -62,13 +61,13 @@ export class Life {
   }
 
   /** Writes at random, while the connector is told to do this and that. */
-  async work(): Promise<void> {
+  async work(steps: number): Promise<void> {
     const { application } = this
     const { draw } = this.options
-    const start = pick(draw, [0, draw(STEPS / 2)])
+    const start = pick(draw, [0, draw(steps / 2)])
     const pauseMs = pick(draw, [20, 60, 120])
     const orderShare = pick(draw, [0, 2, 8])
-    for (let step = 0; step < STEPS; step++) {
+    for (let step = 0; step < steps; step++) {
       if (step === start) await this.configure()
       else if (step > start && draw(100) < orderShare) await this.order()
       await application.step()

@@ -1,5 +1,5 @@
 // Random applications write databases while the worker that reads them is killed: in the end the topics must give the tables.
-// Takes ten minutes. Needs TEST_SERVERS.
+// Takes ten minutes. Needs the test servers.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Outcome } from './life.ts'
@@ -7,13 +7,14 @@ import { DATABASES } from '../databases/connection.ts'
 import { playRound, type Stage, withStage } from './round.ts'
 import { program } from '../program.ts'
 
-const USAGE = `npm run e2e:random-applications -- [--database ${DATABASES.join('|')}] [--seed 1] [--minutes 10] [--out FOLDER]
+const USAGE = `npm run e2e -- random-applications [--database ${DATABASES.join('|')}] [--seed 1] [--minutes 10] [--out FOLDER]
 
 Applications that are drawn from seeds write tables of a real database: transactions, savepoints, rollbacks, temporary tables, changed columns and keys. The worker
 that reads them is killed with SIGKILL, and the connectors are paused, stopped and configured anew. In the end the records of each topic, applied in order, must give
 the rows of its table. --out gets the statements of the applications whose topics differ. Locks decide what happens first, so a seed repeats its habits, not each step.`
 
 const LIVES = 4
+const STEPS = 300
 const SHOWN = 4
 
 const { values: options } = program(USAGE, {
@@ -47,6 +48,7 @@ async function play(stage: Stage, tally: Tally): Promise<void> {
     const { kills, outcomes } = await playRound(
       stage,
       Array.from({ length: LIVES }, (_, at) => seed + at),
+      STEPS,
     )
     tally.kills += kills
     for (const outcome of outcomes) {

@@ -3,10 +3,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startServer, type TestServer } from '@millrace/test-servers'
-import { createTestCluster, type TestCluster } from '@millrace/testing'
+import type { TestCluster } from '@millrace/testing'
+import { endSessions } from '../../../packages/connect/e2e/sessions.ts'
 import { chanceOf } from '../cluster/chance.ts'
 import { KillableWorker } from '../cluster/killable-worker.ts'
 import type { DatabaseName } from '../databases/connection.ts'
+import { startSmallCluster } from '../databases/small-cluster.ts'
 import type { Draw, World } from './dialect.ts'
 import { Life, type Outcome } from './life.ts'
 import { openMysql } from './mysql.ts'
@@ -24,7 +26,7 @@ export interface Stage {
 export async function withStage(database: DatabaseName, use: (stage: Stage) => Promise<void>): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), 'random-applications-'))
   await using server = await startServer(database)
-  await using cluster = await createTestCluster()
+  await using cluster = await startSmallCluster()
   const worker = await KillableWorker.create(folder)
   try {
     await use({ database, server, cluster, worker })
@@ -41,7 +43,7 @@ export interface Round {
 }
 
 /** Longer than a busy machine lets a worker stand still. Otherwise its tasks begin again and again. */
-const SESSION_MS = 6_000
+const SESSION_MS = 15_000
 /** How long a worker may work before it is killed. */
 const LONGEST_LIFE_MS = 10_000
 
@@ -54,8 +56,8 @@ function open({ database, server }: Stage, name: string): Promise<World> {
   return database === 'postgres' ? openPostgres(server, name) : openMysql(database, server, name)
 }
 
-/** Several applications at once, whose connectors run in one worker. It is killed again and again while they work. */
-export async function playRound(stage: Stage, seeds: readonly number[]): Promise<Round> {
+/** Several applications at once, whose connectors run in one worker. It is killed again and again while they work, and at least once. */
+export async function playRound(stage: Stage, seeds: readonly number[], steps: number): Promise<Round> {
   const { cluster, worker } = stage
   const [first = 0] = seeds
   const isExact = drawOf(first)(2) === 0
@@ -67,20 +69,22 @@ export async function playRound(stage: Stage, seeds: readonly number[]): Promise
     }),
   )
   const ending = new AbortController()
-  const killing = killAgain(worker, drawOf(first + 1_000_000), ending.signal)
+  const killing = killAgain(stage, drawOf(first + 1_000_000), ending.signal)
   // It also fails when the stage is left because of another error.
   killing.catch(() => undefined)
-  await Promise.all(lives.map((life) => life.work())).finally(() => ending.abort())
+  await Promise.all(lives.map((life) => life.work(steps))).finally(() => ending.abort())
   const kills = await killing
   const outcomes = await Promise.all(lives.map((life) => life.judge()))
   await Promise.all(lives.map((life) => life.close()))
   return { kills, outcomes }
 }
 
-async function killAgain(worker: KillableWorker, draw: Draw, signal: AbortSignal): Promise<number> {
+async function killAgain({ cluster, worker }: Stage, draw: Draw, signal: AbortSignal): Promise<number> {
   for (let kills = 0; ; kills++) {
     await sleep(draw(LONGEST_LIFE_MS), undefined, { signal }).catch(() => undefined)
-    if (signal.aborted) return kills
+    if (signal.aborted && kills > 0) return kills
+    await worker.process.kill('SIGKILL')
+    await endSessions(cluster)
     await worker.replace()
   }
 }
