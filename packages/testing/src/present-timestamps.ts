@@ -89,6 +89,7 @@ class Requests implements ByteHandler {
       }
       at += size
     }
+    this.needed = 0
     return at
   }
 

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { createTestCluster } from '../src/index.ts'
 import { PATIENT_MEMBER, patientKafka } from './patient-kafka.ts'
+import { QUICK_COORDINATORS } from './quick-groups.ts'
 
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
@@ -33,6 +34,15 @@ it('records of clients get the time of the nodes, unless they have one of their 
   expect((await cluster.records('orders')).map(({ timestamp }) => timestamp)).toContain(5)
 })
 
+it('a short request is served after a longer one when the clock was moved', async () => {
+  await using cluster = await createTestCluster({ topics: { orders: {} } })
+  await cluster.advance('1h')
+  await using producer = cluster.client.producer({ lingerMs: 0 })
+  for (const value of ['x'.repeat(1_000), 'x']) await producer.send({ topic: 'orders', value })
+  // A request that gets no answer is repeated on another connection, after a timeout.
+  expect(cluster.client.metrics().requests.find(({ api }) => api === 'Produce')?.count).toBe(2)
+})
+
 it('compaction runs when its delay is over', async () => {
   const configs = {
     'cleanup.policy': 'compact',
@@ -40,7 +50,10 @@ it('compaction runs when its delay is over', async () => {
     'min.cleanable.dirty.ratio': '0',
   }
   const records = ['a', 'b', 'c'].map((value) => ({ key: 'k', value }))
-  await using cluster = await createTestCluster({ topics: { prices: { configs, records } } })
+  await using cluster = await createTestCluster({
+    topics: { prices: { configs, records } },
+    properties: { 'log.cleaner.backoff.ms': '100' },
+  })
   await cluster.advance('2d')
   await cluster.send('prices', [{ key: 'k', value: 'd' }])
   await cluster.advance('2d')
@@ -59,7 +72,8 @@ it('offsets of a group without members expire', async () => {
 })
 
 it('a member that was silent for longer than its session joins again, and goes on', async () => {
-  await using cluster = await createTestCluster({ topics: { orders: { records: [{ value: 'first' }] } } })
+  const topics = { orders: { records: [{ value: 'first' }] } }
+  await using cluster = await createTestCluster({ topics, properties: QUICK_COORDINATORS })
   const seen: string[] = []
   const consumer = cluster.client.consumer({ group: 'billing', topics: ['orders'], commitIntervalMs: 10 })
   const running = consumer.run({}, ({ value }) => void seen.push(Buffer.from(value ?? []).toString()))
