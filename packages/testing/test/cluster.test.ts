@@ -183,7 +183,7 @@ describe('a cluster of three nodes', () => {
   })
 
   it('shuts down node by node, even if no other node can take over the leaderships', async () => {
-    await using cluster = await createTestCluster({ nodes: 3 })
+    await using cluster = await createTestCluster({ nodes: 3, properties: { 'controlled.shutdown.timeout.ms': '300' } })
     await cluster.client.admin.createTopic({ name: TOPIC, partitions: 1 })
     await write(cluster, 0, 10)
     for (const id of [1, 2, 3]) await cluster.stop(id)

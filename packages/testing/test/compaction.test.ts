@@ -173,13 +173,14 @@ describe('a compacted topic', () => {
   it('of committed offsets stays small, and the next coordinator has the latest offsets', async () => {
     const properties = {
       ...PROPERTIES,
+      'offset.metadata.max.bytes': '30000',
       'offsets.topic.segment.bytes': '1048576',
       'log.cleaner.min.cleanable.ratio': '0.01',
     }
     await using cluster = await createTestCluster({ nodes: 3, properties })
     await cluster.client.admin.createTopic({ name: TOPIC, partitions: 1, replicationFactor: 3 })
     // The topic has these offsets: kafkajs replaces a committed offset that it cannot read from.
-    await write(cluster, 0, 600)
+    await write(cluster, 0, 80)
     const kafka = patientKafka(cluster)
     const consumer = kafka.consumer({ groupId: 'readers', ...PATIENT_MEMBER })
     const joined = new Promise((resolve) => consumer.on('consumer.group_join', resolve))
@@ -187,8 +188,8 @@ describe('a compacted topic', () => {
     await consumer.subscribe({ topic: TOPIC })
     await consumer.run({ autoCommit: false, eachMessage: () => Promise.resolve() })
     await joined
-    const metadata = 'x'.repeat(4000)
-    for (let at = 0; at < 600; at++)
+    const metadata = 'x'.repeat(30_000)
+    for (let at = 0; at < 80; at++)
       await consumer.commitOffsets([{ topic: TOPIC, partition: 0, offset: String(at), metadata }])
     await consumer.disconnect()
     const admin = kafka.admin()
@@ -200,14 +201,14 @@ describe('a compacted topic', () => {
       return found[0]?.partitions[0]?.offset
     }
     // A kafkajs consumer that has stopped by itself neither commits nor reports an error.
-    expect(await committed()).toBe('599')
+    expect(await committed()).toBe('79')
     for (const id of [1, 2, 3])
       await eventually(`offsets compacted on node ${id}`, async () =>
         (await bytesOn(cluster, id, '__consumer_offsets-0')) < 1_200_000 ? true : null,
       )
     const { partitions } = await cluster.client.admin.describeTopic('__consumer_offsets')
     cluster.kill(partitions[0]!.leader)
-    expect(await committed()).toBe('599')
+    expect(await committed()).toBe('79')
     await admin.disconnect()
   })
 })

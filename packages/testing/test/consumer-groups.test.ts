@@ -6,6 +6,7 @@ import { describe, expect, it } from 'vitest'
 import { createTestCluster, type TestCluster } from '../src/index.ts'
 import { eventually } from './eventually.ts'
 import { patientKafka } from './patient-kafka.ts'
+import { FEW_PARTITIONS } from './quick-groups.ts'
 
 const TOPIC = 'orders'
 const GROUP = 'readers'
@@ -109,7 +110,11 @@ async function coordinatorOf(cluster: TestCluster): Promise<number> {
 describe('a consumer group of kafkajs', () => {
   it('divides a topic between two members, and gives all of it to one when the other leaves', async () => {
     const logs = [1, 2, 3].map(() => new MemoryLogger())
-    await using cluster = await createTestCluster({ nodes: 3, log: (node) => logs[node - 1] as MemoryLogger })
+    await using cluster = await createTestCluster({
+      nodes: 3,
+      properties: FEW_PARTITIONS,
+      log: (node) => logs[node - 1] as MemoryLogger,
+    })
     const kafka = kafkaOf(cluster)
     const admin = kafka.admin()
     await admin.connect()
@@ -143,7 +148,7 @@ describe('a consumer group of kafkajs', () => {
   it('reads the partitions of a killed member without skipping a record', async () => {
     await using cluster = await createTestCluster({
       nodes: 3,
-      properties: { 'group.min.session.timeout.ms': '1000' },
+      properties: { ...FEW_PARTITIONS, 'group.min.session.timeout.ms': '1000' },
     })
     const kafka = kafkaOf(cluster)
     const admin = kafka.admin()
@@ -166,7 +171,7 @@ describe('a consumer group of kafkajs', () => {
   })
 
   it('resumes from its committed offsets after its coordinator was killed', async () => {
-    await using cluster = await createTestCluster({ nodes: 3 })
+    await using cluster = await createTestCluster({ nodes: 3, properties: FEW_PARTITIONS })
     const kafka = kafkaOf(cluster)
     const admin = kafka.admin()
     await admin.connect()
@@ -196,7 +201,7 @@ describe('a consumer group of kafkajs', () => {
   })
 
   it('reads everything through a restart of every node, one after another', async () => {
-    await using cluster = await createTestCluster({ nodes: 3 })
+    await using cluster = await createTestCluster({ nodes: 3, properties: FEW_PARTITIONS })
     const kafka = kafkaOf(cluster)
     const admin = kafka.admin()
     await admin.connect()

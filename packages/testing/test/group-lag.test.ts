@@ -6,6 +6,7 @@ import { createTestCluster, type TestCluster } from '../src/index.ts'
 import { eventually } from './eventually.ts'
 import { parseExposition, type Sample } from './exposition.ts'
 import { patientKafka } from './patient-kafka.ts'
+import { FEW_PARTITIONS } from './quick-groups.ts'
 
 const TOPIC = 'orders'
 const GROUP = 'readers'
@@ -33,7 +34,7 @@ interface RebalancesAnswer {
 }
 
 async function started(log?: (node: number) => MemoryLogger): Promise<TestCluster> {
-  const properties = { 'group.lag.interval.ms': String(INTERVAL_MS), 'num.partitions': '2' }
+  const properties = { ...FEW_PARTITIONS, 'group.lag.interval.ms': String(INTERVAL_MS), 'num.partitions': '2' }
   const cluster = await createTestCluster({ nodes: 3, http: true, properties, ...(log === undefined ? {} : { log }) })
   await cluster.client.admin.createTopic({ name: TOPIC, partitions: 2 })
   return cluster

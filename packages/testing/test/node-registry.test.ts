@@ -10,6 +10,7 @@ import { configOf } from '../src/node-settings.ts'
 import { reservePorts } from '../src/ports.ts'
 import { TestClock } from '../src/test-clock.ts'
 import { eventually } from './eventually.ts'
+import { FEW_PARTITIONS } from './quick-groups.ts'
 
 const SCHEMA = { schema: '"string"' }
 
@@ -120,6 +121,8 @@ test('the registries of all nodes give the same answers, also after nodes were k
     const properties = {
       'schema.registry.listener': `127.0.0.1:${reserved.ports[id + 2]}`,
       'broker.session.timeout.ms': '1000',
+      'controlled.shutdown.timeout.ms': '200',
+      ...FEW_PARTITIONS,
     }
     return new ClusterNode(configOf(id, reserved.ports.slice(0, 3), properties), new MemoryLogger(), { network, clock })
   })
@@ -140,7 +143,11 @@ test('the registries of all nodes give the same answers, also after nodes were k
   })
   expect(survived).toMatchObject({ body: { id: 3 } })
   nodes[2]?.kill()
-  const refused = await call(second, 'POST /subjects/d/versions', { schema: '"float"' })
+  // The registry waits 8 s for the topic.
+  const hurry = setInterval(() => clock.advance(500), 20)
+  const refused = await call(second, 'POST /subjects/d/versions', { schema: '"float"' }).finally(() =>
+    clearInterval(hurry),
+  )
   expect(refused).toMatchObject({ status: 503, body: { message: expect.stringContaining('_schemas within') } })
   // The registry does not keep its node from ending.
   const began = performance.now()

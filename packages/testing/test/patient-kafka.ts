@@ -11,5 +11,5 @@ export function patientKafka(
   return new Kafka({ brokers: [...bootstrap], logLevel: logLevel.NOTHING, ...timeouts, ...more })
 }
 
-/** For a consumer that stays in its group while a busy machine keeps it from sending heartbeats. */
-export const PATIENT_MEMBER = { sessionTimeout: 300_000, rebalanceTimeout: 300_000, retry: RETRY }
+/** For a consumer that stays in its group while a busy machine keeps it from sending heartbeats. `disconnect` waits for its fetch, by default 5 s. */
+export const PATIENT_MEMBER = { sessionTimeout: 300_000, rebalanceTimeout: 300_000, maxWaitTimeInMs: 100, retry: RETRY }

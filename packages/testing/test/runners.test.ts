@@ -30,7 +30,7 @@ it('runs in jest, in parallel files, with and without a cluster for all of them'
     '--config',
     'jest.config.json',
     '-w',
-    '3',
+    '2',
   ])
   expect(output).toMatch(/Tests:\s+3 passed/)
   expect(output).not.toMatch(/did not exit|open handle|failed to exit/)

@@ -6,6 +6,11 @@ import { programOf, runProgram } from './run-program.ts'
 
 const here = fileURLToPath(new URL('.', import.meta.url))
 
+/** Node loads the packages itself, as it does when they are installed in node_modules. */
+const CONFIG = String.raw`export default {
+  test: { testTimeout: 120_000, hookTimeout: 120_000, server: { deps: { external: [/\/packages\/[^/]+\/src\//] } } },
+}`
+
 /** The code blocks of a page that begin with the name of their file. */
 async function filesOf(page: string): Promise<readonly { readonly name: string; readonly source: string }[]> {
   const text = await readFile(new URL(page, import.meta.url), 'utf8')
@@ -29,10 +34,7 @@ it.each([
         join(folder, name),
         source.replace('createTestCluster({', 'createTestCluster({ timeoutMs: 60_000,'),
       )
-    await writeFile(
-      join(folder, 'vitest.config.mjs'),
-      'export default { test: { testTimeout: 120_000, hookTimeout: 120_000 } }',
-    )
+    await writeFile(join(folder, 'vitest.config.mjs'), CONFIG)
     const { code, output } = await runProgram(folder, [programOf('vitest', 'vitest.mjs'), 'run'])
     expect(output).toMatch(/Tests\s+1 passed/)
     expect(code).toBe(0)

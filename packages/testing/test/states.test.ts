@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { createTestCluster, json } from '../src/index.ts'
+import { QUICK_COORDINATORS } from './quick-groups.ts'
 
 interface Order {
   readonly id: number
@@ -66,7 +67,12 @@ it('records says after the timeout what it saw', async () => {
 
 it('waits until a group is stable and has caught up', async () => {
   const records = Array.from({ length: 10 }, (_, id) => ({ value: { id } }))
-  await using cluster = await createTestCluster({ topics: { orders: { partitions: 2, records } } })
+  await using cluster = await createTestCluster({
+    topics: { orders: { partitions: 2, records } },
+    properties: QUICK_COORDINATORS,
+  })
+  // The first request for a group creates the topic of the offsets, which may take longer than the timeout.
+  await cluster.client.admin.groups.offsets('billing')
   await expect(cluster.caughtUp('billing', { timeoutMs: 5_000 })).rejects.toThrow(
     'It has neither members with partitions nor committed offsets.',
   )

@@ -2,6 +2,9 @@
 import { expect, test } from 'vitest'
 import { createTestCluster, type TestCluster } from '../src/index.ts'
 import { patientKafka } from './patient-kafka.ts'
+import { FEW_PARTITIONS } from './quick-groups.ts'
+
+const OPTIONS = { nodes: 3, properties: FEW_PARTITIONS }
 
 async function committedValues({ client }: TestCluster, topic: string): Promise<string[]> {
   const values: string[] = []
@@ -11,7 +14,7 @@ async function committedValues({ client }: TestCluster, topic: string): Promise<
 }
 
 test('transactions are complete or invisible, whoever of their brokers dies', async () => {
-  await using cluster = await createTestCluster({ nodes: 3 })
+  await using cluster = await createTestCluster(OPTIONS)
   await cluster.client.admin.createTopic({ name: 'left', partitions: 1 })
   await cluster.client.admin.createTopic({ name: 'right', partitions: 1 })
   const kafka = patientKafka(cluster)
@@ -36,7 +39,7 @@ test('transactions are complete or invisible, whoever of their brokers dies', as
 })
 
 test('a transaction whose producer is gone ends after its timeout', async () => {
-  const properties = { 'transaction.abort.timed.out.transaction.cleanup.interval.ms': '200' }
+  const properties = { ...FEW_PARTITIONS, 'transaction.abort.timed.out.transaction.cleanup.interval.ms': '200' }
   await using cluster = await createTestCluster({ nodes: 3, properties })
   await cluster.client.admin.createTopic({ name: 'orders', partitions: 1 })
   const kafka = patientKafka(cluster)
@@ -50,7 +53,7 @@ test('a transaction whose producer is gone ends after its timeout', async () => 
 })
 
 test('a transaction ends although one of its topics was deleted', async () => {
-  await using cluster = await createTestCluster({ nodes: 3 })
+  await using cluster = await createTestCluster(OPTIONS)
   for (const name of ['gone', 'stays']) await cluster.client.admin.createTopic({ name, partitions: 1 })
   const kafka = patientKafka(cluster)
   const producer = kafka.producer({ transactionalId: 'copy', idempotent: true, maxInFlightRequests: 1 })

@@ -5,7 +5,7 @@ import { runSnippet } from './snippets.ts'
 import { connectTarget } from './target.ts'
 
 const { bootstrap, client, cluster, newName, newTopic } = await connectTarget()
-const VALUES = Array.from({ length: 10_000 }, (_, number) => `${number}`).toSorted()
+const VALUES = Array.from({ length: 4_000 }, (_, number) => `${number}`).toSorted()
 
 async function read(topic: string, committedOnly = true): Promise<string[]> {
   const values: string[] = []
@@ -55,11 +55,15 @@ describe('a transaction', () => {
 
   test('that is open for too long fails with an error that says so, and the next one succeeds', async () => {
     const topic = await newTopic(1)
-    const producer = client.producer({ transactionalId: newName(), transactionTimeoutMs: 1_000 })
+    const transactionalId = newName()
+    const producer = client.producer({ transactionalId, transactionTimeoutMs: 1_000 })
+    const state = async (): Promise<unknown> => (await client.admin.transactions.describe([transactionalId]))[0]?.state
     const slow = producer.transaction(async (tx) => {
       await tx.send({ topic, value: 'slow' })
+      await sleep(1_100)
       // The cluster looks for such transactions every ten seconds.
-      await sleep(12_000)
+      await cluster?.advance('10s')
+      await expect.poll(state).toBe('CompleteAbort')
     })
     await expect(slow).rejects.toThrow(TimeoutError)
     await expect(slow).rejects.toThrow('longer than transactionTimeoutMs (1000 ms)')
@@ -151,14 +155,14 @@ describe('a copy of a topic by two instances', () => {
   test('has every record exactly once while one is closed, fails and is fenced', async () => {
     const { errors, values } = await copied(
       new Map<number, (instance: Instance) => unknown>([
-        [10, (instance) => void instance.client.close()],
+        [4, (instance) => void instance.client.close()],
         [
-          25,
+          10,
           () => {
             throw new Error('a bug')
           },
         ],
-        [40, ({ transactionalId }) => client.producer({ transactionalId }).transaction(() => undefined)],
+        [16, ({ transactionalId }) => client.producer({ transactionalId }).transaction(() => undefined)],
       ]),
     )
     expect(values).toEqual(VALUES)
@@ -170,10 +174,10 @@ describe('a copy of a topic by two instances', () => {
     const nodes = cluster as NonNullable<typeof cluster>
     const { values } = await copied(
       new Map([
-        [10, () => nodes.kill(1)],
-        [40, () => nodes.start(1)],
-        [50, () => nodes.kill(2)],
-        [70, () => nodes.start(2)],
+        [4, () => nodes.kill(1)],
+        [16, () => nodes.start(1)],
+        [20, () => nodes.kill(2)],
+        [28, () => nodes.start(2)],
       ]),
     )
     expect(values).toEqual(VALUES)

@@ -1,8 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type ConsumedRecord, createClient, type GroupConsumerOptions, json, text } from '@millrace/client'
+import { type ConsumedRecord, type GroupConsumerOptions, json, text } from '@millrace/client'
 import { describe, expect, test } from 'vitest'
 import type { TestCluster } from '../../src/index.ts'
 import { connectTarget } from './target.ts'
+import { quickClient } from '../quick-groups.ts'
 
 const { bootstrap, client, cluster, newName, newTopic: newEmptyTopic } = await connectTarget()
 const utf8 = (bytes: Uint8Array | null): string => Buffer.from(bytes ?? []).toString()
@@ -67,8 +68,8 @@ describe.each(['consumer', 'classic'] as const)('a group with the %s protocol', 
 
   test('finds a topic that is created later, also if nothing else of its client asks for it', async () => {
     const topic = newName()
-    await using own = createClient({ bootstrap })
-    const consumer = own.consumer({ group: topic, topics: [topic], protocol, sessionTimeoutMs: 6_000 })
+    await using own = quickClient({ bootstrap })
+    const consumer = own.consumer({ group: topic, topics: [topic], protocol })
     const records = consumer[Symbol.asyncIterator]()
     const reading = records.next()
     await expect.poll(async () => (await client.admin.groups.describe([topic]))[0]?.members).toHaveLength(1)
@@ -82,9 +83,7 @@ describe.each(['consumer', 'classic'] as const)('a group with the %s protocol', 
   test('finds new partitions of a topic that only some of its members read', async () => {
     const topics = [await newTopic(1), await newTopic(1)]
     const group = `${topics[0]}-group`
-    const consumers = topics.map((topic) =>
-      client.consumer({ group, topics: [topic], protocol, sessionTimeoutMs: 6_000 }),
-    )
+    const consumers = topics.map((topic) => client.consumer({ group, topics: [topic], protocol }))
     const running: Promise<void>[] = []
     for (const consumer of consumers) {
       running.push(consumer.run(() => undefined))
@@ -98,7 +97,7 @@ describe.each(['consumer', 'classic'] as const)('a group with the %s protocol', 
 
   test('finds new partitions after the restart of a static member', async () => {
     const topic = await newTopic(1)
-    const options = { group: `${topic}-group`, topics: [topic], protocol, sessionTimeoutMs: 6_000, instanceId: 'one' }
+    const options = { group: `${topic}-group`, topics: [topic], protocol, instanceId: 'one' }
     for (const partitions of [1, 2]) {
       const consumer = client.consumer(options)
       const running = consumer.run(() => undefined)

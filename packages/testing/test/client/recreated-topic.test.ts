@@ -1,18 +1,22 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { createTestCluster, text } from '../../src/index.ts'
+import { QUICK_COORDINATORS, quickClient } from '../quick-groups.ts'
 
 test.each(['consumer', 'classic'] as const)(
   'a topic that is deleted, created and filled again while its consumer is busy is read from its start (%s)',
   async (protocol) => {
     const old = Array.from({ length: 100 }, (_, at) => ({ value: `old ${at}` }))
     const fresh = Array.from({ length: 200 }, (_, at) => ({ value: `new ${at}` }))
-    await using cluster = await createTestCluster({ topics: { orders: { partitions: 1, records: old } } })
+    await using cluster = await createTestCluster({
+      topics: { orders: { partitions: 1, records: old } },
+      properties: QUICK_COORDINATORS,
+    })
+    await using client = quickClient({ bootstrap: cluster.bootstrap })
     const { admin } = cluster.client
     const values: (string | null)[] = []
     const reached = Promise.withResolvers<void>()
     const mayGoOn = Promise.withResolvers<void>()
-    const consumer = cluster.client.consumer({ group: 'g', topics: ['orders'], value: text, protocol })
+    const consumer = client.consumer({ group: 'g', topics: ['orders'], value: text, protocol })
     const running = consumer.run(async ({ value }) => {
       values.push(value)
       if (value !== 'old 50') return
@@ -24,12 +28,13 @@ test.each(['consumer', 'classic'] as const)(
     await admin.createTopic({ name: 'orders', partitions: 1 })
     await cluster.send('orders', fresh)
     // Heartbeats tell the member that the group takes the partition of the deleted topic away.
-    await sleep(5_000)
+    const heartbeats = (): number => client.metrics().requests.find(({ api }) => api.endsWith('Heartbeat'))?.count ?? 0
+    const before = heartbeats()
+    await expect.poll(heartbeats).toBeGreaterThan(before + 2)
     mayGoOn.resolve()
     await expect.poll(() => values.at(-1)).toBe('new 199')
     expect(values.filter((value) => value?.startsWith('new'))).toEqual(fresh.map(({ value }) => value))
     await consumer.close()
     await running
   },
-  60_000,
 )

@@ -1,18 +1,24 @@
 import { expect, test } from 'vitest'
 import { createTestCluster, text } from '../../src/index.ts'
+import { QUICK_COORDINATORS, quickClient } from '../quick-groups.ts'
 
 test.each(['classic', 'consumer'] as const)(
   'a running consumer (protocol %s) joins again after its group was deleted',
   async (protocol) => {
-    await using cluster = await createTestCluster({ topics: { orders: { partitions: 1 } } })
+    await using cluster = await createTestCluster({
+      topics: { orders: { partitions: 1 } },
+      properties: QUICK_COORDINATORS,
+    })
+    await using client = quickClient({ bootstrap: cluster.bootstrap })
     const { groups } = cluster.client.admin
     const seen: (string | null)[] = []
     let losses = 0
-    const consumer = cluster.client.consumer({
+    const consumer = client.consumer({
       group: 'g',
       topics: ['orders'],
       protocol,
       value: text,
+      commitIntervalMs: 50,
       onRebalance: ({ reason }) => void (losses += reason === 'fenced' ? 1 : 0),
     })
     const running = consumer.run(({ value }) => void seen.push(value))
@@ -26,5 +32,4 @@ test.each(['classic', 'consumer'] as const)(
     await consumer.close()
     await running
   },
-  60_000,
 )

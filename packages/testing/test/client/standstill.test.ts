@@ -1,5 +1,6 @@
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { expect, it, onTestFinished, vi } from 'vitest'
+import { FEW_PARTITIONS } from '../quick-groups.ts'
 
 /** A member that has read a record when its process stands still, and the reasons of its rebalances. */
 async function afterStandstill({ client }: TestCluster) {
@@ -19,7 +20,7 @@ async function afterStandstill({ client }: TestCluster) {
   return { consumer, records, reasons, told: consumer.doubt?.then(() => reasons.at(-1)) }
 }
 
-const OPTIONS = { topics: { orders: { records: [{ value: 'one' }] } } }
+const OPTIONS = { topics: { orders: { records: [{ value: 'one' }] } }, properties: FEW_PARTITIONS }
 
 it('a consumer whose time to close ends in doubt tells first that its partitions may be lost', async () => {
   await using cluster = await createTestCluster(OPTIONS)

@@ -1,8 +1,9 @@
 // The tests in this folder use nothing but Kafka's protocol, so they run against every broker: a test cluster inside this process, or the
 // cluster named by MILLRACE_TEST_BOOTSTRAP=host:port,…
-import { type Client, type ClientOptions, createClient } from '@millrace/client'
+import type { Client, ClientOptions } from '@millrace/client'
 import { afterAll } from 'vitest'
 import { createTestCluster, type TestCluster } from '../../src/index.ts'
+import { QUICK_COORDINATORS, quickClient } from '../quick-groups.ts'
 
 const given = process.env['MILLRACE_TEST_BOOTSTRAP']?.split(',') ?? null
 let made = 0
@@ -20,9 +21,9 @@ export interface Target {
 
 /** Call it at the top of a test file: `const target = await connectTarget()`. */
 export async function connectTarget(options: Omit<ClientOptions, 'bootstrap'> = {}): Promise<Target> {
-  const cluster = given === null ? await createTestCluster({ nodes: 3 }) : null
+  const cluster = given === null ? await createTestCluster({ nodes: 3, properties: QUICK_COORDINATORS }) : null
   const bootstrap = given ?? cluster?.bootstrap ?? []
-  const client = createClient({ metadataMaxAgeMs: 1_000, ...options, bootstrap })
+  const client = quickClient({ metadataMaxAgeMs: 300, ...options, bootstrap })
   const topics: string[] = []
   afterAll(async () => {
     if (cluster === null) for (const topic of topics) await client.admin.deleteTopic(topic)

@@ -1,12 +1,18 @@
-import { createClient, type WorkGroup, type WorkPart } from '@millrace/client'
+import { type Client, createClient, type WorkGroup, type WorkPart } from '@millrace/client'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createTestCluster, type TestCluster } from '../../src/index.ts'
+import { QUICK_COORDINATORS, quickClient } from '../quick-groups.ts'
 
 let cluster: TestCluster
+let members: Client
 beforeAll(async () => {
-  cluster = await createTestCluster({ nodes: 1, topics: { kept: { partitions: 2 } } })
+  cluster = await createTestCluster({ nodes: 1, topics: { kept: { partitions: 2 } }, properties: QUICK_COORDINATORS })
+  members = quickClient({ bootstrap: cluster.bootstrap })
 })
-afterAll(() => cluster.close())
+afterAll(async () => {
+  await members.close()
+  await cluster.close()
+})
 
 interface Member {
   readonly group: WorkGroup
@@ -16,16 +22,21 @@ interface Member {
 const nameOf = ({ work, part }: WorkPart): string => `${work}-${part}`
 
 /** `running` has what all members do. A part that two of them do at once breaks the promise of the group. */
-function join(group: string, running: Set<string>, counts: Readonly<Record<string, number>>): Member {
+function join(
+  group: string,
+  running: Set<string>,
+  counts: Readonly<Record<string, number>>,
+  sessionTimeoutMs = 45_000,
+): Member {
   const parts = new Set<string>()
   const end = (given: readonly WorkPart[]): void =>
     given.map(nameOf).forEach((name) => {
       parts.delete(name)
       running.delete(name)
     })
-  const member = cluster.client.workGroup({
+  const member = members.workGroup({
     group,
-    sessionTimeoutMs: 6_000,
+    sessionTimeoutMs,
     countOf: (work) => counts[work] ?? 0,
     start: (given) =>
       given.map(nameOf).forEach((name) => {
@@ -61,7 +72,7 @@ describe('a work group', () => {
   })
 
   it('drops its parts when the coordinator has been silent for most of the session', async () => {
-    const { parts, group } = join('lonely', new Set(), { a: 2 })
+    const { parts, group } = join('lonely', new Set(), { a: 2 }, 6_000)
     group.share(['a'])
     await expect.poll(() => parts.size).toBe(2)
     cluster.cut('clients', 1, 'silent')
