@@ -3,6 +3,7 @@ import type { TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import type { SinkConnector } from '../src/connector.ts'
 import type { Worker } from '../src/worker/worker.ts'
+import { quickenHeartbeats } from './heartbeats.ts'
 import { ask, create, startCluster, startTestWorker } from './workers.ts'
 
 const PASSWORD = 'swordfish'
@@ -41,7 +42,7 @@ beforeAll(async () => {
     'config.providers': 'env',
     'config.providers.env.class': 'org.apache.kafka.common.config.provider.EnvVarConfigProvider',
   }
-  worker = await startTestWorker(cluster, { connectors: [login], properties })
+  worker = quickenHeartbeats(await startTestWorker(cluster, { connectors: [login], properties }))
 })
 afterAll(async () => {
   await worker.stop()
