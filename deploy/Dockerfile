@@ -6,13 +6,15 @@ COPY package.json pnpm-lock.yaml pnpm-workspace.yaml tsconfig.base.json tsconfig
 COPY scripts scripts
 COPY proto proto
 COPY packages packages
+# The build tools and pnpm's store are removed in the same step, so that the engine need not save them in a layer.
 RUN /opt/pnpm/node_modules/.bin/pnpm install --frozen-lockfile --ignore-scripts --filter millrace --reporter append-only \
  && node scripts/build.mjs \
  && mkdir -p /opt/millrace /var/lib/millrace \
  && cp -r package.json pnpm-lock.yaml pnpm-workspace.yaml LICENSE proto dist /opt/millrace \
  && cd /opt/millrace \
  && /opt/pnpm/node_modules/.bin/pnpm install --prod --frozen-lockfile --ignore-scripts --reporter append-only \
- && chmod +x dist/main.js
+ && chmod +x dist/main.js \
+ && rm -rf /src/node_modules /root/.cache /root/.local
 
 FROM node:24-bookworm-slim
 LABEL org.opencontainers.image.title="Millrace" org.opencontainers.image.licenses="Apache-2.0"
