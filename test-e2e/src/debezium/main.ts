@@ -1,5 +1,5 @@
 // Runs a script on a database that Debezium and our connector read at once, and compares their records field by field.
-// Takes some minutes. Needs Java 17, Maven and TEST_SERVERS.
+// Takes some minutes. Needs Java 17, Maven and the test servers.
 import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { capturesOf } from './captures.ts'
@@ -13,7 +13,7 @@ import { loadRecording, saveRecordings } from './recordings.ts'
 import { reportOf } from './report.ts'
 import { program } from '../program.ts'
 
-const USAGE = `npm run e2e:debezium -- --database ${DATABASES.join('|')} [--records FOLDER] [--against FOLDER] [--report FILE]
+const USAGE = `npm run e2e -- debezium --database ${DATABASES.join('|')} [--records FOLDER] [--against FOLDER] [--report FILE]
 
 Runs a script on a database while Debezium and our connector read it, and compares their records field by field. Ends with 1 if there are differences
 that test-e2e/src/debezium/intended.txt does not list. Needs Java 17 and Maven.

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { createTestCluster, type TestCluster, text } from '@millrace/testing'
+import { type TestCluster, text } from '@millrace/testing'
+import { startSmallCluster } from '../databases/small-cluster.ts'
 import { type Capture, connectorSettings, PROGRESS_TABLE, SIGNALS_TABLE } from './captures.ts'
 import { ConnectWorker, OFFSET_FLUSH_INTERVAL_MS, type WorkerKind } from './connect-worker.ts'
 import type { Database } from './database.ts'
@@ -51,7 +52,7 @@ export class Reader implements AsyncDisposable {
   }
 
   static async start(kind: WorkerKind): Promise<Reader> {
-    const cluster = await createTestCluster({ timeoutMs: 30_000 })
+    const cluster = await startSmallCluster()
     try {
       return new Reader(cluster, await ConnectWorker.start(kind, cluster.bootstrap))
     } catch (error) {
@@ -79,13 +80,13 @@ export class Reader implements AsyncDisposable {
     this.worker = await ConnectWorker.start(kind, this.cluster.bootstrap)
   }
 
-  /** Whether all connectors have written the change that inserted this row of the table for progress. A connector whose task has failed is not waited for. */
-  async hasReached(id: number): Promise<boolean> {
+  /** Whether all connectors have written a change that inserted one of these rows of the table for progress. A connector whose task has failed is not waited for. */
+  async hasReached(ids: readonly number[]): Promise<boolean> {
     await this.findFailures()
     const names = [...this.settings.keys()].filter((name) => !this.failures.has(name))
     const records = await this.read((topic) => topic.endsWith(`.${PROGRESS_TABLE}`))
     return names.every((name) =>
-      records.some(({ topic, value }) => topic.startsWith(`${name}.`) && isInsert(value, id)),
+      records.some(({ topic, value }) => topic.startsWith(`${name}.`) && ids.some((id) => isInsert(value, id))),
     )
   }
 
@@ -147,13 +148,16 @@ export class Reader implements AsyncDisposable {
 }
 
 /** Inserts a row each second until all connectors have written one as a change: then they have written everything before it. */
-export async function reached(database: Database, readers: readonly Reader[]): Promise<void> {
+export async function reached(database: Pick<Database, 'run'>, readers: readonly Reader[]): Promise<void> {
   const deadline = Date.now() + TIMEOUT_MS
+  // On a busy machine a row may take longer than a second.
+  const ids: number[] = []
   for (;;) {
     const id = Date.now() % 1_000_000_000
+    ids.push(id)
     await database.run([`INSERT INTO ${PROGRESS_TABLE} VALUES (${id})`])
     await sleep(1_000)
-    const arrived = await Promise.all(readers.map((reader) => reader.hasReached(id)))
+    const arrived = await Promise.all(readers.map((reader) => reader.hasReached(ids)))
     if (arrived.every(Boolean)) return
     if (Date.now() < deadline) continue
     const logs = readers.map(({ worker }) => worker.log().slice(-3_000))

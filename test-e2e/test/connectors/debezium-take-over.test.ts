@@ -1,12 +1,14 @@
 // Starts our worker on the topics of a Kafka Connect cluster that ran Debezium. Needs Java, Maven and real databases.
 import { spawnSync } from 'node:child_process'
 import { HAS_SERVERS } from '@millrace/test-servers'
-import { describe, expect, it } from 'vitest'
-import type { DatabaseName } from '../../src/databases/connection.ts'
-import { startDatabase } from '../../src/debezium/database.ts'
-import { type ChangeRecord, reached, Reader } from '../../src/debezium/reader.ts'
+import { beforeAll, describe, expect, it, vi } from 'vitest'
+import { DATABASES } from '../../src/databases/connection.ts'
+import { type Database, startDatabase } from '../../src/debezium/database.ts'
+import { type ChangeRecord, reached, Reader, type Recording } from '../../src/debezium/reader.ts'
 
-const hasMaven = HAS_SERVERS && spawnSync('mvn', ['-version']).status === 0
+const HAS_MAVEN = spawnSync('mvn', ['-version']).status === 0
+if (!HAS_MAVEN) process.stdout.write('Skipping tests that need Debezium. To get it, install Java 17 and Maven.\n')
+
 const TABLES = ['CREATE TABLE progress (id int PRIMARY KEY)', 'CREATE TABLE orders (id int PRIMARY KEY)']
 
 /** The operation and the id of each change. */
@@ -19,20 +21,34 @@ function changesIn(records: readonly ChangeRecord[]): readonly string[] {
     })
 }
 
-describe.skipIf(!hasMaven).each(['postgres', 'mysql', 'mariadb'] as const)('%s', (name: DatabaseName) => {
-  it('goes on where Debezium has stopped, without a lost or repeated row', async () => {
-    await using database = await startDatabase(name)
-    await database.run([...TABLES, 'INSERT INTO orders VALUES (1), (2)'])
-    await using reader = await Reader.start('debezium')
-    await reader.capture(database, [{ name: 'shop', tables: ['orders'], settings: {} }], 0)
-    await reached(database, [reader])
-    await database.run(['INSERT INTO orders VALUES (3), (4)'])
-    await reached(database, [reader])
+describe.skipIf(!HAS_SERVERS || !HAS_MAVEN)('our worker in the place of Kafka Connect with Debezium', () => {
+  let recordings: readonly Recording[]
 
-    await reader.replaceWorker('millrace', () => database.run(['INSERT INTO orders VALUES (5), (6)']))
-    await database.run(['INSERT INTO orders VALUES (7)'])
-    await reached(database, [reader])
-    const [recording] = await reader.recordings()
+  // One worker reads all databases, because the start of Kafka Connect takes most of the time.
+  beforeAll(async () => {
+    // In so short a run, the optimizing compiler only costs time.
+    vi.stubEnv('JAVA_TOOL_OPTIONS', '-XX:TieredStopAtLevel=1 -XX:+UseSerialGC')
+    await using stack = new AsyncDisposableStack()
+    const databases: Database[] = []
+    for (const name of DATABASES) databases.push(stack.use(await startDatabase(name)))
+    const run = async (statements: readonly string[]): Promise<void> =>
+      void (await Promise.all(databases.map((database) => database.run(statements))))
+    await run([...TABLES, 'INSERT INTO orders VALUES (1), (2)'])
+    const reader = stack.use(await Reader.start('debezium'))
+    for (const database of databases)
+      await reader.capture(database, [{ name: database.name, tables: ['orders'], settings: {} }], 0)
+    await reached({ run }, [reader])
+    await run(['INSERT INTO orders VALUES (3), (4)'])
+    await reached({ run }, [reader])
+
+    await reader.replaceWorker('millrace', () => run(['INSERT INTO orders VALUES (5), (6)']))
+    await run(['INSERT INTO orders VALUES (7)'])
+    await reached({ run }, [reader])
+    recordings = await reader.recordings()
+  })
+
+  it.each(DATABASES)('goes on where Debezium has stopped, without a lost or repeated row: %s', (name) => {
+    const recording = recordings.find(({ capture }) => capture === name)
     expect(recording).toMatchObject({ failure: null })
     expect(changesIn(recording?.records ?? [])).toEqual(['r 1', 'r 2', 'c 3', 'c 4', 'c 5', 'c 6', 'c 7'])
   })
