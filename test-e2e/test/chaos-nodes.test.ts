@@ -225,28 +225,3 @@ describe.skipIf(missing !== null)(`a cluster in namespaces${why}`, () => {
     expect(await replicated()).toEqual(sent)
   })
 })
-
-const hasImage = spawnSync('docker', ['image', 'inspect', 'millrace:local'], { stdio: 'ignore' }).status === 0
-
-describe.skipIf(!hasImage)('a cluster in containers (needs an engine with the image millrace:local)', () => {
-  it('brings back a node that was killed, wiped and paused', async () => {
-    const environment = await createEnvironment({ kind: 'containers', nodes: 3 })
-    try {
-      await Promise.all(environment.nodes.map((node) => node.start()))
-      await using client = createClient({ bootstrap: [...environment.bootstrap] })
-      await client.admin.waitForBrokers(3)
-      const node = environment.nodes[0] as ChaosNode
-      await node.kill()
-      expect(node.running).toBe(false)
-      await node.wipe()
-      await node.start()
-      await node.pause()
-      await node.resume()
-      await client.admin.waitForBrokers(3)
-      await node.stop()
-      expect(node.running).toBe(false)
-    } finally {
-      await environment.close()
-    }
-  })
-})

@@ -6,6 +6,8 @@ import { fileURLToPath } from 'node:url'
 import { Kafka, logLevel } from 'kafkajs'
 import { DockerComposeEnvironment, type StartedDockerComposeEnvironment, Wait } from 'testcontainers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { type ChaosNode, createEnvironment } from '@millrace/chaos'
+import { createClient } from '@millrace/client'
 import { freePorts } from '@millrace/testing'
 import { readBack } from '../src/cluster/clients/read-back.ts'
 
@@ -92,5 +94,28 @@ describe('three containers', () => {
     for (let waited = 0; (await isr()) < 3 && waited < 60_000; waited += 250) await sleep(250)
     expect(await isr()).toBe(3)
     await admin.disconnect()
+  })
+})
+
+describe('the chaos harness with this image', () => {
+  it('brings back a node that was killed, wiped and paused', async () => {
+    const environment = await createEnvironment({ kind: 'containers', nodes: 3 })
+    try {
+      await Promise.all(environment.nodes.map((node) => node.start()))
+      await using client = createClient({ bootstrap: [...environment.bootstrap] })
+      await client.admin.waitForBrokers(3)
+      const node = environment.nodes[0] as ChaosNode
+      await node.kill()
+      expect(node.running).toBe(false)
+      await node.wipe()
+      await node.start()
+      await node.pause()
+      await node.resume()
+      await client.admin.waitForBrokers(3)
+      await node.stop()
+      expect(node.running).toBe(false)
+    } finally {
+      await environment.close()
+    }
   })
 })
