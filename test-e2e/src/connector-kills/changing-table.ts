@@ -7,9 +7,16 @@ import type { Change, CommittedChange } from './judge.ts'
 const BUSY_ROWS = 100
 /** So many rows more never change. They make the snapshot longer. */
 const STILL_ROWS = 600
-const MOST_CHANGES = 10
-/** Between two transactions. */
-const PAUSE_MS = 50
+/** A transaction has at most one change for so much of the pause after it, so that the rate of changes does not depend on the pause. */
+const CHANGE_MS = 5
+/** After so long the pauses grow. Otherwise connectors on a busy machine would fall further and further behind. */
+const FULL_RATE_MS = 10_000
+
+export interface Changing {
+  readonly chance: () => number
+  /** Between two transactions. */
+  readonly pauseMs: number
+}
 
 const STILL: readonly CommittedChange[] = Array.from({ length: STILL_ROWS }, (_, at) => ({
   id: BUSY_ROWS + 1 + at,
@@ -53,7 +60,8 @@ export class ChangingTable {
   }
 
   /** Changes rows until the signal is aborted, and goes on when the database is back after a kill. */
-  async change(chance: () => number, signal: AbortSignal): Promise<void> {
+  async change(changing: Changing, signal: AbortSignal): Promise<void> {
+    const begunMs = performance.now()
     while (!signal.aborted) {
       const sql = await connect(this.database.name, this.database.server).catch(() => null)
       if (sql === null) {
@@ -63,8 +71,8 @@ export class ChangingTable {
       try {
         await this.readJournal(sql)
         while (!signal.aborted) {
-          await sql.query(`BEGIN; ${this.transaction(chance)}; COMMIT`)
-          await sleep(PAUSE_MS)
+          await sql.query(`BEGIN; ${this.transaction(changing)}; COMMIT`)
+          await sleep(changing.pauseMs * Math.max(1, (performance.now() - begunMs) / FULL_RATE_MS))
         }
       } catch {
         // The database was killed. What it has committed is in the journal.
@@ -101,8 +109,8 @@ export class ChangingTable {
     return changes
   }
 
-  private transaction(chance: () => number): string {
-    const count = 1 + Math.floor(chance() * MOST_CHANGES)
+  private transaction({ chance, pauseMs }: Changing): string {
+    const count = 1 + Math.floor((chance() * pauseMs) / CHANGE_MS)
     return Array.from({ length: count }, () => this.nextChange(1 + Math.floor(chance() * BUSY_ROWS), chance())).join(
       '; ',
     )

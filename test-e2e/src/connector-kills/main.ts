@@ -1,5 +1,5 @@
 // Kills a worker, databases, brokers and an S3 server under connectors, and looks whether every committed change arrives, in order per row.
-// Takes a minute or more for each of 80 rounds. Needs TEST_SERVERS.
+// Takes a minute or more for each of 80 rounds. Needs the test servers.
 import { chanceOf } from '../cluster/chance.ts'
 import { DATABASES, type DatabaseName } from '../databases/connection.ts'
 import { type Kill, KillSeries, type Phase, PHASES } from './kill-series.ts'
@@ -7,7 +7,7 @@ import { type Outcome, sumOf } from './pipelines.ts'
 import { type Part, PARTS, Scene } from './scene.ts'
 import { cleanAtSignal, program } from '../program.ts'
 
-const USAGE = `npm run e2e:connector-kills -- [--rounds 20] [--part ${PARTS.join('|')}] [--databases postgres,mariadb] [--seed N]
+const USAGE = `npm run e2e -- connector-kills [--rounds 20] [--part ${PARTS.join('|')}] [--databases postgres,mariadb] [--seed N]
 
 Changes of databases (${DATABASES.join(', ')}) go through three brokers into files in S3 and into other tables: by the log of the database, and by query.
 In each round one part is killed with SIGKILL, at a random moment of a snapshot, of a stream of changes and of an upload in parts, which all go on at the
@@ -97,7 +97,7 @@ async function killOften(scene: Scene, tally: Tally, { enough, isExact, seed }: 
   const { part, kills, rest } = tally
   if (isDone(tally, enough)) return
   const chance = chanceOf(seed * 1_000_003 + PARTS.indexOf(part) * 1_009 + enough)
-  const series = new KillSeries(scene, { isExact, chance })
+  const series = new KillSeries(scene, { isExact, chance, pauseMs: 50 })
   while (!isDone(tally, enough) && kills.length < 2 * enough) {
     const begunMs = performance.now()
     const kill = await series.kill(part)

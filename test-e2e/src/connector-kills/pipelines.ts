@@ -1,15 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { waitFor } from '../cluster/cluster-view.ts'
-import { ChangingTable, versionsIn } from './changing-table.ts'
+import { type Changing, ChangingTable, versionsIn } from './changing-table.ts'
 import { connected, type Database, isInSnapshot } from './databases.ts'
 import { type CommittedChange, judge, type SeenChange, type Verdict } from './judge.ts'
 import type { Scene } from './scene.ts'
 import { TopicReading } from './seen-changes.ts'
 
-export interface PipelineOptions {
+export interface PipelineOptions extends Changing {
   /** Whether the sources write in transactions, so that no change may come again. */
   readonly isExact: boolean
-  readonly chance: () => number
 }
 
 export interface Outcome {
@@ -87,7 +86,7 @@ export class Pipelines {
   change(): void {
     if (this.ending !== null) return
     const { signal } = (this.ending = new AbortController())
-    this.changing = this.tables.map((table) => table.change(this.options.chance, signal))
+    this.changing = this.tables.map((table) => table.change(this.options, signal))
   }
 
   /** Whether a database is sending its first rows. */

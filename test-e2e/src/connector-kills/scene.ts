@@ -4,6 +4,7 @@ import { KillableWorker } from '../cluster/killable-worker.ts'
 import { type NodeProcess, ProcessCluster } from '../cluster/process-cluster.ts'
 import { Bucket } from './bucket.ts'
 import { type DatabaseName } from '../databases/connection.ts'
+import { FEW_PARTITIONS } from '../databases/small-cluster.ts'
 import { type Database, startDatabase } from './databases.ts'
 
 /** What is killed. `database` stands for all databases of the run. */
@@ -30,7 +31,8 @@ export class Scene {
   }
 
   static async start(names: readonly DatabaseName[]): Promise<Scene> {
-    const lines = ['group.initial.rebalance.delay.ms=0', 'offsets.topic.replication.factor=3']
+    const settings = { ...FEW_PARTITIONS, 'group.initial.rebalance.delay.ms': 0, 'offsets.topic.replication.factor': 3 }
+    const lines = Object.entries(settings).map((entry) => entry.join('='))
     await using started = new AsyncDisposableStack()
     const cluster = started.adopt(await ProcessCluster.start(BROKERS, lines), (one) => one.stop())
     const bucket = started.adopt(await Bucket.start(), (one) => one.close())

@@ -1,11 +1,14 @@
-// A few rounds of `npm run e2e:connector-kills`. The tests of the connectors kill databases and the S3 server.
+// A few rounds of `npm run e2e -- connector-kills`. The tests of the connectors kill databases and the S3 server.
 import { HAS_SERVERS } from '@millrace/test-servers'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, inject, it } from 'vitest'
 import { chanceOf } from '../../src/cluster/chance.ts'
 import { KillSeries } from '../../src/connector-kills/kill-series.ts'
 import { Scene } from '../../src/connector-kills/scene.ts'
 
 const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
+const KILLED = Array.from({ length: inject('depth') }, () => ['broker', 'worker'] as const).flat()
+/** Each transaction of a database becomes one on three brokers, and these take most of the processor time. */
+const PAUSE_MS = 200
 
 let scene: Scene
 let series: KillSeries
@@ -13,7 +16,7 @@ beforeAll(async () => {
   if (!HAS_SERVERS) return
   scene = await Scene.start(['postgres', 'mariadb'])
   await scene.configureWorker(true)
-  series = new KillSeries(scene, { isExact: true, chance: chanceOf(SEED) })
+  series = new KillSeries(scene, { isExact: true, chance: chanceOf(SEED), pauseMs: PAUSE_MS })
 })
 afterAll(async () => {
   await series?.stop()
@@ -21,14 +24,11 @@ afterAll(async () => {
 })
 
 describe.skipIf(!HAS_SERVERS)('connectors in the midst of a snapshot, a stream of changes and an upload', () => {
-  it.each(['broker', 'worker'] as const)(
-    'write every change once and in order although this is killed: %s',
-    async (part) => {
-      const { changes, faults } = await series.kill(part)
-      expect(faults).toEqual([])
-      expect(changes).toBeGreaterThan(0)
-    },
-  )
+  it.each(KILLED)('write every change once and in order although this is killed: %s', async (part) => {
+    const { changes, faults } = await series.kill(part)
+    expect(faults).toEqual([])
+    expect(changes).toBeGreaterThan(0)
+  })
 
   it('have everything in the end', async () => {
     expect(await series.end()).toMatchObject({ lost: 0, outOfOrder: 0, repeated: 0, faults: [] })
