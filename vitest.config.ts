@@ -32,8 +32,14 @@ const IN_PACKAGES: Settings = {
   expect: { poll: { timeout: 240_000 } },
   // A worker runs many files, so that it loads and compiles each module once.
   isolate: false,
-  // Simulations allocate many short-lived objects.
-  execArgv: ['--min-semi-space-size=64', '--max-semi-space-size=64'],
+  execArgv: [
+    // Simulations allocate many short-lived objects.
+    '--min-semi-space-size=64',
+    '--max-semi-space-size=64',
+    // kafkajs sets a negative timeout for each connection, and tests provoke the warnings of our client. Listeners still get both.
+    '--disable-warning=TimeoutNegativeWarning',
+    '--disable-warning=MillraceWarning',
+  ],
 }
 
 export const SUITES: Readonly<Record<string, Settings>> = {

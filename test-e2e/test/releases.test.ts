@@ -35,7 +35,9 @@ describe.each(releases)('release %s', (release) => {
       const clusterId = async (): Promise<string> => {
         const admin = new Kafka({ brokers: cluster.bootstrap, logLevel: logLevel.NOTHING }).admin()
         await admin.connect()
-        return (await admin.describeCluster().finally(() => admin.disconnect())).clusterId
+        const { clusterId } = await admin.describeCluster()
+        await admin.disconnect()
+        return clusterId
       }
       const founded = await clusterId()
       await view.createTopic(TOPIC, [cluster.nodes.map(({ id }) => id)])

@@ -97,12 +97,12 @@ class Command implements CommandProcess {
     throw new Exit()
   }
 
-  on(signal: NodeJS.Signals, listener: () => void): void {
+  on(signal: NodeJS.Signals, listener: (signal: NodeJS.Signals) => void): void {
     this.signals.on(signal, AsyncLocalStorage.bind(listener))
   }
 
   kill(signal: NodeJS.Signals): void {
-    if (!this.signals.emit(signal)) throw new Error(`The command does not handle ${signal}.`)
+    if (!this.signals.emit(signal, signal)) throw new Error(`The command does not handle ${signal}.`)
   }
 
   private async run(args: readonly string[]): Promise<Ended> {

@@ -13,7 +13,7 @@ export const LOG: Logger = { debug: ignore, info: ignore, warn: ignore, error: i
 
 /** A test cluster whose internal topics have few partitions: fifty of each would take half of the processor time of a test. */
 export function startCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
-  const few = { 'offsets.topic.num.partitions': 3, 'transaction.state.log.num.partitions': 3 }
+  const few = { 'offsets.topic.num.partitions': '3', 'transaction.state.log.num.partitions': '3' }
   return createTestCluster({ ...options, properties: { ...few, ...options.properties } })
 }
 
