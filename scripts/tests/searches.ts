@@ -6,7 +6,7 @@ import { HAS_SERVERS, WITHOUT_SERVERS } from '../../packages/test-servers/src/in
 import { ROOT } from '../workspace.ts'
 
 /** Random tests run so many times as many cases as in CI. */
-const DEPTH = '6'
+const DEPTH = process.env['MILLRACE_DEPTH'] ?? '6'
 
 export interface Search {
   readonly name: string
