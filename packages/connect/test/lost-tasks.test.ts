@@ -1,4 +1,4 @@
-// What a worker had begun when it lost its tasks or the lead. Here only the wall clock stands still: `standstill.test.ts` stops whole processes.
+// What a worker had begun when it lost its tasks or the lead. Here only the wall clock stands still: `standstill.slow.test.ts` stops whole processes.
 import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import type { SinkClosing, SinkContext, SourceConnector } from '../src/connector.ts'

@@ -64,7 +64,7 @@ beforeAll(async () => {
   for (const sample of await scraped()) labels.set(sample.name, new Set([...Object.keys(sample.labels), ...TARGET]))
   // The metric of Prometheus itself that tells whether it could scrape a target.
   labels.set('up', new Set(TARGET))
-  // Only nodes with TLS export it, as `server/test/security/secure-node.test.ts` shows.
+  // Only nodes with TLS export it, as `server/test/security/secure-node.slow.test.ts` shows.
   labels.set('millrace_certificate_end_timestamp_seconds', new Set(['listener', ...TARGET]))
   // The alerts themselves, with the labels of what they are about.
   labels.set('ALERTS', new Set(['alertname', ...TARGET]))
