@@ -41,3 +41,17 @@ it('stores the values of a topic that was created again, although its offsets ar
   await store({ id: 'second', partitions: 1 }, 0, 'new')
   expect(cluster.documents.get('orders/key')?.document).toEqual({ value: 'new' })
 })
+
+it('skips an outdated record, unless its topic was created again while the task ran', async () => {
+  await using cluster = await FakeCluster.start()
+  cluster.mappings.set('orders', { _meta: { document_versions: 'offsets of topic first with 1 partitions' } })
+  cluster.documents.set('orders/key', { version: 1_000, document: { value: 'stored' } })
+  const topics = { orders: { id: 'first', partitions: 1 } }
+  await using sink = await runSink(elasticsearchSink, { 'connection.url': cluster.url }, { topics })
+  await sink.put([record('orders', 5, ['key', 'outdated'])])
+  expect(cluster.documents.get('orders/key')?.document).toEqual({ value: 'stored' })
+  topics.orders = { id: 'second', partitions: 1 }
+  await sink.put([{ ...record('orders', 6, ['key', 'new']), timestamp: 1_700_000_000_000 }])
+  expect(cluster.documents.get('orders/key')?.document).toEqual({ value: 'new' })
+  expect(sink.told.gauges.get('outdated_records')).toBe(1)
+})

@@ -150,6 +150,24 @@ describe('a silent broker with an open connection', () => {
   })
 })
 
+test('the log says which broker a partition without a leader waits for, and when that ends', () => {
+  const { cluster, one, two } = pair()
+  one.createTopic('alone', [[1]])
+  const linesAfter = (seconds: number, running: readonly FakeBroker[]): string[] => {
+    for (let second = 0; second < seconds; second++) {
+      cluster.time.pass(1000)
+      for (const broker of running) broker.heartbeat()
+    }
+    const lines = cluster.log.lines.splice(0).filter(({ event }) => event.includes('for node'))
+    return lines.map(({ level, event }) => `${level}: ${event}`)
+  }
+  cluster.dials.answers.set('b1:9000', 'refused')
+  one.break()
+  expect(linesAfter(11, [two])).toEqual(['error: partition alone-0 has no leader: it is waiting for node 1'])
+  one.join()
+  expect(linesAfter(6, [one, two])).toEqual(['info: partitions no longer wait for node 1'])
+})
+
 describe('a new controller', () => {
   const takenOver = (): { cluster: Cluster; one: FakeBroker; two: FakeBroker } => {
     const { cluster, one, two } = pair()

@@ -242,6 +242,18 @@ describe('a leader', () => {
     ).toEqual([])
   })
 
+  it('offers its snapshot if the log was trimmed while old entries were read', () => {
+    const machine = leaderOfThree()
+    const learner = voterOf('7')
+    machine.step({ kind: 'learner', learner, present: true })
+    machine.ready()
+    machine.step({ kind: 'message', from: learner, message: reply(0, 1, { success: false, refusedIndex: 2 }) })
+    expect(machine.ready().read).toEqual([{ request: 1, from: 1, to: 3 }])
+    machine.step({ kind: 'snapshotReady', index: 3, term: 3, trimTo: 1 })
+    machine.step({ kind: 'entries', request: 1, entries: [data(1, 1), data(2, 2)] })
+    expect(machine.ready().send).toMatchObject([{ to: learner, message: { kind: 'snapshotOffer', index: 3 } }])
+  })
+
   it('refuses to remove a voter if the remaining ones have no quorum', () => {
     const machine = leaderOfThree()
     for (let at = 0; at < 9; at++) {

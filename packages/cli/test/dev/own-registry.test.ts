@@ -1,6 +1,8 @@
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
+import { PassThrough } from 'node:stream'
 import { expect, it } from 'vitest'
+import { type CommandProcess, withCommandProcess } from '../../src/command-process.ts'
 import { registryAt } from '../../src/dev/own-registry.ts'
 
 it.each([
@@ -14,7 +16,11 @@ it.each([
     socket.on('error', () => undefined).once('data', () => void answer(socket))
   })
   await once(other.listen(0, '127.0.0.1'), 'listening')
-  expect(await registryAt((other.address() as AddressInfo).port, 'a', 300)).toBeNull()
+  const { port } = other.address() as AddressInfo
+  const stderr = new PassThrough({ encoding: 'utf8' })
+  const command = { stderr } as unknown as CommandProcess
+  expect(await withCommandProcess(command, () => registryAt(port, 'a', 300))).toBeNull()
+  expect(stderr.read()).toContain(`The schema registry does not answer on port ${port},`)
   for (const socket of sockets) socket.destroy()
   other.close()
 })

@@ -133,6 +133,17 @@ describe('an idempotent producer', () => {
     expect(numbersOf(cluster.partition('t', 0).batches)).toEqual([[1000, 0, 0, 1]])
   })
 
+  it('asks for an id again if the connection breaks', async () => {
+    await using cluster = await FakeCluster.with('t')
+    cluster.script(InitProducerIdApi, () => 'close', 2)
+    await cluster
+      .client()
+      .producer({ lingerMs: 0 })
+      .sendAll(ofT(['a']))
+    expect(cluster.count(InitProducerIdApi)).toBe(3)
+    expect(numbersOf(cluster.partition('t', 0).batches)).toEqual([[1000, 0, 0, 1]])
+  })
+
   it('mentions idempotent: false if the broker assigns no id', async () => {
     await using cluster = await FakeCluster.with('t')
     const refused = { throttleTimeMs: 0, producerId: -1, producerEpoch: -1 }

@@ -1,6 +1,6 @@
 import { createAuthority } from '@millrace/certificates'
 import { X509Certificate } from 'node:crypto'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, it } from 'vitest'
@@ -101,6 +101,16 @@ it('a JKS file is refused with the command that converts it', async () => {
   await expect(clientConfig({ 'security.protocol': 'SSL', 'ssl.truststore.location': path })).rejects.toMatchObject({
     fix: expect.stringContaining(`keytool -importkeystore -srckeystore ${path}`) as string,
   })
+})
+
+it('a PKCS12 file is read with its password, and refused with another one', async () => {
+  const stores = join(import.meta.dirname, '../../../certificates/test/stores')
+  const settings = { 'security.protocol': 'SSL', 'ssl.truststore.location': join(stores, 'openssl-trusted.p12') }
+  const { tls } = await clientConfig({ ...settings, 'ssl.truststore.password': 'pass-word' })
+  expect(tls).toEqual({ ca: new X509Certificate(readFileSync(join(stores, 'java.pem'))).toString() })
+  await expect(clientConfig({ ...settings, 'ssl.truststore.password': 'wrong' })).rejects.toThrow(
+    'cannot be read as PEM, and not as PKCS12 with ssl.truststore.password',
+  )
 })
 
 it('a properties file is read as editors save it', async () => {

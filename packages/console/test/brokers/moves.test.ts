@@ -1,8 +1,12 @@
-import { afterAll, beforeAll, expect, it } from 'vitest'
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
 import { MemoryLogger } from '@millrace/host'
-import { createClient } from '@millrace/client'
+import { type Client, createClient } from '@millrace/client'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { type Console, startConsole } from '../../src/index.ts'
+import { MoveJob } from '../../src/pages/brokers/moves/move-job.ts'
+import { type MadePlan, planFor } from '../../src/pages/brokers/moves/plans.ts'
+import { progressPart } from '../../src/pages/brokers/moves/progress.ts'
+import type { Visitor } from '../../src/visitors/visitor.ts'
 import { broker, snapshot, topic, view } from '../snapshot.ts'
 
 let cluster: TestCluster
@@ -145,4 +149,39 @@ it('shows moves of others that cannot end, and cancels them', async () => {
   expect(wordsIn(page)).toContain('1 partition stays on the brokers where it was before')
   expect((await submit(page, '/brokers/moves/cancel')).words).toContain('1 partition stays on the old brokers.')
   expect(await cluster.client.admin.reassignments()).toEqual([])
+})
+
+it('shows how far its moves are, and estimates the rest once something is copied', () => {
+  // The job runs for as long as the cluster does not answer.
+  const client = { admin: { describeCluster: () => new Promise(() => undefined) } } as unknown as Client
+  const made = { purpose: { kind: 'drain', broker: 3 }, afterwards: '' } as MadePlan
+  const job = new MoveJob(client, { made, bytesPerSecond: null, by: 'ada' })
+  const request = { nowMs: job.startedMs + 60_000, query: {}, visitor: { mayChange: true } as Visitor }
+  const words = (): string => wordsIn(progressPart(job, [], request).text)
+  job.expect(4, 400)
+  expect(words()).toMatch(/Broker 3 is being drained since .*, by ada 0 of 4 partitions/)
+  expect(words()).not.toContain('left')
+  job.moved(1, 100)
+  expect(words()).toContain('1 of 4 partitions, 100 B of 400 B, about 3 min left')
+})
+
+it('lets other work run while it makes a plan that takes long', async () => {
+  const partitions = Array.from({ length: 4 }, (_, partition) => ({ partition, replicas: [1] }))
+  const admin = {
+    describeCluster: async () => ({ brokers: [1, 2].map((id) => ({ id, rack: null, fenced: false })) }),
+    listTopics: async () => [{ name: 'orders', partitions }],
+    reassignments: async () => [],
+    logDirs: { describe: async () => [] },
+  }
+  const visitor = { client: { admin } } as unknown as Visitor
+  // The first step uses up its slice.
+  const clock = vi.spyOn(performance, 'now').mockReturnValueOnce(Number.NEGATIVE_INFINITY)
+  onTestFinished(() => clock.mockRestore())
+  let hasOtherWorkRun = false
+  // Runs only if the chain of promises pauses. A timer could come after the end of that pause on a busy machine.
+  process.nextTick(() => (hasOtherWorkRun = true))
+  let planning = await planFor(visitor, { kind: 'balance' })
+  while (planning.state === 'working') planning = await planFor(visitor, { kind: 'balance' })
+  expect(planning).toMatchObject({ state: 'made', made: { plan: { moves: [{ to: [2] }, { to: [2] }] } } })
+  expect(hasOtherWorkRun).toBe(true)
 })

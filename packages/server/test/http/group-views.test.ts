@@ -1,8 +1,11 @@
+import { ErrorCode } from '@millrace/base'
 import type { GroupLag, PartitionLag } from '@millrace/broker'
 import type { GroupView, Rebalance } from '@millrace/groups'
 import type { ClusterImage } from '@millrace/metadata'
 import { describe, expect, test } from 'vitest'
+import { answerTo, type Roles } from '../../src/http/answers.ts'
 import { groupDetail, groupRebalances } from '../../src/http/group-views.ts'
+import { Health } from '../../src/http/health.ts'
 
 const ORDERS = 'tAAAAAAAAAAAAAAAAAAAAA'
 
@@ -91,5 +94,19 @@ describe('a group as JSON', () => {
         },
       ],
     })
+  })
+})
+
+test.each([
+  ['COORDINATOR_LOAD_IN_PROGRESS', 'Its coordinator is still loading.'],
+  ['COORDINATOR_NOT_AVAILABLE', 'It has no coordinator now.'],
+] as const)('a request for a group is to be retried after %s', async (error, why) => {
+  const context = { image: { topicByName: () => ({}) }, groups: { view: () => ErrorCode[error] } }
+  const roles = { nodeId: 1, broker: { context } } as unknown as Roles
+  const { status, headers, body } = await answerTo(roles, new Health(1), '/groups/g')
+  expect([status, headers]).toEqual([503, { 'retry-after': '1' }])
+  expect(JSON.parse([...body].join(''))).toEqual({
+    error,
+    message: `The group "g" is not available. ${why} Try again in a second.`,
   })
 })

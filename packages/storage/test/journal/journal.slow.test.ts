@@ -331,6 +331,23 @@ describe('the files of a journal', () => {
     expect(reopen(powerCut(life)).log.endOffset).toBe(70)
   })
 
+  it('are not used or left open while their names cannot be synced', () => {
+    const life = begin({ journalFileBytes: 4 * BLOCK })
+    const { world, log, reports } = life
+    log.configure({ ...SMALL, segmentBytes: 16 * BLOCK })
+    append(life, 1)
+    world.disk.fault = (operation, path) => (operation === 'syncDir' && path === '/data' ? 'EMFILE' : undefined)
+    const handles = world.disk.opened
+    log.append([batchAt({ at: 1, bytes: 4 * BLOCK })], world.clock.wallMs())
+    world.run(5_000_000)
+    expect([reports.durableEnd, reports.error]).toEqual([1, null])
+    // One attempt may be in progress.
+    expect(world.disk.opened).toBeLessThanOrEqual(handles + 1)
+    world.disk.fault = () => undefined
+    world.until(() => reports.durableEnd === 2)
+    expect(reopen(powerCut(life)).log.endOffset).toBe(2)
+  })
+
   it('can have an append that is larger than the usual file size', () => {
     const life = begin({ journalFileBytes: 4 * BLOCK })
     append(life, 2)

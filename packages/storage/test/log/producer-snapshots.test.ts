@@ -157,6 +157,23 @@ describe('producer snapshots', () => {
     expect(list).toMatchObject({ offsets: numbers(2), loaded: 1, replayed: 4 })
   })
 
+  it.each([
+    ['are read later if file handles are lacking', 'EMFILE', { loaded: 1, replayed: 2 }],
+    ['are replaced by the whole log if they cannot be read', 'EIO', { loaded: 0, replayed: 6 }],
+  ] as const)('%s after a truncation', (_, code, expected) => {
+    const { world, log } = withLog()
+    append(log, 10)
+    const list = listOfLog(log)
+    list.canUndo = () => false
+    world.disk.fault = (operation, path) => (operation === 'open' && path.endsWith(nameOf(4)) ? code : undefined)
+    log.truncate(6)
+    world.run(1_000_000)
+    expect(list.loaded).toBe(0)
+    world.disk.fault = () => undefined
+    world.run(5_000_000)
+    expect(list).toMatchObject({ offsets: numbers(6), ...expected })
+  })
+
   it('are removed by a restart of the log, and with old segments', () => {
     const opened = withLog()
     append(opened.log, 10)

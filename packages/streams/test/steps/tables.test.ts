@@ -92,6 +92,22 @@ it('changes of a table can be joined as any stream', () => {
   ])
 })
 
+it('a join of tables can be joined with a third table', () => {
+  const app = streams('tables')
+  const table = (name: string) => app.table(name, { value: json<number>() })
+  table('a')
+    .join('sums', table('b'), { kind: 'inner' }, (a, b) => a + b)
+    .join('products', table('c'), { kind: 'inner' }, (total, c) => total * c)
+    .to('out')
+  const driver = testDriver(app)
+  const resultsOf = (topic: string, value: number | null): readonly unknown[] => {
+    driver.topic(topic).send({ key: 'key', value })
+    return driver.topic('out').readValues()
+  }
+  expect([resultsOf('a', 1), resultsOf('c', 10)]).toEqual([[], []])
+  expect([resultsOf('b', 2), resultsOf('c', 100), resultsOf('a', null)]).toEqual([[30], [300], [null]])
+})
+
 it('a table that is joined with a part of itself changes once', () => {
   const app = streams('bank')
   const accounts = app.table('accounts', { value: json<{ balance: number; isLarge: boolean }>() })
