@@ -22,6 +22,8 @@ const EVERY_SUITE: Settings = {
   // Node loads the files itself. Vite's loader wraps each use of an import, which costs the simulations a fifth of their time.
   experimental: { viteModuleRunner: false, nodeLoader: false },
   pool: 'forks',
+  // The reaper of Testcontainers is an image that not every machine can pull.
+  env: { TESTCONTAINERS_RYUK_DISABLED: process.env['TESTCONTAINERS_RYUK_DISABLED'] ?? 'true' },
   testTimeout: 300_000,
   hookTimeout: 600_000,
   provide: { depth: Number(process.env['MILLRACE_DEPTH'] ?? 1) },

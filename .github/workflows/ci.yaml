@@ -31,6 +31,8 @@ jobs:
         with:
           distribution: temurin
           java-version: 17
+      # Tests install further versions of the databases with it.
+      - uses: mamba-org/setup-micromamba@v2
       - uses: actions/cache@v4
         with:
           path: |

@@ -109,7 +109,12 @@ if (values.list) {
   say('')
   for (const { name, outcome, seconds, reason } of results)
     say(`${outcome.padEnd(8)}${String(seconds).padStart(6)} s  ${name}${reason === undefined ? '' : `. ${reason}`}`)
-  say(failed === undefined ? 'Found no bug.' : `Failed: ${failed.name}. The output above says how to reproduce it.`)
+  const count = (outcome: Result['outcome']): number => results.filter((one) => one.outcome === outcome).length
+  const hasRun = count('skipped') < results.length
+  if (failed !== undefined) say(`Failed: ${failed.name}. The output above says how to reproduce it.`)
+  else if (hasRun)
+    say(`Found no bug: ${count('passed')} passed, ${count('stopped')} stopped early, ${count('skipped')} skipped.`)
+  else say('No search could run.')
   if (values.json) process.stdout.write(`${JSON.stringify(results)}\n`)
-  process.exitCode = failed !== undefined ? 1 : interrupted.signal.aborted ? 130 : 0
+  process.exitCode = failed !== undefined || !hasRun ? 1 : interrupted.signal.aborted ? 130 : 0
 }

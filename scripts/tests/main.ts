@@ -42,7 +42,13 @@ interface Plan {
 function plan(): Plan {
   if (values['type-aware']) return { checks: TYPE_AWARE_CHECKS, suites: [] }
   if (values.suite !== undefined) return { checks: [], suites: values.suite.split(',').map(suiteOf) }
-  if (positionals.length > 0) return { checks: [], suites: Object.keys(SUITES).filter((name) => name !== 'planted') }
+  if (positionals.length > 0)
+    return {
+      checks: [],
+      suites: Object.keys(SUITES).filter(
+        (name) => name !== 'planted' || positionals.some((path) => path.endsWith('.planted.test.ts')),
+      ),
+    }
   const checks = values['without-simulation'] ? QUICK_CHECKS : [...QUICK_CHECKS, SIMULATION]
   return { checks, suites: ['fast'], budgetSeconds: BUDGET_SECONDS }
 }

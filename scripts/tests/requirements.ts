@@ -1,4 +1,5 @@
 // What some tests need beside Node. Each test decides by itself whether it is skipped; this list explains it to the user.
+import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { HAS_SERVERS } from '../../packages/test-servers/src/index.ts'
@@ -13,6 +14,10 @@ interface Requirement {
 function onPath(...programs: readonly string[]): boolean {
   const folders = (process.env['PATH'] ?? '').split(delimiter)
   return programs.every((program) => folders.some((folder) => existsSync(join(folder, program))))
+}
+
+function succeeds(program: string, ...args: readonly string[]): boolean {
+  return spawnSync(program, args, { stdio: 'ignore' }).status === 0
 }
 
 const REQUIREMENTS: readonly Requirement[] = [
@@ -46,6 +51,24 @@ const REQUIREMENTS: readonly Requirement[] = [
     suites: ['slow', 'processes', 'connectors'],
     isMet: () => onPath('java') && Boolean(process.env['KAFKA_LIBS']),
     fix: 'npm run setup -- kafka',
+  },
+  {
+    name: 'a Docker engine',
+    suites: ['containers'],
+    isMet: () => succeeds('docker', 'info'),
+    fix: 'npm run setup -- docker',
+  },
+  {
+    name: 'PostgreSQL 18 and MySQL 8.4',
+    suites: ['connectors'],
+    isMet: () => onPath('micromamba'),
+    fix: 'install micromamba',
+  },
+  {
+    name: 'readers of Parquet and Avro',
+    suites: ['connectors'],
+    isMet: () => succeeds('python3', '-c', 'import ensurepip, venv'),
+    fix: 'install python3 and python3-venv',
   },
   { name: 'Maven', suites: ['connectors'], isMet: () => onPath('mvn'), fix: 'install Maven and Java 17' },
   {

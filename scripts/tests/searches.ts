@@ -15,7 +15,7 @@ export interface Search {
   /** The arguments of Node. */
   readonly args: (seconds: number) => readonly string[]
   readonly env?: Readonly<Record<string, string>>
-  /** How long it runs in a round. Without this it ends when its work is done, and is stopped when its time is up. */
+  /** How long it runs in a round. Without this it is stopped when its time is up, so it must end at its first failure. */
   readonly seconds?: number
   /** It plants bugs and has fixed seeds, so a second run tells nothing new. */
   readonly isPlanted?: true
@@ -123,7 +123,9 @@ function realServers(seed: number): readonly Search[] {
     {
       name: `requests compared with Apache Kafka, seed ${seed}`,
       parts: ['listener'],
-      args: () => ['test-e2e/src/compare/main.ts', '--sequences', '100', '--seed', String(seed)],
+      seconds: 100,
+      // A sequence takes about a second.
+      args: (seconds) => ['test-e2e/src/compare/main.ts', '--sequences', String(seconds), '--seed', String(seed)],
       unavailable: process.env['KAFKA_LIBS']
         ? undefined
         : 'Apache Kafka is not installed. Run `npm run setup -- kafka`.',
@@ -140,7 +142,7 @@ function plantedBugs(files: readonly string[]): readonly Search[] {
   })
   return [
     search('state machines and logs', files.map(partOf), [...VITEST, ...files]),
-    search('simulated clusters', ['sim'], ['packages/sim/src/planted/cli.ts']),
-    search('real nodes', ['chaos'], ['test-e2e/src/chaos-planted/main.ts']),
+    search('simulated clusters', ['sim'], ['packages/sim/src/planted/cli.ts', '--bail']),
+    search('real nodes', ['chaos'], ['test-e2e/src/chaos-planted/main.ts', '--bail']),
   ]
 }

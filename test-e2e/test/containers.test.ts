@@ -1,5 +1,5 @@
 // Tests the container image and the compose file: writes to three containers, kills the leader's, and reads everything.
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
@@ -15,6 +15,8 @@ const deploy = join(dirname(dirname(dirname(fileURLToPath(import.meta.url)))), '
 const TOPIC = 'containers'
 const RECORDS_BEFORE = 500
 const RECORDS_AFTER = 500
+
+const hasEngine = spawnSync('docker', ['info'], { stdio: 'ignore' }).status === 0
 
 let environment: StartedDockerComposeEnvironment
 let bootstrap: string[]
@@ -44,7 +46,7 @@ afterAll(async () => {
   await environment?.down({ removeVolumes: true })
 })
 
-describe('three containers', () => {
+describe.skipIf(!hasEngine)('three containers', () => {
   it('run as an unprivileged user', () => {
     const uid = execFileSync('docker', ['exec', containerOf(1), 'id', '-u'], { encoding: 'utf8' })
     expect(uid.trim()).toBe('1000')
@@ -97,7 +99,7 @@ describe('three containers', () => {
   })
 })
 
-describe('the chaos harness with this image', () => {
+describe.skipIf(!hasEngine)('the chaos harness with this image', () => {
   it('brings back a node that was killed, wiped and paused', async () => {
     const environment = await createEnvironment({ kind: 'containers', nodes: 3 })
     try {

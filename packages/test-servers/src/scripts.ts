@@ -1,7 +1,8 @@
 // Servers as processes of this machine. servers/lifecycle.sh describes the commands of the scripts that start them.
-import { execFile } from 'node:child_process'
+import { execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { existsSync } from 'node:fs'
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp } from 'node:fs/promises'
 import { homedir, tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
@@ -25,15 +26,26 @@ export async function startScripted(name: ServerName, port: number): Promise<Tes
   const folder = await mkdtemp(join(tmpdir(), `millrace-${name}-`))
   const up = async (): Promise<string> => (await run(script, ['up', folder, String(port)])).stdout
   const kill = async (): Promise<void> => void (await run(script, ['kill', folder]))
-  const dispose = async (): Promise<void> => {
-    await kill()
-    await rm(folder, { recursive: true, force: true })
-  }
+  const dispose = startReaper(script, folder)
   const lines = await up().catch(async (error: unknown) => {
     await dispose()
     throw error
   })
   return { settings: settingsOf(lines), kill, start: async () => void (await up()), [Symbol.asyncDispose]: dispose }
+}
+
+/** Starts a process that kills the server and deletes its folder when its input ends: through the returned function, or because this process has died. */
+function startReaper(script: string, folder: string): () => Promise<void> {
+  const args = ['-c', 'read -r _; "$0" kill "$1" && rm -rf "$1"', script, folder]
+  const reaper = spawn('sh', args, { detached: true, stdio: ['pipe', 'ignore', 'ignore'] })
+  const ended = once(reaper, 'exit')
+  reaper.unref()
+  return async () => {
+    reaper.ref()
+    reaper.stdin.end()
+    const [code] = await ended
+    if (code !== 0) throw new Error(`${script} kill ${folder} failed, so the server may still be running.`)
+  }
 }
 
 function settingsOf(lines: string): Readonly<Record<string, string>> {

@@ -12,6 +12,7 @@ const USAGE = `Plants one bug after the other into the nodes of a cluster, cause
   npm run chaos:planted -- --healthy        the same faults without the bugs: nothing may be found
 
   --minutes N   how long the faults of each bug happen at most (default: 3)
+  --bail        ends at the first bug that is not found
 `
 
 /** A slow machine violates these rules without a bug. */
@@ -94,6 +95,7 @@ const { values } = program(USAGE, {
   minutes: '3',
   only: '',
   healthy: false,
+  bail: false,
 })
 
 process.exitCode = await main()
@@ -107,6 +109,7 @@ async function main(): Promise<number> {
     const text = found.length === 0 ? 'nothing found' : `found by ${found.join(', ')}`
     process.stdout.write(`${provoked.bug}: ${text}, after ${seconds} s and ${faults} faults\n`)
     good &&= (found.length === 0) === values.healthy
+    if (!good && values.bail) break
   }
   return good ? 0 : 1
 }

@@ -16,6 +16,7 @@ const USAGE = `Plants one bug after the other into the product, by patching its 
   --seeds N   the largest number of seeds for each bug (default: 1000)
   --jobs N    number of processes (default: 2)
   --shard N/M only the Nth of M equal parts of the bugs
+  --bail      ends at the first bug that is not found
   --json      prints one line of JSON for each bug, and one for the summary
 `
 
@@ -26,6 +27,7 @@ const { values } = parseArgs({
     jobs: { type: 'string', default: '2' },
     only: { type: 'string', default: '' },
     shard: { type: 'string', default: '1/1' },
+    bail: { type: 'boolean', default: false },
     json: { type: 'boolean', default: false },
     list: { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
@@ -61,7 +63,10 @@ async function search(bugs: readonly PlantedBug[]): Promise<boolean> {
     first: Number(values.first),
     mostSeeds: Number(values.seeds),
     jobs: Number(values.jobs),
-    tell: (finding) => say(finding, row(finding, width)),
+    tell: (finding) => {
+      say(finding, row(finding, width))
+      if (values.bail && finding.invariant === null) process.exit(1)
+    },
     progress: (bug, seeds) => values.json || process.stdout.write(`${bug.padEnd(width)}  ... ${seeds} seeds\n`),
   })
   const summary = summaryOf(findings, Date.now() - started)
