@@ -1,4 +1,4 @@
-// `packages/testing/test/access.test.ts` compares all decisions with those of Apache Kafka. These tests are about what clients notice of a denial.
+// `packages/testing/test/access.slow.test.ts` compares all decisions with those of Apache Kafka. These tests are about what clients notice of a denial.
 import { ErrorCode } from '@millrace/base'
 import {
   type Api,

@@ -33,7 +33,7 @@ import org.apache.kafka.streams.state.WindowStore;
 import org.apache.kafka.streams.test.TestRecord;
 
 /**
- * Records what Kafka Streams makes of random records, for recordings.test.ts. Prints JSON: for each topology the records that went in, as [topic, key, value, time],
+ * Records what Kafka Streams makes of random records, for recordings.slow.test.ts. Prints JSON: for each topology the records that went in, as [topic, key, value, time],
  * and those that came out, as [key, value, time].
  *
  * Needs the jars of org.apache.kafka:kafka-streams-test-utils:4.3.1 (mvn dependency:copy-dependencies in a folder with a pom.xml that names it):
