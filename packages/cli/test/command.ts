@@ -144,6 +144,13 @@ export async function ended(child: ChildProcessWithoutNullStreams): Promise<Ende
   return { code, stdout: Buffer.concat(stdout).toString(), stderr: Buffer.concat(stderr).toString() }
 }
 
+/** Returns a function that gives the standard output of a process so far. */
+export function watchOutput(child: ChildProcessWithoutNullStreams): () => string {
+  const chunks: Buffer[] = []
+  child.stdout.on('data', (chunk: Buffer) => chunks.push(chunk))
+  return () => Buffer.concat(chunks).toString()
+}
+
 /** Runs `millrace` as a process to its end. */
 export function runProcess(args: readonly string[], stdin = ''): Promise<Ended> {
   const child = startProcess(...args)

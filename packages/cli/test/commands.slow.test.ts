@@ -1,6 +1,6 @@
 import { createTestCluster, type TestCluster } from '@millrace/testing'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { input, jsonLines, run, start } from './command.ts'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { ended, input, jsonLines, run, start, startProcess, watchOutput } from './command.ts'
 
 let cluster: TestCluster
 let at: string[]
@@ -263,11 +263,14 @@ describe('millrace consume', () => {
     expect(await tail('0')).toBe('')
     const missing = await run(['consume', topic, '--tail', '1', '-p', '7', ...at])
     expect(missing).toMatchObject({ code: 1, stderr: expect.stringContaining('it has partitions 0 to 1') })
-    const follow = start(['consume', topic, '--tail', '1', '--follow', ...at])
-    await follow.stdout.until('5\n')
+    const follow = startProcess('consume', topic, '--tail', '1', '--follow', ...at)
+    onTestFinished(() => void follow.kill('SIGKILL'))
+    const end = ended(follow)
+    const output = watchOutput(follow)
+    await expect.poll(output).toContain('5\n')
     await producer.transaction((tx) => tx.send({ topic, value: 'new' }))
-    await follow.stdout.until('new\n')
+    await expect.poll(output).toContain('new\n')
     follow.kill('SIGINT')
-    expect(await follow.ended).toEqual({ code: 0, stdout: '5\nnew\n', stderr: '' })
+    expect(await end).toEqual({ code: 0, stdout: '5\nnew\n', stderr: '' })
   })
 })

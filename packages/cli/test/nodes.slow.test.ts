@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { once } from 'node:events'
 import { freePorts } from '@millrace/testing'
 import { describe, expect, it, vi } from 'vitest'
-import { ended, MAIN, run, startProcess } from './command.ts'
+import { ended, MAIN, run, runProcess, startProcess } from './command.ts'
 import { isFree } from '../../testing/src/ports.ts'
 import { untilNodesEnded } from '../src/dev/node-files.ts'
 import { freePort, ONLY_NODES } from './dev-ports.ts'
@@ -184,7 +184,7 @@ describe('millrace server', () => {
     await client.admin.waitForBrokers(1)
     await client.close()
     vi.stubEnv('MILLRACE_BOOTSTRAP', `127.0.0.1:${await freePort()}`)
-    expect(await run(['health', '--config', file])).toMatchObject({ code: 0, stderr: '' })
+    expect(await runProcess(['health', '--config', file])).toMatchObject({ code: 0, stderr: '' })
     vi.unstubAllEnvs()
     child.kill('SIGTERM')
     expect((await end).code).toBe(0)

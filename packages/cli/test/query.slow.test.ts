@@ -1,8 +1,8 @@
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ended, type Ended, jsonLines, MAIN, run, start } from './command.ts'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { ended, type Ended, jsonLines, MAIN, run, start, startProcess, watchOutput } from './command.ts'
 
 let cluster: TestCluster
 
@@ -83,21 +83,24 @@ describe('millrace query', () => {
     await cluster.client.admin.createTopic({ name: 'live', partitions: 1 })
     const sql = "select value->>'id' as id from live where key = 'a' and value->>'id' > 0"
     const options = ['--follow', '--from', 'earliest', '--value-format', 'json', '--json']
-    const follow = start(['query', sql, ...options, '-b', cluster.bootstrap.join()])
+    const follow = startProcess('query', sql, ...options, '-b', cluster.bootstrap.join())
+    onTestFinished(() => void follow.kill('SIGKILL'))
+    const end = ended(follow)
+    const output = watchOutput(follow)
     const producer = cluster.client.producer()
     await producer.sendAll([
       { topic: 'live', key: 'a', value: 'tea' },
       { topic: 'live', key: 'a', value: '{"id":1}' },
       { topic: 'live', key: 'b', value: '{"id":2}' },
     ])
-    await follow.stdout.until('\n')
-    expect(follow.stdout.text).toBe('{"id":1}\n')
+    await expect.poll(output).toContain('\n')
+    expect(output()).toBe('{"id":1}\n')
     await cluster.client.admin.createPartitions('live', 2)
     await producer.send({ topic: 'live', key: 'a', value: '{"id":3}', partition: 1 })
-    await follow.stdout.until('3}\n')
-    expect(follow.stdout.text).toBe('{"id":1}\n{"id":3}\n')
+    await expect.poll(output).toContain('3}\n')
+    expect(output()).toBe('{"id":1}\n{"id":3}\n')
     follow.kill('SIGINT')
-    const { code, stderr } = await follow.ended
+    const { code, stderr } = await end
     expect(code).toBe(0)
     expect(stderr).toMatch(/could not be decoded.*: partition 0 offset 0: value: it is not JSON/)
   })

@@ -60,8 +60,8 @@ it.concurrent('writes each line once and in order while workers are killed', asy
       await sleep(40 * kill)
     }
     await worker.kill()
-    // The group would wait for the session timeout.
-    await cluster.client.admin.groups.removeMembers('exact')
+    // The group would wait for the session timeout. The member is refused if its session has just expired by itself.
+    await cluster.client.admin.groups.removeMembers('exact').catch(() => undefined)
     worker = await startProcess(properties)
   }
   write()

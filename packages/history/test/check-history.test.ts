@@ -3,6 +3,8 @@ import { checkHistory } from '../src/check-history.ts'
 import type { Operation } from '../src/operation.ts'
 import { GoodHistory } from './good-history.ts'
 
+const FIRST = Number(process.env['MILLRACE_SEED'] ?? 0)
+
 /** The names of the invariants that a history breaks. */
 function broken(history: readonly Operation[]): string[] {
   return [...new Set(checkHistory(history).map(({ invariant }) => invariant))]
@@ -68,7 +70,7 @@ function poll(text: string, more: Partial<Operation> = {}): Operation {
 
 describe('a valid history', () => {
   it('has no violations, with any seed', () => {
-    for (let seed = 0; seed < 80 * inject('depth'); seed++) {
+    for (let seed = FIRST; seed < FIRST + 80 * inject('depth'); seed++) {
       const { operations } = new GoodHistory(seed)
       expect(checkHistory(operations), `seed ${seed}`).toEqual([])
     }

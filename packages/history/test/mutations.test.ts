@@ -128,22 +128,25 @@ function isAcknowledged(each: Operation, topic: string, partition: number, offse
   return same && outcome === 'ok' && acks === -1 && values.some((value) => value.offset === offset)
 }
 
-const DEPTH = inject('depth')
+/** Every mutation applies to most of their histories. With other seeds that is left to chance. */
+const FIXED = [0, 1, 2, 3, 4]
+const FIRST = Number(process.env['MILLRACE_SEED'] ?? 0)
+const SEEDS = new Set([...FIXED, ...Array.from({ length: 5 * inject('depth') }, (_, at) => FIRST + at)])
 
 describe('one change to a correct history', () => {
   for (const [name, [mutation, oneOf]] of Object.entries(MUTATIONS))
     it(`is found: ${name}`, () => {
       let applied = 0
-      for (let seed = 0; seed < 5 * DEPTH; seed++) {
+      for (const seed of SEEDS) {
         const { operations } = new GoodHistory(seed)
         if (!mutation(operations, new Draw(new SeededRandom(`${name}/${seed}`)))) continue
-        applied++
+        if (FIXED.includes(seed)) applied++
         const found = checkHistory(operations).map(({ invariant }) => invariant)
         expect(
           found.some((invariant) => oneOf.includes(invariant)),
           `seed ${seed}: ${found.join()}`,
         ).toBe(true)
       }
-      expect(applied).toBeGreaterThan(2 * DEPTH)
+      expect(applied).toBeGreaterThan(2)
     })
 })

@@ -17,5 +17,7 @@ export const QUICK_COORDINATORS = {
  * is a short session, which would expire on a busy machine.
  */
 export function quickClient(options: ClientOptions): Client {
-  return createClientIn({ ...PROCESS, after: (ms, run) => PROCESS.after(ms === 3_000 ? 100 : ms, run) }, options)
+  const after: typeof PROCESS.after = (ms, run) => PROCESS.after(ms === 3_000 ? 100 : ms, run)
+  // The default connect timeout is 3 s too, and would be shortened.
+  return createClientIn({ ...PROCESS, after }, { connectTimeoutMs: 60_000, ...options })
 }

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { createServer, type AddressInfo, type Socket } from 'node:net'
 import { createTestCluster } from '@millrace/testing'
-import { expect, it, vi } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { ClusterLogins } from '../src/cluster-logins.ts'
 
 /** Longer than the time for which a check is retried. */
@@ -59,9 +59,9 @@ it('sixteen users can log in at a time, and the next one must try again', async 
   await expect.poll(() => sockets.length).toBeGreaterThanOrEqual(16)
   const steady = performance.now.bind(performance)
   const clock = vi.spyOn(performance, 'now').mockImplementation(() => steady() + AFTER_RETRIES_MS)
+  onTestFinished(() => clock.mockRestore())
   for (const socket of sockets) socket.destroy()
   await Promise.all(checks)
-  clock.mockRestore()
   silent.close()
   for (const socket of sockets) socket.destroy()
 })

@@ -107,14 +107,11 @@ export const DISKS: readonly Procedure[] = [
   {
     name: 'make room on a full disk',
     follows: true,
-    run: async (site) => {
+    run: async (site, context) => {
       const { data } = site.node(1)
       const small = `${data}-small`
       const refusal = mountSmall(small, 250)
-      if (refusal !== null) {
-        process.stdout.write(`cannot create a small file system: ${refusal}\n`)
-        return
-      }
+      if (refusal !== null) context.skip(`cannot create a small file system: ${refusal}`)
       try {
         await site.stop(1)
         site.set(1, 'log.dirs', small)

@@ -1,3 +1,4 @@
+import type { TestContext } from 'vitest'
 import type { Site, SiteOptions } from './site.ts'
 
 /** A procedure of the manual, as a program that does what its page says. */
@@ -7,7 +8,7 @@ export interface Procedure {
   readonly site?: Omit<SiteOptions, 'cut'>
   /** Whether it may run on the cluster that the procedure before it has left, which saves starting one. */
   readonly follows?: true
-  readonly run: (site: Site) => Promise<void>
+  readonly run: (site: Site, context: TestContext) => Promise<void>
 }
 
 export const idsOf = (nodes: readonly { readonly id: number }[]): number[] =>

@@ -16,7 +16,7 @@ export function testProcedures(procedures: readonly Procedure[]): void {
   afterAll(() => site?.close())
 
   describe.each(procedures)('$name', (procedure) => {
-    it.each(isDeep ? [UNDISTURBED, REPEATED] : [REPEATED])('%s', async (_how, cut) => {
+    it.for(isDeep ? [UNDISTURBED, REPEATED] : [REPEATED])('%s', async ([, cut], context) => {
       const follows = !isDeep && procedure.follows === true && passed === procedures[procedures.indexOf(procedure) - 1]
       passed = undefined
       if (follows && site !== undefined) await site.allVote()
@@ -24,7 +24,7 @@ export function testProcedures(procedures: readonly Procedure[]): void {
         await site?.close()
         site = await Site.open({ ...procedure.site, cut })
       }
-      await procedure.run(site)
+      await procedure.run(site, context)
       expect(await site.lost()).toEqual([])
       passed = procedure
     })

@@ -6,8 +6,8 @@ import type { WorkGroup } from '../../src/index.ts'
 import { FakeCluster } from '../fake-cluster.ts'
 import { within } from '../promises.ts'
 
-/** It does not expire by itself, because the wall clock stands still. */
-const SESSION_MS = 200
+/** It does not expire by itself, because the wall clock stands still. But it is also the real timeout of a heartbeat request. */
+const SESSION_MS = 1_000
 const ALWAYS = Number.POSITIVE_INFINITY
 
 let cluster: FakeCluster

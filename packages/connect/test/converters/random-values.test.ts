@@ -9,6 +9,7 @@ import { type Draw, drawOf } from '../draw.ts'
 import { startTestRegistry } from './test-registry.ts'
 
 const ROUNDS = 3 * inject('depth')
+const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
 
 let registry: Registry
 beforeAll(async () => {
@@ -106,7 +107,7 @@ function inProtobuf(schema: Schema, value: unknown): unknown {
 /** Returns how many records came back. */
 async function roundTrips(make: () => Converter, expected: typeof inProtobuf): Promise<number> {
   let count = 0
-  for (let seed = 1; seed <= ROUNDS; seed++) {
+  for (let seed = FIRST; seed < FIRST + ROUNDS; seed++) {
     const draw = drawOf(seed)
     const { schema, value } = struct(draw, 3)
     // The second one begins as after a restart.

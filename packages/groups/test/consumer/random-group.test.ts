@@ -5,6 +5,7 @@ import type { ConsumerHeartbeatResponse } from '../../src/requests.ts'
 import { GroupHarness, REBALANCE_MS, SESSION_MS } from './harness.ts'
 
 const DEPTH = inject('depth')
+const SEED = Number(process.env['MILLRACE_SEED'] ?? 848)
 
 interface Subscription {
   readonly topics: readonly string[]
@@ -218,7 +219,7 @@ describe('random members of a consumer group', () => {
         }
         comeToRest(world)
       }),
-      { numRuns: 25 * DEPTH, seed: 848 },
+      { numRuns: 25 * DEPTH, seed: SEED },
     )
   })
 })

@@ -7,6 +7,7 @@ import { SimWorld, TestRandom } from '../sim-world.ts'
 const FOLDER = '/data/topic-0'
 const BATCHES = 60
 const END = 2 * BATCHES
+const FIRST = Number(process.env['MILLRACE_SEED'] ?? 0)
 
 /** A quarantined log of several segments, in a directory that was closed cleanly. */
 function quarantined(logStart = 0): SimWorld {
@@ -153,7 +154,7 @@ describe('the repair of a quarantined log', () => {
 
   it('keeps every batch that is neither damaged nor next to a damaged one', () => {
     const whole = reopenedWhole()
-    for (let seed = 0; seed < 25 * inject('depth'); seed++) {
+    for (let seed = FIRST; seed < FIRST + 25 * inject('depth'); seed++) {
       const random = new TestRandom(seed)
       const world = quarantined()
       const touched = new Set<number>()
