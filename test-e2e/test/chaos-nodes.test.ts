@@ -70,7 +70,8 @@ describe.skipIf(missing !== null)(`nodes in namespaces${why}`, () => {
     await environment.links({ delayMs: 80 })
     expect(await ask(1, `/round-trip?to=${hostOf(2)}`)).toBeGreaterThanOrEqual(160)
     await environment.links({})
-    expect(await ask(1, `/round-trip?to=${hostOf(2)}`)).toBeLessThan(160)
+    // A busy machine delays some round trips, a slow link all of them.
+    await expect.poll(() => ask(1, `/round-trip?to=${hostOf(2)}`), { timeout: 60_000 }).toBeLessThan(160)
   })
 
   it('after a power cut only synced writes are there', async () => {

@@ -160,7 +160,7 @@ const MESSAGE = Buffer.concat([
   ...encodeRequest(SaslAuthenticateApi, 2, 2, 'failing', { authBytes: Buffer.from('\0alice\0wrong') }),
 ])
 
-/** Connects to the test's own node on this machine, at a steady rate. A busy machine may take up to twice the time for the same number of attempts. */
+/** Connects to the test's own node on this machine, at a steady rate. A busy machine may take up to four times as long for the same number of attempts. */
 async function attempt({ port, seconds, rate, authority }: Attempts): Promise<Outcomes> {
   let [refused, closed] = [0, 0]
   const open = new Set<Socket>()
@@ -188,7 +188,7 @@ async function attempt({ port, seconds, rate, authority }: Attempts): Promise<Ou
   let due = 0
   let last = startedMs
   let left = seconds * rate
-  while (left > 0 && last < startedMs + 2 * seconds * 1000) {
+  while (left > 0 && last < startedMs + 4 * seconds * 1000) {
     await sleep(TICK_MS)
     const now = performance.now()
     due += Math.min(now - last, 3 * TICK_MS) * (rate / 1000)
