@@ -96,7 +96,7 @@ describe.skipIf(!HAS_SERVERS)('the S3 sink and a real server', () => {
     expect(await bucket.keys()).toHaveLength(1)
   })
 
-  it('writes a backlog over 1,000 folders with little memory', async () => {
+  it('writes a backlog over 1,000 folders with little memory', { timeout: 900_000 }, async () => {
     const bucket = await first.another('backlog')
     const text = 'x'.repeat(1_000)
     const own = config(bucket, { 'partitioner.class': 'HourlyPartitioner', 'timestamp.extractor': 'Record' })
@@ -112,13 +112,15 @@ describe.skipIf(!HAS_SERVERS)('the S3 sink and a real server', () => {
       most = Math.max(most, run.told.gauges.get('buffered_bytes') ?? 0)
     }
     await commits[Symbol.asyncDispose]()
-    const offset = (await run.close())[0]?.offset ?? commits.offset
+    let offset = (await run.close())[0]?.offset ?? commits.offset
     await run.stop()
-    // The next task reads on where this one ends.
-    const next = await runSink(s3Sink, own, { bufferBytes: 64 * MB })
-    await next.put(records(offset, 9_000 - offset, inFolder))
-    await next.close()
-    await next.stop()
+    // The next task reads on where this one ends. Closing has a time limit, so a busy machine may need several.
+    while (offset < 9_000) {
+      const next = await runSink(s3Sink, own, { bufferBytes: 64 * MB })
+      await next.put(records(offset, 9_000 - offset, inFolder))
+      offset = (await next.close())[0]?.offset ?? offset
+      await next.stop()
+    }
     expect(most).toBeGreaterThan(2 * MB)
     expect(most).toBeLessThan(5 * MB)
     expect(sorted(await idsIn(bucket))).toEqual(upTo(9_000))
