@@ -2,15 +2,14 @@
 // language, as in ```ts packages/client/src/index.ts, must be that file; `--write` copies it there. ```ts part of FILE must be lines of it.
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { ROOT } from './workspace.ts'
 
-const root = dirname(dirname(fileURLToPath(import.meta.url)))
 const pages = [
-  ...readdirSync(root).filter((name) => name.endsWith('.md')),
-  ...readdirSync(join(root, 'docs'))
+  ...readdirSync(ROOT).filter((name) => name.endsWith('.md')),
+  ...readdirSync(join(ROOT, 'docs'))
     .filter((name) => name.endsWith('.md'))
     .map((name) => join('docs', name)),
-  ...readdirSync(join(root, 'packages')).map((name) => join('packages', name, 'README.md')),
+  ...readdirSync(join(ROOT, 'packages')).map((name) => join('packages', name, 'README.md')),
 ]
 
 /** A path with a placeholder, as in `apis/NN-name.ts`, names no file. */
@@ -26,7 +25,7 @@ function check(page: string, what: string, candidates: readonly string[]): void 
 /** Returns the page with the present text of the files that its code blocks name. */
 function withSources(page: string, text: string): string {
   return text.replace(/^(```\w+ (\S+)\n)(.*?)^```$/gms, (block, start: string, file: string) => {
-    if (existsSync(join(root, file))) return `${start}${readFileSync(join(root, file), 'utf8')}\`\`\``
+    if (existsSync(join(ROOT, file))) return `${start}${readFileSync(join(ROOT, file), 'utf8')}\`\`\``
     problems.push(`${page} shows ${file}, which does not exist`)
     return block
   })
@@ -34,7 +33,7 @@ function withSources(page: string, text: string): string {
 
 function checkParts(page: string, text: string): void {
   for (const [, file = '', part = ''] of text.matchAll(/^```\w+ part of (\S+)\n(.*?)^```$/gms))
-    if (!existsSync(join(root, file)) || !readFileSync(join(root, file), 'utf8').includes(part))
+    if (!existsSync(join(ROOT, file)) || !readFileSync(join(ROOT, file), 'utf8').includes(part))
       problems.push(`${page} shows lines that ${file} does not have`)
 }
 
@@ -53,7 +52,7 @@ function sectionsOf(path: string): ReadonlySet<string> {
 }
 
 for (const page of pages) {
-  const path = join(root, page)
+  const path = join(ROOT, page)
   if (!existsSync(path)) continue
   let text = readFileSync(path, 'utf8')
   const current = withSources(page, text)
@@ -71,7 +70,7 @@ for (const page of pages) {
     check(
       page,
       file,
-      [root, join(root, 'packages'), dirname(path), join(dirname(path), 'src')].map((folder) => join(folder, file)),
+      [ROOT, join(ROOT, 'packages'), dirname(path), join(dirname(path), 'src')].map((folder) => join(folder, file)),
     )
 }
 

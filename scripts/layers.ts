@@ -2,10 +2,7 @@
 // which receive time, randomness and input/output as parameters do not use them directly.
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import { type Manifest, readManifest, workspaceFolder, workspaceManifests } from './workspace.ts'
-
-const root = dirname(dirname(fileURLToPath(import.meta.url)))
+import { type Manifest, readManifest, ROOT, workspaceFolder, workspaceManifests } from './workspace.ts'
 
 const CORE = ['base', 'settings', 'schema', 'records', 'protocol', 'rpc', 'security']
 const MACHINES = ['raft', 'metadata', 'replication', 'groups', 'transactions']
@@ -122,7 +119,7 @@ function checkManifest(name: string, manifest: Manifest, allowed: readonly strin
 
 /** The root's package.json describes the package `millrace`. It must have what the packages inside of it have. Packages that need large libraries are installed on their own: connectors, and S3 for streams. */
 function checkRoot(manifests: ReadonlyMap<string, Manifest>): void {
-  const { version, exports = {}, dependencies = {} } = readManifest(root)
+  const { version, exports = {}, dependencies = {} } = readManifest(ROOT)
   for (const [name, manifest] of manifests) {
     if (manifest.private === true) continue
     const path = `./dist/${name}/index.js`
@@ -146,7 +143,7 @@ function checkRoot(manifests: ReadonlyMap<string, Manifest>): void {
 
 function checkImports(name: string, allowed: readonly string[], path: string): void {
   const text = readFileSync(path, 'utf8')
-  const where = relative(root, path)
+  const where = relative(ROOT, path)
   for (const [, specifier = ''] of text.matchAll(/(?:from|import)\s*\(?\s*['"]([^'"]+)['"]/g)) {
     const local = workspaceFolder(specifier)
     if (local !== null && local !== name && !allowed.includes(local))
@@ -160,7 +157,7 @@ function checkImports(name: string, allowed: readonly string[], path: string): v
       problems.push(`${where}: ${name} is pure and may not import ${specifier}`)
     if (
       specifier.startsWith('.') &&
-      relative(join(root, 'packages', name, 'src'), join(dirname(path), specifier)).startsWith('..')
+      relative(join(ROOT, 'packages', name, 'src'), join(dirname(path), specifier)).startsWith('..')
     )
       problems.push(`${where}: ${specifier} is outside of the package`)
   }
@@ -184,7 +181,7 @@ function checkFiles(folder: string): void {
     for (const file of new Set(files)) importers.set(file, (importers.get(file) ?? 0) + users)
   }
   for (const path of imports.keys()) {
-    const where = relative(root, path)
+    const where = relative(ROOT, path)
     const lines = readFileSync(path, 'utf8').split('\n').length - 1
     if (lines > MOST_LINES) problems.push(`${where}: ${lines} lines, at most ${MOST_LINES} are allowed`)
     if (lines < FEWEST_LINES && importers.get(path) === 1 && path !== index)
@@ -199,7 +196,7 @@ function checkCircles(imports: ReadonlyMap<string, readonly string[]>): void {
   for (const [path, files] of reachable)
     for (const file of files)
       if (path < file && dirname(path) !== dirname(file) && reachable.get(file)?.has(path))
-        problems.push(`${relative(root, path)}: in a circle of imports with ${relative(root, file)}`)
+        problems.push(`${relative(ROOT, path)}: in a circle of imports with ${relative(ROOT, file)}`)
 }
 
 function reachableFrom(start: string, imports: ReadonlyMap<string, readonly string[]>): ReadonlySet<string> {
@@ -214,7 +211,7 @@ function reachableFrom(start: string, imports: ReadonlyMap<string, readonly stri
   return found
 }
 
-const manifests = workspaceManifests(root)
+const manifests = workspaceManifests(ROOT)
 for (const [name, manifest] of manifests) {
   const allowed = MAY_IMPORT[name]
   if (allowed === undefined) {
@@ -222,8 +219,8 @@ for (const [name, manifest] of manifests) {
     continue
   }
   checkManifest(name, manifest, allowed)
-  for (const path of filesUnder(join(root, 'packages', name, 'src'))) checkImports(name, allowed, path)
-  checkFiles(join(root, 'packages', name, 'src'))
+  for (const path of filesUnder(join(ROOT, 'packages', name, 'src'))) checkImports(name, allowed, path)
+  checkFiles(join(ROOT, 'packages', name, 'src'))
 }
 checkRoot(manifests)
 
