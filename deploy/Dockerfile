@@ -31,4 +31,5 @@ STOPSIGNAL SIGTERM
 ENTRYPOINT ["millrace"]
 CMD ["server", "--config", "/etc/millrace/server.properties"]
 # Asks /readyz if http.listener is set in this file or in a variable, else a broker on port 9092.
-HEALTHCHECK --interval=10s --timeout=5s --start-period=30s --retries=3 CMD ["millrace", "health", "--config", "/etc/millrace/server.properties"]
+# The command gives the node 4 s to answer. The timeout also covers the start of the command, which takes long on a busy machine.
+HEALTHCHECK --interval=10s --timeout=30s --start-period=30s --retries=3 CMD ["millrace", "health", "--config", "/etc/millrace/server.properties"]

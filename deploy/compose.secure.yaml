@@ -21,7 +21,7 @@ x-node: &node
   healthcheck:
     test: ["CMD", "millrace", "health", "--config", "/run/secrets/node"]
     interval: 5s
-    timeout: 5s
+    timeout: 30s
     retries: 12
     start_period: 30s
 

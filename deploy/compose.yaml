@@ -20,7 +20,7 @@ x-node: &node
   # The check is that of the image: /readyz.
   healthcheck:
     interval: 5s
-    timeout: 5s
+    timeout: 30s
     retries: 12
     start_period: 30s
 

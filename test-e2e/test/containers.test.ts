@@ -15,6 +15,9 @@ const deploy = join(dirname(dirname(dirname(fileURLToPath(import.meta.url)))), '
 const TOPIC = 'containers'
 const RECORDS_BEFORE = 500
 const RECORDS_AFTER = 500
+/** Detects a hang. Three nodes that start on a busy machine need minutes. */
+const TIMEOUT_MS = 240_000
+const BUILD_TIMEOUT_MS = 1_200_000
 
 const hasEngine = spawnSync('docker', ['info'], { stdio: 'ignore' }).status === 0
 
@@ -36,11 +39,12 @@ beforeAll(async () => {
     .withProjectName(`millrace-e2e-${process.pid}`)
     .withEnvironment(variables)
     .withBuild()
+    .withStartupTimeout(TIMEOUT_MS)
     .withWaitStrategy('n1-1', Wait.forHealthCheck())
     .withWaitStrategy('n2-1', Wait.forHealthCheck())
     .withWaitStrategy('n3-1', Wait.forHealthCheck())
     .up()
-})
+}, BUILD_TIMEOUT_MS)
 
 afterAll(async () => {
   await environment?.down({ removeVolumes: true })
@@ -93,7 +97,7 @@ describe.skipIf(!hasEngine)('three containers', () => {
     const isr = async (): Promise<number> =>
       (await admin.fetchTopicMetadata({ topics: [TOPIC] })).topics[0]?.partitions[0]?.isr.length ?? 0
     for (const node of [1, 2, 3]) execFileSync('docker', ['start', containerOf(node)])
-    for (let waited = 0; (await isr()) < 3 && waited < 60_000; waited += 250) await sleep(250)
+    for (let waited = 0; (await isr()) < 3 && waited < TIMEOUT_MS; waited += 250) await sleep(250)
     expect(await isr()).toBe(3)
     await admin.disconnect()
   })
@@ -105,7 +109,7 @@ describe.skipIf(!hasEngine)('the chaos harness with this image', () => {
     try {
       await Promise.all(environment.nodes.map((node) => node.start()))
       await using client = createClient({ bootstrap: [...environment.bootstrap] })
-      await client.admin.waitForBrokers(3)
+      await client.admin.waitForBrokers(3, { timeoutMs: TIMEOUT_MS })
       const node = environment.nodes[0] as ChaosNode
       await node.kill()
       expect(node.running).toBe(false)
@@ -113,7 +117,7 @@ describe.skipIf(!hasEngine)('the chaos harness with this image', () => {
       await node.start()
       await node.pause()
       await node.resume()
-      await client.admin.waitForBrokers(3)
+      await client.admin.waitForBrokers(3, { timeoutMs: TIMEOUT_MS })
       await node.stop()
       expect(node.running).toBe(false)
     } finally {
