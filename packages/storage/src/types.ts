@@ -1,4 +1,4 @@
-import type { Done, IoError, Uuid } from '@millrace/base'
+import type { Disk, Done, IoError, Uuid } from '@millrace/base'
 
 export type { BatchVerdict } from '@millrace/records'
 
@@ -321,6 +321,13 @@ export interface LogDirectory {
   /** The disk has less free space than the reserve, or a write failed for lack of space. Appends are refused until space is free again. */
   readonly full: boolean
   /**
+   * A call to the disk has not ended within `stallTimeoutMs`. Until it has, what needs a synchronous call fails with EAGAIN, and `open` and `close`
+   * give up after a while.
+   */
+  readonly stalled: boolean
+  /** The disk for other files in this directory. Its calls count for `stalled`, and fail when `open` or `close` gives up. */
+  readonly disk: Disk
+  /**
    * The disk does not keep up, and too many appends wait in memory for the journal. More are accepted, but a leader should hold them back.
    */
   readonly overloaded: boolean
@@ -348,7 +355,9 @@ export interface LogDirectoryOptions {
   readonly flushMode: FlushMode
   /** Appends are refused while less than this is free. A part of it is reserved in a file, in case other programs fill the disk. */
   readonly reserveBytes: number
-  /** Called when `full` has changed. */
+  /** How long the disk may take for a call that clients wait for, before it counts as stalled. No limit unless given. */
+  readonly stallTimeoutMs?: number
+  /** Called when `full` or `stalled` has changed. */
   readonly roomChanged?: () => void
   /** Called when `overloaded` is no longer true, and when a log is no longer `truncating`. */
   readonly caughtUp?: () => void

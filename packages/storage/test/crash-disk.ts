@@ -69,6 +69,8 @@ type NameChange =
   | { readonly kind: 'unlink'; readonly path: string }
   | { readonly kind: 'rename'; readonly from: string; readonly to: string }
 
+class Hang extends Error {}
+
 type Tree = Map<string, Node | 'folder'>
 
 /**
@@ -78,8 +80,9 @@ type Tree = Map<string, Node | 'folder'>
 export class CrashDisk implements Disk {
   /** Called with each operation and its path. Returns an error code to make it fail. */
   fault: (operation: string, path: string) => IoErrorCode | undefined = () => undefined
-  /** What blocking writes report as their time; null as on a system that has none. */
-  blockedUs: number | null = 200
+  /** Called with each operation and its path. If it returns true, the call does not end before `resume`. A synchronous one throws. */
+  hangs: (operation: string, path: string) => boolean = () => false
+  readonly hanging: (() => void)[] = []
   free = 2 ** 40
   opened = 0
   reads = 0
@@ -263,8 +266,11 @@ export class CrashDisk implements Disk {
     })
   }
 
-  volume(_path: string, done: Done<Volume>): void {
-    this.later(done, () => ({ freeBytes: this.free, totalBytes: 2 ** 40 }))
+  volume(path: string, done: Done<Volume>): void {
+    this.later(done, () => {
+      this.checkHang('volume', path)
+      return { freeBytes: this.free, totalBytes: 2 ** 40 }
+    })
   }
 
   /** Does the work after a random delay, so that calls can overtake each other. */
@@ -275,6 +281,7 @@ export class CrashDisk implements Disk {
       try {
         value = work()
       } catch (error) {
+        if (error instanceof Hang) return void this.hanging.push(() => this.later(done, work))
         if (!(error instanceof IoError)) throw error
         return done(error, undefined as T)
       }
@@ -282,7 +289,17 @@ export class CrashDisk implements Disk {
     })
   }
 
+  resume(): void {
+    this.hangs = () => false
+    for (const call of this.hanging.splice(0)) call()
+  }
+
+  checkHang(operation: string, path: string): void {
+    if (this.hangs(operation, path)) throw new Hang(`${operation} of ${path} freezes the process`)
+  }
+
   check(operation: string, path: string): void {
+    this.checkHang(operation, path)
     const code = this.fault(operation, path)
     if (code !== undefined) throw new IoError(code, path, `injected into ${operation}`)
   }
@@ -396,6 +413,7 @@ class SimFile implements File {
     const write = { node: this.node, at, parts }
     this.disk.underWay.add(write)
     this.disk.later(done, () => {
+      this.disk.checkHang('write', this.path)
       this.disk.underWay.delete(write)
       if (this.poisoned !== null) throw this.poisoned
       try {
@@ -408,12 +426,6 @@ class SimFile implements File {
       // Read the parts only now, to find code that changes them during the write.
       this.node.overwrite(at, Buffer.concat(parts))
     })
-  }
-
-  /** A power cut tears it like any other write. Its time is whatever the test has set. */
-  writeBlocking(at: number, parts: readonly Uint8Array[], done: Done<number | null>): void {
-    const { blockedUs } = this.disk
-    this.writeAt(at, parts, (error) => done(error, blockedUs))
   }
 
   read(at: number, into: Uint8Array, done: Done<number>): void {
@@ -450,6 +462,7 @@ class SimFile implements File {
     const content = Buffer.from(this.node.content)
     this.disk.syncs++
     this.disk.later(done, () => {
+      this.disk.checkHang('sync', this.path)
       if (this.poisoned !== null) throw this.poisoned
       try {
         this.disk.check('sync', this.path)

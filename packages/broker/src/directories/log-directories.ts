@@ -69,7 +69,8 @@ export class LogDirectories {
     const roomChanged = (): void => this.events?.roomChanged()
     const reserveBytes = parseWhole(brokerConfigValue(properties, 'log.dir.min.free.bytes'))
     const caughtUp = (): void => this.events?.caughtUp()
-    const common = { flushMode, reserveBytes, roundEnded, observe, roomChanged, caughtUp }
+    const stallTimeoutMs = config.sessionTimeoutMs
+    const common = { flushMode, reserveBytes, roundEnded, observe, roomChanged, caughtUp, stallTimeoutMs }
     const tuned = { ...flushInterval(properties), ...journalSize(properties), ...journalLoopLimit(config) }
     this.list = config.logDirs.map(
       ({ path, directoryId, failure = null }) =>

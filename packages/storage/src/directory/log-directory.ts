@@ -1,4 +1,13 @@
-import { type Done, IoError, isShortage, repeated, replaceSmallFile, type Uuid, type World } from '@millrace/base'
+import {
+  type Disk,
+  type Done,
+  IoError,
+  isShortage,
+  repeated,
+  replaceSmallFile,
+  type Uuid,
+  type World,
+} from '@millrace/base'
 import type {
   BatchObserver,
   CompactionCounts,
@@ -12,12 +21,14 @@ import type {
   PartitionLog,
 } from '../types.ts'
 import { DiskSpace } from '../disk/disk-space.ts'
-import { CLEAN_SHUTDOWN } from '../disk/file-names.ts'
+import { CLEAN_SHUTDOWN, PARTITION_METADATA } from '../disk/file-names.ts'
 import { FileRemover } from '../disk/file-remover.ts'
 import { inOrder, type Step } from '../disk/flow.ts'
 import { OpenFiles } from '../disk/open-files.ts'
 import { Shortages } from '../disk/shortages.ts'
+import { StallWatch } from '../disk/stall-watch.ts'
 import { SyncScheduler } from '../disk/sync-scheduler.ts'
+import { DiskStalled, WatchedDisk } from '../disk/watched-disk.ts'
 import { IndexCache } from '../segment/index-cache.ts'
 import { TailCache } from '../segment/tail-cache.ts'
 import { JOURNAL_FILE_BYTES, removeJournal, replaceJournalId, retireJournal } from '../journal/files.ts'
@@ -56,6 +67,8 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
   readonly path: string
   readonly directoryId: Uuid
   readonly world: World
+  readonly disk: Disk
+  private readonly watch: StallWatch | null
   readonly flushMode: FlushMode
   readonly files: OpenFiles
   readonly indexes: IndexCache
@@ -77,7 +90,14 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
   readonly folders: LogFolders
   private readonly compactor: Compactor
 
-  constructor(world: World, options: LogDirectoryOptions) {
+  constructor(host: World, options: LogDirectoryOptions) {
+    const { path, stallTimeoutMs: timeoutMs } = options
+    const events = { changed: () => options.roomChanged?.(), hopeless: (error: IoError) => this.giveUp(error) }
+    this.watch = timeoutMs === undefined ? null : new StallWatch({ world: host, path, timeoutMs, ...events })
+    // The creation of a log waits for the sync of its topic id.
+    const isSyncAwaited = (file: string): boolean => this.flushMode === 'pagecache' || file.includes(PARTITION_METADATA)
+    this.disk = this.watch === null ? host.disk : new WatchedDisk(host.disk, this.watch, isSyncAwaited)
+    const world = Object.create(host, { disk: { value: this.disk } }) as World
     this.world = world
     this.options = options
     this.path = options.path
@@ -116,6 +136,10 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
 
   get full(): boolean {
     return this.space.full
+  }
+
+  get stalled(): boolean {
+    return this.watch?.stalled ?? false
   }
 
   get overloaded(): boolean {
@@ -174,10 +198,10 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
       failed: (error) => this.fail(error),
       groupEnded: () => options.roundEnded?.(),
       checkpoint: (done, covered) => {
-        // Write everything to the segments first: the checkpoint allows the journal to drop its copy.
-        const refused = this.delayedLogs?.writeOut() ?? null
-        if (refused !== null) return done(refused)
         const steps: readonly Step[] = [
+          (ended) => this.whenAnswering(() => ended(this.failed)),
+          // Write everything to the segments first: the checkpoint allows the journal to drop its copy.
+          (ended) => ended(this.delayedLogs?.writeOut() ?? null),
           (ended) => this.folders.untilCreated(ended),
           (ended) => this.syncRemaining(ended),
           (ended) => this.checkpoint(ended),
@@ -216,6 +240,7 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
     return new DelayedLogs(world, {
       bytesPerLog: options.delayedBytes ?? DEFAULT_DELAYED_BYTES,
       tails: this.tails,
+      whenAnswering: (work) => this.whenAnswering(work),
       failed: (error) => this.fail(error),
       lacks: (error) => this.lacks(error),
     })
@@ -280,7 +305,7 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
   lacks(error: IoError): boolean {
     if (!isShortage(error)) return false
     if (error.code === 'ENOSPC') this.space.noSpace(error)
-    else if (this.failed === null) this.shortages.met(error)
+    else if (this.failed === null && !(error instanceof DiskStalled)) this.shortages.met(error)
     return true
   }
 
@@ -303,9 +328,26 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
     if (this.failed !== null) return
     this.failed = error
     this.endWork(error)
+    if (this.isInUse) this.watch?.end()
     for (const log of this.folders.logs()) log.events.failed(error)
     // What waits for the disk has to learn that it waits in vain.
     this.caughtUp()
+  }
+
+  private whenAnswering(work: () => void): void {
+    if (this.watch === null) work()
+    else this.watch.whenAnswering(work)
+  }
+
+  private get isInUse(): boolean {
+    return this.opened && !this.closing
+  }
+
+  /** A start or a stop does not wait for ever for a stalled disk. A directory in use does, because the disk may answer again. */
+  private giveUp(error: IoError): void {
+    if (this.isInUse) return
+    this.watch?.abandon(error)
+    this.fail(error)
   }
 
   stopWaiting(): void {
@@ -369,6 +411,7 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
   private finish(error: IoError | null, done: Done<void>): void {
     for (const log of this.folders.logs()) log.release()
     this.endWork(error ?? new IoError('ECLOSED', this.path, 'the log directory is closed'))
+    this.watch?.end()
     done(error)
   }
 

@@ -24,6 +24,7 @@ export class DelayedLogs {
   private readonly world: World
   private readonly failed: (error: IoError) => void
   private readonly lacks: (error: IoError) => boolean
+  private readonly whenAnswering: (work: () => void) => void
   private readonly logs = new Set<DelayedLog>()
   private bytes = 0
   private timer: Timer | null = null
@@ -35,6 +36,7 @@ export class DelayedLogs {
     this.tails = options.tails
     this.failed = options.failed
     this.lacks = options.lacks
+    this.whenAnswering = options.whenAnswering
   }
 
   /** Call this when a log delays another append. */
@@ -74,16 +76,20 @@ export class DelayedLogs {
 
   private wait(): void {
     if (this.ended) return
-    this.timer ??= this.world.timers.after(LONGEST_US, () => {
-      this.timer = null
-      this.writeOut()
-    })
+    this.timer ??= this.world.timers.after(LONGEST_US, () =>
+      this.whenAnswering(() => {
+        this.timer = null
+        if (!this.ended) this.writeOut()
+      }),
+    )
   }
 }
 
 export interface DelayedLogsOptions {
   readonly bytesPerLog: number
   readonly tails: TailCache
+  /** Runs work in the background; see `StallWatch`. */
+  readonly whenAnswering: (work: () => void) => void
   /** A write in the background failed. */
   readonly failed: (error: IoError) => void
   /** Whether it may succeed later; see `LogServices`. */

@@ -1,0 +1,153 @@
+import { type DirEntry, type Disk, type Done, type File, IoError, type OpenHow, type Volume } from '@millrace/base'
+import type { DiskCall, StallWatch } from './stall-watch.ts'
+
+/** A synchronous call was not made, because it would freeze the node. Like any shortage it has changed nothing, and can be repeated. */
+export class DiskStalled extends IoError {
+  constructor(path: string) {
+    super('EAGAIN', path, 'the disk is stalled')
+  }
+}
+
+/** A disk whose calls all go through a {@link StallWatch}. While it is stalled, synchronous calls throw {@link DiskStalled}. */
+export class WatchedDisk implements Disk {
+  private readonly disk: Disk
+  private readonly watch: StallWatch
+  private readonly isSyncAwaited: (path: string) => boolean
+
+  /** `isSyncAwaited` says whether clients wait for the syncs of a file. */
+  constructor(disk: Disk, watch: StallWatch, isSyncAwaited: (path: string) => boolean) {
+    this.disk = disk
+    this.watch = watch
+    this.isSyncAwaited = isSyncAwaited
+  }
+
+  open(path: string, how: OpenHow, done: Done<File>): void {
+    this.awaited<File>(
+      path,
+      (ended) => this.disk.open(path, how, ended),
+      (error, file) => done(error, error === null ? this.watched(file) : file),
+    )
+  }
+
+  openNow(path: string, how: OpenHow): File {
+    checkAnswers(this.watch, path)
+    return this.watched(this.disk.openNow(path, how))
+  }
+
+  list(path: string, done: Done<readonly DirEntry[]>): void {
+    this.awaited(path, (ended) => this.disk.list(path, ended), done)
+  }
+
+  mkdir(path: string, done: Done<void>): void {
+    this.awaited(path, (ended) => this.disk.mkdir(path, ended), done)
+  }
+
+  rename(from: string, to: string, done: Done<void>): void {
+    this.awaited(from, (ended) => this.disk.rename(from, to, ended), done)
+  }
+
+  renameNow(from: string, to: string): void {
+    checkAnswers(this.watch, from)
+    this.disk.renameNow(from, to)
+  }
+
+  remove(path: string, done: Done<void>): void {
+    this.watch.run({ kind: 'background', path, run: (ended) => this.disk.remove(path, ended) }, done)
+  }
+
+  syncDir(path: string, done: Done<void>): void {
+    this.awaited(path, (ended) => this.disk.syncDir(path, ended), done)
+  }
+
+  volume(path: string, done: Done<Volume>): void {
+    this.awaited(path, (ended) => this.disk.volume(path, ended), done)
+  }
+
+  private awaited<T>(path: string, run: (done: Done<T>) => void, done: Done<T>): void {
+    this.watch.run({ kind: 'awaited', path, run }, done)
+  }
+
+  private watched(file: File): File {
+    return new WatchedFile(file, this.watch, this.isSyncAwaited(file.path) ? 'awaited' : 'background')
+  }
+}
+
+class WatchedFile implements File {
+  readonly path: string
+  private readonly file: File
+  private readonly watch: StallWatch
+  private readonly syncKind: DiskCall<void>['kind']
+  /** The size at the last sync. An earlier process may have left all of the file unsynced. */
+  private syncedSize = 0
+  /** Calls that are queued or in flight. The file is closed after them. */
+  private calls = 0
+  private closing: (() => void) | null = null
+
+  constructor(file: File, watch: StallWatch, syncKind: DiskCall<void>['kind']) {
+    this.path = file.path
+    this.file = file
+    this.watch = watch
+    this.syncKind = syncKind
+  }
+
+  get size(): number {
+    return this.file.size
+  }
+
+  appendNow(parts: readonly Uint8Array[]): void {
+    checkAnswers(this.watch, this.path)
+    this.file.appendNow(parts)
+  }
+
+  writeAt(at: number, parts: readonly Uint8Array[], done: Done<void>): void {
+    this.run({ kind: 'urgent', path: this.path, run: (ended) => this.file.writeAt(at, parts, ended) }, done)
+  }
+
+  read(at: number, into: Uint8Array, done: Done<number>): void {
+    this.run({ kind: 'awaited', path: this.path, run: (ended) => this.file.read(at, into, ended) }, done)
+  }
+
+  readNow(at: number, into: Uint8Array): number {
+    checkAnswers(this.watch, this.path)
+    return this.file.readNow(at, into)
+  }
+
+  truncateNow(size: number): void {
+    checkAnswers(this.watch, this.path)
+    this.file.truncateNow(size)
+  }
+
+  sync(done: Done<void>): void {
+    const bytes = Math.max(0, this.size - this.syncedSize)
+    this.syncedSize = this.size
+    this.run({ kind: this.syncKind, path: this.path, bytes, run: (ended) => this.file.sync(ended) }, done)
+  }
+
+  close(done: Done<void>): void {
+    const earlier = this.closing
+    const close = (): void =>
+      this.watch.run({ kind: 'awaited', path: this.path, run: (ended) => this.file.close(ended) }, done)
+    if (this.calls === 0) return close()
+    this.closing = () => {
+      earlier?.()
+      close()
+    }
+  }
+
+  private run<T>(call: DiskCall<T>, done: Done<T>): void {
+    this.calls++
+    this.watch.run(call, (error, value) => {
+      const { closing } = this
+      if (--this.calls === 0 && closing !== null) {
+        this.closing = null
+        closing()
+      }
+      done(error, value)
+    })
+  }
+}
+
+function checkAnswers({ abandoned, stalled }: StallWatch, path: string): void {
+  if (abandoned !== null) throw abandoned
+  if (stalled) throw new DiskStalled(path)
+}
