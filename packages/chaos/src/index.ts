@@ -1,4 +1,5 @@
 export { createWorkload, type WorkloadOptions } from './clients/workload.ts'
+export { Throttle, whyNoThrottle } from './faults/throttle.ts'
 export { createEnvironment, type EnvironmentOptions } from './nodes/environment.ts'
 export { whyNoNamespaces } from './nodes/namespaces.ts'
 export { historyLines } from './page/history-lines.ts'

@@ -12,6 +12,7 @@ export const FAULTS = [
   'slow-links',
   'lossy-links',
   'full-disk',
+  'hanging-disk',
   'damaged-files',
   'wiped-node',
   'power-cut',
@@ -42,6 +43,8 @@ export interface ChaosNode {
   cutPower(): Promise<void>
   /** Fills the disk of the node, or makes room again. */
   fillDisk(full: boolean): Promise<void>
+  /** Lets the disk of the running node stop answering, or answer again. Ending the node ends that, too. */
+  hangDisk(hangs: boolean): Promise<void>
   /** Deletes all files of a stopped node. */
   wipe(): Promise<void>
   /** Flips bits in files of a stopped node. Returns what was damaged. */

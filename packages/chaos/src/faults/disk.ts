@@ -2,6 +2,7 @@ import { assert } from '@millrace/base'
 import { closeSync, existsSync, ftruncateSync, openSync, readdirSync, readFileSync, rmSync, statfsSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { InOrder, run, tryNow } from '../nodes/commands.ts'
+import { Throttle, whyNoThrottle } from './throttle.ts'
 
 /** Files of this size need space only for what was written. */
 const DISK_BYTES = 4 * 1024 ** 3
@@ -19,6 +20,8 @@ export class ImageDisk {
   /** Faults may begin and end at the same time. */
   private readonly changes = new InOrder()
   private mounted = false
+  /** Ends the hang; null while the disk answers. */
+  private release: (() => unknown) | null = null
 
   /** `image` is the path of the file, `folder` where it is mounted. */
   constructor(image: string, folder: string) {
@@ -47,6 +50,32 @@ export class ImageDisk {
     })
   }
 
+  /**
+   * Stops answering the process. Where the kernel can throttle it, only what has to reach the disk waits, as with a network volume that is stuck. Elsewhere
+   * the file system is frozen, as for a snapshot, so that writes to the page cache wait, too.
+   */
+  hang(pid: number): Promise<void> {
+    return this.changes.run(async () => {
+      // Otherwise the disk of this machine would hang.
+      assert(this.mounted, `${this.folder} is not mounted`)
+      if (this.release !== null) return
+      if (whyNoThrottle() === null) {
+        const throttle = new Throttle(pid, this.folder, `${basename(this.image)}-${pid}`)
+        this.release = () => throttle.remove()
+        return throttle.hang()
+      }
+      await run(['fsfreeze', '--freeze', this.folder])
+      this.release = () => run(['fsfreeze', '--unfreeze', this.folder])
+    })
+  }
+
+  /** Ends a hang. It does not wait for other changes, because a power cut waits for the end of the process. */
+  async answer(): Promise<void> {
+    const { release } = this
+    this.release = null
+    await release?.()
+  }
+
   /** Loses what was not synced. `kill` ends the process that uses the disk. Afterwards the file system is mounted again, which replays its journal. */
   cutPower(kill: () => Promise<void>): Promise<void> {
     return this.changes.run(async () => {
@@ -69,10 +98,18 @@ export function unmountImages(chosen: (name: string) => boolean, { remove }: { r
   for (const device of readdirSync('/sys/block')) {
     const image = imageOf(device)
     if (image === null || !chosen(basename(image))) continue
+    // A frozen file system would keep its processes for ever.
+    for (const folder of mountPointsOf(device)) tryNow(['fsfreeze', '--unfreeze', folder])
     // A process that was just killed may still have files open. The kernel then detaches the disk a moment later.
     tryNow(['umount', '--lazy', `/dev/${device}`])
     if (remove) rmSync(image, { force: true })
   }
+}
+
+function mountPointsOf(device: string): readonly string[] {
+  const mounts = readFileSync('/proc/self/mounts', 'utf8').split('\n')
+  const points = mounts.filter((line) => line.startsWith(`/dev/${device} `)).map((line) => line.split(' ')[1] ?? '')
+  return points.map((point) => point.replaceAll('\\040', ' '))
 }
 
 /** The file that a loop device shows as a disk. */

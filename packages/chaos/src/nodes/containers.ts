@@ -31,6 +31,7 @@ const NO_DELAY = 'packets between containers cannot be delayed'
 const IMPOSSIBLE: Machines['impossible'] = {
   'slow-links': NO_DELAY,
   'full-disk': IN_VOLUME,
+  'hanging-disk': IN_VOLUME,
   'power-cut': IN_VOLUME,
   'damaged-files': IN_VOLUME,
 }

@@ -5,11 +5,12 @@ import { tryNow } from './commands.ts'
 import { ImageDisk, unmountImages } from '../faults/disk.ts'
 import type { ClusterSettings, Machines, NodeSettings } from './machines.ts'
 import { Network, removeNamespaces } from '../faults/network.ts'
+import { removeThrottles } from '../faults/throttle.ts'
 import { ProcessNode } from './process-node.ts'
 import type { NodeAddress } from './properties.ts'
 import { isLeftover, newRunName } from './run-name.ts'
 
-const TOOLS = ['ip', 'iptables-restore', 'nsenter', 'mkfs.ext4', 'mount', 'fallocate']
+const TOOLS = ['ip', 'iptables-restore', 'nsenter', 'mkfs.ext4', 'mount', 'fallocate', 'fsfreeze']
 
 /** What `uid_map` contains outside of user namespaces. */
 const ALL_USERS = /^\s*0\s+0\s+4294967295\s*$/
@@ -35,6 +36,17 @@ class NamespaceNode extends ProcessNode {
     return this.disk.fill(full)
   }
 
+  override hangDisk(hangs: boolean): Promise<void> {
+    const { pid } = this
+    return hangs && pid !== null ? this.disk.hang(pid) : this.disk.answer()
+  }
+
+  protected override async signal(signal: NodeJS.Signals): Promise<void> {
+    await super.signal(signal)
+    // A process cannot end while it waits for its disk.
+    if (signal === 'SIGKILL') await this.disk.answer()
+  }
+
   protected override command(): readonly string[] {
     return [...this.network.enterNode(this.id), ...super.command()]
   }
@@ -53,12 +65,14 @@ export function whyNoNamespaces(): string | null {
 
 /** Nodes with a network namespace and a disk each. Starts nothing yet. */
 export async function createNamespaces(count: number, settings: NodeSettings): Promise<Machines> {
+  removeThrottles(isLeftover)
   removeNamespaces(isLeftover)
   // The logs of those nodes remain.
   unmountImages(isLeftover, { remove: true })
   const run = newRunName()
   const belongs = (name: string): boolean => name.startsWith(`${run}-`)
   const remove = (): void => {
+    removeThrottles(belongs)
     removeNamespaces(belongs)
     unmountImages(belongs, { remove: false })
   }

@@ -85,6 +85,10 @@ export class ProcessNode implements ChaosNode {
     return Promise.reject(impossible('it has no disk of its own'))
   }
 
+  hangDisk(_hangs: boolean): Promise<void> {
+    return Promise.reject(impossible('it has no disk of its own'))
+  }
+
   async wipe(): Promise<void> {
     assert(!this.running, `node ${this.id} runs, so its files cannot be deleted`)
     for (const name of readdirSync(this.files.disk))
@@ -103,6 +107,11 @@ export class ProcessNode implements ChaosNode {
   /** Ends the process while this one exits, without waiting. */
   killNow(): void {
     this.child?.kill('SIGKILL')
+  }
+
+  /** The id of the process, or null while none runs. */
+  protected get pid(): number | null {
+    return this.running ? (this.child?.pid ?? null) : null
   }
 
   /** The command that starts the node, and runs as long as it does. */

@@ -9,6 +9,7 @@ const IMPOSSIBLE: Machines['impossible'] = {
   ...withoutDrops(LINKS),
   'slow-links': LINKS,
   'full-disk': DISK,
+  'hanging-disk': DISK,
   'power-cut': DISK,
   ...(process.platform === 'win32' ? { pause: 'Windows cannot pause a process' } : {}),
 }

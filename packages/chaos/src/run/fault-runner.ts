@@ -90,6 +90,8 @@ export class FaultRunner {
         return this.onNodes(active, { begin: (node) => node.pause(), end: (node) => node.resume() })
       case 'full-disk':
         return this.onNodes(active, { begin: (node) => node.fillDisk(true), end: (node) => node.fillDisk(false) })
+      case 'hanging-disk':
+        return this.onNodes(active, { begin: (node) => node.hangDisk(true), end: (node) => node.hangDisk(false) })
       default:
         if (nodes.length === 0) return this.disturbLinks(active.fault)
         return this.onNodes(active, { begin: (node) => this.bringDown(node, active), end: (node) => node.start() })

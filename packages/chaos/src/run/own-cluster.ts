@@ -84,6 +84,7 @@ class ContainerNode implements ChaosNode {
 
   readonly cutPower = impossible
   readonly fillDisk = impossible
+  readonly hangDisk = impossible
   readonly wipe = impossible
   readonly damage = impossible
   readonly shiftClock = impossible

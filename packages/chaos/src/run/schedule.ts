@@ -54,6 +54,7 @@ const LASTS: Readonly<Record<FaultKind, readonly [number, number]>> = {
   'slow-links': [5 * S, 20 * S],
   'lossy-links': [5 * S, 20 * S],
   'full-disk': [10 * S, 20 * S],
+  'hanging-disk': [15 * S, 30 * S],
   'damaged-files': [2 * S, 10 * S],
   'wiped-node': [2 * S, 10 * S],
   'power-cut': [2 * S, 10 * S],
@@ -64,7 +65,7 @@ const LASTS: Readonly<Record<FaultKind, readonly [number, number]>> = {
 /** They may destroy files that no other replica has. */
 const HARMFUL: ReadonlySet<FaultKind> = new Set(['full-disk', 'damaged-files', 'wiped-node', 'power-cut'])
 /** They occur once in a mix, and only together with mild ones. */
-const DEMANDING: ReadonlySet<FaultKind> = new Set([...HARMFUL, 'rolling-restart'])
+const DEMANDING: ReadonlySet<FaultKind> = new Set([...HARMFUL, 'hanging-disk', 'rolling-restart'])
 /** All nodes work on. */
 const MILD: ReadonlySet<FaultKind> = new Set(['slow-links', 'lossy-links', 'clock-jump'])
 /** So many pairs are made of 100 kinds. */

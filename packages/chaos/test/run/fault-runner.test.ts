@@ -43,6 +43,7 @@ class NotingMachines implements Environment {
       cutPower: step('cut power of'),
       wipe: step('wipe'),
       fillDisk: (full) => this.note(`${full ? 'fill' : 'empty'} ${id}`),
+      hangDisk: (hangs) => this.note(`${hangs ? 'hang' : 'release'} ${id}`),
       shiftClock: (byMs) => this.note(`clock ${id} ${byMs}`),
       damage: () => this.note(`damage ${id}`).then(() => ['a.log']),
     }
@@ -77,6 +78,7 @@ describe('a fault', () => {
     [fault('kill', [2]), ['kill 2', 'start 2']],
     [fault('pause', [1, 3]), ['pause 1', 'pause 3', 'resume 1', 'resume 3']],
     [fault('full-disk', [1]), ['fill 1', 'empty 1']],
+    [fault('hanging-disk', [3]), ['hang 3', 'release 3']],
     [fault('damaged-files', [1]), ['kill 1', 'damage 1', 'start 1']],
     [fault('wiped-node', [1]), ['kill 1', 'wipe 1', 'start 1']],
     [fault('power-cut', [1]), ['cut power of 1', 'start 1']],

@@ -1,0 +1,78 @@
+// Lets the kernel delay the I/O of a process on one disk. Needs root, and the blkio controller of version 1 of Linux's control groups.
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, statSync, writeFileSync } from 'node:fs'
+import { basename, join } from 'node:path'
+import { newRunName } from '../nodes/run-name.ts'
+
+const GROUPS = '/sys/fs/cgroup/blkio'
+const WRITES = 'blkio.throttle.write_iops_device'
+const BYTES = ['blkio.throttle.write_bps_device', 'blkio.throttle.read_bps_device']
+
+/** A control group for all threads of a process. The page cache still answers; only what has to reach the disk waits. */
+export class Throttle {
+  private readonly group: string
+  private readonly device: string
+
+  /** Applies to the disk that has `folder`. */
+  constructor(pid: number, folder: string, name = `${newRunName()}-throttle`) {
+    const { dev } = statSync(folder)
+    this.device = `${(dev >> 8) & 0xfff}:${(dev & 0xff) | ((dev >> 12) & 0xfff00)}`
+    this.group = join(GROUPS, name)
+    mkdirSync(this.group)
+    writeFileSync(join(this.group, 'cgroup.procs'), String(pid))
+  }
+
+  slow(writesPerSecond: number): void {
+    writeFileSync(join(this.group, WRITES), `${this.device} ${writesPerSecond}`)
+  }
+
+  /** No read or write ends before `lift`, and a process that waits for one cannot even be killed. */
+  hang(): void {
+    for (const file of BYTES) writeFileSync(join(this.group, file), `${this.device} 2`)
+  }
+
+  lift(): void {
+    lift(this.group)
+  }
+
+  remove(): void {
+    removeThrottles((name) => name === basename(this.group))
+  }
+}
+
+function linesOf(path: string): readonly string[] {
+  return readFileSync(path, 'utf8').split('\n').filter(Boolean)
+}
+
+function lift(group: string): void {
+  for (const file of [WRITES, ...BYTES].map((name) => join(group, name)))
+    for (const limit of linesOf(file)) writeFileSync(file, limit.replace(/\d+$/, '0'))
+}
+
+/** Lifts the throttles with the chosen names, and removes their control groups. */
+export function removeThrottles(chosen: (name: string) => boolean): void {
+  if (!existsSync(GROUPS)) return
+  for (const group of readdirSync(GROUPS)
+    .filter(chosen)
+    .map((name) => join(GROUPS, name))) {
+    lift(group)
+    try {
+      for (const pid of linesOf(join(group, 'cgroup.procs'))) writeFileSync(join(GROUPS, 'cgroup.procs'), pid)
+      rmdirSync(group)
+    } catch {
+      // A process that is ending cannot be moved. Its group has no limits, and a later run removes it.
+    }
+  }
+}
+
+/** Returns the reason why no disk can be throttled on this machine, or null if it is possible. */
+export function whyNoThrottle(): string | null {
+  if (!existsSync(join(GROUPS, WRITES))) return `needs ${join(GROUPS, WRITES)}`
+  const group = join(GROUPS, `${newRunName()}-throttle`)
+  try {
+    mkdirSync(group)
+    rmdirSync(group)
+    return null
+  } catch (error) {
+    return `cannot create a control group: ${(error as Error).message}`
+  }
+}

@@ -1,0 +1,76 @@
+import { type ChildProcess, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { createInterface } from 'node:readline'
+
+/** kcat reads its input in blocks of this size, so a shorter line would wait for the next ones. */
+const LINE_BYTES = 1024
+const WRITE_EVERY_MS = 200
+
+export interface TrafficOptions {
+  readonly bootstrap: readonly string[]
+  readonly topic: string
+  readonly partitions: number
+  /** The prefix of the records, and the name of the consumer group. */
+  readonly name: string
+}
+
+/** A producer for each partition and a member of a group, all kcat with the defaults of librdkafka, and the time that each record takes between them. */
+export class KcatTraffic {
+  private readonly options: TrafficOptions
+  private readonly processes: ChildProcess[] = []
+  private readonly timer: NodeJS.Timeout
+  /** For each partition, when each of its records was given to the producer, and when the consumer first printed it. */
+  private readonly records: { readonly writtenMs: number; readMs: number | null }[][]
+
+  constructor(options: TrafficOptions) {
+    const { topic, partitions, name } = options
+    this.options = options
+    this.records = Array.from({ length: partitions }, () => [])
+    const producers = this.records.map((_, partition) => this.kcat(['-P', '-t', topic, '-p', String(partition)]))
+    const consumer = this.kcat(['-G', name, '-X', 'auto.offset.reset=earliest', '-u', '-q', topic])
+    createInterface({ input: consumer.stdout as NodeJS.ReadableStream }).on('line', (line) => this.read(line))
+    this.timer = setInterval(() => producers.forEach((one, partition) => this.write(one, partition)), WRITE_EVERY_MS)
+  }
+
+  /** Whether each partition has delivered a record that was written after this time, and all before it. */
+  hasPassed(sinceMs: number): boolean {
+    return this.records.every((records) => {
+      const next = records.findIndex(({ writtenMs }) => writtenMs >= sinceMs)
+      return next >= 0 && records.slice(0, next + 1).every(({ readMs }) => readMs !== null)
+    })
+  }
+
+  /** The longest time from the producer to the consumer, of the records that were written after `sinceMs`. Those on their way count until now. */
+  longestMs(sinceMs: number): number {
+    const nowMs = performance.now()
+    const records = this.records.flat().filter(({ writtenMs }) => writtenMs >= sinceMs)
+    return records.reduce((longest, { writtenMs, readMs }) => Math.max(longest, (readMs ?? nowMs) - writtenMs), 0)
+  }
+
+  async stop(): Promise<void> {
+    clearInterval(this.timer)
+    const running = this.processes.filter(({ exitCode, signalCode }) => exitCode === null && signalCode === null)
+    await Promise.all(running.map((process) => (process.kill('SIGKILL'), once(process, 'exit'))))
+  }
+
+  /** Without -E, kcat ends when it has no connection to any broker for a moment. */
+  private kcat(args: readonly string[]): ChildProcess {
+    const process = spawn('kcat', ['-E', '-b', this.options.bootstrap.join(','), ...args], {
+      stdio: ['pipe', 'pipe', 'ignore'],
+    })
+    process.stdin.on('error', () => {})
+    this.processes.push(process)
+    return process
+  }
+
+  private write(producer: ChildProcess, partition: number): void {
+    const count = this.records[partition]?.push({ writtenMs: performance.now(), readMs: null }) ?? 0
+    producer.stdin?.write(`${`${this.options.name} ${partition} ${count - 1}`.padEnd(LINE_BYTES - 1)}\n`)
+  }
+
+  private read(line: string): void {
+    const [name, partition, at] = line.split(' ')
+    const record = name === this.options.name ? this.records[Number(partition)]?.[Number(at)] : undefined
+    if (record !== undefined) record.readMs ??= performance.now()
+  }
+}
