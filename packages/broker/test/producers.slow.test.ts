@@ -136,12 +136,13 @@ describe('an idempotent producer', () => {
     expect(await broker.read('t')).toEqual(['v0', 'v1', 'new'])
   })
 
-  it('does not affect producers without sequence numbers, or unknown ones, which may start with any number', async () => {
+  it('does not affect producers without sequence numbers, or unknown ones, which may start with any number when they retry', async () => {
     await using cluster = await oneBroker('others')
     const broker = cluster.broker(1)
     await sendUpTo(broker, 1)
     expect(await broker.produce('t', ['plain'])).toMatchObject({ error: NONE, baseOffset: 1 })
     expect(await broker.produce('t', ['plain'])).toMatchObject({ error: NONE, baseOffset: 2 })
+    expect((await send(broker, { seq: 500, id: 8 })).error).toBe(ErrorCode.NOT_ENOUGH_REPLICAS)
     expect(await send(broker, { seq: 500, id: 8 })).toMatchObject({ error: NONE, baseOffset: 3 })
     expect(await send(broker, { seq: 1 })).toMatchObject({ error: NONE, baseOffset: 4 })
   })

@@ -205,3 +205,22 @@ describe('the coordinator', () => {
     await eventually(() => expect(state()).toMatchObject({ state: 'CompleteCommit' }))
   })
 })
+
+it('the second batch of a transaction does not overtake the first, which its coordinator could not confirm', async () => {
+  await using cluster = await Cluster.started('overtaken', 2)
+  await cluster.topic(TRANSACTION_STATE_TOPIC, [COORDINATOR])
+  await cluster.topic('t', [1])
+  const { producerId, producerEpoch } = await init(cluster)
+  const producer = { producerId, producerEpoch }
+  const partitions = [{ topic: 't', partitions: [0] }]
+  const transaction = { transactionalId: 'x', ...producer, partitions, raisesEpoch: false }
+  await ask(cluster, (reply) => ({ kind: 'addPartitions', ...transaction, reply }))
+  const write = (sequence: number): Promise<ErrorCode> =>
+    send(cluster.broker(1), producer, { sequence, raisesEpoch: false })
+  cluster.broker(COORDINATOR).kill()
+  expect(await write(0)).toBe(ErrorCode.NOT_ENOUGH_REPLICAS)
+  await cluster.broker(COORDINATOR).start()
+  await eventually(async () => expect(await write(1)).toBe(ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER))
+  expect([await write(0), await write(1)]).toEqual([NONE, NONE])
+  expect(await cluster.broker(1).read('t')).toEqual(['0/0', '0/1'])
+})

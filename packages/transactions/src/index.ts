@@ -8,6 +8,7 @@ export type {
   ProducerVerdict,
   ProducerView,
 } from './batch.ts'
+export { FirstBatches } from './first-batches.ts'
 export { initIdempotentProducer, nextEpoch, ProducerIds } from './producer-ids.ts'
 export type { InitProducerIdAnswer, ProducerIdentity } from './producer-ids.ts'
 export type { Checksum } from './producer-snapshot.ts'

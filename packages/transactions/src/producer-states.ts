@@ -9,6 +9,7 @@ import type {
   ProducerVerdict,
   ProducerView,
 } from './batch.ts'
+import type { FirstBatches } from './first-batches.ts'
 import {
   COORDINATOR_EPOCH,
   EPOCH,
@@ -96,9 +97,9 @@ export class ProducerStates {
 
   /**
    * Checks a batch on the leader. An accepted batch counts for the following checks. Allocates no memory for accepted
-   * batches.
+   * batches. `first` decides where an unknown producer may begin.
    */
-  check(batch: ProducerBatch, origin: BatchOrigin): ProducerVerdict {
+  check(batch: ProducerBatch, origin: BatchOrigin, first: FirstBatches | null = null): ProducerVerdict {
     const { producerId } = batch
     if (producerId === -1) return ACCEPTED
     const refusal = invalidHeader(batch, origin)
@@ -109,13 +110,19 @@ export class ProducerStates {
       if (verdict !== ACCEPTED) return verdict
     } else {
       const known = this.table.rowOf(producerId)
-      const verdict = known < 0 ? checkNewProducer(batch, origin) : checkKnownProducer(this.table, known, batch, origin)
+      const verdict =
+        known < 0 ? checkNewProducer(batch, origin, first) : checkKnownProducer(this.table, known, batch, origin)
       if (verdict !== ACCEPTED) return verdict
       row = known < 0 ? this.stagedTable.addBlank(producerId) : this.stagedTable.addCopy(this.table, known)
     }
     stage(this.stagedTable, row, batch)
     this.staged++
     return ACCEPTED
+  }
+
+  /** Whether the log has a batch of the producer that is not forgotten. */
+  knows(producerId: number): boolean {
+    return this.table.rowOf(producerId) >= 0
   }
 
   /** The aborted transactions with records or markers in `[from, below)`, in the order of their markers. */
@@ -219,13 +226,16 @@ export class ProducerStates {
    * The timestamps of replayed batches can be wrong, because a producer chose them or a clock was wrong. So a time in the
    * future counts as now, and a producer that seems to have expired before the restart has the full time once more.
    */
-  expire(nowMs: number, expirationMs: number): number {
+  expire(nowMs: number, expirationMs: number, first: FirstBatches | null = null): number {
     const { table } = this
     const before = table.size
     for (let row = before - 1; row >= 0; row--) {
       const ageMs = nowMs - table.double(row, LAST_WRITE_MS)
       if (ageMs < 0 || (this.isRestored && ageMs >= expirationMs)) table.setDouble(row, LAST_WRITE_MS, nowMs)
-      else if (ageMs >= expirationMs && this.isIdle(row)) table.remove(row)
+      else if (ageMs >= expirationMs && this.isIdle(row)) {
+        first?.expired(table.double(row, ID))
+        table.remove(row)
+      }
     }
     this.isRestored = false
     return before - table.size

@@ -1,5 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import type { BatchOrigin, MarkerBatch, ProducerBatch, ProducerVerdict } from './batch.ts'
+import type { FirstBatches } from './first-batches.ts'
 import { COORDINATOR_EPOCH, EPOCH, TXN_START_OFFSET } from './producer-rows.ts'
 import type { ProducerRows } from './producer-rows.ts'
 import { lastSequence, nextSequence } from './sequence.ts'
@@ -57,14 +58,30 @@ export function checkKnownProducer(
 }
 
 /**
- * Checks the first batch of an unknown producer. Its state may have expired, so it may begin with any sequence number, but a transaction begins with 0:
- * a higher one means that an earlier batch was not written.
+ * Checks a batch of an unknown producer. Above sequence 0 it either follows a batch that was refused, here or by a broker that did not lead yet, or it continues
+ * batches that are gone: they have expired, were lost, or are in a deleted topic or another cluster. In doubt the producer is asked to retry, and then sends its
+ * oldest batch first. OUT_OF_ORDER_SEQUENCE_NUMBER for that one would stop librdkafka and kafkajs for good. Without `first` the rule is Kafka's: any number.
  */
-export function checkNewProducer(batch: ProducerBatch, origin: BatchOrigin): ProducerVerdict {
-  if (origin !== 'transaction' || batch.baseSequence === 0) return ACCEPTED
+export function checkNewProducer(
+  batch: ProducerBatch,
+  origin: BatchOrigin,
+  first: FirstBatches | null,
+): ProducerVerdict {
   const { baseSequence, producerId } = batch
-  const message = `sequence ${baseSequence} of producer ${producerId}: its transaction must begin with 0 in this partition`
-  return refused(ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, message)
+  if (origin === 'coordinator' || baseSequence === 0) return ACCEPTED
+  // Each transaction with an epoch of its own begins with 0.
+  const lowest = origin === 'transaction' ? 0 : (first?.lowestOf(batch) ?? baseSequence)
+  if (baseSequence > lowest)
+    return refused(
+      ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
+      `sequence ${baseSequence} of producer ${producerId}: its batch with sequence ${lowest} must be written first`,
+    )
+  if (baseSequence === lowest || first?.mayContinue(producerId) === true) return ACCEPTED
+  // All clients retry after this error, and know that the batch was not written.
+  return refused(
+    ErrorCode.NOT_ENOUGH_REPLICAS,
+    `producer ${producerId} is new in this partition but begins with sequence ${baseSequence}: retry, oldest batch first`,
+  )
 }
 
 /**
@@ -91,10 +108,7 @@ function duplicate(rows: ProducerRows, row: number, slot: number): ProducerVerdi
   }
 }
 
-/**
- * The expected sequence number. A new epoch starts at 0. An unknown producer may start with any number, and is not
- * checked here.
- */
+/** The expected sequence number of a known producer. A new epoch starts at 0. */
 function expected(rows: ProducerRows, row: number, { producerEpoch }: ProducerBatch): number {
   return producerEpoch === rows.integer(row, EPOCH) ? nextSequence(rows.lastSequence(row)) : 0
 }

@@ -52,6 +52,7 @@ export class LeaderAppends {
     const error = this.refusal(acks)
     if (error !== ErrorCode.NONE) {
       services.counters.refusedAppends++
+      replica.producers.refused(batch)
       if (replica.copied.source === null) return services.answers.fail(answer, error)
       const message = `topic ${replica.topic} is still copied from another cluster: try again when it was promoted`
       return services.answers.refuse({ answer, error, message, logStart: replica.machine.logStart })

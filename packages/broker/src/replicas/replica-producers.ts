@@ -21,7 +21,9 @@ import type { BatchObserver, PartitionLog } from '@millrace/storage'
 import {
   type AbortedTransaction,
   type BatchOrigin,
+  FirstBatches,
   type MarkerBatch,
+  type ProducerBatch,
   type ProducerIdentity,
   ProducerStates,
   type ProducerVerdict,
@@ -35,6 +37,7 @@ import { UndecidedTransactions } from './undecided-transactions.ts'
  */
 export class ReplicaProducers implements BatchObserver {
   private states = new ProducerStates()
+  private first = new FirstBatches()
   private readonly undecided = new UndecidedTransactions()
   /** Where the snapshot was taken that was loaded. It does not say which transactions ended shortly before. */
   private loadedAt = -1
@@ -55,7 +58,19 @@ export class ReplicaProducers implements BatchObserver {
   // Used by the leader.
 
   check(batch: Uint8Array, origin: BatchOrigin): ProducerVerdict {
-    return this.states.check(this.read(batch, 0), origin)
+    const header = this.read(batch, 0)
+    const verdict = this.states.check(header, origin, this.first)
+    this.arrived(header)
+    return verdict
+  }
+
+  /** A batch was refused without `check`. Later ones of its producer must not overtake it. */
+  refused(batch: Uint8Array): void {
+    this.arrived(this.read(batch, 0))
+  }
+
+  private arrived(header: ProducerBatch): void {
+    if (header.producerId >= 0 && !this.states.knows(header.producerId)) this.first.arrived(header)
   }
 
   /** Why a marker must not be written; NONE if it may. */
@@ -107,7 +122,8 @@ export class ReplicaProducers implements BatchObserver {
   }
 
   expire(nowMs: number, expirationMs: number): number {
-    return this.states.expire(nowMs, expirationMs)
+    this.first.clear()
+    return this.states.expire(nowMs, expirationMs, this.first)
   }
 
   /** The offset of a producer's last batch. Compaction keeps that batch, so that the producer's state can be restored from the log. */
@@ -127,6 +143,7 @@ export class ReplicaProducers implements BatchObserver {
 
   load(snapshot: Uint8Array | null, endOffset: number): boolean {
     this.states = new ProducerStates(endOffset)
+    this.first = new FirstBatches(snapshot === null ? endOffset : 0)
     this.undecided.clear()
     this.loadedAt = snapshot === null ? -1 : endOffset
     if (snapshot === null) return true
@@ -149,6 +166,7 @@ export class ReplicaProducers implements BatchObserver {
     if (producerId(bytes, at) === -1) return
     this.endsTransaction(bytes, at)
     this.states.appended(this.read(bytes, at))
+    this.first.written(producerId(bytes, at))
   }
 
   private endsTransaction(bytes: Uint8Array, at: number): void {

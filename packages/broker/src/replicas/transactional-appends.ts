@@ -46,8 +46,9 @@ export class TransactionalAppends implements ReplicaTransactions, CoordinatedTra
     const producer = { producerId: producerId(batch, 0), producerEpoch: producerEpoch(batch, 0) }
     const origin = transaction.raisesEpoch ? 'transaction' : 'client'
     this.confirm(producer, transaction, (error) => {
-      if (error === ErrorCode.NONE) this.appends.append(batch, acks, answer, origin)
-      else this.services.answers.fail(answer, error)
+      if (error === ErrorCode.NONE) return this.appends.append(batch, acks, answer, origin)
+      this.replica.producers.refused(batch)
+      this.services.answers.fail(answer, error)
     })
   }
 

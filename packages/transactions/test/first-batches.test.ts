@@ -1,0 +1,69 @@
+import { ErrorCode } from '@millrace/base'
+import * as fc from 'fast-check'
+import { expect, inject, test } from 'vitest'
+import { FirstBatches, ProducerStates } from '../src/index.ts'
+import { batch } from './batches.ts'
+
+/** What becomes of a request: the replica refuses it before the check, the write fails after it, or it is written if the check accepts it. */
+type Fate = 'refused' | 'not written' | 'checked'
+
+class Leader {
+  readonly states = new ProducerStates()
+  readonly first: FirstBatches
+  readonly written: number[] = []
+
+  constructor(startOffset = 0) {
+    this.first = new FirstBatches(startOffset)
+  }
+
+  send(baseSequence: number, fate: Fate = 'checked', producerId = 7): ErrorCode {
+    const { states, first, written } = this
+    const one = batch({ producerId, baseSequence, baseOffset: written.length })
+    const verdict = fate === 'refused' ? null : states.check(one, 'client', first)
+    if (!states.knows(producerId)) first.arrived(one)
+    if (verdict?.outcome === 'refused') return verdict.error
+    if (fate !== 'checked') {
+      states.dropStaged()
+      return ErrorCode.KAFKA_STORAGE_ERROR
+    }
+    states.appended(one, 0)
+    first.written(producerId)
+    written.push(baseSequence)
+    return ErrorCode.NONE
+  }
+}
+
+test('whichever batches are refused, a producer with five in flight writes all in order, and its oldest is never out of order', () => {
+  const fates = fc.array(fc.constantFrom<Fate>('refused', 'not written', 'checked', 'checked'), { maxLength: 20 })
+  fc.assert(
+    fc.property(fc.constantFrom(0, 1, 500), fc.nat(5), fates, (start, unseen, faults) => {
+      const leader = new Leader()
+      const all = [0, 1, 2, 3, 4].map((at) => start + at)
+      for (let round = 0; round < faults.length + 3; round++) {
+        const open = all.filter((sequence) => !leader.written.includes(sequence))
+        // The first ones come before the replica exists.
+        for (const sequence of open.slice(round === 0 ? unseen : 0)) {
+          const error = leader.send(sequence, faults[5 * round + sequence - start])
+          if (sequence === open[0]) expect(error).not.toBe(ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER)
+        }
+      }
+      expect(leader.written).toEqual(all)
+    }),
+    { numRuns: 200 * inject('depth') },
+  )
+})
+
+test('in a log that was read without its beginning a producer continues at once, but not before a batch of it that was refused', () => {
+  const leader = new Leader(100)
+  expect(leader.send(500)).toBe(ErrorCode.NONE)
+  leader.send(0, 'refused', 8)
+  expect(leader.send(1, 'checked', 8)).toBe(ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER)
+})
+
+test('a producer is not asked to retry when there is no room to recognize the retry', () => {
+  const leader = new Leader()
+  for (let producerId = 10; producerId < 10_010; producerId++) leader.send(0, 'refused', producerId)
+  expect(leader.send(500)).toBe(ErrorCode.NONE)
+  leader.first.clear()
+  expect(leader.send(500, 'checked', 8)).toBe(ErrorCode.NOT_ENOUGH_REPLICAS)
+})
