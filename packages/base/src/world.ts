@@ -106,9 +106,6 @@ export interface DirEntry {
   readonly modifiedMs: number
 }
 
-/** The most bytes that `File.writeBlocking` writes on the event loop. More would block for long, and the thread pool costs little beside them. */
-export const MAX_BLOCKING_BYTES = 1024 * 1024
-
 export interface File {
   readonly path: string
   readonly size: number
@@ -120,12 +117,6 @@ export interface File {
    * have been written; after any error but ENOSPC all later writes fail. Only for files opened with `overwrite`.
    */
   writeAt(at: number, parts: readonly Uint8Array[], done: Done<void>): void
-  /**
-   * `writeAt` for less processor time: once the messages of this turn are sent, the event loop itself waits for the disk, however long that takes.
-   * The value is the time of this wait in microseconds. It is null if the write was an ordinary `writeAt`, because the system has no other, or
-   * because it is not whole blocks of 4 KiB inside of the file, up to {@link MAX_BLOCKING_BYTES}. A disk in memory does not have this method.
-   */
-  writeBlocking?(at: number, parts: readonly Uint8Array[], done: Done<number | null>): void
   /** Reads from position `at` into `into`. The value is the number of bytes read, which is lower than requested only at the end of the file. */
   read(at: number, into: Uint8Array, done: Done<number>): void
   /** The same synchronously, for a few bytes that are needed at once. Throws `IoError`. */

@@ -1,4 +1,4 @@
-import type { CompactionCounts, JournalWrites } from '@millrace/storage'
+import type { CompactionCounts } from '@millrace/storage'
 
 /** Counters since the start of the broker. Bytes are those of record batches. */
 export interface BrokerCounters {
@@ -69,7 +69,7 @@ export interface DirectoryStatus {
   readonly totalBytes: number | null
   readonly compaction: CompactionCounts
   /** Null without a journal. */
-  readonly journalWrites: JournalWrites | null
+  readonly journalWrites: number | null
 }
 
 /** The state of a broker, for health checks and metrics. */

@@ -121,11 +121,6 @@ const OWN: Readonly<Record<string, Declared>> = {
     'The address host:port for /metrics and /groups over HTTP. Off by default. It has the protocol and the logins of the first listener in listeners that is not PLAINTEXT. If all are, everybody who reaches it can read it.',
   ],
   'inter.broker.listener.name': [text, null, 'The client listener that tools use first.'],
-  'journal.event.loop.limit.ms': [
-    int({ min: 0 }),
-    '2',
-    'A node with one log directory writes its journal on the event loop while the disk is able to write in this time. That saves processor time, but a disk that suddenly hangs stops the whole node. 0 turns it off.',
-  ],
   'journal.file.bytes': [
     int({ min: 4096 }),
     '33554432',

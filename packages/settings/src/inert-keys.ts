@@ -12,7 +12,7 @@ export type InertKey = readonly [
 
 /**
  * The settings of a Kafka 4.3 broker without an effect in Millrace, because the feature does not exist here
- * or is not supported yet. They are accepted in server.properties and shown by tools.
+ * or is not supported yet, and one of earlier releases. They are accepted in server.properties and shown by tools.
  */
 export const INERT_BROKER_KEYS: readonly InertKey[] = [
   ['add.partitions.to.txn.retry.backoff.max.ms', int({ min: 0 }), '100'],
@@ -95,6 +95,13 @@ export const INERT_BROKER_KEYS: readonly InertKey[] = [
   ['group.streams.num.standby.replicas', int({ min: 0 }), '0'],
   ['group.streams.session.timeout.ms', int({ min: 1 }), '45000'],
   ['initial.broker.registration.timeout.ms', int(), '60000'],
+  [
+    'journal.event.loop.limit.ms',
+    int({ min: 0 }),
+    '2',
+    undefined,
+    'A setting of earlier releases that has no effect: the journal is never written on the event loop.',
+  ],
   ['kafka.metrics.polling.interval.secs', int({ min: 1 }), '10'],
   ['kafka.metrics.reporters', list, ''],
   ['log.cleaner.io.buffer.load.factor', double(), '0.9', 'dynamic'],

@@ -11,7 +11,6 @@ export type {
   Generation,
   CompactionCounts,
   CompactionSettings,
-  JournalWrites,
   LogConfig,
   LogDirectory,
   LogDirectoryOptions,

@@ -271,16 +271,6 @@ export interface TornLog {
   readonly lostBytes: number
 }
 
-/** How a journal is written, and its writes since the directory was opened. */
-export interface JournalWrites {
-  /** Whether the disk is fast enough at the moment to be written on the event loop. */
-  readonly onLoop: boolean
-  readonly loopWrites: number
-  readonly poolWrites: number
-  /** The time for which the event loop has waited for its writes. */
-  readonly blockedUs: number
-}
-
 /** One of `log.dirs`. All its logs share one journal. */
 export interface LogDirectory {
   readonly path: string
@@ -307,8 +297,8 @@ export interface LogDirectory {
    */
   compact(settings: CompactionSettings): void
   readonly compaction: CompactionCounts
-  /** Null without a journal. */
-  readonly journalWrites: JournalWrites | null
+  /** The writes of the journal since the directory was opened; null without a journal. */
+  readonly journalWrites: number | null
   /** Writes the checkpoints: recovery points, high watermarks, log starts and compacted ends. */
   checkpoint(done: Done<void>): void
   /** Syncs, checkpoints, and writes the clean-shutdown marker. */
@@ -376,8 +366,6 @@ export interface LogDirectoryOptions {
   readonly delayedBytes?: number
   /** Size of a journal file. 32 MiB unless given. */
   readonly journalFileBytes?: number
-  /** The journal is written on the event loop while the disk is able to write in this time. Never unless given. */
-  readonly journalLoopLimitUs?: number
   /** Called after all durable reports of one write or sync, in the same turn, so that one acknowledgement can cover all of them. */
   readonly roundEnded?: () => void
   /** Creates the observer of a log's batches. Called once for each log. */

@@ -30,8 +30,6 @@ export interface Schedule {
   end(life: Life): void
   pause(life: Life): void
   resume(life: Life): void
-  /** Like `post`, but no other event of the life runs before this one, as during a synchronous system call. */
-  block(delayUs: number, life: Life, run: () => void): void
 }
 
 /** How often things go wrong in a network: per 10,000 messages. */

@@ -25,8 +25,6 @@ interface Provoked {
   readonly bug: string
   /** The faults that provoke it, again and again. */
   readonly mixes: () => Iterable<Mix>
-  /** Lines for server.properties. */
-  readonly overrides?: readonly string[]
 }
 
 const BUGS: readonly Provoked[] = [
@@ -34,13 +32,6 @@ const BUGS: readonly Provoked[] = [
     // The records of the last seconds are on no disk when all nodes lose their power. Nodes that notice it refuse to lead, and the records are unreadable.
     bug: 'records are acknowledged before they are synced',
     mixes: () => again((fault) => [fault('power-cut', NODES, { fromMs: 3 * S, forMs: 1 * S })]),
-    overrides: ['journal.event.loop.limit.ms=0'],
-  },
-  {
-    // The same for the other way of writing. With this limit the disks of a busy machine count as fast.
-    bug: 'writes on the event loop stay in the page cache',
-    mixes: () => again((fault) => [fault('power-cut', NODES, { fromMs: 6 * S, forMs: 1 * S })]),
-    overrides: ['journal.event.loop.limit.ms=50'],
   },
   {
     // A leader that is cut off acknowledges what nobody else gets.
@@ -115,14 +106,10 @@ async function main(): Promise<number> {
 }
 
 /** Runs the cluster under the faults of a bug until clients see a violation. Returns the violated invariants. */
-async function run({
-  bug,
-  mixes,
-  overrides = [],
-}: Provoked): Promise<{ readonly found: readonly string[]; readonly faults: number }> {
+async function run({ bug, mixes }: Provoked): Promise<{ readonly found: readonly string[]; readonly faults: number }> {
   const planted = values.healthy ? [] : ['env', `${BUG_VARIABLE}=${bug}`]
   const program = [...planted, process.execPath, ...plantArguments(), MAIN]
-  const environment = await createEnvironment({ nodes: NODES.length, program, overrides })
+  const environment = await createEnvironment({ nodes: NODES.length, program })
   try {
     const minutes = Number(values.minutes)
     const { violations, faults } = await runChaos({

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { readBack } from '../cluster/clients/read-back.ts'
 import { Wire } from '../cluster/clients/wire.ts'
 import { compare, KafkaJsWriter, longestGap, progress } from '../cluster/clients/writers.ts'
-import { ClusterView, waitFor } from '../cluster/cluster-view.ts'
+import { ClusterView } from '../cluster/cluster-view.ts'
 import { MountedDisk, whyNoDisk } from '../cluster/disk/mounted-disk.ts'
 import { Throttle, whyNoThrottle } from '../cluster/disk/throttle.ts'
 import { median } from '../cluster/members/pauses.ts'
@@ -22,7 +22,7 @@ export interface Trouble {
   readonly seconds: number
 }
 
-/** What clients and metrics have shown from the beginning of the trouble to its end. */
+/** What clients have shown from the beginning of the trouble to its end. */
 export interface Seen {
   /** Records with `acks=all`, one after the other. */
   readonly acknowledged: number
@@ -31,9 +31,6 @@ export interface Seen {
   readonly answersMs: readonly number[]
   /** The leaders that another node has named, in their order. */
   readonly leaders: readonly number[]
-  readonly loopWrites: number
-  readonly blockedMs: number
-  readonly onLoopAtEnd: boolean
 }
 
 export const whyNoSlowDisk = (): string | null => whyNoDisk() ?? whyNoThrottle()
@@ -57,9 +54,9 @@ export class SlowLeader {
     this.writer = new KafkaJsWriter(cluster.bootstrap.slice(1), TOPIC, 500)
   }
 
-  /** `lines` are added to server.properties. Call `start`, and in any case `stop`. */
-  static async prepare(lines: readonly string[]): Promise<SlowLeader> {
-    return new SlowLeader(await ProcessCluster.prepare(3, lines), new MountedDisk(400))
+  /** Call `start`, and in any case `stop`. */
+  static async prepare(): Promise<SlowLeader> {
+    return new SlowLeader(await ProcessCluster.prepare(3, []), new MountedDisk(400))
   }
 
   async start(): Promise<void> {
@@ -87,28 +84,17 @@ export class SlowLeader {
     return median(times)
   }
 
-  async untilOnLoop(): Promise<void> {
-    // After a time without writes the metric still shows the way of the last one.
-    await progress(this.writer, 3, PATIENCE_MS)
-    await waitFor('a journal on the event loop', PATIENCE_MS, async () => ((await this.journal()).onLoop ? true : null))
-  }
-
   async suffer({ writesPerSecond, seconds }: Trouble): Promise<Seen> {
     const { writer } = this
     const throttle = this.throttle as Throttle
     const wire = await Wire.open(this.node.port)
-    const before = await this.journal()
     if (writesPerSecond === 0) throttle.hang()
     else throttle.slow(writesPerSecond)
     const since = performance.now()
     const until = since + seconds * 1000
     const answers = answerTimes(wire, until)
     const leaders = await this.leadersUntil(until)
-    // A node that stands still answers this only after the end.
-    const asked = this.journal()
-    await Promise.race([asked, sleep(100)])
     throttle.lift()
-    const after = await asked
     const answersMs = await answers
     wire.close()
     await progress(writer, 100, PATIENCE_MS)
@@ -117,9 +103,6 @@ export class SlowLeader {
       longestGapMs: longestGap(writer, since),
       answersMs,
       leaders,
-      loopWrites: after.loopWrites - before.loopWrites,
-      blockedMs: after.blockedMs - before.blockedMs,
-      onLoopAtEnd: after.onLoop,
     }
   }
 
@@ -148,17 +131,6 @@ export class SlowLeader {
       if (leader >= 0 && leader !== leaders.at(-1)) leaders.push(leader)
     }
     return leaders
-  }
-
-  private async journal(): Promise<{ onLoop: boolean; loopWrites: number; blockedMs: number }> {
-    const text = await (await fetch(`http://127.0.0.1:${this.node.httpPort}/metrics`)).text()
-    const value = (name: string): number =>
-      Number(new RegExp(`^millrace_broker_journal_${name}.*\\} (\\S+)$`, 'm').exec(text)?.[1])
-    return {
-      onLoop: value('on_event_loop') === 1,
-      loopWrites: value('writes_total.*event_loop'),
-      blockedMs: value('blocked_seconds_total') * 1000,
-    }
   }
 }
 

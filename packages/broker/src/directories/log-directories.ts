@@ -71,7 +71,7 @@ export class LogDirectories {
     const caughtUp = (): void => this.events?.caughtUp()
     const stallTimeoutMs = config.sessionTimeoutMs
     const common = { flushMode, reserveBytes, roundEnded, observe, roomChanged, caughtUp, stallTimeoutMs }
-    const tuned = { ...flushInterval(properties), ...journalSize(properties), ...journalLoopLimit(config) }
+    const tuned = { ...flushInterval(properties), ...journalSize(properties) }
     this.list = config.logDirs.map(
       ({ path, directoryId, failure = null }) =>
         new LogDirectory(openLogDirectory(world, { path, directoryId, ...common, ...tuned }), failure),
@@ -334,12 +334,6 @@ function flushInterval(properties: ReadonlyMap<string, string>): { backgroundFlu
 function journalSize(properties: ReadonlyMap<string, string>): { journalFileBytes?: number } {
   const set = properties.get('journal.file.bytes')
   return set === undefined ? {} : { journalFileBytes: parseWhole(set) }
-}
-
-/** With several directories the event loop never waits for a disk: they work at the same time, and one that hangs must not stop the others. */
-function journalLoopLimit({ logDirs, properties }: LogDirectoriesParts['config']): { journalLoopLimitUs?: number } {
-  if (logDirs.length > 1) return {}
-  return { journalLoopLimitUs: 1000 * parseWhole(brokerConfigValue(properties, 'journal.event.loop.limit.ms')) }
 }
 
 function folderOf({ topic, partition }: { readonly topic: string; readonly partition: number }): string {

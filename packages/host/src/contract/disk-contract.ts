@@ -3,8 +3,6 @@ import type { DirEntry, Disk, File, OpenHow, Volume } from '@millrace/base'
 import { ask, contractCases, withCode } from './contract-case.ts'
 import type { ContractCase, ContractHost } from './contract-case.ts'
 
-const BLOCK = 4096
-
 /** A disk under test, and a folder on it that exists and is empty. */
 export interface DiskHost extends ContractHost {
   readonly disk: Disk
@@ -16,7 +14,6 @@ export function diskContract(make: () => Promise<DiskHost>): ContractCase[] {
   return contractCases(make, {
     ...APPENDING,
     ...OVERWRITING,
-    ...BLOCKING,
     ...READING,
     ...AT_ONCE,
     ...CLOSING,
@@ -138,8 +135,7 @@ const OVERWRITING: Readonly<Record<string, (host: DiskHost) => Promise<void>>> =
     assert.throws(() => file.truncateNow(0), withCode('EACCES'))
     for (const how of ['read', 'append', 'create'] as const) {
       const other = await open(host, 'a', how)
-      for (const way of [writeAt, writeBlocking])
-        await assert.rejects(() => way(host, other, 0, [bytes('x')]), withCode('EACCES'))
+      await assert.rejects(() => writeAt(host, other, 0, [bytes('x')]), withCode('EACCES'))
     }
     await ask<void>(host, (done) => file.close(done))
     await assert.rejects(() => writeAt(host, file, 0, [bytes('x')]), withCode('ECLOSED'))
@@ -151,36 +147,6 @@ const OVERWRITING: Readonly<Record<string, (host: DiskHost) => Promise<void>>> =
     file.close(() => void order.push('closed'))
     await host.until(() => order.length === 2, 'both answers')
     assert.deepEqual(order, ['written', 'closed'])
-  },
-}
-
-const BLOCKING: Readonly<Record<string, (host: DiskHost) => Promise<void>>> = {
-  'blocking and ordinary writes can follow each other, and a reader sees the last of them': async (host) => {
-    const file = await open(host, 'a', 'overwrite')
-    await writeAt(host, file, 0, [bytes('a'.repeat(4 * BLOCK))])
-    assert.equal(await content(host, file), 'a'.repeat(4 * BLOCK))
-    await writeBlocking(host, file, BLOCK, [bytes('b'), bytes(''), bytes('c'.repeat(2 * BLOCK - 1))])
-    await writeAt(host, file, 2 * BLOCK + 1, [bytes('d')])
-    await writeBlocking(host, file, 0, [bytes('e'.repeat(BLOCK))])
-    assert.match(await content(host, file), /^e{4096}bc{4096}dc{4094}a{4096}$/)
-  },
-  'a blocking write that is not whole blocks inside of the file is an ordinary one': async (host) => {
-    const file = await open(host, 'a', 'overwrite')
-    assert.equal(await writeBlocking(host, file, 0, [bytes('a'.repeat(2 * BLOCK))]), null)
-    assert.equal(await writeBlocking(host, file, 1, [bytes('b'.repeat(BLOCK))]), null)
-    assert.equal(await writeBlocking(host, file, 0, [bytes('cc')]), null)
-    assert.equal(await content(host, file), `cc${'b'.repeat(BLOCK - 1)}${'a'.repeat(BLOCK - 1)}`)
-  },
-  'a close waits for an earlier blocking write, and a later one is refused': async (host) => {
-    const file = await open(host, 'a', 'overwrite')
-    await writeAt(host, file, 0, [new Uint8Array(BLOCK)])
-    const order: string[] = []
-    blocking(file)(0, [bytes('a'.repeat(BLOCK))], (error) => void order.push(error === null ? 'written' : error.code))
-    file.close(() => void order.push('closed'))
-    await host.until(() => order.length === 2, 'both answers')
-    assert.deepEqual(order, ['written', 'closed'])
-    await assert.rejects(() => writeBlocking(host, file, 0, [new Uint8Array(BLOCK)]), withCode('ECLOSED'))
-    assert.equal(await content(host, await open(host, 'a', 'read')), 'a'.repeat(BLOCK))
   },
 }
 
@@ -372,15 +338,6 @@ function open(host: DiskHost, name: string, how: OpenHow): Promise<File> {
 
 function writeAt(host: DiskHost, file: File, at: number, parts: readonly Uint8Array[]): Promise<void> {
   return ask<void>(host, (done) => file.writeAt(at, parts, done))
-}
-
-/** Callers use `writeAt` on a disk without blocking writes. */
-function blocking(file: File): NonNullable<File['writeBlocking']> {
-  return file.writeBlocking?.bind(file) ?? ((at, parts, done) => file.writeAt(at, parts, (error) => done(error, null)))
-}
-
-function writeBlocking(host: DiskHost, file: File, at: number, parts: readonly Uint8Array[]): Promise<number | null> {
-  return ask<number | null>(host, (done) => blocking(file)(at, parts, done))
 }
 
 async function write(host: DiskHost, name: string, text: string): Promise<void> {

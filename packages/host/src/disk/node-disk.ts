@@ -17,8 +17,8 @@ const FLAGS = {
   // With O_DSYNC a write returns when it is on disk, in a third of the time of a write and a sync.
   overwrite: O_RDWR | O_CREAT | O_DSYNC,
 } satisfies Record<OpenHow, number>
-/** Concurrent `stat` calls of one listing. The thread pool is shared with syncs and reads. */
-const STATS_AT_ONCE = 16
+/** Concurrent `stat` calls of one listing. Each may keep a thread of the pool, which all disks share. */
+const STATS_AT_ONCE = 4
 
 function noFile(path: string): IoError {
   return new IoError('EIO', path, 'not a regular file')

@@ -3,10 +3,9 @@ import { setImmediate } from 'node:timers'
 import { IoError } from '@millrace/base'
 import type { Done, File, OpenHow } from '@millrace/base'
 import { closedError, ioError } from '../io-error.ts'
-import { type DirectCalls, DirectWriter } from './direct-writer.ts'
 
 /** The functions of `node:fs` that an open file uses. */
-export interface FileCalls extends DirectCalls {
+export interface FileCalls {
   readonly writevSync: typeof writevSync
   readonly writev: typeof writev
   readonly ftruncateSync: typeof ftruncateSync
@@ -18,7 +17,7 @@ export interface FileCalls extends DirectCalls {
 
 /**
  * An open file. Appends and truncations are synchronous system calls, because they only change the page cache, which is faster than the thread pool.
- * Reads, syncs and durable writes may wait for the device, so they run on the thread pool, except for `writeBlocking`.
+ * Reads, syncs and durable writes may wait for the device, so they run on the thread pool.
  */
 export class NodeFile implements File {
   readonly path: string
@@ -26,7 +25,6 @@ export class NodeFile implements File {
   private readonly how: OpenHow
   private readonly calls: FileCalls
   private length: number
-  private direct: DirectWriter | null = null
   /** After a failure that leaves the state of the file on disk unknown every later write fails with this error. */
   private poison: IoError | null = null
   private inFlight = 0
@@ -66,27 +64,6 @@ export class NodeFile implements File {
     this.writePiece(at, parts, (error) => {
       this.writeEnded(error)
       done(error)
-    })
-  }
-
-  writeBlocking(at: number, parts: readonly Uint8Array[], done: Done<number | null>): void {
-    const refusal = this.overwriteRefusal()
-    if (refusal !== null) return void setImmediate(() => done(refusal, null))
-    this.inFlight++
-    const end = (error: IoError | null, blockedUs: number | null = null): void => {
-      this.writeEnded(error)
-      done(error, blockedUs)
-    }
-    // HTTP/2 sends what this turn gave it before the next immediates run. So the followers write at the same time as their leader.
-    setImmediate(() => {
-      let blockedUs: number | null
-      try {
-        blockedUs = this.writeDirect(at, parts)
-      } catch (cause) {
-        return end(ioError(this.path, cause))
-      }
-      if (blockedUs === null) this.writePiece(at, parts, end)
-      else end(null, blockedUs)
     })
   }
 
@@ -142,17 +119,6 @@ export class NodeFile implements File {
   private overwriteRefusal(): IoError | null {
     if (this.closing !== null) return closedError(this.path)
     return this.how === 'overwrite' ? this.poison : notOverwritable(this.path)
-  }
-
-  /** Returns the microseconds that the write took, or null if it is left to the thread pool. */
-  private writeDirect(at: number, parts: readonly Uint8Array[]): number | null {
-    let bytes = 0
-    for (const part of parts) bytes += part.length
-    if (at + bytes > this.length || !DirectWriter.fits(at, bytes)) return null
-    this.direct ??= new DirectWriter(this.path, this.fd, this.calls)
-    if (!this.direct.prepare()) return null
-    const beganMs = performance.now()
-    return this.direct.write(at, parts) ? Math.round((performance.now() - beganMs) * 1000) : null
   }
 
   private writeEnded(error: IoError | null): void {
@@ -219,7 +185,6 @@ export class NodeFile implements File {
   /** Called only when no other call uses the descriptor: the system may give its number to another file at once. */
   private closeNow(): void {
     const done = this.closing as Done<void>
-    this.direct?.close()
     this.calls.close(this.fd, (error) => done(error === null || error === undefined ? null : ioError(this.path, error)))
   }
 }

@@ -103,18 +103,18 @@ export const METRICS = {
   journalOnLoop: gauge(
     'millrace_broker_journal_on_event_loop',
     DIRECTORY,
-    '1 while the disk of a log directory is fast enough that its journal is written on the event loop, otherwise 0.',
+    'Deprecated, always 0: the journal is not written on the event loop.',
   ),
   journalWrites: {
     name: 'millrace_broker_journal_writes_total',
     type: 'counter',
-    help: 'Writes of the journal by their way, event_loop or thread_pool, since the broker started.',
+    help: 'Writes of the journal since the broker started. All have the way thread_pool.',
     labels: [...DIRECTORY, 'way'],
   },
   journalBlocked: {
     name: 'millrace_broker_journal_blocked_seconds_total',
     type: 'counter',
-    help: 'Time for which the event loop has waited for writes of the journal, since the broker started.',
+    help: 'Deprecated, always 0: the event loop does not wait for writes of the journal.',
     labels: DIRECTORY,
   },
   lastCompaction: gauge(
@@ -227,12 +227,12 @@ function addDirectory(into: Exposition, directory: DirectoryStatus, nowMs: numbe
   into.add(METRICS.compactions, [path], done.passes)
   into.add(METRICS.compactedBytes, [path], done.cleanedBytes)
   into.add(METRICS.compactionFailures, [path], done.failures)
-  const { journalWrites: journal } = directory
-  if (journal === null) return
-  into.add(METRICS.journalOnLoop, [path], journal.onLoop ? 1 : 0)
-  into.add(METRICS.journalWrites, [path, 'event_loop'], journal.loopWrites)
-  into.add(METRICS.journalWrites, [path, 'thread_pool'], journal.poolWrites)
-  into.add(METRICS.journalBlocked, [path], journal.blockedUs / 1e6)
+  const { journalWrites } = directory
+  if (journalWrites === null) return
+  into.add(METRICS.journalOnLoop, [path], 0)
+  into.add(METRICS.journalWrites, [path, 'event_loop'], 0)
+  into.add(METRICS.journalWrites, [path, 'thread_pool'], journalWrites)
+  into.add(METRICS.journalBlocked, [path], 0)
 }
 
 function addGroup(into: Exposition, cluster: string, group: GroupLag): void {

@@ -33,9 +33,4 @@ export const HOST_BUGS: readonly PlantedBug[] = [
     'overwrite: O_RDWR | O_CREAT | O_DSYNC,',
     'overwrite: O_RDWR | O_CREAT | (O_DSYNC & 0),',
   ]),
-  bug('writes on the event loop stay in the page cache', [
-    'host/src/disk/direct-writer.ts',
-    'constants.O_WRONLY | constants.O_DSYNC | direct',
-    'constants.O_WRONLY | (direct & 0)',
-  ]),
 ]

@@ -19,10 +19,10 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
   ]),
   rare(
     'power-cut-of-all',
-    bug('a write on the event loop leaves out the last block of its group', [
-      'storage/src/journal/group-writer.ts',
-      'file.writeBlocking(at, parts, (error',
-      'file.writeBlocking(at, [Buffer.concat(parts).fill(0, group.bytes - 4096)], (error',
+    bug('a write of the journal leaves out the last block of its group', [
+      'storage/src/journal/journal.ts',
+      'file.writeAt(at, [...group.parts, ',
+      'file.writeAt(at, [Buffer.concat(group.parts).fill(0, group.bytes - 4096), ',
     ]),
   ),
   bug('a file of the journal is used again before a checkpoint', [

@@ -14,7 +14,6 @@ import type {
   CompactionSettings,
   CreateLog,
   FlushMode,
-  JournalWrites,
   LogDirectory,
   LogDirectoryOptions,
   OpenedLogs,
@@ -130,8 +129,8 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
     return this.compactor.counts
   }
 
-  get journalWrites(): JournalWrites | null {
-    return this.journal?.writer ?? null
+  get journalWrites(): number | null {
+    return this.journal?.groups ?? null
   }
 
   get full(): boolean {
@@ -194,7 +193,6 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
       lacks: (error) => this.lacks(error),
       caughtUp: () => this.caughtUp(),
       fileBytes: options.journalFileBytes ?? JOURNAL_FILE_BYTES,
-      loopLimitUs: options.journalLoopLimitUs ?? 0,
       failed: (error) => this.fail(error),
       groupEnded: () => options.roundEnded?.(),
       checkpoint: (done, covered) => {

@@ -24,7 +24,7 @@ export interface SyncSchedulerOptions {
   readonly intervalUs: number | null
 }
 
-/** Parallel syncs. Node's thread pool has four threads, which reads and the journal's writes need too. */
+/** Parallel syncs. Reads and the journal's writes need the disk and the thread pool, too. */
 const PARALLEL_SYNCS = 2
 
 /** Syncs the logs of a directory in the background, one round after another. */

@@ -8,14 +8,11 @@ import { JournalCheckpoints } from './checkpoints.ts'
 import { JournalFiles } from './files.ts'
 import { headerBytes, type JournalOp, JOURNAL_ID_BYTES } from './format.ts'
 import { type Group, groupCount, groupOf, type JournaledLog, MAX_GROUP_ENTRIES, type Pending } from './group.ts'
-import { GroupWriter } from './group-writer.ts'
 
 export interface JournalOptions {
   readonly world: World
   readonly path: string
   readonly fileBytes: number
-  /** The time in which the disk must be able to write for the event loop to wait for it; 0 leaves all writes to the thread pool. */
-  readonly loopLimitUs: number
   readonly tails: TailCache
   readonly space: DiskSpace
   /** Whether an error is a shortage, so that the call may succeed later; see `LogServices`. */
@@ -41,6 +38,8 @@ export type LogChange =
       readonly removedEpoch: number
     }
 
+/** Pads groups, and extends files. */
+const ZEROS = new Uint8Array(1024 * 1024)
 /** Delay before a write is tried again that failed for lack of a resource. */
 const RETRY_US = 1_000_000
 
@@ -56,7 +55,6 @@ export class Journal {
   private readonly files: JournalFiles
   private readonly checkpoints: JournalCheckpoints
   readonly backlog: JournalBacklog
-  readonly writer: GroupWriter
   private readonly header = new Uint8Array(headerBytes(MAX_GROUP_ENTRIES))
   private pending: Pending[] = []
   private nextNumber = 1
@@ -79,7 +77,6 @@ export class Journal {
     const firstPending = (): number => this.firstPending
     this.checkpoints = new JournalCheckpoints({ timers: world.timers, run: checkpoint, firstPending })
     this.backlog = new JournalBacklog(world, path, options.caughtUp)
-    this.writer = new GroupWriter(world.clock, options.loopLimitUs)
     world.random.fill(this.id)
   }
 
@@ -217,7 +214,8 @@ export class Journal {
     if (place === null) return this.beginFile(group)
     const { file, at, growth } = place
     const size = file.size
-    this.writer.write(group, place, (error) => {
+    const used = group.parts.reduce((sum, part) => sum + part.length, 0)
+    file.writeAt(at, [...group.parts, ZEROS.subarray(0, group.bytes - used + growth)], (error) => {
       // After any other error it is unknown what is on disk, and a retry could succeed without writing the data.
       if (error?.code === 'ENOSPC') return this.tryLater(group, error)
       if (error !== null) return this.failed(group, error)

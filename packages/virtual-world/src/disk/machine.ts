@@ -77,19 +77,6 @@ export class Machine extends FaultyDisk {
     this.answer(life, done, this.underWay(life, call))
   }
 
-  /** Like `begin`, but the process does nothing else from its next event until the answer. The value is the length of that time. */
-  beginBlocking(life: Life, done: Done<number>, call: Call<void>): void {
-    const work = this.underWay(life, call)
-    this.schedule.post(0, life, () => {
-      const delayUs = this.delayUs()
-      const timed = (): number => {
-        work()
-        return delayUs
-      }
-      this.schedule.block(delayUs, life, () => answerWith(done, timed))
-    })
-  }
-
   /** Returns what ends the call. Until then the death of the process abandons it. */
   private underWay<T>(life: Life, call: Call<T>): () => T {
     this.watch(life)

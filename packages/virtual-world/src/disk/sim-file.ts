@@ -1,4 +1,4 @@
-import { gathered, IoError, MAX_BLOCKING_BYTES } from '@millrace/base'
+import { gathered, IoError } from '@millrace/base'
 import type { Done, File, OpenHow, Random } from '@millrace/base'
 import { closedError } from '@millrace/host'
 import type { Life } from '../interfaces.ts'
@@ -90,16 +90,6 @@ export class SimFile implements File {
     if (refusal !== null) return this.machine.answer(this.life, done, () => throwing(refusal))
     this.inFlight++
     this.machine.begin(this.life, this.ending(done), this.writing(at, parts))
-  }
-
-  /** The process stands still during the write. A power cut tears it like any other. */
-  writeBlocking(at: number, parts: readonly Uint8Array[], done: Done<number | null>): void {
-    const bytes = parts.reduce((sum, part) => sum + part.length, 0)
-    const whole = bytes > 0 && at % PAGE_BYTES === 0 && bytes % PAGE_BYTES === 0
-    if (!whole || bytes > MAX_BLOCKING_BYTES || at + bytes > this.length || this.overwriteRefusal() !== null)
-      return this.writeAt(at, parts, (error) => done(error, null))
-    this.inFlight++
-    this.machine.beginBlocking(this.life, this.ending(done), this.writing(at, parts))
   }
 
   sync(done: Done<void>): void {

@@ -15,9 +15,7 @@ export class SimLife implements Life {
   readonly mark: number
   over = false
   paused = false
-  /** The event that ends a synchronous call. No other runs before it. */
-  blocker: SimEvent | null = null
-  /** Events that became due while the life was paused or blocked, in order. */
+  /** Events that became due while the life was paused, in order. */
   waiting: SimEvent[] = []
   /** Callbacks for the end of the turn. */
   ends: (() => void)[] = []

@@ -126,17 +126,6 @@ export class SimSchedule implements Schedule, LifeKeeper {
     })
   }
 
-  block(delayUs: number, life: Life, run: () => void): void {
-    const own = life as SimLife
-    assert(own.blocker === null, `${life.name} is blocked already`)
-    own.blocker = this.post(delayUs, life, () => {
-      own.blocker = null
-      // They keep their times, and so their order.
-      for (const event of own.waiting.splice(0)) this.queue.push(event)
-      run()
-    })
-  }
-
   /** Runs the next event that is due by `untilUs`, and the callbacks at the end of its turn. Returns false if there is none. */
   step(untilUs = Number.POSITIVE_INFINITY): boolean {
     for (;;) {
@@ -145,7 +134,7 @@ export class SimSchedule implements Schedule, LifeKeeper {
       this.queue.pop()
       const { life, run } = event
       if (run === null) this.dead = Math.max(0, this.dead - 1)
-      else if (life.paused || (life.blocker ?? event) !== event) life.waiting.push(event)
+      else if (life.paused) life.waiting.push(event)
       else if (!life.over) {
         event.run = null
         // `pass` may have skipped the time of an event.
