@@ -35,7 +35,7 @@ describe.each([
     for (const run of held) run()
     await eventually(async () => expect(await send(broker, [0], 9)).toEqual([NONE]))
     expect(await send(broker, [second, second + 1])).toEqual([NOT_ENOUGH_REPLICAS, OUT_OF_ORDER_SEQUENCE_NUMBER])
-    if (first > 0) expect(await send(broker, [first])).toEqual([NOT_ENOUGH_REPLICAS])
+    expect(await send(broker, [first])).toEqual([first === 0 ? NONE : NOT_ENOUGH_REPLICAS])
     expect(await send(broker, [first, second])).toEqual([NONE, NONE])
     expect(await broker.read('t')).toEqual(['9/0', `7/${first}`, `7/${second}`])
   })

@@ -44,7 +44,7 @@ test('whichever batches are refused, a producer with five in flight writes all i
         // The first ones come before the replica exists.
         for (const sequence of open.slice(round === 0 ? unseen : 0)) {
           const error = leader.send(sequence, faults[5 * round + sequence - start])
-          if (sequence === open[0]) expect(error).not.toBe(ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER)
+          expect([sequence, error]).not.toEqual([open[0], ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER])
         }
       }
       expect(leader.written).toEqual(all)
