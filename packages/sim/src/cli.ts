@@ -19,6 +19,7 @@ const USAGE = `Runs simulated clusters of Millrace with random faults. A seed de
 
   --scenario NAME       nodes fail only in this way, again and again:
                         ${listed(SCENARIO_NAMES)}
+  --with TEXT           skips seeds whose plan lacks this text, such as "disk-hangs of the active controller" with lasting-fault
   --jobs N              number of processes (default: 2)
   --json                prints one line of JSON for each seed, and one for the summary
   --repeat N            runs the first N seeds twice, and compares the digests
@@ -34,6 +35,7 @@ const { values } = parseArgs({
     seed: { type: 'string' },
     plan: { type: 'string' },
     scenario: { type: 'string' },
+    with: { type: 'string' },
     jobs: { type: 'string', default: '2' },
     lines: { type: 'string', default: '60' },
     json: { type: 'boolean', default: false },
@@ -74,7 +76,16 @@ async function main(): Promise<boolean> {
     : values.repeat === undefined
       ? null
       : number('repeat', values.repeat)
-  return runMany({ first, count, seconds, jobs, scenario, json: values.json, ...(repeat === null ? {} : { repeat }) })
+  return runMany({
+    first,
+    count,
+    seconds,
+    jobs,
+    scenario,
+    json: values.json,
+    with: values.with,
+    ...(repeat === null ? {} : { repeat }),
+  })
 }
 
 function scenarioOf(text: string | undefined): ScenarioName | undefined {

@@ -1,4 +1,5 @@
 export type {
+  Ailment,
   DiskCopy,
   DiskFaults,
   FaultBudget,

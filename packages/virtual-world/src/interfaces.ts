@@ -126,6 +126,15 @@ export interface DiskCopy {
   restore(onto?: SimStorage): void
 }
 
+/** What is wrong with a part of a disk, at every call. */
+export interface Ailment {
+  affects(path: string): boolean
+  /** Each asynchronous call takes so much longer. With `Infinity` it hangs as long as the ailment lasts. */
+  readonly extraUs?: number
+  /** Each call of this kind fails with EIO. */
+  readonly fails?: 'append' | 'sync'
+}
+
 /** The disk and the Raft store of one node. They outlive its processes. */
 export interface SimStorage {
   disk(life: Life): Disk
@@ -141,6 +150,10 @@ export interface SimStorage {
    * description, or null if there is nothing to damage or the fault budget does not allow it.
    */
   damage(kind: 'bit-rot' | 'misdirected-write' | 'lost-file' | 'lost-vote'): string | null
+  /** Lets every read of a file fail, or cuts off at least half of it. Its node counts as damaged then. Returns false if there is no such file. */
+  spoil(path: string, how: 'unreadable' | 'shortened'): boolean
+  /** Gives the disk an ailment until the next call; null for none. */
+  ail(ailment: Ailment | null): void
   /** The disk with this folder fails: every call for something in the folder fails with EIO until `mendFolder`. */
   breakFolder(path: string): void
   /** The folder works again, with its old content or empty. `empty` needs a stopped node and the permission of the fault budget. */

@@ -1,6 +1,8 @@
 import { randomInt } from 'node:crypto'
 import { DeterminismCheck } from './determinism.ts'
 import { type RunKind, runJobs } from './jobs.ts'
+import { describePlan } from './one.ts'
+import { drawPlan } from './plan.ts'
 import { addReport, newSummary, printSummary, type RunReport, type Summary } from './report.ts'
 
 /** Which seeds to run, for how long, and in how many processes. */
@@ -12,12 +14,17 @@ export interface ManyOptions extends RunKind {
   readonly seconds: number | null
   readonly jobs: number
   readonly json?: boolean
+  /** Only seeds run whose plan has this text in its description. */
+  readonly with?: string | undefined
   /** So many seeds run twice, and must give the same digest. The default is 0. */
   readonly repeat?: number
 }
 
 /** If nothing was acknowledged in more than this percentage of the runs, the simulation tests too little. */
 const IDLE_PERCENT = 20
+
+/** So many plans in a row may lack the wanted text. */
+const MOST_SKIPPED = 2_000
 
 /** Stops after so many failures. */
 const MANY_FAILURES = 25
@@ -53,11 +60,19 @@ export async function runMany(options: ManyOptions): Promise<boolean> {
 }
 
 /** Returns the first seed, and a function that gives one seed after the other. */
-export function seedsOf({ first, count, seconds }: ManyOptions): { first: number; seed: () => number | null } {
+export function seedsOf(options: ManyOptions): { first: number; seed: () => number | null } {
+  const { first, count, seconds } = options
   const from = first ?? randomInt(1, 2 ** 40)
   const until = seconds === null ? Infinity : Date.now() + seconds * 1000
   let given = 0
-  return { first: from, seed: () => (given < count && Date.now() < until ? from + given++ : null) }
+  let last = from - 1
+  return { first: from, seed: () => (given++ < count && Date.now() < until ? (last = seedAfter(last, options)) : null) }
+}
+
+function seedAfter(last: number, { with: text, scenario }: ManyOptions): number {
+  for (let seed = last + 1; seed <= last + MOST_SKIPPED; seed++)
+    if (text === undefined || describePlan(drawPlan(seed, scenario)).includes(text)) return seed
+  throw new Error(`none of ${MOST_SKIPPED} plans has "${text}"; --seed N shows how a plan is described`)
 }
 
 /** The command that runs a seed again and tells its story. */

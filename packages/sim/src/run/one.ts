@@ -1,4 +1,5 @@
 import { readFileSync, writeFileSync } from 'node:fs'
+import { tellLasting } from '../lasting/plan.ts'
 import { tellAct } from './act.ts'
 import { drawPlan, type Plan } from './plan.ts'
 import type { RunReport } from './report.ts'
@@ -59,6 +60,7 @@ export function describePlan(plan: Plan): string {
   return [
     `seed ${plan.seed}: nodes ${nodes.join(' ')}, ${plan.clients.count} clients, ${topics.join(', ')}`,
     `faults until ${plan.horizonUs / 1e6} s${plan.lost.length > 0 ? `, then without node ${plan.lost.join(', ')}` : ''}`,
+    ...(plan.lasting === undefined ? [] : [tellLasting(plan.lasting)]),
     `network ${JSON.stringify(plan.network)}`,
     `disk ${JSON.stringify(plan.disk)}`,
     ...plan.acts.map((act) => `${(act.atUs / 1e6).toFixed(6).padStart(11)}  ${tellAct(act)}`),

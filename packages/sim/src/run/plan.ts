@@ -3,6 +3,7 @@ import { SeededRandom } from '@millrace/host'
 import type { DiskFaults, NetworkFaults } from '@millrace/virtual-world'
 import { type Act, type ActKind, FAULT_KINDS } from './act.ts'
 import type { TransactionsShape, WorkloadOptions, WorkloadRates } from '../workload/shape.ts'
+import { type LastingPlan, withLastingFault } from '../lasting/plan.ts'
 import { drawAct, drawFaultSequence, type FaultSequenceOptions } from './fault-sequence.ts'
 import { losesElection, withMove, withPrograms } from './real-clients.ts'
 import { drawOperation, type ScenarioName } from './scenarios.ts'
@@ -58,6 +59,8 @@ export interface Plan {
   readonly acts: readonly Act[]
   /** The cluster copies a topic of its own, and goes on with the copy. Absent in plans without that. */
   readonly isMoving?: true
+  /** A fault of one node that lasts until the others have shown that they work without it. Absent in plans without one. */
+  readonly lasting?: LastingPlan
   /** Nodes that stay down after the faults have ended. The cluster must work without them. */
   readonly lost: readonly number[]
 }
@@ -113,6 +116,7 @@ const ONLY_THREE = { one: 0, three: 100, five: 0, split: 0 }
 const SHAPES_OF: Partial<Record<ScenarioName | 'random', typeof SHAPES>> = {
   operations: { one: 0, three: 40, five: 45, split: 15 },
   'real-clients': { one: 5, three: 85, five: 5, split: 5 },
+  'lasting-fault': { one: 0, three: 85, five: 5, split: 10 },
   migration: { one: 5, three: 90, five: 0, split: 5 },
 }
 
@@ -120,6 +124,7 @@ const SHAPES_OF: Partial<Record<ScenarioName | 'random', typeof SHAPES>> = {
 export function drawPlan(seed: number, scenario?: ScenarioName): Plan {
   const plan = drawWithoutPrograms(seed, scenario)
   if (scenario === 'migration') return withMove(plan)
+  if (scenario === 'lasting-fault') return withLastingFault({ ...plan, network: CALM_NETWORK, disk: CALM_DISK })
   return scenario === 'real-clients' ? withPrograms(plan) : plan
 }
 

@@ -19,6 +19,7 @@ export function runSeed(seed: number, scenario?: ScenarioName): Promise<RunRepor
 
 /** Runs a plan: first load and faults, then recovery without faults, then a read of everything. Resolves at the end, or when an invariant is violated. */
 export async function runPlan(plan: Plan, options: RunOptions = {}): Promise<RunReport> {
+  if (plan.lasting !== undefined) return new Simulation(plan, async () => undefined).run(options.storyLines ?? 0)
   if (plan.isMoving !== true) return new Simulation(plan).run(options.storyLines ?? 0)
   await loadInside()
   return new Simulation(plan, movingTopics(plan.seed, brokersOf(plan))).run(options.storyLines ?? 0)

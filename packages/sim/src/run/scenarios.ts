@@ -243,6 +243,7 @@ const SCENARIOS = {
   operations,
   'real-clients': realClients,
   migration: realClients,
+  'lasting-fault': (): Act[] => [],
 }
 
 export type ScenarioName = keyof typeof SCENARIOS

@@ -19,6 +19,7 @@ import {
 } from '@millrace/virtual-world'
 import { ClusterIds } from '../invariants/cluster-ids.ts'
 import { createInvariants } from '../invariants/invariants.ts'
+import { LastingRun } from '../lasting/lasting-run.ts'
 import type { Workload } from '../workload/types.ts'
 import { type UserLoadParts, UserWorkload } from '../user/user-workload.ts'
 import { COMPACTED_TOPIC } from '../workload/compacted/compacted-topic.ts'
@@ -75,6 +76,7 @@ export class Simulation implements NodeWatcher {
   /** The node of each running process. */
   private readonly processes = new Map<Life, number>()
   private readonly losses: AcceptedLosses
+  private lasting: LastingRun | null = null
 
   /** `load` is a user's workload, which replaces the clients of the plan. */
   constructor(plan: Plan, load: UserLoadParts['run'] | null = null) {
@@ -176,6 +178,7 @@ export class Simulation implements NodeWatcher {
     const lost = this.mayLose()
     this.story.tell('nemesis', `no more faults${lost.length > 0 ? `; ${lost.map(hostOf).join(', ')} stays down` : ''}`)
     this.cluster.heal(lost)
+    await this.outlast()
     this.operate()
     await this.settling.converge(lost)
     for (const id of lost) this.cluster.bringBack(id)
@@ -203,6 +206,15 @@ export class Simulation implements NodeWatcher {
     const isRecurring = ({ name }: TopicLife): boolean => recurring.names.includes(name)
     const [contradiction] = checkLives(recurring.history, this.invariants.topicLives.filter(isRecurring))
     if (contradiction !== undefined) throw contradiction
+  }
+
+  /** Runs the lasting fault of the plan, if it has one. No operator helps meanwhile. */
+  private async outlast(): Promise<void> {
+    const { plan, schedule, network, cluster, judge, workload, story } = this
+    if (plan.lasting === undefined) return
+    const bench = { schedule, network, random: this.random.fork('lasting') }
+    this.lasting = new LastingRun({ plan: plan.lasting, bench, cluster, judge, workload, story })
+    await this.lasting.run()
   }
 
   /** Whether a cluster exists that any disk must know of. */
@@ -290,7 +302,7 @@ export class Simulation implements NodeWatcher {
     const how = end.how === 'fatal' ? 'by-itself' : end.how === 'power-cut' ? end.how : 'killed'
     this.invariants.nodeEnded(node.id, how)
     this.story.tell(hostOf(node.id), tellEnd(end))
-    const violation = forbiddenEnd(end, this.nemesis.mayHaveFailed(node.id))
+    const violation = forbiddenEnd(end, this.nemesis.mayHaveFailed(node.id) || this.lasting?.mayEnd(node) === true)
     if (violation !== null) this.judge.broken(violation)
     if (this.judge.violation === null) this.cluster.ended(node, end)
   }
@@ -363,7 +375,7 @@ export class Simulation implements NodeWatcher {
       events: schedule.events,
       virtualUs: schedule.nowUs,
       realMs,
-      faults: Object.fromEntries(this.nemesis.done),
+      faults: { ...Object.fromEntries(this.nemesis.done), ...(this.plan.lasting && { [this.plan.lasting.kind]: 1 }) },
       paths: {
         ...this.rarePaths.tell(this.invariants.counts, workload.history),
         ...workload.ledger?.tell(),

@@ -7,6 +7,9 @@ import type { Network, Schedule } from '@millrace/virtual-world'
 export interface Workload {
   readonly history: readonly Operation[]
   start(): void
+  /** Adds an operation of another client to the history, and checks it when it has ended. */
+  begun(operation: Operation): void
+  ended(operation: Operation): void
   /** Starts no new operations, and calls `done` when all have ended. */
   quiesce(done: () => void): void
   /** New clients read everything from the log start. Their polls are added to the history. */

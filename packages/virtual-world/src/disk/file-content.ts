@@ -71,6 +71,8 @@ export class FileContent {
   modifiedMs = 0
   /** False after the file was removed. It takes no space then, but processes that have it open can still read it. */
   named = true
+  /** Whether every read fails, as with a bad sector. */
+  isUnreadable = false
   private cached: Image = []
   private durable: Image = []
   private durableSize = 0

@@ -2,7 +2,7 @@ import { IoError } from '@millrace/base'
 import type { Done, Random } from '@millrace/base'
 import { answerWith } from '@millrace/host'
 import { CHANCES, FaultyDisk, type FaultyDiskParts } from '../faults/disk.ts'
-import type { DiskFaults, Life } from '../interfaces.ts'
+import type { Ailment, DiskFaults, Life } from '../interfaces.ts'
 import type { FileContent } from './file-content.ts'
 import { type Folder, Names } from './names.ts'
 
@@ -28,6 +28,12 @@ export interface Call<T> {
   readonly abandon: InFlight['abandon']
 }
 
+/** The process that makes a call, and the path that it is for; null if it is answered without the disk. */
+export interface Caller {
+  readonly life: Life
+  readonly path: string | null
+}
+
 /** A full disk has room again after at most this time. */
 const FULL_MAX_US = 20_000_000
 
@@ -42,6 +48,8 @@ export class Machine extends FaultyDisk {
   private readonly parts: MachineParts
   private readonly inFlight = new Set<InFlight>()
   private readonly watched = new Set<Life>()
+  /** Lets the calls that hang go on. */
+  private hanging: (() => void)[] = []
   private fullUntilUs = 0
   private roomWhenFull = 0
   private untilWriteBack = 1
@@ -68,13 +76,21 @@ export class Machine extends FaultyDisk {
   }
 
   /** Does `work` and answers after a random delay, so that a later call may complete before an earlier one. */
-  answer<T>(life: Life, done: Done<T>, work: () => T): void {
-    this.schedule.post(this.delayUs(), life, () => answerWith(done, work))
+  answer<T>(caller: Caller, done: Done<T>, work: () => T): void {
+    const extraUs = this.ailmentOf(caller.path)?.extraUs ?? 0
+    if (extraUs === Infinity) this.hanging.push(() => this.answer(caller, done, work))
+    else this.schedule.post(this.delayUs() + extraUs, caller.life, () => answerWith(done, work))
+  }
+
+  /** Replaces the ailment of the disk. Calls that hang start again. */
+  ail(ailment: Ailment | null): void {
+    this.ailment = ailment
+    for (const again of this.hanging.splice(0)) again()
   }
 
   /** Like `answer`, for calls that may take effect even if the process dies before the answer. */
-  begin<T>(life: Life, done: Done<T>, call: Call<T>): void {
-    this.answer(life, done, this.underWay(life, call))
+  begin<T>(caller: Caller, done: Done<T>, call: Call<T>): void {
+    this.answer(caller, done, this.underWay(caller.life, call))
   }
 
   /** Returns what ends the call. Until then the death of the process abandons it. */

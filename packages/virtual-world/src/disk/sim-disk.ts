@@ -2,7 +2,7 @@ import { IoError, type Volume } from '@millrace/base'
 import type { DirEntry, Disk, Done, File, OpenHow, Random } from '@millrace/base'
 import type { Life } from '../interfaces.ts'
 import { FileContent } from './file-content.ts'
-import type { Machine } from './machine.ts'
+import type { Caller, Machine } from './machine.ts'
 import { Folder } from './names.ts'
 import { SimFile } from './sim-file.ts'
 
@@ -20,11 +20,15 @@ export class SimDisk implements Disk {
     const { mounts } = machine
     if (mounts !== null)
       this.mountPoint = (path, done) =>
-        machine.answer(life, done, () => [...mounts].find((mount) => `${path}/`.startsWith(`${mount}/`)) ?? '/')
+        machine.answer(
+          { life, path: null },
+          done,
+          () => [...mounts].find((mount) => `${path}/`.startsWith(`${mount}/`)) ?? '/',
+        )
   }
 
   open(path: string, how: OpenHow, done: Done<File>): void {
-    this.machine.answer(this.life, done, () => this.openNow(path, how))
+    this.machine.answer(this.at(path), done, () => this.openNow(path, how))
   }
 
   openNow(path: string, how: OpenHow): File {
@@ -44,7 +48,7 @@ export class SimDisk implements Disk {
   }
 
   list(path: string, done: Done<readonly DirEntry[]>): void {
-    this.machine.answer(this.life, done, () => {
+    this.machine.answer(this.at(path), done, () => {
       this.machine.check('read', path)
       return this.machine.names.list(path)
     })
@@ -52,7 +56,7 @@ export class SimDisk implements Disk {
 
   mkdir(path: string, done: Done<void>): void {
     const { machine } = this
-    machine.answer(this.life, done, () => {
+    machine.answer(this.at(path), done, () => {
       machine.check('append', path)
       machine.schedule.note(`mkdir ${path}`)
       machine.names.makeFolders(path, machine.wallMs)
@@ -60,7 +64,7 @@ export class SimDisk implements Disk {
   }
 
   rename(from: string, to: string, done: Done<void>): void {
-    this.machine.answer(this.life, done, () => this.renameNow(from, to))
+    this.machine.answer(this.at(from), done, () => this.renameNow(from, to))
   }
 
   renameNow(from: string, to: string): void {
@@ -86,12 +90,12 @@ export class SimDisk implements Disk {
       machine.schedule.note(`abandoned removal of ${path}`, names)
       machine.unnamed(machine.names.remove(path, machine.wallMs, names))
     }
-    machine.begin(this.life, done, { work, abandon })
+    machine.begin(this.at(path), done, { work, abandon })
   }
 
   syncDir(path: string, done: Done<void>): void {
     const { machine } = this
-    machine.answer(this.life, done, () => {
+    machine.answer(this.at(path), done, () => {
       machine.check('sync', path)
       machine.schedule.note(`sync ${path}`)
       machine.names.sync(machine.names.folder(path))
@@ -99,12 +103,16 @@ export class SimDisk implements Disk {
   }
 
   volume(path: string, done: Done<Volume>): void {
-    this.machine.answer(this.life, done, () => {
+    this.machine.answer(this.at(path), done, () => {
       this.machine.broken.check(path)
       if (this.machine.names.find(path) === undefined) throw new IoError('ENOENT', path, 'no such file')
       const { freeBytes, capacityBytes: totalBytes } = this.machine
       return { freeBytes, totalBytes }
     })
+  }
+
+  private at(path: string): Caller {
+    return { life: this.life, path }
   }
 
   private empty(content: FileContent): void {

@@ -3,7 +3,7 @@ import type { Done, File, OpenHow, Random } from '@millrace/base'
 import { closedError } from '@millrace/host'
 import type { Life } from '../interfaces.ts'
 import { type FileContent, PAGE_BYTES } from './file-content.ts'
-import type { Call, Machine } from './machine.ts'
+import type { Call, Caller, Machine } from './machine.ts'
 
 /** The file that is opened, and how. */
 export interface Opened {
@@ -19,6 +19,7 @@ export class SimFile implements File {
   readonly path: string
   private readonly machine: Machine
   private readonly life: Life
+  private readonly caller: Caller
   private readonly content: FileContent
   private readonly how: OpenHow
   private length: number
@@ -30,6 +31,7 @@ export class SimFile implements File {
     this.machine = machine
     this.life = life
     this.path = opened.path
+    this.caller = { life, path: opened.path }
     this.content = opened.content
     this.how = opened.how
     this.length = opened.content.size
@@ -61,16 +63,12 @@ export class SimFile implements File {
 
   read(at: number, into: Uint8Array, done: Done<number>): void {
     if (this.closing !== null) return this.refuse(done)
-    this.start(done, () => {
-      this.machine.check('read', this.path)
-      return this.content.read(at, into)
-    })
+    this.start(done, () => this.readContent(at, into))
   }
 
   readNow(at: number, into: Uint8Array): number {
     if (this.closing !== null || this.life.over) throw closedError(this.path)
-    this.machine.check('read', this.path)
-    return this.content.read(at, into)
+    return this.readContent(at, into)
   }
 
   truncateNow(size: number): void {
@@ -87,9 +85,9 @@ export class SimFile implements File {
   /** Reads the buffers only when the write ends. A caller that reuses them too early therefore writes wrong data. */
   writeAt(at: number, parts: readonly Uint8Array[], done: Done<void>): void {
     const refusal = this.overwriteRefusal()
-    if (refusal !== null) return this.machine.answer(this.life, done, () => throwing(refusal))
+    if (refusal !== null) return this.machine.answer({ life: this.life, path: null }, done, () => throwing(refusal))
     this.inFlight++
-    this.machine.begin(this.life, this.ending(done), this.writing(at, parts))
+    this.machine.begin(this.caller, this.ending(done), this.writing(at, parts))
   }
 
   sync(done: Done<void>): void {
@@ -121,13 +119,19 @@ export class SimFile implements File {
       if (random.below(2) === 0) content.promote(capture)
       else content.dismiss(capture)
     }
-    machine.begin(this.life, this.ending(done), { work, abandon })
+    machine.begin(this.caller, this.ending(done), { work, abandon })
   }
 
   close(done: Done<void>): void {
     if (this.closing !== null) return this.refuse(done)
     this.closing = done
     if (this.inFlight === 0) this.closed()
+  }
+
+  private readContent(at: number, into: Uint8Array): number {
+    this.machine.check('read', this.path)
+    if (this.content.isUnreadable) throw new IoError('EIO', this.path, 'a sector is bad')
+    return this.content.read(at, into)
   }
 
   private writing(at: number, parts: readonly Uint8Array[]): Call<void> {
@@ -208,12 +212,12 @@ export class SimFile implements File {
   }
 
   private refuse<T>(done: Done<T>): void {
-    this.machine.answer(this.life, done, () => throwing(closedError(this.path)))
+    this.machine.answer({ life: this.life, path: null }, done, () => throwing(closedError(this.path)))
   }
 
   private start<T>(done: Done<T>, work: () => T): void {
     this.inFlight++
-    this.machine.answer(this.life, this.ending(done), work)
+    this.machine.answer(this.caller, this.ending(done), work)
   }
 
   /** Counts the call as completed before its callback runs. */
@@ -226,7 +230,7 @@ export class SimFile implements File {
   }
 
   private closed(): void {
-    this.machine.answer(this.life, this.closing as Done<void>, () => {})
+    this.machine.answer(this.caller, this.closing as Done<void>, () => {})
   }
 }
 

@@ -4,7 +4,7 @@ import { closedError } from '@millrace/host'
 import type { LogExtent } from '@millrace/host'
 import type { Life } from '../interfaces.ts'
 import { DurableRaft } from './durable-raft.ts'
-import type { Machine } from './machine.ts'
+import type { Caller, Machine } from './machine.ts'
 import { Folder } from './names.ts'
 
 /** On a full disk a write is repeated after this time. */
@@ -27,7 +27,7 @@ export class SimRaftStores implements RaftStoreFactory {
   }
 
   open(path: string, done: Done<RaftStore>): void {
-    this.machine.answer(this.life, done, () => {
+    this.machine.answer({ life: this.life, path }, done, () => {
       if (this.machine.freeBytes < WRITE_BYTES) throw new IoError('ENOSPC', path, 'the disk is full')
       const durable = this.found(path) ?? this.create(path)
       if (durable.openIn?.over === false) throw new IoError('EACCES', path, 'another process has the raft store open')
@@ -83,6 +83,7 @@ export class SimRaftStores implements RaftStoreFactory {
 class SimRaftStore implements RaftStore {
   private readonly machine: Machine
   private readonly life: Life
+  private readonly caller: Caller
   private readonly durable: DurableRaft
   /** The extent of the log after all changes that wait. */
   private readonly extent: LogExtent
@@ -98,6 +99,7 @@ class SimRaftStore implements RaftStore {
   constructor(machine: Machine, life: Life, durable: DurableRaft) {
     this.machine = machine
     this.life = life
+    this.caller = { life, path: durable.path }
     this.durable = durable
     this.extent = durable.extent.copy()
     this.hardState = durable.hardState
@@ -116,7 +118,7 @@ class SimRaftStore implements RaftStore {
     const last = Math.min(to, this.extent.lastIndex)
     this.whenWritten((error) => {
       if (error !== null) return done(error, [])
-      this.machine.answer(this.life, done, () => this.entries(from, last, maxBytes))
+      this.machine.answer(this.caller, done, () => this.entries(from, last, maxBytes))
     })
   }
 
@@ -143,14 +145,14 @@ class SimRaftStore implements RaftStore {
     if (this.closing !== null) {
       const refusal = closedError(this.durable.path)
       return this.machine.answer<void>(
-        this.life,
+        { life: this.life, path: null },
         () => run(refusal),
         () => {},
       )
     }
     if (this.changes.length === 0 && !this.running)
       return this.machine.answer<void>(
-        this.life,
+        { life: this.life, path: null },
         () => run(this.failed),
         () => {},
       )
@@ -181,10 +183,10 @@ class SimRaftStore implements RaftStore {
   }
 
   private attempt(changes: readonly RaftWrite[], ended: Done<void>): void {
-    if (changes.length === 0) return this.machine.answer<void>(this.life, ended, () => {})
+    if (changes.length === 0) return this.machine.answer<void>({ life: this.life, path: null }, ended, () => {})
     const work = (): void => this.carryOut(changes)
     // If the process dies, the batch is written completely or not at all.
-    this.machine.begin(this.life, ended, { work, abandon: () => this.maybeApply(changes) })
+    this.machine.begin(this.caller, ended, { work, abandon: () => this.maybeApply(changes) })
   }
 
   private carryOut(changes: readonly RaftWrite[]): void {
@@ -228,7 +230,7 @@ class SimRaftStore implements RaftStore {
   }
 
   private closed(done: Done<void>): void {
-    this.machine.answer(this.life, done, () => {
+    this.machine.answer(this.caller, done, () => {
       this.durable.openIn = null
     })
   }

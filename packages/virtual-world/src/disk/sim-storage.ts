@@ -1,6 +1,15 @@
 import { assert } from '@millrace/base'
 import type { Disk, IoErrorCode, RaftStoreFactory, Random } from '@millrace/base'
-import type { DiskCopy, DiskFaults, FaultBudget, Life, RaftMirror, Schedule, SimStorage } from '../interfaces.ts'
+import type {
+  Ailment,
+  DiskCopy,
+  DiskFaults,
+  FaultBudget,
+  Life,
+  RaftMirror,
+  Schedule,
+  SimStorage,
+} from '../interfaces.ts'
 import { Damager, type DamageKind } from '../faults/damage.ts'
 import { FileContent } from './file-content.ts'
 import type { Operation } from '../faults/disk.ts'
@@ -153,6 +162,19 @@ class MachineStorage implements SimStorage {
     schedule.note(what)
     faultBudget.damaged(node)
     return what
+  }
+
+  spoil(path: string, how: 'unreadable' | 'shortened'): boolean {
+    const { faultBudget, node, schedule } = this.machine
+    if (!this.damager.spoil(path, how)) return false
+    schedule.note(`${how} ${path}`, node)
+    faultBudget.damaged(node)
+    return true
+  }
+
+  ail(ailment: Ailment | null): void {
+    this.machine.schedule.note('ailment', this.machine.node)
+    this.machine.ail(ailment)
   }
 
   breakFolder(path: string): void {

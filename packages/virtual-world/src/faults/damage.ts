@@ -1,7 +1,7 @@
 import type { Random } from '@millrace/base'
 import type { SimStorage } from '../interfaces.ts'
 import type { DurableRaft } from '../disk/durable-raft.ts'
-import type { FileContent } from '../disk/file-content.ts'
+import { FileContent } from '../disk/file-content.ts'
 import type { Machine } from '../disk/machine.ts'
 import type { Place } from '../disk/names.ts'
 
@@ -53,6 +53,22 @@ export class Damager {
     if (file === undefined) return null
     if (kind === 'lost-file') return this.lose(file)
     return kind === 'bit-rot' ? this.rot(file) : this.misdirect(file, files[this.random.below(files.length)] as FileAt)
+  }
+
+  /** Returns false if there is no such file. */
+  spoil(path: string, how: 'unreadable' | 'shortened'): boolean {
+    const { names } = this.machine
+    const content = names.find(path)
+    if (!(content instanceof FileContent)) return false
+    if (how === 'unreadable') content.isUnreadable = true
+    else {
+      const size = this.random.below(2) * this.random.below(1 + Math.floor(content.size / 2))
+      this.machine.usedBytes -= content.size - size
+      content.resize(size)
+      content.promote(content.capture())
+    }
+    this.wounds.push(() => names.find(path) === content)
+    return true
   }
 
   private pick(files: readonly FileAt[]): FileAt | undefined {

@@ -1,5 +1,5 @@
 import { IoError, type IoErrorCode, type Random } from '@millrace/base'
-import type { DiskFaults, FaultBudget, Schedule } from '../interfaces.ts'
+import type { Ailment, DiskFaults, FaultBudget, Schedule } from '../interfaces.ts'
 
 /** The kinds of calls that have separate fault rates. */
 export type Operation = 'read' | 'append' | 'sync' | 'open'
@@ -31,6 +31,7 @@ export abstract class FaultyDisk {
   readonly chance: Random
   protected rates: DiskFaults
   protected ordered: Ordered[] = []
+  protected ailment: Ailment | null = null
 
   constructor({ schedule, random, node, faultBudget }: FaultyDiskParts, faults: DiskFaults) {
     this.schedule = schedule
@@ -49,6 +50,7 @@ export abstract class FaultyDisk {
   /** Throws if `failNext` asked for it, or with the probability of the fault rates. */
   check(operation: Operation, path: string): void {
     this.broken.check(path)
+    if (this.ailmentOf(path)?.fails === operation) this.fail(operation, path, 'EIO')
     if (this.ordered.length > 0) {
       const at = this.ordered.findIndex((order) => order.operation === operation && path.includes(order.within))
       if (at >= 0 && this.permits(operation)) {
@@ -61,6 +63,10 @@ export abstract class FaultyDisk {
 
   order(operation: Operation, code: IoErrorCode, within: string): void {
     this.ordered.push({ operation, code, within })
+  }
+
+  protected ailmentOf(path: string | null): Ailment | null {
+    return path !== null && this.ailment?.affects(path) === true ? this.ailment : null
   }
 
   private rate(operation: Operation): number {
