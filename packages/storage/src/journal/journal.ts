@@ -65,7 +65,11 @@ export class Journal {
   private ended = false
   /** The error of the present group during a shortage. */
   private refused: IoError | null = null
-  private waiting: Done<void>[] = []
+  /** The numbers of entries that were added, and that are on disk. */
+  private added = 0
+  private written = 0
+  /** The calls of `flush`, each with the number of entries that it waits for. */
+  private waiting: { readonly until: number; readonly done: Done<void> }[] = []
   /** Number of groups written, and their bytes. */
   groups = 0
   bytes = 0
@@ -130,11 +134,11 @@ export class Journal {
     return this.pending.length === 0 && !this.writing
   }
 
-  /** Writes everything that was added. `done` gets an error after a shortage or a failure of the disk. */
+  /** Writes everything that was added before this call. `done` gets an error after a shortage or a failure of the disk. */
   flush(done: Done<void>): void {
     if (this.ended) return done(this.endedError())
     if (this.refused !== null || this.idle) return done(this.refused)
-    this.waiting.push(done)
+    this.waiting.push({ until: this.added, done })
     this.write()
   }
 
@@ -181,6 +185,7 @@ export class Journal {
   private push(entry: Pending): void {
     if (this.ended) return
     this.pending.push(entry)
+    this.added++
     this.backlog.added(entry.bytes)
     this.checkpoints.changed()
     this.schedule()
@@ -256,14 +261,15 @@ export class Journal {
     this.refused = null
     if (this.ended) return
     this.groups++
+    this.written += group.entries.length
     this.bytes += group.bytes
     this.files.wrote(group.bytes, group.number)
     this.files.release(group.firstNeeded)
     this.report(group)
     this.backlog.written(group.entries)
-    if (this.pending.length === 0) this.released(null)
-    else if (this.waiting.length > 0) this.write()
-    else this.schedule()
+    this.released(null)
+    if (this.waiting.length > 0) this.write()
+    else if (this.pending.length > 0) this.schedule()
   }
 
   /** Reports the group as durable: each log once, with its last entry, unless the log was truncated since. */
@@ -279,9 +285,11 @@ export class Journal {
     if (latest.size > 0) this.options.groupEnded()
   }
 
+  /** Answers the calls of `flush` whose entries are on disk, or all of them after an error. */
   private released(error: IoError | null): void {
-    const waiting = this.waiting
-    this.waiting = []
-    for (const done of waiting) done(error)
+    if (this.waiting.length === 0) return
+    const due = error === null ? this.waiting.filter(({ until }) => until <= this.written) : this.waiting
+    this.waiting = this.waiting.slice(due.length)
+    for (const { done } of due) done(error)
   }
 }

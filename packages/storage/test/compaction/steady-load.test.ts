@@ -1,0 +1,19 @@
+import { expect, it } from 'vitest'
+import { createLog, openDirectory } from '../log-fixture.ts'
+import { SimWorld } from '../sim-world.ts'
+import { COMPACTED, keyedBatch, settle, UNLIMITED } from './compaction-fixture.ts'
+
+it('a log is compacted although the journal is never idle', () => {
+  const opened = openDirectory(new SimWorld(1), { tailCacheBytes: 0 })
+  const { world, directory } = opened
+  const { log } = createLog(opened, COMPACTED)
+  const write = (): unknown => log.append([keyedBatch({ at: log.endOffset, records: [{ key: 'k', value: 'v' }] })], 0)
+  for (let at = 0; at < 60; at++) write()
+  settle(opened, log)
+  // Each write of the journal is followed by a record at once.
+  log.attach({ durable: write, failed: () => undefined, quarantined: () => undefined })
+  write()
+  directory.compact(UNLIMITED)
+  world.until(() => log.inspection.cleanedEnd > 0 || log.endOffset > 2_000)
+  expect(log.inspection.cleanedEnd).toBeGreaterThan(0)
+})
