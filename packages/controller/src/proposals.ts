@@ -27,12 +27,17 @@ export class DecisionTooLarge extends Error {
 
 interface Waiting {
   readonly index: number
+  /** False while it waits for a round of heartbeats, because its turn proposed no entry. */
+  isConfirmed: boolean
   readonly run: (committed: boolean) => void
 }
 
 /**
  * Gives requests to the machine, proposes the records of one turn together in as few entries as possible, and sends each response when the
  * last record on which it depends is committed. The records of one decision are never split.
+ *
+ * No response leaves before a majority has confirmed this leadership after the request came: by the commit of an entry that was proposed
+ * after it, or else by a round of heartbeats. Otherwise a controller that was replaced while it stood still would answer from old metadata.
  */
 export class Proposals {
   private readonly world: World
@@ -44,6 +49,7 @@ export class Proposals {
   private records = 0
   private undecided: ((committed: boolean, index: number) => void)[] = []
   private waiting: Waiting[] = []
+  private readonly unconfirmed = new Set<(leads: boolean) => void>()
   private lastIndex: number
   private committedIndex: number
   private flushing = false
@@ -91,16 +97,24 @@ export class Proposals {
 
   committed(index: number): void {
     this.committedIndex = index
-    let at = 0
-    for (; at < this.waiting.length && (this.waiting[at] as Waiting).index <= index; at++);
-    for (const { run } of this.waiting.splice(0, at)) run(true)
+    this.respond()
+  }
+
+  /** Calls `run` with true when a majority has confirmed this leadership after this call, or with false when it has ended. */
+  confirm(run: (leads: boolean) => void): void {
+    if (this.ended) return this.world.timers.endOfTurn(() => run(false))
+    this.unconfirmed.add(run)
+    this.quorum.confirm(() => {
+      if (this.unconfirmed.delete(run)) run(true)
+    })
   }
 
   /** Another controller takes over. All waiting requests get a null response. */
   end(): void {
     if (this.ended) return
     this.ended = true
-    const lost = [...this.waiting.map(({ run }) => run), ...this.undecided]
+    const lost = [...this.waiting.map(({ run }) => run), ...this.undecided, ...this.unconfirmed]
+    this.unconfirmed.clear()
     this.waiting = []
     this.undecided = []
     this.discard()
@@ -128,13 +142,23 @@ export class Proposals {
     const index = alone ? this.propose() : this.lastIndex
     if (index === null) return
     for (const record of records) this.machine.replay(record, index)
-    if (alone) this.queueAnswers()
+    if (alone) this.queueAnswers({ isConfirmed: true })
   }
 
   /** Proposes the decisions of this turn and queues their responses. */
   private flush(): void {
     if (this.ended) return
-    if (this.runs.length === 0 || this.propose() !== null) this.queueAnswers()
+    if (this.runs.length === 0) this.queueUntilConfirmed()
+    else if (this.propose() !== null) this.queueAnswers({ isConfirmed: true })
+  }
+
+  private queueUntilConfirmed(): void {
+    const queued = this.queueAnswers({ isConfirmed: false })
+    if (queued.length === 0) return
+    this.confirm((leads) => {
+      for (const one of queued) one.isConfirmed = leads
+      this.respond()
+    })
   }
 
   private propose(): number | null {
@@ -155,12 +179,21 @@ export class Proposals {
     this.records = 0
   }
 
-  private queueAnswers(): void {
+  private queueAnswers({ isConfirmed }: Pick<Waiting, 'isConfirmed'>): readonly Waiting[] {
     const index = this.lastIndex
-    const answers = this.undecided
+    const queued = this.undecided.map((run): Waiting => ({
+      index,
+      isConfirmed,
+      run: (committed) => run(committed, index),
+    }))
     this.undecided = []
-    for (const run of answers)
-      if (index <= this.committedIndex) run(true, index)
-      else this.waiting.push({ index, run: (committed) => run(committed, index) })
+    for (const one of queued) this.waiting.push(one)
+    return queued
+  }
+
+  /** Responses leave in the order of their requests. */
+  private respond(): void {
+    const next = this.waiting.findIndex(({ index, isConfirmed }) => index > this.committedIndex || !isConfirmed)
+    for (const { run } of this.waiting.splice(0, next === -1 ? this.waiting.length : next)) run(true)
   }
 }

@@ -17,6 +17,8 @@ export class FakeQuorum implements Quorum {
   /** Null: entries are committed only by `commit()`. */
   delayMs: number | null = 1
   accepts = true
+  /** Whether a majority answers this leader. */
+  confirms = true
   readonly raft = null
   readonly controllers = []
   readonly presentControllers = []
@@ -54,6 +56,10 @@ export class FakeQuorum implements Quorum {
     this.pending.push(entry)
     if (this.delayMs !== null) this.time.after(this.delayMs * 1000, () => this.commit(entry.index))
     return { index: entry.index, term: entry.term }
+  }
+
+  confirm(done: () => void): void {
+    if (this.leads && this.confirms) done()
   }
 
   /** Commits entries up to this index, by default all. */
@@ -94,7 +100,7 @@ export class FakeQuorum implements Quorum {
       lastFetchMs: -1,
       lastCaughtUpMs: -1,
     }
-    return { leader, term, commitIndex, voters: [self], learners: [] }
+    return { leader, term, commitIndex, voters: [self], learners: [], diskStalled: false }
   }
 
   accept(): Accepted {

@@ -22,6 +22,23 @@ describe('a controller that is not active', () => {
   })
 })
 
+describe('a controller that no majority confirms', () => {
+  test('answers neither a heartbeat nor the registration of a broker that it knows', () => {
+    const { cluster, brokers } = Cluster.led([1])
+    const [broker] = brokers as [FakeBroker]
+    cluster.quorum.confirms = false
+    broker.frames.length = 0
+    broker.heartbeat()
+    broker.open()
+    broker.register()
+    cluster.time.pass(100)
+    expect(broker.frames).toEqual([])
+    cluster.quorum.follow(7)
+    cluster.time.pass(10)
+    expect(broker.frames.at(-1)).toMatchObject({ kind: 'notLeader', leaderId: 7 })
+  })
+})
+
 describe('a connection', () => {
   test('is refused from another cluster, but not from a node without a cluster id', () => {
     const { cluster } = Cluster.led()

@@ -22,6 +22,12 @@ export class SimMachine extends VirtualMachine {
     return result
   }
 
+  /** Every call of the disk that begins from now on takes this much longer. */
+  slowDisk(delayMs: number): void {
+    const us = delayMs * 1000
+    this.storage.faults = { ...this.storage.faults, delayMinUs: 20 + us, delayMeanUs: 1500 + us }
+  }
+
   /** The log is unreadable when the node starts next. Its vote is not lost. */
   damageLog(): void {
     for (const { path } of this.storage.raftMirrors) this.storage.mendFolder(path, 'empty')

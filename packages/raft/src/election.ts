@@ -6,11 +6,26 @@ import { sameVoter, tally, voterKey } from './voters.ts'
 
 type Message<K extends RaftMessage['kind']> = Extract<RaftMessage, { kind: K }>
 
+/** A voter with a stalled disk leaves this many election timeouts to the others. It may be the only one that can win. */
+const STALLED_TIMEOUTS = 5
+/** The most election timeouts for which a candidate waits for slow disks. */
+const LONGEST_TIMEOUTS = 20
+
 /** A tick of a node that is not the leader. */
 export function tickElection(node: RaftNode): void {
   node.electionElapsed++
   if (node.earlyElectionPause > 0) node.earlyElectionPause--
-  if (node.electable && node.electionElapsed >= node.electionDeadline) startElection(node)
+  const delay = node.stalled ? STALLED_TIMEOUTS * node.config.electionTicks : 0
+  if (node.electionElapsed >= node.electionDeadline + delay) startElection(node)
+}
+
+/**
+ * A tick while the term or the vote is not on disk. The node can send nothing, so its election timeout does not run. A
+ * candidate allows the others twice the time that its own vote takes, so that voters with slow disks can elect it.
+ */
+export function tickUnwritten(node: RaftNode): void {
+  if (node.role !== 'candidate') return
+  node.electionDeadline = Math.min(node.electionDeadline + 2, LONGEST_TIMEOUTS * node.config.electionTicks)
 }
 
 /**

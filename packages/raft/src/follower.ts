@@ -16,11 +16,15 @@ export function handleAppend(node: RaftNode, from: VoterId, message: Append): vo
     refuse(node, from, message)
     return
   }
+  const isNews = entries.some(({ index, term }) => node.log.term(index) !== term)
   for (const entry of entries) if (entry.index > node.knownCommit) takeEntry(node, entry)
   const last = Math.max(prevIndex + entries.length, node.knownCommit)
   node.knownCommit = Math.max(node.knownCommit, Math.min(message.commitIndex, last))
   node.advanceCommit()
-  accept(node, from, message, last)
+  // The answer to new entries waits until they are on disk. Any other one is sent at once, with the index that is on
+  // disk so far: otherwise a node with a slow disk would look dead.
+  const index = isNews ? last : Math.min(last, node.log.durableIndex)
+  node.outbox.send(from, reply(node, message.round, { success: true, index }), index)
 }
 
 /** The leader has removed the entries that this node needs. */
@@ -40,7 +44,7 @@ export function answerStaleLeader(node: RaftNode, to: VoterId, message: Append |
 
 function reply(node: RaftNode, round: number, fields: Partial<Reply>): Reply {
   const forgetful = !node.mayVote
-  const { term } = node
+  const { term, stalled } = node
   return {
     kind: 'appendReply',
     term,
@@ -50,6 +54,7 @@ function reply(node: RaftNode, round: number, fields: Partial<Reply>): Reply {
     refusedIndex: 0,
     round,
     forgetful,
+    stalled,
     ...fields,
   }
 }
@@ -87,15 +92,6 @@ function takeEntry(node: RaftNode, entry: Entry): void {
   }
   node.log.append(entry)
   if (entry.kind === 'voters') node.membership.append(entry)
-}
-
-/**
- * The answer to entries waits until they are on disk. The answer to a heartbeat is sent at once, with the index that is
- * on disk so far: otherwise a node with a slow disk would look dead.
- */
-function accept(node: RaftNode, from: VoterId, message: Append, matched: number): void {
-  const index = message.entries.length === 0 ? Math.min(matched, node.log.durableIndex) : matched
-  node.outbox.send(from, reply(node, message.round, { success: true, index }), index)
 }
 
 /**

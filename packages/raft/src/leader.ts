@@ -1,4 +1,5 @@
 import { assert, type Entry, type EntryKind, type VoterId } from '@millrace/base'
+import { bestSuccessor, tickTransfer } from './handover.ts'
 import type { Leadership } from './leadership.ts'
 import type { RaftNode } from './node.ts'
 import { Progress } from './progress.ts'
@@ -29,6 +30,7 @@ export function becomeLeader(node: RaftNode): void {
     uncommitted: [],
     uncommittedBytes: 0,
     transfer: null,
+    replaceableTicks: 0,
   }
   appendOwn(node, 'noop', NO_PAYLOAD)
   syncPeers(node)
@@ -64,7 +66,10 @@ export function tickLeader(node: RaftNode): void {
   }
   if (leadership.heartbeatElapsed < node.config.heartbeatTicks) return
   leadership.heartbeatElapsed = 0
-  for (const progress of leadership.progress.values()) progress.caughtUp = progress.match >= leadership.heartbeatEnd
+  for (const progress of leadership.progress.values()) {
+    progress.caughtUp = progress.match >= leadership.heartbeatEnd
+    progress.probed = false
+  }
   leadership.heartbeatEnd = node.log.lastIndex
   startRound(node)
 }
@@ -74,10 +79,7 @@ export function startRound(node: RaftNode): void {
   const { leadership } = node
   if (leadership === null) return
   leadership.round++
-  for (const progress of leadership.progress.values()) {
-    progress.heartbeatDue = true
-    progress.probed = false
-  }
+  for (const progress of leadership.progress.values()) progress.heartbeatDue = true
   confirmRounds(node, leadership)
 }
 
@@ -99,6 +101,7 @@ export function handleAppendReply(node: RaftNode, from: VoterId, message: Reply)
   const progress = leadership?.progress.get(voterKey(from))
   if (leadership === null || progress === undefined) return
   progress.forgetful = message.forgetful
+  progress.stalled = message.stalled
   if (!progress.forgetful) progress.silentTicks = 0
   if (!progress.forgetful && message.round <= leadership.round && message.round > progress.ackedRound) {
     progress.ackedRound = message.round
@@ -193,19 +196,9 @@ export function advanceLeaderCommit(node: RaftNode): void {
  * steps down.
  */
 function stepDownAfterRemoval(node: RaftNode, leadership: Leadership): void {
-  const target = furthestVoter(node, leadership)
+  const target = bestSuccessor(node, leadership)
   if (target !== null) node.outbox.send(target.peer, { kind: 'timeoutNow', term: node.term })
   stepDown(node)
-}
-
-function furthestVoter(node: RaftNode, leadership: Leadership): Progress | null {
-  let best: Progress | null = null
-  for (const voter of node.others) {
-    const progress = leadership.progress.get(voterKey(voter))
-    if (progress === undefined || progress.silentTicks >= node.config.electionTicks) continue
-    if (best === null || progress.match > best.match) best = progress
-  }
-  return best
 }
 
 function confirmRounds(node: RaftNode, leadership: Leadership): void {
@@ -213,25 +206,4 @@ function confirmRounds(node: RaftNode, leadership: Leadership): void {
     node.isSelf(voter) ? leadership.round : (leadership.progress.get(voterKey(voter))?.ackedRound ?? 0),
   )
   leadership.confirmedRound = Math.max(leadership.confirmedRound, quorumValue(rounds))
-}
-
-/**
- * Starts a leadership transfer: the leader takes no more proposals, sends `to` the whole log, and then asks it to start
- * an election.
- */
-export function startTransfer(node: RaftNode, to: VoterId | null): void {
-  const { leadership } = node
-  if (leadership === null) return
-  const target = to ?? furthestVoter(node, leadership)?.peer ?? null
-  if (target === null || node.isSelf(target) || !node.membership.has(target)) return
-  if (leadership.transfer !== null && sameVoter(leadership.transfer.to, target)) return
-  leadership.transfer = { to: target, elapsed: 0, asked: false }
-}
-
-/** Ends the transfer if the target does not take over within an election timeout. */
-function tickTransfer(node: RaftNode, leadership: Leadership): void {
-  const { transfer } = leadership
-  if (transfer === null) return
-  transfer.elapsed++
-  if (transfer.elapsed >= node.config.electionTicks || !node.membership.has(transfer.to)) leadership.transfer = null
 }

@@ -15,6 +15,8 @@ export interface Leadership {
   uncommitted: { readonly index: number; readonly bytes: number }[]
   uncommittedBytes: number
   transfer: Transfer | null
+  /** For how long this leader's disk has been stalled while the others could have done without it. */
+  replaceableTicks: number
 }
 
 export interface Transfer {

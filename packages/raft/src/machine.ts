@@ -10,15 +10,16 @@ import {
   ignoresVote,
   startElection,
   tickElection,
+  tickUnwritten,
 } from './election.ts'
 import { answerStaleLeader, handleAppend, handleSnapshotOffer, snapshotInstalled } from './follower.ts'
+import { startTransfer } from './handover.ts'
 import {
   advanceLeaderCommit,
   changeVoters,
   handleAppendReply,
   propose,
   startRound,
-  startTransfer,
   syncPeers,
   tickLeader,
 } from './leader.ts'
@@ -52,7 +53,10 @@ interface Tokens {
 function step(node: RaftNode, tokens: Tokens, input: RaftInput): void {
   switch (input.kind) {
     case 'tick':
-      return node.role === 'leader' ? tickLeader(node) : tickElection(node)
+      return tick(node, tokens)
+    case 'disk':
+      node.stalled = input.stalled
+      return
     case 'message':
       return stepMessage(node, input.from, input.message)
     case 'persisted':
@@ -76,6 +80,12 @@ function step(node: RaftNode, tokens: Tokens, input: RaftInput): void {
     default:
       unreachable(input, 'raft input')
   }
+}
+
+function tick(node: RaftNode, tokens: Tokens): void {
+  if (node.role === 'leader') tickLeader(node)
+  else if (tokens.persisted >= tokens.hardState) tickElection(node)
+  else tickUnwritten(node)
 }
 
 function ready(node: RaftNode, tokens: Tokens): RaftOutput {

@@ -54,6 +54,8 @@ export class RaftNode {
   earlyElectionPause = 0
 
   hardStateDirty = false
+  /** See the input `disk`. */
+  stalled = false
 
   constructor(config: RaftConfig, start: RaftStart) {
     this.config = config

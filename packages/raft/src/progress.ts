@@ -20,6 +20,8 @@ export class Progress {
   ackedRound = 0
   /** Its store lost durable state, so it counts toward no commit and no quorum. */
   forgetful = false
+  /** It says that its disk has stalled. */
+  stalled = false
   /** The last commit index that was sent to it. */
   sentCommit = 0
   heartbeatDue = true

@@ -44,6 +44,8 @@ export type RaftMessage =
       readonly round: number
       /** The sender lost durable state (`mayVote` is false): its answers count toward no commit and no quorum. */
       readonly forgetful: boolean
+      /** The sender's disk has stalled, so it would be no better as the leader. */
+      readonly stalled: boolean
     }
   /** The entries that the follower needs were removed from the log: it must fetch this snapshot from the leader. */
   | {
@@ -151,6 +153,11 @@ export type RaftInput =
   | { readonly kind: 'learner'; readonly learner: VoterId; readonly present: boolean }
   /** All writes up to this token are on disk. */
   | { readonly kind: 'persisted'; readonly token: number }
+  /**
+   * The disk hangs, crawls or is full, or it is well again. With a stalled disk a leader hands over if the others can do
+   * without it, and a voter starts an election only after the others have failed to elect a leader.
+   */
+  | { readonly kind: 'disk'; readonly stalled: boolean }
   /** The answer to a `read`: consecutive entries beginning at its `from`; empty if they were removed from the log. */
   | { readonly kind: 'entries'; readonly request: number; readonly entries: readonly Entry[] }
   /** The node has written a snapshot of its state at this committed index. Entries up to `trimTo` may be removed. */

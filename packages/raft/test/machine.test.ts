@@ -90,7 +90,7 @@ function reply(
   round: number,
   more: Partial<Extract<RaftMessage, { kind: 'appendReply' }>> = {},
 ): RaftMessage {
-  const fields = { hintTerm: 0, refusedIndex: 0, forgetful: false }
+  const fields = { hintTerm: 0, refusedIndex: 0, forgetful: false, stalled: false }
   return { kind: 'appendReply', term: 3, success: true, index, round, ...fields, ...more }
 }
 

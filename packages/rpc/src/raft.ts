@@ -63,6 +63,7 @@ export const RaftFrame = frame('RaftFrame', {
       round: field(5, uint64),
       refusedIndex: field(6, uint64),
       forgetful: field(7, bool),
+      stalled: field(8, bool),
     }),
   ],
   snapshotOffer: [

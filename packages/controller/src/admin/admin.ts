@@ -76,6 +76,9 @@ const HANDLERS: ReadonlyMap<number, AdminHandler<never, unknown>> = new Map<numb
   [81, removeRaftVoter],
 ])
 
+/** These answer from the state of the quorum and not through `Proposals.submit`, so the leadership is confirmed first. */
+const ASK_QUORUM: ReadonlySet<unknown> = new Set([describeQuorum, addRaftVoter, removeRaftVoter])
+
 const NO_BODY = new Uint8Array(0)
 /** The largest response that fits into a message between nodes. */
 const MAX_BODY_BYTES = 15 * 1024 * 1024
@@ -108,15 +111,19 @@ export class Admin {
       if (answer === null || answer.length > MAX_BODY_BYTES) refuse(ErrorCode.UNKNOWN_SERVER_ERROR)
       else answered({ error: ErrorCode.NONE, index, body: answer })
     }
-    try {
-      const mutationQuota = this.mutationQuotas.of(forwarded)
-      handler({ ...this.parts, mutationQuota }, request as never, reply, apiVersion)
-    } catch (error) {
-      // Nothing was decided. The error must not stop this node, because the client would repeat the request at the next controller.
-      if (error instanceof BrokenInvariant) throw error
-      this.parts.log.error({ api: api.name, error }, 'the controller failed to handle a request')
-      refuse(error instanceof DecisionTooLarge ? ErrorCode.POLICY_VIOLATION : ErrorCode.UNKNOWN_SERVER_ERROR)
+    const run = (): void => {
+      try {
+        const mutationQuota = this.mutationQuotas.of(forwarded)
+        handler({ ...this.parts, mutationQuota }, request as never, reply, apiVersion)
+      } catch (error) {
+        // Nothing was decided. The error must not stop this node, because the client would repeat the request at the next controller.
+        if (error instanceof BrokenInvariant) throw error
+        this.parts.log.error({ api: api.name, error }, 'the controller failed to handle a request')
+        refuse(error instanceof DecisionTooLarge ? ErrorCode.POLICY_VIOLATION : ErrorCode.UNKNOWN_SERVER_ERROR)
+      }
     }
+    if (!ASK_QUORUM.has(handler)) return run()
+    this.parts.proposals.confirm((leads) => (leads ? run() : reply(null, NOT_CARRIED_OUT)))
   }
 
   /** Null if a value does not fit into the response. This must not stop the node either. */

@@ -103,7 +103,8 @@ class QuorumNode implements Quorum {
   }
 
   get status(): QuorumStatus {
-    return this.#times.status(this.#member?.driver.status ?? null, this.#self)
+    const driver = this.#member?.driver
+    return { ...this.#times.status(driver?.status ?? null, this.#self), diskStalled: driver?.diskStalled ?? false }
   }
 
   get controllers(): readonly VoterAddress[] {
@@ -139,6 +140,10 @@ class QuorumNode implements Quorum {
 
   propose(payload: Uint8Array): LogPosition | null {
     return this.#phase === 'running' ? (this.#member?.driver.propose(payload) ?? null) : null
+  }
+
+  confirm(done: () => void): void {
+    this.#member?.driver.confirm(done)
   }
 
   changeVoters(request: VoterRequest, done: (outcome: ChangeOutcome) => void): void {

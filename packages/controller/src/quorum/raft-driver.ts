@@ -1,9 +1,9 @@
 import {
   assert,
   type Address,
+  type Entry,
   type IoError,
   type RaftWrite,
-  type Timer,
   type Uuid,
   type VoterId,
   type World,
@@ -24,10 +24,13 @@ import {
   type VoterAddress,
 } from '@millrace/raft'
 import { Applier } from './applier.ts'
+import { Confirmations } from './confirmations.ts'
+import { DiskWatch } from './disk-watch.ts'
 import type { MemberStore } from './member-store.ts'
 import type { SnapshotFiles } from './snapshot-files.ts'
 import { voterSetOf, type Snapshot } from './snapshot-format.ts'
 import type { SnapshotSource } from './snapshot-fetch.ts'
+import { Ticker } from './ticker.ts'
 import type { ChangeOutcome, Leadership, QuorumConfig, QuorumListener, VoterRequest } from './types.ts'
 import { VoterChanges } from './voter-changes.ts'
 import { votersCodec } from './voters-codec.ts'
@@ -68,12 +71,12 @@ export class RaftDriver {
   readonly #machine: RaftMachine
   readonly #applier: Applier
   readonly #changes: VoterChanges
-  readonly #tickUs: number
+  readonly #confirmations: Confirmations
+  readonly #ticker: Ticker
+  readonly #disk: DiskWatch
   #held: RaftSend[] = []
   #flushing = false
   #stopped = false
-  #ticking: Timer | null = null
-  #tickDueUs = 0
   #output: RaftOutput | null = null
   #reported: Leadership = { kind: 'other', term: -1, leader: null }
   #saving = false
@@ -87,9 +90,15 @@ export class RaftDriver {
     const codec = votersCodec(parts.clusterId)
     const { heartbeatMs } = parts.config
     const tickMs = Math.max(5, Math.min(50, Math.floor(heartbeatMs / 2)))
-    this.#tickUs = tickMs * 1000
+    this.#ticker = new Ticker(parts.world, tickMs * 1000, () => this.#tick())
     this.#machine = createRaft(raftConfig(parts, tickMs), parts.store.raftStart())
+    this.#confirmations = new Confirmations(this.#machine)
     const { world, config } = parts
+    this.#disk = new DiskWatch(world, config.directory, {
+      isFull: () => parts.store.log.waitsForRoom,
+      probe: () => this.#write({ token: 0 }),
+      changed: (stalled) => this.step({ kind: 'disk', stalled }),
+    })
     this.#changes = new VoterChanges({
       world,
       config,
@@ -112,6 +121,10 @@ export class RaftDriver {
 
   get view(): RaftView {
     return this.#machine.view
+  }
+
+  get diskStalled(): boolean {
+    return this.#disk.stalled
   }
 
   /** Whether this node is the leader and the listener was told so. */
@@ -156,10 +169,17 @@ export class RaftDriver {
     return answer
   }
 
+  confirm(done: () => void): void {
+    if (this.#stopped || !this.leads) return
+    this.#confirmations.request(done)
+    this.#schedule()
+  }
+
   /** No callbacks are called after this. */
   stop(): void {
     this.#stopped = true
-    this.#ticking?.cancel()
+    this.#ticker.cancel()
+    this.#disk.stop()
   }
 
   /** Members connected or disconnected. Those outside the voter set get the log as learners. */
@@ -217,6 +237,7 @@ export class RaftDriver {
     for (const read of output.read) this.#read(read)
     this.#applier.commitTo(output.commitIndex)
     this.#reportLeadership()
+    this.#confirmations.progressed()
     this.#parts.wantSnapshot(wanted(output))
     if (before !== output.voters) {
       this.#parts.votersChanged()
@@ -226,7 +247,7 @@ export class RaftDriver {
   }
 
   /**
-   * The message waits for the write on which it depends. With a full disk this may take days, so the number of waiting messages is limited;
+   * The message waits for the write on which it depends. With a stalled disk this may take days, so the number of waiting messages is limited;
    * Raft repeats lost ones.
    */
   #sendLater(send: RaftSend): void {
@@ -234,9 +255,10 @@ export class RaftDriver {
     this.#held.push(send)
   }
 
+  /** The token 0 is that of no write of the machine. */
   #write(write: RaftWrite): void {
     const { token, ...change } = write
-    this.#parts.store.log.write(change, (error) => {
+    const written = this.#disk.write((error) => {
       if (this.#stopped) return
       // After a failed write the content of the disk is unknown, so nothing more may be written.
       if (error !== null) return this.#parts.failed(error)
@@ -245,14 +267,16 @@ export class RaftDriver {
       for (const { to, message } of free) this.#parts.send(to, message)
       this.step({ kind: 'persisted', token })
     })
+    this.#parts.store.log.write(change, written)
   }
 
   #read({ request, from, to }: { readonly request: number; readonly from: number; readonly to: number }): void {
-    this.#parts.store.log.read(from, to, MAX_APPEND_BYTES, (error, entries) => {
+    const read = this.#disk.read<readonly Entry[]>((error, entries) => {
       if (this.#stopped) return
       if (error !== null) return this.#parts.failed(error)
       this.step({ kind: 'entries', request, entries })
     })
+    this.#parts.store.log.read(from, to, MAX_APPEND_BYTES, read)
   }
 
   /** The listener is told before entries of another leader are applied. */
@@ -303,7 +327,8 @@ export class RaftDriver {
     this.#saving = true
     this.#applier.bytesSinceSnapshot = 0
     const trimTo = files.newest?.index ?? 0
-    files.save({ index, term, ...voterSet, clusterId, content: listener.takeSnapshot() }, (error) => {
+    const content = listener.takeSnapshot()
+    const saved = this.#disk.snapshot(content.length, (error) => {
       this.#saving = false
       if (this.#stopped) return
       // A full disk is no reason to stop. The log becomes longer, and the next snapshot is a new attempt.
@@ -317,55 +342,20 @@ export class RaftDriver {
       this.#afterSaving = null
       next?.()
     })
+    files.save({ index, term, ...voterSet, clusterId, content }, saved)
   }
 
   /** A single voter waits for nobody, so it needs no ticks. */
   #keepTicking(): void {
-    if (this.#ticking !== null || this.#stopped) return
     const { role, voters } = this.#output as RaftOutput
     const lone = role === 'leader' && voters.length === 1 && this.#learners.size === 0 && !this.#changes.isPending
-    if (lone) return
-    const { clock, timers } = this.#parts.world
-    this.#tickDueUs = clock.monotonicUs() + this.#tickUs
-    this.#ticking = timers.after(this.#tickUs, () => this.#timer())
-  }
-
-  /**
-   * A late timer means that this node was paused, not that the others were silent. So it counts as one tick, after the messages that
-   * arrived in the meantime.
-   */
-  #timer(): void {
-    const { clock, timers } = this.#parts.world
-    if (clock.monotonicUs() - this.#tickDueUs > this.#tickUs) {
-      this.#ticking = timers.after(0, () => timers.endOfTurn(() => this.#tick()))
-      return
-    }
-    this.#tick()
+    if (!lone && !this.#stopped) this.#ticker.request()
   }
 
   #tick(): void {
     if (this.#stopped) return
-    this.#ticking = null
     this.step({ kind: 'tick' })
-    this.#resignWithoutRoom()
     if (this.leads && this.#changes.tick()) this.#schedule()
-  }
-
-  /**
-   * A leader with a full disk can decide nothing, because committed entries count only when they are on its own disk. So it transfers its
-   * leadership.
-   */
-  #resignWithoutRoom(): void {
-    if (!this.#parts.store.log.waitsForRoom) return
-    const { status } = this
-    if (status.role !== 'leader' || status.transferringTo !== null) return
-    this.step({ kind: 'transferLeadership', to: null })
-    const target = this.status.transferringTo
-    if (target !== null)
-      this.#parts.world.log.warn(
-        { to: target.id },
-        'the disk of the active controller is full: transferring the leadership to another one',
-      )
   }
 }
 

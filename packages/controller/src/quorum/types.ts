@@ -66,6 +66,8 @@ export interface QuorumStatus {
   readonly commitIndex: number
   readonly voters: readonly QuorumReplica[]
   readonly learners: readonly QuorumReplica[]
+  /** The disk of this node's metadata log hangs, crawls or is full. The node leads only if no other one can. */
+  readonly diskStalled: boolean
 }
 
 /** A change of the voters by an operator. */
@@ -92,6 +94,11 @@ export interface Quorum {
    * the returned index and term.
    */
   propose(payload: Uint8Array): { readonly index: number; readonly term: number } | null
+  /**
+   * Calls `done` when a majority has confirmed that this node was still the leader at the time of this call. If the leadership ends first,
+   * `done` is never called. A leader that was paused or cut off does not know by itself that it was replaced.
+   */
+  confirm(done: () => void): void
   /** Changes the voters. If this node leads, `done` is called before it loses the leadership, even if it removes itself. */
   changeVoters(request: VoterRequest, done: (outcome: ChangeOutcome) => void): void
   /** All nodes that shall be voters, as the log says. Empty as long as the configuration of the nodes decides. */

@@ -164,11 +164,11 @@ export class Cluster extends VirtualCourse {
     return this.leader as TestMember
   }
 
-  /** Proposes a text until a leader accepts it, and waits until every running member has applied it. */
-  async commit(text: string): Promise<void> {
+  /** Proposes a text until a leader accepts it, and waits until these members have applied it; by default all that run. */
+  async commit(text: string, members?: readonly TestMember[]): Promise<void> {
     await this.until(() => this.leader !== null && this.propose(this.leader, text) !== null, 'a taker')
     await this.until(
-      () => [...this.members.values()].every((member) => member.applied.includes(text)),
+      () => (members ?? [...this.members.values()]).every((member) => member.applied.includes(text)),
       `${text} everywhere`,
     )
   }

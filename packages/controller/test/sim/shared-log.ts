@@ -135,7 +135,14 @@ export class Member implements Quorum {
       lastFetchMs: -1,
       lastCaughtUpMs: -1,
     }
-    return { leader, term, commitIndex: this.delivered, voters: [{ id: this.id, ...voter }], learners: [] }
+    return {
+      leader,
+      term,
+      commitIndex: this.delivered,
+      voters: [{ id: this.id, ...voter }],
+      learners: [],
+      diskStalled: false,
+    }
   }
 
   start(): void {
@@ -152,6 +159,12 @@ export class Member implements Quorum {
     if (this.leads === null || this.dead) return null
     const { index, term } = this.log.append(this, payload)
     return { index, term }
+  }
+
+  /** A replaced leader gets no answer. */
+  confirm(done: () => void): void {
+    const { time, random, term } = this.log
+    if (this.leads === term) time.after(random.below(2000), () => void (this.dead || this.leads !== term || done()))
   }
 
   accept(): Accepted {

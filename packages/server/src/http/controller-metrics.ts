@@ -15,6 +15,11 @@ const METRICS = {
     CLUSTER,
     'Index of the last entry of the metadata log that this node knows to be committed.',
   ),
+  diskStalled: gauge(
+    'millrace_controller_disk_stalled',
+    CLUSTER,
+    'Whether the disk of the metadata log hangs, is very slow or is full: 1 or 0. Such a node is the active controller only if no other one can be.',
+  ),
   voters: gauge(
     'millrace_controller_voters',
     [...CLUSTER, 'state'],
@@ -36,6 +41,7 @@ export function addControllerMetrics(into: Exposition, { active, status, image }
   into.add(METRICS.active, [cluster], active ? 1 : 0)
   into.add(METRICS.term, [cluster], status.term)
   into.add(METRICS.commitIndex, [cluster], status.commitIndex)
+  into.add(METRICS.diskStalled, [cluster], status.diskStalled ? 1 : 0)
   if (!active) return
   // The active controller itself is a voter, whose time is the present.
   const nowMs = Math.max(...status.voters.map(({ lastFetchMs }) => lastFetchMs))

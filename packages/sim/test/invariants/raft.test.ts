@@ -269,7 +269,7 @@ describe('the invariants of Raft', () => {
 })
 
 describe('the messages of a member', () => {
-  const reply = { success: true, hintTerm: 0, refusedIndex: 0, round: 1, forgetful: false }
+  const reply = { success: true, hintTerm: 0, refusedIndex: 0, round: 1, forgetful: false, stalled: false }
 
   it('PromiseIsDurable: a member sends a message of a term that is not on its disk', () => {
     const cluster = withEntry()

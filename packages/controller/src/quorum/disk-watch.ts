@@ -1,0 +1,108 @@
+import type { Done, Timer, World } from '@millrace/base'
+
+const TICK_US = 250_000
+/** An operation that takes this many ticks stalls the disk. Brokers do not wait much longer for a controller. */
+const STALL_TICKS = 8
+/** A write that takes fewer ticks shows that the disk is well again. */
+const PROMPT_TICKS = 4
+/** A stalled disk without work is tested after this many ticks. */
+const PROBE_TICKS = 8
+/** A snapshot takes several syncs. It gets this many more ticks, and one for each MiB. */
+const SNAPSHOT_TICKS = 8
+
+export interface DiskWatchHooks {
+  /** Whether writes wait because the disk is full. */
+  isFull(): boolean
+  /** Makes a synced write that changes nothing. */
+  probe(): void
+  changed(stalled: boolean): void
+}
+
+/**
+ * Notices that the disk of the metadata log hangs, crawls or is full, and that it is well again. Time is counted in ticks, so a pause of
+ * the process counts once.
+ */
+export class DiskWatch {
+  stalled = false
+  readonly #world: World
+  readonly #path: string
+  readonly #hooks: DiskWatchHooks
+  /** The operations in progress, each with the tick at which it is overdue. */
+  readonly #pending = new Set<{ readonly dueAt: number }>()
+  #ticks = 0
+  #idleSince = 0
+  #timer: Timer | null = null
+  #isStopped = false
+
+  constructor(world: World, path: string, hooks: DiskWatchHooks) {
+    this.#world = world
+    this.#path = path
+    this.#hooks = hooks
+  }
+
+  /** Wraps the callback of a write to the log that begins now. */
+  write(done: Done<void>): Done<void> {
+    const beganAt = this.#ticks
+    return this.#watch<void>(STALL_TICKS, (error) => {
+      const isPrompt = error === null && this.#ticks - beganAt < PROMPT_TICKS
+      if (this.stalled && isPrompt && !this.#isOverdue) this.#change(false)
+      done(error)
+    })
+  }
+
+  /** Wraps the callback of a read of the log. A prompt one proves nothing, because it may come from a cache. */
+  read<T>(done: Done<T>): Done<T> {
+    return this.#watch(STALL_TICKS, done)
+  }
+
+  /** Wraps the callback of the write of a snapshot. */
+  snapshot(bytes: number, done: Done<void>): Done<void> {
+    return this.#watch(STALL_TICKS + SNAPSHOT_TICKS + Math.floor(bytes / 2 ** 20), done)
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#timer?.cancel()
+  }
+
+  get #isOverdue(): boolean {
+    return this.#hooks.isFull() || [...this.#pending].some(({ dueAt }) => dueAt <= this.#ticks)
+  }
+
+  #watch<T>(ticks: number, done: Done<T>): Done<T> {
+    const operation = { dueAt: this.#ticks + ticks }
+    this.#pending.add(operation)
+    this.#keepTicking()
+    return (error, value) => {
+      this.#pending.delete(operation)
+      this.#idleSince = this.#ticks
+      done(error, value)
+    }
+  }
+
+  #keepTicking(): void {
+    if (!this.#isStopped) this.#timer ??= this.#world.timers.after(TICK_US, () => this.#tick())
+  }
+
+  #tick(): void {
+    this.#timer = null
+    this.#ticks++
+    if (!this.stalled && this.#isOverdue) this.#change(true)
+    if (this.stalled && this.#pending.size === 0 && this.#ticks - this.#idleSince >= PROBE_TICKS) this.#hooks.probe()
+    if (this.stalled || this.#pending.size > 0) this.#keepTicking()
+  }
+
+  #change(stalled: boolean): void {
+    if (this.#isStopped) return
+    const { log } = this.#world
+    const fields = { path: this.#path }
+    this.stalled = stalled
+    if (stalled)
+      log.warn(
+        fields,
+        `the disk of the metadata log ${this.#hooks.isFull() ? 'is full' : 'hangs or is very slow'}: this node is the active controller only if no other one can be. Check the disk`,
+      )
+    else log.info(fields, 'the disk of the metadata log is well again: this node can be the active controller')
+    this.#hooks.changed(stalled)
+  }
+}

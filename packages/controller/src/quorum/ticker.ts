@@ -1,0 +1,36 @@
+import type { Timer, World } from '@millrace/base'
+
+/**
+ * The clock of a Raft machine. A late timer means that this node was paused, not that the others were silent. So it counts as one tick,
+ * after the messages that arrived in the meantime.
+ */
+export class Ticker {
+  readonly #world: World
+  readonly #tickUs: number
+  readonly #tick: () => void
+  #timer: Timer | null = null
+
+  constructor(world: World, tickUs: number, tick: () => void) {
+    this.#world = world
+    this.#tickUs = tickUs
+    this.#tick = () => {
+      this.#timer = null
+      tick()
+    }
+  }
+
+  /** Asks for one tick, unless one is due already. */
+  request(): void {
+    if (this.#timer !== null) return
+    const { clock, timers } = this.#world
+    const dueUs = clock.monotonicUs() + this.#tickUs
+    this.#timer = timers.after(this.#tickUs, () => {
+      if (clock.monotonicUs() - dueUs <= this.#tickUs) this.#tick()
+      else this.#timer = timers.after(0, () => timers.endOfTurn(this.#tick))
+    })
+  }
+
+  cancel(): void {
+    this.#timer?.cancel()
+  }
+}

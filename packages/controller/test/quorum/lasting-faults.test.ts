@@ -1,0 +1,134 @@
+import { describe, expect, it } from 'vitest'
+import { Cluster, type TestMember } from './cluster.ts'
+
+const MINUTE_MS = 60_000
+
+async function running(nodes: number, snapshotMaxBytes = 1_000_000): Promise<[Cluster, TestMember, ...TestMember[]]> {
+  const group = new Cluster({ nodes, snapshotMaxBytes })
+  group.start()
+  await group.commit('before')
+  const leader = await group.leads()
+  return [group, leader, ...[...group.members.values()].filter((member) => member !== leader)]
+}
+
+function logged(group: Cluster, node: number, text: string): number {
+  return group.log.lines.filter(({ event, fields }) => fields['node'] === node && event.includes(text)).length
+}
+
+describe('a disk that stalls', () => {
+  it.each([
+    ['hangs', MINUTE_MS],
+    ['crawls', 3000],
+  ])('makes the leader hand over if it %s, and counts again when it is well', async (_, delayMs) => {
+    const [group, sick, ...others] = await running(3)
+    sick.machine.slowDisk(delayMs)
+    group.propose(sick, 'stuck')
+    await group.until(() => others.includes(group.leader as TestMember), 'another leader', 4000)
+    await group.commit('without it', others)
+    expect([sick, ...others].map(({ quorum }) => quorum.status.diskStalled)).toEqual([true, false, false])
+
+    sick.machine.slowDisk(0)
+    await group.until(() => !sick.quorum.status.diskStalled, 'a disk that is well', 2 * MINUTE_MS)
+    group.kill((await group.leads()).id)
+    await group.commit('with it')
+    expect(sick.applied).toEqual(['before', 'stuck', 'without it', 'with it'])
+    expect([logged(group, sick.id, 'hangs or is very slow'), logged(group, sick.id, 'is well again')]).toEqual([1, 1])
+  })
+
+  it('keeps a follower from being elected and from collecting entries', async () => {
+    const [group, leader, sick, ...others] = await running(5)
+    sick?.machine.slowDisk(10 * MINUTE_MS)
+    for (let at = 0; at < 40; at++) await group.commit(`x${at}`, others)
+    await group.pause(3000)
+    expect(sick?.quorum.raft?.lastIndex).toBeLessThan(25)
+    group.kill(leader.id)
+    await group.commit('after', others)
+    expect(sick?.quorum.raft).toMatchObject({ role: 'follower', term: group.leader?.leadership.term })
+  })
+
+  it.each([1, 2])('leaves the leadership where it is if %i voters cannot do without that disk', async (nodes) => {
+    const [group, sick] = await running(nodes)
+    const told = sick.told.length
+    sick.machine.slowDisk(5000)
+    for (const text of ['a', 'b']) await group.commit(text)
+    expect([sick.told.length, sick.quorum.status.diskStalled]).toEqual([told, true])
+  })
+
+  it('on all voters causes no election, and does not prevent one', async () => {
+    const [group, leader] = await running(3)
+    const told = leader.told.length
+    for (const { machine } of group.members.values()) machine.slowDisk(2500)
+    for (const text of ['a', 'b', 'c']) await group.commit(text)
+    expect(leader.told).toHaveLength(told)
+    group.kill(leader.id)
+    await group.commit('after')
+  })
+
+  it('is not assumed after a pause of the process', async () => {
+    const [group, only] = await running(1)
+    group.propose(only, 'x')
+    only.machine.stall(20_000_000)
+    await group.commit('after')
+    expect(logged(group, only.id, 'hangs')).toBe(0)
+  })
+})
+
+describe('a confirmation of the leadership', () => {
+  it('reaches a leader with a majority, but not one that is cut off', async () => {
+    const [group, old, ...others] = await running(3)
+    await group.answer<void>((done) => old.machine.call(() => old.quorum.confirm(done)))
+    let isConfirmed = false
+    old.machine.call(() => old.quorum.confirm(() => (isConfirmed = true)))
+    group.connect(
+      old.id,
+      others.map(({ id }) => id),
+      false,
+    )
+    await group.pause(1000)
+    await group.commit('after', others)
+    group.connect(
+      old.id,
+      others.map(({ id }) => id),
+      true,
+    )
+    await group.commit('again')
+    expect(isConfirmed).toBe(false)
+  })
+})
+
+describe('links that stay cut', () => {
+  type Links = (leader: number, a: number, b: number) => readonly (readonly [from: number, to: number])[]
+  const CUTS: Record<string, Links> = {
+    'between the leader and a follower': (leader, a) => [
+      [leader, a],
+      [a, leader],
+    ],
+    'from the leader to a follower': (leader, a) => [[leader, a]],
+    'from a follower to the leader': (leader, a) => [[a, leader]],
+    'between the followers': (_, a, b) => [
+      [a, b],
+      [b, a],
+    ],
+    'from all to the leader': (leader, a, b) => [
+      [a, leader],
+      [b, leader],
+    ],
+    'from the leader to all': (leader, a, b) => [
+      [leader, a],
+      [leader, b],
+    ],
+  }
+
+  it.each(Object.entries(CUTS))('%s leave one leader that commits', async (_, links) => {
+    const [group, first, a, b] = await running(3)
+    for (const [from, to] of links(first.id, a?.id as number, b?.id as number))
+      group.network.cut(`node-${from}`, `node-${to}`)
+    await group.pause(2000)
+    const leader = await group.leads()
+    const { term } = leader.leadership
+    await group.pause(10_000)
+    await group.commit('after', [leader])
+    const leaders = [...group.members.values()].filter(({ leadership }) => leadership.kind === 'leader')
+    expect(leaders.map(({ id, leadership }) => [id, leadership.term])).toEqual([[leader.id, term]])
+  })
+})
