@@ -52,7 +52,7 @@ export interface Tls {
   streams(settings: TlsSettings): Promise<Pick<ByteStreams, 'listen'>>
   /** Connections between nodes for which both sides must have the certificate of a node. */
   peers(settings: TlsSettings, nodes: NodeCertificates): Promise<Peers>
-  /** The present certificates of all listeners. */
+  /** The present certificates of all listeners that accept connections. */
   certificates(): readonly ListenerCertificate[]
 }
 

@@ -27,7 +27,7 @@ export interface KeyWatchOptions {
 export class KeyWatch {
   context: SecureContext
   private current: KeyMaterial
-  private readonly settings: TlsSettings
+  readonly settings: TlsSettings
   private readonly log: Logger
   /** Null for a listener of clients. */
   private readonly nodes: NodeCertificates | null
@@ -37,6 +37,8 @@ export class KeyWatch {
   private checksSinceReading = 0
   private timer: NodeJS.Timeout | null = null
   private warnedMs = 0
+  /** One for each port that shows the certificate. */
+  private readonly users = new Set<() => void>()
 
   private constructor(
     { settings, log, nodes }: KeyWatchOptions,
@@ -70,17 +72,27 @@ export class KeyWatch {
     return Math.min(...this.current.chain.map(({ validTo }) => Date.parse(validTo)))
   }
 
-  /** Calls `changed` after the keys were replaced, until `stop`. */
-  start(changed: () => void, intervalMs = INTERVAL_MS): void {
-    this.timer = setInterval(() => void this.check(changed), intervalMs).unref()
+  /** Whether a port shows the certificate. Only then are the files checked. */
+  get isInUse(): boolean {
+    return this.users.size > 0
   }
 
-  stop(): void {
-    if (this.timer !== null) clearInterval(this.timer)
+  /** Calls `changed` after the keys were replaced, until `stop`. Several ports can use the same keys. */
+  start(changed: () => void, intervalMs = INTERVAL_MS): void {
+    this.users.add(changed)
+    this.timer ??= setInterval(() => void this.check(), intervalMs).unref()
+  }
+
+  /** Ends the calls of `changed`, or all calls. */
+  stop(changed?: () => void): void {
+    if (changed === undefined) this.users.clear()
+    else this.users.delete(changed)
+    if (this.isInUse || this.timer === null) return
+    clearInterval(this.timer)
     this.timer = null
   }
 
-  private async check(changed: () => void): Promise<void> {
+  private async check(): Promise<void> {
     if (performance.now() - this.warnedMs > DAY_MS) this.warnBeforeEnd()
     const seen = await signatureOf(this.settings)
     const isChanged = seen !== this.seen
@@ -94,7 +106,7 @@ export class KeyWatch {
       this.context = createSecureContext(material.options)
       this.current = material
       this.refusal = null
-      changed()
+      for (const changed of this.users) changed()
     } catch (error) {
       const { message } = error as Error
       if (isChanged || message !== this.refusal)

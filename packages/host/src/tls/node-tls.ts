@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import {
   type ByteStreams,
   type ListenerCertificate,
@@ -25,7 +26,7 @@ export class NodeTls implements Tls {
   private readonly limited: RateLimitedLog
   private readonly maxConnections: number
   private readonly limits: HandshakeLimits
-  private readonly keys = new Map<string, KeyWatch>()
+  private readonly keys = new Set<KeyWatch>()
 
   constructor(log: Logger, limited: RateLimitedLog, options: TlsOptions = {}) {
     this.log = log
@@ -36,7 +37,9 @@ export class NodeTls implements Tls {
   }
 
   async streams(settings: TlsSettings): Promise<Pick<ByteStreams, 'listen'>> {
-    const keys = await this.open(settings, null)
+    // The files may be unusable at this moment, while another port of the listener still has good keys.
+    const shared = this.keysInUse.find((one) => isDeepStrictEqual(one.settings, settings))
+    const keys = shared ?? (await this.open(settings, null))
     const { limited: log, maxConnections, limits } = this
     return new SecureStreams({ settings, keys, log, maxConnections, limits })
   }
@@ -59,12 +62,19 @@ export class NodeTls implements Tls {
   }
 
   certificates(): readonly ListenerCertificate[] {
-    return Array.from(this.keys, ([listener, { endMs }]) => ({ listener, endMs }))
+    const ends = new Map<string, number>()
+    for (const { settings, endMs } of this.keysInUse)
+      ends.set(settings.listener, Math.min(endMs, ends.get(settings.listener) ?? Infinity))
+    return Array.from(ends, ([listener, endMs]) => ({ listener, endMs }))
+  }
+
+  private get keysInUse(): readonly KeyWatch[] {
+    return [...this.keys].filter(({ isInUse }) => isInUse)
   }
 
   private async open(settings: TlsSettings, nodes: NodeCertificates | null): Promise<KeyWatch> {
     const keys = await KeyWatch.open({ settings, log: this.log, nodes })
-    this.keys.set(settings.listener, keys)
+    this.keys.add(keys)
     return keys
   }
 }

@@ -54,8 +54,9 @@ export class PeerSecurity {
       socket.on('error', () => {})
       handshakes.begin(socket, encrypted)
     })
-    server.on('listening', () => keys.start(() => handshakes.keysChanged()))
-    server.on('close', () => keys.stop())
+    const changed = (): void => handshakes.keysChanged()
+    server.on('listening', () => keys.start(changed))
+    server.on('close', () => keys.stop(changed))
     return server
   }
 

@@ -46,11 +46,15 @@ export class SecureStreams implements Pick<ByteStreams, 'listen'> {
       setImmediate(() => handshakes.begin(socket, (encrypted) => this.encrypted(stream, encrypted)))
     })
     server.maxConnections = maxConnections
+    const changed = (): void => handshakes.keysChanged()
+    keys.start(changed)
     bindServer(server, at, (error, listener) => {
-      if (error !== null) return done(error, listener)
-      keys.start(() => handshakes.keysChanged())
+      if (error !== null) {
+        keys.stop(changed)
+        return done(error, listener)
+      }
       const close = (closed: Done<void>): void => {
-        keys.stop()
+        keys.stop(changed)
         listener.close(closed)
       }
       done(null, { address: listener.address, close })
