@@ -25,6 +25,8 @@ const MIB = 1024 * 1024
 const DEFAULT_REQUEST_BUDGET = 256 * MIB
 const RESPONSE_BUDGET = 512 * MIB
 const MAINTENANCE_INTERVAL_US = 1_000_000
+/** A request that has waited for others this long is not part of a burst that ends by itself. */
+const LONG_WAIT_US = 2_000_000
 /** What is idle is removed in every tenth maintenance. */
 const IDLE_INTERVAL = 10
 
@@ -184,6 +186,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
       connection.login?.checkTimeout(now)
     }
     this.services.buffers.trim()
+    if (this.requestBudget.hasTooManyWaiting) this.closeWaiting(now - LONG_WAIT_US)
     this.closeSilent(this.requestBudget.silent())
     if (this.responseBudget.used > this.responseBudget.limit) this.closeStalled(now)
     if (this.maintenanceCount++ % IDLE_INTERVAL === 0) {
@@ -212,6 +215,20 @@ export class ServingListener implements KafkaListener, ConnectionHost {
     }
   }
 
+  /** If requests that have waited long take more than all memory for waiting, closes the connections with most until a quarter of it is free. */
+  private closeWaiting(sinceUs: number): void {
+    const { waitingLimit } = this.requestBudget
+    const waiting = Array.from(this.connections, (one) => ({ connection: one, bytes: one.bytesWaitingSince(sinceUs) }))
+    let total = waiting.reduce((sum, { bytes }) => sum + bytes, 0)
+    if (total <= waitingLimit) return
+    for (const { connection, bytes } of waiting.sort((a, b) => b.bytes - a.bytes)) {
+      if (total <= (waitingLimit / 4) * 3) return
+      total -= bytes
+      const reason = `its waiting requests take ${bytes} bytes, and such requests use all of the ${waitingLimit} bytes for them; raise queued.max.request.bytes if clients need more`
+      connection.disconnectWithWarning('waiting-requests', reason)
+    }
+  }
+
   /** These use up the response budget with responses that they do not read. Closes the largest, until a quarter of the budget is free. */
   private closeStalled(nowUs: number): void {
     const { responseBudget } = this
@@ -219,7 +236,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
     for (const connection of stalled.sort((a, b) => b.stalledBytes(nowUs) - a.stalledBytes(nowUs))) {
       if (responseBudget.used <= (responseBudget.limit / 4) * 3) return
       const reason = `it did not read its responses, and such responses use all of the ${responseBudget.limit} bytes for them`
-      connection.closeWithWarning('response-budget', reason)
+      connection.disconnectWithWarning('response-budget', reason)
     }
   }
 }

@@ -151,6 +151,18 @@ const ENDING: Readonly<Record<string, (host: TrackedHost) => Promise<void>>> = {
     assert.equal(near.events.filter((event) => event.startsWith('closed')).length, 1)
     assert.equal(far.events.filter((event) => event.startsWith('closed')).length, 1)
   },
+  'a side that is paused while the other one closes receives all bytes before closed': async (host) => {
+    const { near, far } = await pair(host)
+    far.keepSum = true
+    far.stream?.pause()
+    near.stream?.write([new Uint8Array(40_000).fill(1)])
+    near.stream?.close()
+    let turns = 0
+    await host.until(() => ++turns > 20, 'turns in which the end of the stream can arrive')
+    far.stream?.resume()
+    await host.until(() => far.closedWhy !== null, 'the end')
+    assert.equal(far.sum, 40_000)
+  },
   'the callback of a write runs once even if its bytes are never sent': async (host) => {
     const { near, far } = await pair(host)
     const called: string[] = []

@@ -24,6 +24,10 @@ const TRANSACTION_ABORTABLE_SINCE = 11
 const RAISES_EPOCH_SINCE = 12
 /** The first version that names topics by id (KIP-516). */
 const TOPIC_IDS_SINCE = 13
+/** Nearly all requests are answered within this time, and need not find out what they wait for. */
+const PROMPT_MS = 50
+/** About what a request keeps for a partition whose batch is written. */
+const PARTITION_BYTES = 256
 
 /**
  * Appends one batch per partition. The batch is not copied: base offset and leader epoch are written into the bytes of
@@ -32,8 +36,7 @@ const TOPIC_IDS_SINCE = 13
  * there is no response, and an error closes the connection.
  */
 export function produce(exchange: Exchange<ProduceResponse>, request: ProduceRequest, services: Services): void {
-  const pending = new PendingProduce(exchange, request, services)
-  exchange.connection.produces.start(() => pending.start())
+  new PendingProduce(exchange, request, services).start()
 }
 
 /** A topic of the request. The next `count` partitions belong to it. */
@@ -57,10 +60,13 @@ class PendingProduce extends Deadline {
   private readonly partitions: ProducePartition[] = []
   /** Batches that are still being decompressed or compressed, and one more until `validate` has reached the last partition. */
   private unvalidated = 1
-  private continuesLater = false
+  /** Lets the next request of the connection start; null if the batches were validated at once. */
+  private release: (() => void) | null = null
   private incomplete = 0
-  /** The replicas of a request with acks=0. */
-  private unanswered: readonly (Replica | null)[] = []
+  /** The replicas that have got batches, until these are known to be written. */
+  private replicas: readonly (Replica | null)[] = []
+  private appendedUs = 0
+  private isLate = false
 
   constructor(exchange: Exchange<ProduceResponse>, request: ProduceRequest, services: Services) {
     super()
@@ -79,15 +85,16 @@ class PendingProduce extends Deadline {
     }
   }
 
-  /** Validates the batches and appends them. Returns true when that continues later; the next produce of the connection waits then. */
-  start(): boolean {
+  /** Validates the batches and appends them. If that continues later, the next request of the connection waits. */
+  start(): void {
+    this.exchange.isWorking = true
     const validator = new BatchValidator(this.services, {
       version: this.exchange.version,
       transactionalId: this.transactionalId,
       nowMs: this.services.broker.world.clock.wallMs(),
     })
     this.validate(validator, 0)
-    return (this.continuesLater = this.unvalidated > 0)
+    if (this.unvalidated > 0) this.release = this.exchange.hold()
   }
 
   /** A request can have millions of records, so other clients are served in between. The records are written even if the client disconnects meanwhile. */
@@ -113,14 +120,28 @@ class PendingProduce extends Deadline {
     this.validated()
   }
 
+  /** Called after {@link PROMPT_MS}, and with acks=all again at the timeout. */
   expire(): void {
     this.exchange.connection.guard(() => {
+      if (!this.isLate) this.whenWritten(() => this.waitForFollowers())
+      this.isLate = true
+      if (this.acks !== -1) return
+      const { broker, wheel } = this.services
+      const remainingMs = this.timeoutMs - (broker.world.clock.monotonicUs() - this.appendedUs) / 1000
+      if (remainingMs > 0) return wheel.add(this, remainingMs)
       for (const partition of this.partitions) {
         if (partition.completed) continue
         partition.fail(ErrorCode.REQUEST_TIMED_OUT)
         this.complete(partition)
       }
     })
+  }
+
+  /** The batches of a transaction may still be in memory, because they wait for its coordinator. */
+  private waitForFollowers(): void {
+    const { exchange, partitions, transactionalId } = this
+    this.replicas = []
+    exchange.waitForOthers(transactionalId === null ? partitions.length * PARTITION_BYTES : exchange.chargedBytes)
   }
 
   private findReplica({ topic, topicId, index }: ProducePartition): Replica | ErrorCode {
@@ -145,15 +166,15 @@ class PendingProduce extends Deadline {
 
   private validated(): void {
     if (--this.unvalidated > 0) return
+    this.release?.()
     this.append()
-    if (this.continuesLater) this.exchange.connection.produces.validated()
   }
 
   private append(): void {
     const { acks } = this
     this.exchange.releaseRequest()
     this.incomplete = 1
-    if (acks === 0) this.unanswered = this.partitions.map(({ replica }) => replica)
+    this.replicas = this.partitions.map(({ replica }) => replica)
     for (const partition of this.partitions) {
       const { batch, replica } = partition
       partition.release()
@@ -161,18 +182,18 @@ class PendingProduce extends Deadline {
       if (batch === null) this.complete(partition)
       else this.appendTo(replica as Replica, batch, this.appended(partition))
     }
-    if (acks === -1) {
-      this.services.wheel.add(this, Math.max(0, this.timeoutMs))
+    if (acks !== 0) {
+      this.appendedUs = this.services.broker.world.clock.monotonicUs()
+      this.services.wheel.add(this, acks === 1 ? PROMPT_MS : Math.min(PROMPT_MS, Math.max(0, this.timeoutMs)))
       this.exchange.onDisconnect = () => this.cancel()
     }
     this.countDown()
   }
 
-  /** Ends a request with acks=0 once no disk is behind with its batches. Until then it counts against the limits of the connection. */
-  private finishUnanswered(): void {
-    if (this.closeOnError()) return
-    const again = (): void => this.exchange.connection.guard(() => this.finishUnanswered())
-    if (!this.unanswered.some((replica) => replica?.waits?.(again) === true)) this.exchange.finishWithoutResponse()
+  /** Goes on once no disk is behind with the batches. Until then they take memory, which slows down their producers. */
+  private whenWritten(goOn: () => void): void {
+    const again = (): void => this.exchange.connection.guard(() => this.whenWritten(goOn))
+    if (!this.replicas.some((replica) => replica?.waits?.(again) === true)) goOn()
   }
 
   private appendTo(replica: Replica, batch: Uint8Array, answer: AppendAnswer): void {
@@ -223,8 +244,8 @@ class PendingProduce extends Deadline {
   private countDown(): void {
     if (--this.incomplete > 0) return
     this.services.traffic.produced(this.exchange, this.partitions)
-    if (this.acks === 0) this.finishUnanswered()
-    else this.respond()
+    if (this.acks !== 0) this.respond()
+    else if (!this.closeOnError()) this.whenWritten(() => this.exchange.finishWithoutResponse())
   }
 
   private setCurrentLeader(partition: ProducePartition): void {
@@ -240,7 +261,8 @@ class PendingProduce extends Deadline {
     const failed = this.partitions.find(({ error }) => error !== ErrorCode.NONE)
     if (failed === undefined) return false
     const reason = `a produce request with acks=0 to ${failed.topic}-${failed.index} failed: ${errorName(failed.error)}`
-    this.exchange.connection.closeWithWarning('produce-without-acks', reason)
+    this.exchange.connection.disconnectWithWarning('produce-without-acks', reason)
+    this.exchange.finishWithoutResponse()
     return true
   }
 

@@ -32,6 +32,7 @@ export function joinGroup(exchange: Exchange<JoinGroupResponse>, request: JoinGr
     answered: (result: JoinResult) => responseOf(result, version),
     failed: (error: ErrorCode) => failed(memberId, error, version),
   }
+  exchange.hasOpaqueBytes(join.protocols.reduce((sum, { metadata }) => sum + metadata.length, 0))
   askCoordinator(exchange, coordinatorRequest, services)
 }
 

@@ -30,6 +30,7 @@ export function syncGroup(exchange: Exchange<SyncGroupResponse>, request: SyncGr
     failed: (error: ErrorCode) =>
       failed(error === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS ? ErrorCode.REBALANCE_IN_PROGRESS : error),
   }
+  exchange.hasOpaqueBytes(coordinatorRequest.keptBytes)
   askCoordinator(exchange, coordinatorRequest, services)
 }
 

@@ -70,7 +70,7 @@ function commit(
   const producer = { producerId, producerEpoch }
   const member = { memberId, groupInstanceId, generation: request.generationId }
   // The coordinator of the transaction is asked first. Offsets that the client sends later must not overtake these.
-  const release = exchange.connection.hold()
+  const release = exchange.hold()
   const cancel = services.broker.groups.askInTransaction<OffsetCommitResponse>(
     {
       groupId,

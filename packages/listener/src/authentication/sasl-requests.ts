@@ -21,7 +21,7 @@ export function saslAuthenticate(
   { authBytes }: SaslAuthenticateRequest,
 ): void {
   const { login } = exchange.connection
-  if (login !== null) return login.authenticate(authBytes, (response) => exchange.respond(response))
+  if (login !== null) return login.authenticate(exchange, authBytes, (response) => exchange.respond(response))
   const errorMessage = 'clients of this listener do not log in'
   exchange.respond({
     errorCode: ErrorCode.ILLEGAL_SASL_STATE,

@@ -2,28 +2,31 @@ import { BrokenInvariant, remoteAddress } from '@millrace/base'
 import type { ByteHandler, ByteStream } from '@millrace/base'
 import { ANONYMOUS, type Caller } from '@millrace/security'
 import type { ClientUsage } from '../quotas/client-usage.ts'
-import { Mute } from '../quotas/mute.ts'
 import type { ClientTraffic } from '../traffic/counts.ts'
 import type { ConnectionHost } from './connection-host.ts'
-import { type Exchange, releaseAll, type ResponseMemory } from './exchange.ts'
+import type { Exchange } from './exchange.ts'
 import { FrameAssembler, InvalidFrameLength } from './frames.ts'
+import { EXEMPT_BYTES, type Hold, Holds } from './holds.ts'
 import type { Login } from './login.ts'
-import { ProduceOrder } from './produce-order.ts'
+import { PendingRequests } from './pending-requests.ts'
 import type { BudgetWaiter } from './request-budget.ts'
 import { ReadProgress } from './response-budget.ts'
 import { TURN_US } from './turns.ts'
 
-/** A connection may hold this much although the request budget is exhausted, so that small requests are served. */
-const EXEMPT_BYTES = 32 * 1024
 /** A client that makes no progress with its responses for so long is disconnected if the memory for them is exhausted. */
 const STALLED_US = 10_000_000
 /** Length, API key, version and correlation id. */
 const HEADER_BYTES = 12
+/** For so many checks, which are seconds, the requests of a client that has left are carried out. */
+const MOST_DRAINING_CHECKS = 300
+
+/** `draining`: the stream is closed, and the requests that have arrived whole are still carried out. */
+type State = 'open' | 'draining' | 'ended'
 
 /**
- * One client's connection. Requests start as they arrive, and their responses are written in the order of the requests.
- * The connection stops reading while the client does not read its responses, while too many requests are pending, and
- * while the request budget of the listener is exhausted. This bounds the memory that a client can make the broker use.
+ * One client's connection. Requests start in the order of arrival unless a {@link Hold} stops them, and their responses
+ * are written in that order. Every event that can end a hold leads to `advance`, which looks at all of them anew, so
+ * none has to know what waits for it. A request that has arrived whole starts even if the client has closed by then.
  */
 export class Connection implements ByteHandler, BudgetWaiter {
   readonly remote: string
@@ -35,34 +38,24 @@ export class Connection implements ByteHandler, BudgetWaiter {
   usage: ClientUsage | null = null
   /** What the client has read and written; null before its first request. */
   traffic: ClientTraffic | null = null
-  readonly produces = new ProduceOrder((run) => this.guard(run))
+  /** When a request last started, bytes were last written, or the node last held the client back. */
+  lastActiveUs: number
+  /** When bytes last arrived. */
+  arrivedUs = 0
   private readonly stream: ByteStream
   private readonly host: ConnectionHost
   private readonly frames: FrameAssembler
-  /** Requests whose responses are not written yet, in the order of arrival. */
-  private readonly pending: Exchange[] = []
-  private pendingBytes = 0
-  /** Responses that wait for an earlier one, or for the end of the turn. */
-  private unwrittenBytes = 0
-  /** Written, but not taken by the socket yet. */
-  private bufferedBytes = 0
-  /** What the incomplete frame is charged with in the request budget. */
-  private partialFrameBytes = 0
-  /** The send buffer of the socket is full. */
-  private blocked = false
+  private readonly pending: PendingRequests
+  private readonly holds: Holds
   private readonly progress = new ReadProgress()
-  private paused = false
-  private flushScheduled = false
-  private ended = false
-  /** When a whole frame was last read, or bytes were last written. */
-  lastActiveUs: number
+  private state: State = 'open'
+  /** What the requests that have not started are charged with in the request budget. */
+  private frameBytes = 0
   private frameStartUs = 0
-  private currentFetch: Exchange | null = null
-  private readonly waitingFetches: (() => void)[] = []
-  private mute: Mute | null = null
-  /** Set while the last request waits, and later ones must not overtake it. */
-  private holder: object | null = null
-  private readonly onEndOfTurn = (): void => this.flush()
+  private paused = false
+  private advanceScheduled = false
+  private drainingChecks = 0
+  private readonly onEndOfTurn = (): void => this.advance()
 
   constructor(stream: ByteStream, host: ConnectionHost) {
     this.stream = stream
@@ -70,12 +63,25 @@ export class Connection implements ByteHandler, BudgetWaiter {
     this.remote = stream.remote
     this.caller = { principal: ANONYMOUS, host: remoteAddress(stream.remote) }
     this.frames = new FrameAssembler(host.limits.maxRequestBytes)
+    this.pending = new PendingRequests(host)
+    this.holds = new Holds(host, this.pending, this)
     this.lastActiveUs = host.world.clock.monotonicUs()
   }
 
-  /** Memory that is held for requests, incomplete ones included. */
   get heldBytes(): number {
-    return this.partialFrameBytes + this.pendingBytes
+    return this.frameBytes + this.pending.chargedBytes
+  }
+
+  get hasPendingRequests(): boolean {
+    return this.pending.chargedBytes > 0
+  }
+
+  get wantsToRead(): boolean {
+    return this.frameBytes > EXEMPT_BYTES && this.holds.isFreeButForMemory && !this.hasPendingRequests
+  }
+
+  get arrivedBytes(): number {
+    return this.frames.arrivedBytes
   }
 
   /** A larger request closes the connection. The limit is lower before the login. */
@@ -85,20 +91,12 @@ export class Connection implements ByteHandler, BudgetWaiter {
 
   /** Responses that the client does not read. */
   stalledBytes(nowUs: number): number {
-    return this.blocked && nowUs - this.lastActiveUs > STALLED_US ? this.unwrittenBytes + this.bufferedBytes : 0
+    return this.pending.isBlocked && nowUs - this.lastActiveUs > STALLED_US ? this.pending.responseBytes : 0
   }
 
-  get hasPendingRequests(): boolean {
-    return this.pending.length > 0
-  }
-
-  get wantsToRead(): boolean {
-    return !this.ended && !this.blocked && !this.isMuted && !this.hasPendingRequests
-  }
-
-  /** How much of an incomplete request has arrived. */
-  get arrivedBytes(): number {
-    return this.frames.arrivedBytes
+  /** The memory of the requests that wait for others and started before this time. */
+  bytesWaitingSince(startUs: number): number {
+    return this.pending.bytesWaitingSince(startUs)
   }
 
   opened(): void {
@@ -106,74 +104,88 @@ export class Connection implements ByteHandler, BudgetWaiter {
   }
 
   data(chunk: Uint8Array): void {
-    if (this.ended) return
-    if (!this.frames.hasPartialFrame) this.frameStartUs = this.host.world.clock.monotonicUs()
+    if (this.state !== 'open') return
+    this.arrivedUs = this.host.world.clock.monotonicUs()
+    if (!this.frames.hasPartialFrame) this.frameStartUs = this.arrivedUs
     this.frames.push(chunk)
     this.startRequests()
     this.frames.copyRemaining()
   }
 
   drained(): void {
-    if (this.ended) return
-    this.blocked = false
-    this.host.responseBudget.release(this.bufferedBytes)
-    this.bufferedBytes = 0
+    if (this.state !== 'open') return
+    this.pending.drained()
     this.lastActiveUs = this.host.world.clock.monotonicUs()
-    this.startNextFetch()
-    this.flush()
+    this.advance()
   }
 
   closed(_reason: string): void {
-    this.end()
+    if (this.state !== 'open') return
+    this.state = 'draining'
+    this.holds.clientLeft()
+    this.pending.drop('waiting')
+    this.recount()
+    this.endIfDrained()
+    this.advanceSoon()
   }
 
   budgetAvailable(): void {
-    this.scheduleFlush()
+    this.advanceSoon()
   }
 
-  /** Closes the connection and logs the reason. Reasons of the same kind are logged once in ten seconds. */
+  /** Closes the stream and logs the reason. The requests that have arrived whole are still carried out. */
+  disconnectWithWarning(kind: string, reason: string): void {
+    this.warn(kind, reason)
+    this.disconnect()
+  }
+
+  /** Closes the connection and logs the reason. */
   closeWithWarning(kind: string, reason: string): void {
-    if (this.ended) return
-    this.host.log.warn(kind, { remote: this.remote, reason }, 'closed a client connection')
+    if (this.state === 'ended') return
+    this.warn(kind, reason)
     this.close()
   }
 
+  /** Closes the connection and starts no further request. */
   close(): void {
-    if (this.ended) return
+    const isOpen = this.state === 'open'
     this.end()
-    this.stream.close()
+    if (isOpen) this.stream.close()
   }
 
   /** Closes the connection if it was idle, or its request header incomplete, for too long. Called every second. */
   checkTimeouts(nowUs: number): void {
     const { headerTimeoutMs, idleTimeoutMs } = this.host.limits
-    if (!this.paused && this.frames.hasPartialFrame && this.frames.arrivedBytes < HEADER_BYTES) {
-      if (nowUs - this.frameStartUs > headerTimeoutMs * 1000) {
-        this.closeWithWarning('header-timeout', `the header of a request did not arrive within ${headerTimeoutMs} ms`)
-        return
-      }
+    const { frames, pending } = this
+    if (this.state === 'draining') {
+      if (++this.drainingChecks <= MOST_DRAINING_CHECKS) return
+      const reason = `its client left ${MOST_DRAINING_CHECKS} seconds ago, and the last requests are dropped; check the disks and the load of this node`
+      return this.closeWithWarning('draining', reason)
     }
-    if (this.pending.length > 0 && !this.blocked) return
-    if (this.blocked && this.progress.isMade(this.stream)) this.lastActiveUs = nowUs
+    const lacksHeader = !this.paused && frames.hasPartialFrame && frames.arrivedBytes < HEADER_BYTES
+    if (lacksHeader && nowUs - this.frameStartUs > headerTimeoutMs * 1000)
+      return this.closeWithWarning(
+        'header-timeout',
+        `the header of a request did not arrive within ${headerTimeoutMs} ms`,
+      )
+    // A client that waits for the node is not idle.
+    if (pending.isBlocked ? this.progress.isMade(this.stream) : this.paused || !pending.isEmpty)
+      this.lastActiveUs = nowUs
     // Not logged: clients leave idle connections behind all the time.
-    if (idleTimeoutMs >= 0 && nowUs - this.lastActiveUs > idleTimeoutMs * 1000) this.close()
+    if (idleTimeoutMs >= 0 && nowUs - this.lastActiveUs > idleTimeoutMs * 1000) this.disconnect()
   }
 
   /** Reserves the place of the response. Call it before the handler, which may respond at once. */
   add(exchange: Exchange): void {
-    this.pending.push(exchange)
-    this.pendingBytes += exchange.chargedBytes
-    this.host.requestBudget.charge(exchange.chargedBytes)
+    this.pending.add(exchange)
   }
 
   /** The response is written at the end of this turn, unless an earlier request is still pending. */
   responseReady(exchange: Exchange): void {
-    if (this.ended) return
     this.host.answered(exchange)
-    if (exchange.throttleTimeMs > 0) this.muteFor(exchange.throttleTimeMs)
-    this.unwrittenBytes += exchange.responseBytes
-    this.host.responseBudget.charge(exchange.responseBytes)
-    if (this.pending[0] === exchange) this.scheduleFlush()
+    if (exchange.throttleTimeMs > 0) this.holds.muteFor(exchange.throttleTimeMs)
+    this.pending.addResponse(exchange)
+    this.advanceSoon()
   }
 
   /**
@@ -181,26 +193,20 @@ export class Connection implements ByteHandler, BudgetWaiter {
    * memory at a time.
    */
   startFetch(exchange: Exchange, start: () => void): void {
-    if (this.currentFetch === null) {
-      this.currentFetch = exchange
-      start()
-    } else
-      this.waitingFetches.push(() => {
-        this.currentFetch = exchange
-        start()
-      })
+    this.pending.addFetch(exchange, start)
+    this.startNextFetch()
   }
 
-  /** Starts no further request until the returned function is called. */
-  hold(): () => void {
-    const holder = {}
-    this.holder = holder
-    return () => {
-      // A later request may hold the connection by now.
-      if (this.holder !== holder) return
-      this.holder = null
-      this.scheduleFlush()
-    }
+  /** Starts no request for this long. */
+  muteFor(ms: number): void {
+    this.holds.muteFor(ms)
+  }
+
+  /** Advances at the end of this turn. */
+  advanceSoon(): void {
+    if (this.advanceScheduled || this.state === 'ended') return
+    this.advanceScheduled = true
+    this.host.world.timers.endOfTurn(this.onEndOfTurn)
   }
 
   /** Runs code on behalf of this client. An error closes this connection and affects no other. */
@@ -218,176 +224,124 @@ export class Connection implements ByteHandler, BudgetWaiter {
   /** Serving a request threw an error: a warning where the client sent something malformed, otherwise a bug. */
   failed(error: unknown): void {
     if (error instanceof BrokenInvariant) this.host.world.fatal('broken-invariant', error)
-    if (error instanceof InvalidFrameLength) {
-      this.closeWithWarning('frame-length', error.message)
-      return
-    }
-    if (error instanceof Error && 'code' in error && error.code === 'PROTOCOL_VIOLATION') {
-      this.closeWithWarning('malformed-request', error.message)
-      return
-    }
+    if (error instanceof InvalidFrameLength) return this.closeWithWarning('frame-length', error.message)
+    if (error instanceof Error && 'code' in error && error.code === 'PROTOCOL_VIOLATION')
+      return this.closeWithWarning('malformed-request', error.message)
     const fields = { remote: this.remote, error }
     this.host.log.error('internal-error', fields, 'closed a client connection after an internal error in a request')
     this.close()
   }
 
+  /** Does everything that the connection can do now. */
+  private advance(): void {
+    this.advanceScheduled = false
+    const { pending } = this
+    if (this.state === 'ended') return
+    if (this.state === 'draining') pending.drop('waiting')
+    else if (!pending.isBlocked && pending.write(this.stream)) this.lastActiveUs = this.host.world.clock.monotonicUs()
+    this.recount()
+    this.startNextFetch()
+    this.startRequests()
+    this.endIfDrained()
+  }
+
+  private recount(): void {
+    if (this.pending.recount() && !this.hasPendingRequests) this.host.requestBudget.stopExceeding(this)
+  }
+
+  private startNextFetch(): void {
+    const start = this.holds.holdsFetches ? null : this.pending.nextFetch()
+    if (start !== null) this.guard(start)
+  }
+
   private startRequests(): void {
-    const { clock, timers } = this.host.world
-    let startUs: number | null = null
     try {
-      while (this.frames.hasPartialFrame && this.canStartRequest()) {
-        const nowUs = clock.monotonicUs()
-        startUs ??= nowUs
-        // A client can send a thousand requests at once, each of which may take long. Others are served before the rest.
-        if (nowUs - startUs > TURN_US) {
-          timers.after(0, this.hold())
-          break
-        }
-        const frame = this.frames.next()
-        if (frame === null) break
-        this.lastActiveUs = this.frameStartUs = nowUs
-        this.host.accept(this, frame)
-      }
+      this.startWholeFrames()
     } catch (error) {
       this.failed(error)
     }
-    if (this.ended) return
-    this.chargePartialFrame(this.frames.heldBytes)
-    this.pauseOrResume()
+    if (this.state === 'ended') return
+    this.chargeFrames()
+    const hold = this.holds.find()
+    if (hold === 'memory') this.host.requestBudget.wait(this)
+    if (this.state === 'open') this.setPaused(hold !== null && !this.readsAhead(hold))
   }
 
-  private canStartRequest(): boolean {
-    return this.holder === null && this.canRead()
-  }
-
-  private canRead(): boolean {
-    const { maxPendingRequests, maxPendingBytes, maxUnwrittenBytes } = this.host.limits
-    return (
-      !this.ended &&
-      !this.blocked &&
-      !this.isMuted &&
-      this.pending.length < maxPendingRequests &&
-      this.pendingBytes < maxPendingBytes &&
-      this.unwrittenBytes < maxUnwrittenBytes &&
-      !this.needsBudget
-    )
-  }
-
-  /** Also while a request over the quota is being served: the client has to wait after its response. */
-  private get isMuted(): boolean {
-    return this.mute?.isWaiting === true || (this.pending.at(-1)?.throttleTimeMs ?? 0) > 0
-  }
-
-  /** Starts no request for this long. */
-  muteFor(ms: number): void {
-    this.mute ??= new Mute(this.host, () => {
-      if (!this.blocked) this.startNextFetch()
-      this.startRequests()
-    })
-    this.mute.extend(ms)
-  }
-
-  private get needsBudget(): boolean {
-    const { requestBudget } = this.host
-    if (!requestBudget.exhausted || this.heldBytes <= EXEMPT_BYTES) return false
-    // The response to a pending request makes room. Without one, the rest of the frame may have to come first.
-    return this.hasPendingRequests || !requestBudget.mayExceed(this)
-  }
-
-  private pauseOrResume(): void {
-    // Requests that have to wait for the one before stay in the buffer, as long as they are small.
-    const pause = !this.canRead() || (this.holder !== null && this.heldBytes > EXEMPT_BYTES)
-    if (pause && this.needsBudget) this.host.requestBudget.wait(this)
-    if (pause === this.paused) return
-    this.paused = pause
-    if (pause) this.stream.pause()
-    else {
-      this.frameStartUs = this.host.world.clock.monotonicUs()
-      this.stream.resume()
+  private startWholeFrames(): void {
+    let startUs: number | null = null
+    while (this.frames.hasPartialFrame && this.holds.find() === null) {
+      const nowUs = this.host.world.clock.monotonicUs()
+      startUs ??= nowUs
+      // A client can send a thousand requests at once, each of which may take long.
+      if (nowUs - startUs > TURN_US) return this.holds.yieldTurn()
+      const frame = this.frames.next()
+      if (frame === null) return
+      this.lastActiveUs = this.frameStartUs = nowUs
+      this.host.accept(this, frame)
+      // It waits for others, and is charged as such from the end of the turn.
+      if (this.pending.unfinishedLast?.isWorking === false) this.advanceSoon()
     }
   }
 
-  private chargePartialFrame(bytes: number): void {
-    const change = bytes - this.partialFrameBytes
-    this.partialFrameBytes = bytes
+  /** While a request waits only for its turn, the stream is read until the next one is whole, and further while they are small. */
+  private readsAhead(hold: Hold): boolean {
+    return (hold === 'order' || hold === 'turn') && (this.frameBytes <= EXEMPT_BYTES || !this.hasWholeFrame())
+  }
+
+  private hasWholeFrame(): boolean {
+    try {
+      const isWhole = this.frames.assemble()
+      this.chargeFrames()
+      return isWhole
+    } catch (error) {
+      this.failed(error)
+      return false
+    }
+  }
+
+  private setPaused(paused: boolean): void {
+    if (paused === this.paused) return
+    this.paused = paused
+    if (paused) return this.stream.pause()
+    this.frameStartUs = this.lastActiveUs = this.host.world.clock.monotonicUs()
+    this.stream.resume()
+  }
+
+  private chargeFrames(): void {
+    const change = this.frames.heldBytes - this.frameBytes
+    this.frameBytes += change
     if (change > 0) this.host.requestBudget.charge(change)
     else if (change < 0) this.host.requestBudget.release(-change)
   }
 
-  private scheduleFlush(): void {
-    if (this.flushScheduled || this.ended) return
-    this.flushScheduled = true
-    this.host.world.timers.endOfTurn(this.onEndOfTurn)
+  /** Reasons of the same kind are logged once in ten seconds. */
+  private warn(kind: string, reason: string): void {
+    this.host.log.warn(kind, { remote: this.remote, reason }, 'closed a client connection')
   }
 
-  private flush(): void {
-    this.flushScheduled = false
-    if (this.ended) return
-    if (!this.blocked) this.writeResponses()
-    // Requests that had to wait can start now: written responses and the budget have made room.
-    if (!this.ended) this.startRequests()
+  private disconnect(): void {
+    if (this.state !== 'open') return
+    this.stream.close()
+    this.closed('closed by this side')
   }
 
-  /** Writes the responses that are next in order, all in one write. */
-  private writeResponses(): void {
-    let ready = 0
-    const unwrittenBefore = this.unwrittenBytes
-    const parts: Uint8Array[] = []
-    let memories: ResponseMemory[] | null = null
-    for (; ready < this.pending.length; ready++) {
-      const exchange = this.pending[ready] as Exchange
-      if (!exchange.finished) break
-      if (exchange.parts !== null) for (const part of exchange.parts) parts.push(part)
-      if (exchange.memory !== null) (memories ??= []).push(exchange.memory)
-      this.release(exchange)
-    }
-    if (ready === 0) return
-    this.pending.splice(0, ready)
-    if (parts.length > 0) {
-      this.lastActiveUs = this.host.world.clock.monotonicUs()
-      this.blocked = !this.stream.write(parts, memories === null ? undefined : releaseAll(memories))
-    }
-    const writtenBytes = unwrittenBefore - this.unwrittenBytes
-    if (this.blocked) this.bufferedBytes += writtenBytes
-    else {
-      this.host.responseBudget.release(writtenBytes)
-      this.startNextFetch()
-    }
-  }
-
-  private release(exchange: Exchange): void {
-    this.pendingBytes -= exchange.chargedBytes
-    this.unwrittenBytes -= exchange.responseBytes
-    this.host.requestBudget.release(exchange.chargedBytes)
-    this.host.requestBudget.stopExceeding(this)
-    if (exchange === this.currentFetch) this.currentFetch = null
-    exchange.written()
-  }
-
-  private startNextFetch(): void {
-    while (this.currentFetch === null && !this.ended && !this.isMuted) {
-      const next = this.waitingFetches.shift()
-      if (next === undefined) return
-      this.guard(next)
-    }
+  private endIfDrained(): void {
+    if (this.state !== 'draining' || this.hasWholeFrame()) return
+    this.frames.clear()
+    this.chargeFrames()
+    if (this.pending.isEmpty) this.end()
   }
 
   private end(): void {
-    if (this.ended) return
-    this.ended = true
+    if (this.state === 'ended') return
+    this.state = 'ended'
     this.host.requestBudget.stopWaiting(this)
-    this.mute?.cancel()
+    this.holds.clientLeft()
     this.frames.clear()
-    this.chargePartialFrame(0)
-    this.host.responseBudget.release(this.unwrittenBytes + this.bufferedBytes)
-    for (const exchange of this.pending) {
-      this.pendingBytes -= exchange.chargedBytes
-      this.host.requestBudget.release(exchange.chargedBytes)
-      exchange.disconnected()
-    }
-    this.pending.length = 0
-    this.waitingFetches.length = 0
-    this.produces.clear()
+    this.chargeFrames()
+    this.pending.drop('all')
+    this.pending.recount()
+    this.usage?.leave()
     this.login?.stop()
     this.host.closed(this)
   }

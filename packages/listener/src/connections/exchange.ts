@@ -49,8 +49,17 @@ export class Exchange<Response = unknown> {
   readonly version: number
   readonly correlationId: number
   readonly clientId: string | null
-  /** What the request is charged with in the request budget. */
+  /** What the request is charged with in the request budget when it starts. */
   readonly chargedBytes: number
+  /** The memory that the request takes now. */
+  keptBytes: number
+  /**
+   * Set by a handler while the node itself works on the request. It then goes on if the client leaves, and makes other
+   * requests wait for its memory. Any other unfinished request waits for others, and ends with its client.
+   */
+  isWorking = false
+  /** Later requests of the connection do not start before this one is finished. */
+  isHolding = false
   /** The encoded response; null until there is one, and for a request without a response. */
   parts: readonly Uint8Array[] | null = null
   responseBytes = 0
@@ -88,6 +97,7 @@ export class Exchange<Response = unknown> {
     this.bodyEnd = bodyEnd
     const keepsItsSize = header.apiKey === PRODUCE || frame.length <= SMALL_BYTES
     this.chargedBytes = keepsItsSize ? frame.length : frame.length * DECODED_FACTOR
+    this.keptBytes = this.chargedBytes
   }
 
   /** The encoded request without its header, and without bytes that follow the request in its frame. */
@@ -106,6 +116,28 @@ export class Exchange<Response = unknown> {
   /** Drops the bytes of the request. Call it before waiting long for something. */
   releaseRequest(): void {
     this.frame = NO_BYTES
+  }
+
+  /** Starts no later request of the connection until the returned function is called, or this request has ended. */
+  hold(): () => void {
+    this.isHolding = true
+    return () => {
+      this.isHolding = false
+      this.connection.advanceSoon()
+    }
+  }
+
+  /** The node has done its part. The request now waits for others, and keeps only so much memory. */
+  waitForOthers(keptBytes: number): void {
+    if (this.finished) return
+    this.isWorking = false
+    this.keptBytes = keptBytes
+    this.connection.advanceSoon()
+  }
+
+  /** So many bytes of the request are opaque, and take no more memory when they are decoded. */
+  hasOpaqueBytes(bytes: number): void {
+    if (this.chargedBytes > SMALL_BYTES && !this.finished) this.keptBytes -= bytes * (DECODED_FACTOR - 1)
   }
 
   respond(response: Response): void {
@@ -146,7 +178,6 @@ export class Exchange<Response = unknown> {
   /** The response was handed to the socket. */
   written(): void {
     this.parts = null
-    this.releaseRequest()
   }
 
   /** The client disconnected before the response was written. */
@@ -181,6 +212,10 @@ export class Exchange<Response = unknown> {
   private finish(): void {
     this.finished = true
     this.onDisconnect = null
+    // The response may wait long for earlier ones, or for the client.
+    this.releaseRequest()
+    this.complete = this.allowedRequest = null
+    this.keptBytes = 0
     this.connection.responseReady(this)
   }
 }

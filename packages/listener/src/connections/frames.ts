@@ -10,6 +10,9 @@ const FIRST_CAPACITY = 64 * 1024
 /** The largest first buffer that a connection gets because its earlier frames were that large. */
 const MAX_FIRST_CAPACITY = 1024 * 1024
 
+/** So many consumed chunks may stay in the list, which is never empty while a client is ahead of its requests. */
+const MOST_CONSUMED_CHUNKS = 8
+
 /** No request can have this length. The connection is closed. */
 export class InvalidFrameLength extends Error {
   override readonly name = 'InvalidFrameLength'
@@ -33,6 +36,8 @@ export class FrameAssembler {
   private partial: Uint8Array | null = null
   private partialBytes = 0
   private unreadBytes = 0
+  /** The next frame, if it was assembled in advance. */
+  private whole: Uint8Array | null = null
   private firstCapacity = FIRST_CAPACITY
 
   constructor(maxFrameBytes: number) {
@@ -61,21 +66,34 @@ export class FrameAssembler {
 
   /** Memory that is held for frames that were not returned yet. */
   get heldBytes(): number {
-    return this.unreadBytes + (this.partial?.length ?? 0)
+    return this.unreadBytes + (this.partial?.length ?? 0) + (this.whole?.length ?? 0)
   }
 
   /** Whether a part of a frame has arrived. */
   get hasPartialFrame(): boolean {
-    return this.lengthBytes > 0 || this.unreadBytes > 0
+    return this.lengthBytes > 0 || this.unreadBytes > 0 || this.whole !== null
   }
 
   /** How many bytes of the partial frame have arrived, its length included. */
   get arrivedBytes(): number {
-    return this.lengthBytes + this.partialBytes + this.unreadBytes
+    const wholeBytes = this.whole === null ? 0 : LENGTH_BYTES + this.whole.length
+    return wholeBytes + this.lengthBytes + this.partialBytes + this.unreadBytes
   }
 
   /** The next whole frame without its length; null until more bytes arrive. Throws {@link InvalidFrameLength}. */
   next(): Uint8Array | null {
+    const frame = this.whole ?? this.read()
+    this.whole = null
+    return frame
+  }
+
+  /** Assembles the next frame as far as it has arrived, and returns whether it is whole. Throws as `next` does. */
+  assemble(): boolean {
+    this.whole ??= this.read()
+    return this.whole !== null
+  }
+
+  private read(): Uint8Array | null {
     if (!this.readLength()) return null
     const size = this.length | 0
     if (this.partial === null) {
@@ -93,6 +111,7 @@ export class FrameAssembler {
     this.firstChunk = 0
     this.position = 0
     this.unreadBytes = 0
+    this.whole = null
     this.partial = null
     this.partialBytes = 0
     this.lengthBytes = 0
@@ -161,8 +180,9 @@ export class FrameAssembler {
     if (this.position < chunk.length) return
     this.position = 0
     this.firstChunk++
-    if (this.firstChunk < this.chunks.length) return
-    this.chunks.length = 0
+    if (this.firstChunk === this.chunks.length) this.chunks.length = 0
+    else if (this.firstChunk > MOST_CONSUMED_CHUNKS) this.chunks.splice(0, this.firstChunk)
+    else return
     this.firstChunk = 0
   }
 }

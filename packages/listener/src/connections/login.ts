@@ -41,8 +41,6 @@ export class Login {
   private mechanism = ''
   /** After a handshake of version 0 the messages of the mechanism are frames without a header. */
   private bareMessages = false
-  /** A message of the client is being checked. */
-  private busy = false
   private isRefused = false
   private isLoggedIn = false
   private expiresUs = Infinity
@@ -65,7 +63,8 @@ export class Login {
     const apiKey = ((frame[0] as number) << 8) | (frame[1] as number)
     if (apiKey === SaslHandshakeApi.key || apiKey === SaslAuthenticateApi.key) return true
     if (!this.isLoggedIn && apiKey !== ApiVersionsApi.key) return this.close('login-missing', 'it did not log in')
-    if (this.host.world.clock.monotonicUs() <= this.expiresUs) return true
+    // Requests that arrived in time are served, however long the node has held them back.
+    if (this.connection.arrivedUs <= this.expiresUs) return true
     return this.close('login-expired', 'its login has expired, and it did not log in again')
   }
 
@@ -82,7 +81,7 @@ export class Login {
   handshake(exchange: Exchange<SaslHandshakeResponse>, name: string): void {
     const { authenticator } = this.host
     const mechanisms = [...authenticator.settings.mechanisms]
-    if (this.exchange !== null || this.busy || (this.isLoggedIn && name !== this.mechanism)) {
+    if (this.exchange !== null || (this.isLoggedIn && name !== this.mechanism)) {
       exchange.respond({ errorCode: ErrorCode.ILLEGAL_SASL_STATE, mechanisms })
       return this.closeAfterResponse()
     }
@@ -97,15 +96,17 @@ export class Login {
     exchange.respond({ errorCode: ErrorCode.NONE, mechanisms })
   }
 
-  authenticate(message: Uint8Array, respond: Respond): void {
-    if (this.exchange === null || this.busy) {
+  /** Later requests of the connection wait until the message is checked. */
+  authenticate(request: Exchange<SaslAuthenticateResponse>, message: Uint8Array, respond: Respond): void {
+    if (this.exchange === null) {
       const errorMessage = 'a SaslHandshake request must come first'
       respond({ ...RESPONSE, errorCode: ErrorCode.ILLEGAL_SASL_STATE, errorMessage })
       return this.closeAfterResponse()
     }
     const step = this.exchange.step(message)
     if (!(step instanceof Promise)) return this.follow(step, respond)
-    this.busy = true
+    request.isWorking = true
+    request.hold()
     step.then(
       (later) => this.connection.guard(() => this.follow(later, respond)),
       (error: unknown) => this.connection.failed(error),
@@ -113,7 +114,6 @@ export class Login {
   }
 
   private follow(step: SaslStep, respond: Respond): void {
-    this.busy = false
     if (step.kind === 'challenge') return respond({ ...RESPONSE, authBytes: step.answer })
     this.exchange = null
     const { name } = this.connection.caller.principal
@@ -165,7 +165,7 @@ export class Login {
       frame,
     )
     connection.add(exchange)
-    this.authenticate(frame, ({ errorCode, authBytes }) => {
+    this.authenticate(exchange, frame, ({ errorCode, authBytes }) => {
       if (errorCode !== ErrorCode.NONE) return connection.close()
       const length = Buffer.alloc(4)
       length.writeInt32BE(authBytes.length)

@@ -1,7 +1,8 @@
 /** A connection, as the budget sees it. */
 export interface BudgetWaiter {
+  /** Whether it is charged with requests that have started. */
   readonly hasPendingRequests: boolean
-  /** Whether it would go on reading if the budget had room. */
+  /** Whether it has begun a large request, and would go on with it if the budget had room. */
   readonly wantsToRead: boolean
   /** What it is charged with. */
   readonly heldBytes: number
@@ -13,6 +14,9 @@ export interface BudgetWaiter {
 
 /** For so many checks a request may exceed the budget while others wait. They are seconds, as long as most clients wait for a response. */
 const MOST_CHECKS = 30
+
+/** The least memory for requests that wait for others. */
+const WAITING_BYTES = 256 * 1024 * 1024
 
 const NOBODY: ReadonlySet<BudgetWaiter> = new Set()
 
@@ -29,10 +33,15 @@ interface Exceeding {
  * fails, because the bytes have already arrived; a connection that finds the budget exhausted stops reading and waits
  * for room. One connection at a time may go on, so that a request that is larger than the whole budget is served too,
  * and so are several that fill it together.
+ *
+ * Requests that wait for others, such as members of their group, records or followers, can do so for minutes, and what
+ * they wait for may need the budget. They have memory of their own, and only what exceeds it counts here.
  */
 export class RequestBudget {
   readonly limit: number
+  readonly waitingLimit: number
   private charged = 0
+  private waiting = 0
   /** Whether the budget has been exhausted since the last call of `silent`. */
   private stayedExhausted = false
   private readonly waiters = new Set<BudgetWaiter>()
@@ -42,14 +51,24 @@ export class RequestBudget {
 
   constructor(limit: number) {
     this.limit = limit
+    this.waitingLimit = Math.max(limit, WAITING_BYTES)
   }
 
   get used(): number {
-    return this.charged
+    return this.charged + Math.max(0, this.waiting - this.waitingLimit)
+  }
+
+  /** The memory of the requests that wait for others. */
+  get waitingBytes(): number {
+    return this.waiting
+  }
+
+  get hasTooManyWaiting(): boolean {
+    return this.waiting > this.waitingLimit
   }
 
   get exhausted(): boolean {
-    return this.charged > this.limit
+    return this.used > this.limit
   }
 
   /**
@@ -75,6 +94,11 @@ export class RequestBudget {
     this.charged += bytes
   }
 
+  /** Negative when requests have stopped waiting. Waiters learn of the room with the next `release`. */
+  chargeWaiting(bytes: number): void {
+    this.waiting += bytes
+  }
+
   release(bytes: number): void {
     this.charged -= bytes
     if (this.exhausted) return
@@ -97,7 +121,7 @@ export class RequestBudget {
    * exhaust it. Call {@link stopExceeding} when its request was served.
    */
   mayExceed(waiter: BudgetWaiter): boolean {
-    if (this.exceeding === null && this.charged - waiter.heldBytes <= this.limit / 2)
+    if (this.exceeding === null && this.used - waiter.heldBytes <= this.limit / 2)
       this.exceeding = { waiter, arrivedBytes: -1, checks: 0 }
     return this.exceeding?.waiter === waiter || this.probed.get(waiter) === waiter.arrivedBytes
   }

@@ -8,7 +8,7 @@ import type { Services } from '../services.ts'
  */
 export function withCurrentMetadata(exchange: Exchange, { metadataRefresh }: Services, goOn: () => void): void {
   exchange.releaseRequest()
-  const release = exchange.connection.hold()
+  const release = exchange.hold()
   metadataRefresh.refresh(() => {
     release()
     // The client may have gone, and may have sent something newer through another connection.

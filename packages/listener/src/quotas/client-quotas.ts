@@ -3,6 +3,7 @@ import { ApiVersionsApi, ProduceApi, SaslAuthenticateApi, SaslHandshakeApi } fro
 import { ClientMeters, type ClientMeter, type ClientQuota, type QuotaWindows, UsageRate } from '@millrace/security'
 import type { Exchange } from '../connections/exchange.ts'
 import { ClientUsage } from './client-usage.ts'
+import { FetchQuota } from './fetch-quota.ts'
 import { quotaWindows } from './quota-windows.ts'
 
 /** What clients send before the broker knows who they are. One that fails to log in again and again must not delay others. */
@@ -21,7 +22,7 @@ export class ClientQuotas {
   private readonly broker: BrokerContext
   private readonly windows: QuotaWindows
   private readonly produce = this.meters('producer_byte_rate')
-  private readonly fetch = this.meters('consumer_byte_rate')
+  private readonly fetch = new ClientMeters('consumer_byte_rate', () => new FetchQuota(this.burstSeconds))
   private readonly request = this.meters('request_percentage')
   /** The quotas that the meters have. The image replaces them when they change. */
   private known = NONE
@@ -42,7 +43,7 @@ export class ClientQuotas {
   }
 
   /** The clients that had to wait, with the quota that made them wait. */
-  *throttled(): Iterable<{ readonly quota: string; readonly meter: ClientMeter<UsageRate> }> {
+  *throttled(): Iterable<{ readonly quota: string; readonly meter: ClientMeter<unknown> }> {
     for (const meters of [this.produce, this.fetch, this.request])
       for (const meter of meters.all) if (meter.throttledMs > 0) yield { quota: meters.quota, meter }
   }
@@ -52,7 +53,7 @@ export class ClientQuotas {
     for (const meters of [this.produce, this.fetch, this.request]) meters.removeIdle(this.nowMs)
   }
 
-  private meters(name: 'producer_byte_rate' | 'consumer_byte_rate' | 'request_percentage'): ClientMeters<UsageRate> {
+  private meters(name: 'producer_byte_rate' | 'request_percentage'): ClientMeters<UsageRate> {
     return new ClientMeters(name, (nowMs) => new UsageRate(this.windows, nowMs))
   }
 
@@ -74,15 +75,21 @@ export class ClientQuotas {
       fetch: this.fetch.find(name, id, nowMs),
       request: this.request.find(name, id, nowMs),
     }
-    return (connection.usage = new ClientUsage({
+    connection.usage = new ClientUsage({
       ...found,
       clock: this.broker.world.clock,
       caller,
       clientId: id,
       version: this.version,
-      fetchSeconds: (Math.max(1, windows.count - 1) * windows.lengthMs) / 1000,
       longestRequestWaitMs: windows.lengthMs,
-    }))
+    })
+    if (usage !== null) connection.usage.takeOver(usage)
+    return connection.usage
+  }
+
+  /** A consumer that has been idle may fetch this many seconds of its quota at once. */
+  private get burstSeconds(): number {
+    return (Math.max(1, this.windows.count - 1) * this.windows.lengthMs) / 1000
   }
 
   private get version(): number {

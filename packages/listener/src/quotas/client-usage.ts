@@ -1,5 +1,6 @@
 import type { Clock } from '@millrace/base'
 import type { Caller, ClientMeter, UsageRate } from '@millrace/security'
+import type { FetchQuota, Reservation } from './fetch-quota.ts'
 
 type Meter = ClientMeter<UsageRate>
 
@@ -11,10 +12,8 @@ export interface ClientUsageParts {
   readonly version: number
   /** Null where the client has no limit. */
   readonly produce: Meter | null
-  readonly fetch: Meter | null
+  readonly fetch: ClientMeter<FetchQuota> | null
   readonly request: Meter | null
-  /** How much one fetch may return for each byte per second of the limit. */
-  readonly fetchSeconds: number
   /** A client that keeps the node too busy waits at most this long for each request. */
   readonly longestRequestWaitMs: number
 }
@@ -22,6 +21,9 @@ export interface ClientUsageParts {
 /** Counts what the client of one connection uses of its quotas, and says how long it must wait. Usually in turn with others. */
 export class ClientUsage {
   private readonly parts: ClientUsageParts
+  /** The limit is the one for which the time of the reservation was computed. */
+  private reserved: (Reservation & { readonly limit: number }) | null = null
+  private isReplaced = false
   private busyUs = 0
   /** When the node began to work for this client; -1 while it does not. */
   private busySinceUs = -1
@@ -41,25 +43,48 @@ export class ClientUsage {
     return use(this.parts.produce, bytes, this.nowMs)
   }
 
-  /** The largest response to a fetch. More would never be within the quota. */
+  /** The largest response to a fetch, unless a single batch is larger. */
   get maxFetchBytes(): number {
-    const { fetch, fetchSeconds } = this.parts
-    return fetch === null ? Infinity : Math.floor(fetch.limit * fetchSeconds)
+    const { fetch } = this.parts
+    if (fetch === null) return Infinity
+    const { usage, limit } = fetch
+    return Math.max(this.reserved?.bytes ?? usage.share(limit), Math.floor(usage.available(limit, this.nowMs)))
   }
 
   /**
-   * Records were read for the client. If it must wait, they are not sent now, and so they do not count. A single batch
-   * can be larger than the quota allows in all windows together: it is sent when the client has received nothing else.
+   * Records were read for the client. They are sent if the quota has room for them or for a share, or if the client has
+   * waited for its reservation. What goes beyond that, such as a large batch, is paid for by waiting afterwards.
    */
   fetched(bytes: number): { readonly waitMs: number; readonly isSent: boolean } {
     const { fetch } = this.parts
-    const { nowMs } = this
     if (fetch === null || bytes === 0) return SENT_AT_ONCE
-    const isSent = bytes > this.maxFetchBytes && fetch.usage.perSecond(nowMs) === 0
-    const waitMs = use(fetch, bytes, nowMs)
-    if (waitMs === 0) return SENT_AT_ONCE
-    if (!isSent) fetch.usage.use(-bytes, nowMs)
-    return { waitMs, isSent }
+    const { usage, limit } = fetch
+    const { nowMs } = this
+    fetch.lastUseMs = nowMs
+    const share = Math.min(bytes, usage.share(limit))
+    if (this.reserved === null && usage.available(limit, nowMs) < share)
+      this.reserved = { ...usage.reserve(share, limit, nowMs), limit }
+    const { bytes: paidBytes = 0, dueMs = nowMs } = this.reserved ?? {}
+    // No further fetch comes to a usage that was replaced.
+    if (dueMs <= nowMs || this.isReplaced) this.leave()
+    if (dueMs > nowMs) return { waitMs: throttle(fetch, dueMs - nowMs), isSent: false }
+    const debtMs = usage.take(bytes, limit, nowMs)
+    return bytes > paidBytes ? { waitMs: throttle(fetch, debtMs), isSent: true } : SENT_AT_ONCE
+  }
+
+  /** Replaces the earlier usage of the connection. The consumer keeps its place in the queue if its quota is the same. */
+  takeOver(earlier: ClientUsage): void {
+    const { fetch } = this.parts
+    earlier.isReplaced = true
+    if (fetch !== earlier.parts.fetch || fetch?.limit !== earlier.reserved?.limit) return earlier.leave()
+    this.reserved = earlier.reserved
+    earlier.reserved = null
+  }
+
+  /** Gives up the consumer's place in the queue. */
+  leave(): void {
+    if (this.reserved !== null) this.parts.fetch?.usage.cancel(this.reserved)
+    this.reserved = null
   }
 
   /** The node starts to work for this client. Returns false if it already does, or if the time does not count. */
@@ -97,11 +122,16 @@ const LONGEST_WAIT_MS = 0x7fff_ffff
 const SENT_AT_ONCE = { waitMs: 0, isSent: true } as const
 
 // oxlint-disable-next-line max-params -- an options object would be one more allocation per request.
-function use(meter: Meter | null, amount: number, nowMs: number, longestMs = LONGEST_WAIT_MS): number {
+function use(meter: Meter | null, amount: number, nowMs: number, longestMs = Infinity): number {
   if (meter === null) return 0
   meter.lastUseMs = nowMs
   meter.usage.use(amount, nowMs)
-  const waitMs = Math.min(meter.usage.waitMs(meter.limit, nowMs), longestMs)
+  return throttle(meter, Math.min(meter.usage.waitMs(meter.limit, nowMs), longestMs))
+}
+
+/** Counts a wait, and returns it as a response can name it. */
+function throttle(meter: ClientMeter<unknown>, forMs: number): number {
+  const waitMs = Math.min(forMs, LONGEST_WAIT_MS)
   meter.throttledMs += waitMs
   return waitMs
 }

@@ -15,7 +15,6 @@ function usage(limit: number) {
     produce: null,
     fetch: null,
     request: meters.find('ANONYMOUS', '', 1000),
-    fetchSeconds: 10,
     longestRequestWaitMs: 1000,
   })
   const work = (ms: number): void => {

@@ -26,7 +26,7 @@ export const GROUP_BUGS: readonly PlantedBug[] = [
     'busy-topics',
     bug('a commit is overtaken by the next one while its broker looks for a topic', [
       'listener/src/controller/current-metadata.ts',
-      'const release = exchange.connection.hold()',
+      'const release = exchange.hold()',
       'const release = (): void => {}',
     ]),
   ),

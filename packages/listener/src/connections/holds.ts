@@ -1,0 +1,114 @@
+import { Deadline } from '../timing-wheel.ts'
+import type { ConnectionHost } from './connection-host.ts'
+import type { PendingRequests } from './pending-requests.ts'
+import type { BudgetWaiter } from './request-budget.ts'
+
+/** A connection may hold this much although the request budget is exhausted, so that small requests are served. */
+export const EXEMPT_BYTES = 32 * 1024
+/** A tiny quota can ask for a wait of days, during which nobody would notice that the client has gone. */
+const LONGEST_MUTE_MS = 300_000
+
+/**
+ * Why a connection does not start its next request. Whatever ends a hold makes the connection advance.
+ *
+ * | hold | while | ends with | bound |
+ * |---|---|---|---|
+ * | `unread` | the send buffer is full | the client's reading or leaving | `connections.max.idle.ms`, the response budget |
+ * | `quota` | the client is throttled | a timer, or the client's leaving | {@link LONGEST_MUTE_MS} |
+ * | `pending` | too many requests or responses are pending | a written response | the timeout of the oldest request |
+ * | `memory` | the request budget is exhausted | room, or this connection's turn to exceed it | the turns of those who came first |
+ * | `order` | the last request must not be overtaken | its handler, at the latest its end | the timeout of that request |
+ * | `turn` | other clients are served | a timer | one turn of the event loop |
+ */
+export type Hold = 'unread' | 'quota' | 'pending' | 'memory' | 'order' | 'turn'
+
+/** The connection, as its holds see it. */
+interface Held extends BudgetWaiter {
+  /** A hold may have ended. */
+  advanceSoon(): void
+}
+
+/** The only place that decides whether a connection may start a request. Its deadline is the end of the throttle time. */
+export class Holds extends Deadline {
+  private readonly host: ConnectionHost
+  private readonly pending: PendingRequests
+  private readonly connection: Held
+  private mutedUntilUs = 0
+  private isYielding = false
+  private hasClient = true
+
+  constructor(host: ConnectionHost, pending: PendingRequests, connection: Held) {
+    super()
+    this.host = host
+    this.pending = pending
+    this.connection = connection
+  }
+
+  /** What holds the connection now. The holds that also stop its reading come first. */
+  find(): Hold | null {
+    return this.limitHold ?? (this.needsBudget() ? 'memory' : this.orderHold)
+  }
+
+  /** Whether nothing but the request budget can hold the connection. */
+  get isFreeButForMemory(): boolean {
+    return this.limitHold === null && this.orderHold === null
+  }
+
+  /** A fetch that waits behind another one has started already. What holds later requests may be waiting for it, and must not hold it. */
+  get holdsFetches(): boolean {
+    return !this.hasClient || this.pending.isBlocked || this.isWaiting
+  }
+
+  /** Begins the throttle time, or makes it longer. The client was told of it, and waits as well (KIP-219). */
+  muteFor(ms: number): void {
+    const { wheel, world } = this.host
+    const forMs = Math.min(ms, LONGEST_MUTE_MS)
+    const untilUs = world.clock.monotonicUs() + forMs * 1000
+    if (!this.hasClient || (this.isWaiting && untilUs <= this.mutedUntilUs)) return
+    this.mutedUntilUs = untilUs
+    wheel.add(this, forMs)
+  }
+
+  expire(): void {
+    this.connection.advanceSoon()
+  }
+
+  /** Lets other clients be served before the next request. */
+  yieldTurn(): void {
+    this.isYielding = true
+    this.host.world.timers.after(0, () => {
+      this.isYielding = false
+      this.connection.advanceSoon()
+    })
+  }
+
+  /**
+   * The requests that a client leaves behind are not throttled: they are few, they count for its quota, and later they
+   * could overwrite what it sends through its next connection.
+   */
+  clientLeft(): void {
+    this.hasClient = false
+    this.cancel()
+  }
+
+  private get limitHold(): Hold | null {
+    const { pending } = this
+    if (pending.isBlocked) return 'unread'
+    // The throttle time of a request begins with its response.
+    if (this.isWaiting || (this.hasClient && (pending.unfinishedLast?.throttleTimeMs ?? 0) > 0)) return 'quota'
+    return pending.isFull ? 'pending' : null
+  }
+
+  private get orderHold(): Hold | null {
+    if (this.pending.unfinishedLast?.isHolding === true) return 'order'
+    return this.isYielding ? 'turn' : null
+  }
+
+  private needsBudget(): boolean {
+    const { connection } = this
+    const { requestBudget } = this.host
+    if (!requestBudget.exhausted || connection.heldBytes <= EXEMPT_BYTES) return false
+    // The end of a pending request makes room. Without one, the rest of the frame may have to come first.
+    return connection.hasPendingRequests || !requestBudget.mayExceed(connection)
+  }
+}

@@ -1,0 +1,157 @@
+import type { ByteStream } from '@millrace/base'
+import type { ConnectionHost } from './connection-host.ts'
+import { type Exchange, releaseAll, type ResponseMemory } from './exchange.ts'
+
+/**
+ * The requests of a connection from their start until their responses are written, in the order of arrival, and what
+ * they are charged with in the budgets of the listener.
+ */
+export class PendingRequests {
+  /** The send buffer of the socket is full. */
+  isBlocked = false
+  private readonly host: ConnectionHost
+  private exchanges: Exchange[] = []
+  /** What the requests had when they started. */
+  private requestBytes = 0
+  /** The charge for requests that have just started, or on which the node works. */
+  private workingBytes = 0
+  /** The charge for requests that wait for others. */
+  private waitingBytes = 0
+  /** Responses that wait for an earlier one, or for the end of the turn. */
+  private unwrittenBytes = 0
+  /** Written, but not taken by the socket yet. */
+  private bufferedBytes = 0
+  /** The fetch whose response is not written yet, and those behind it. */
+  private currentFetch: Exchange | null = null
+  private readonly waitingFetches: { readonly exchange: Exchange; readonly start: () => void }[] = []
+
+  constructor(host: ConnectionHost) {
+    this.host = host
+  }
+
+  get isEmpty(): boolean {
+    return this.exchanges.length === 0
+  }
+
+  get isFull(): boolean {
+    const { maxPendingRequests, maxPendingBytes, maxUnwrittenBytes } = this.host.limits
+    return (
+      this.exchanges.length >= maxPendingRequests ||
+      this.requestBytes >= maxPendingBytes ||
+      this.unwrittenBytes >= maxUnwrittenBytes
+    )
+  }
+
+  /** The request that started last, unless it is finished. */
+  get unfinishedLast(): Exchange | null {
+    const last = this.exchanges.at(-1)
+    return last === undefined || last.finished ? null : last
+  }
+
+  /** What the requests take of the memory for which other connections may have to wait. */
+  get chargedBytes(): number {
+    return this.workingBytes + (this.host.requestBudget.hasTooManyWaiting ? this.waitingBytes : 0)
+  }
+
+  get responseBytes(): number {
+    return this.unwrittenBytes + this.bufferedBytes
+  }
+
+  /** The memory of the requests that wait for others and started before this time. */
+  bytesWaitingSince(startUs: number): number {
+    let bytes = 0
+    for (const one of this.exchanges) if (!one.isWorking && one.startUs < startUs) bytes += one.keptBytes
+    return bytes
+  }
+
+  add(exchange: Exchange): void {
+    this.exchanges.push(exchange)
+    this.requestBytes += exchange.chargedBytes
+    this.workingBytes += exchange.chargedBytes
+    this.host.requestBudget.charge(exchange.chargedBytes)
+  }
+
+  /** Charges the requests with what they keep now. Returns whether one of them has ended or begun to wait. */
+  recount(): boolean {
+    let working = 0
+    let waiting = 0
+    for (const { isWorking, keptBytes } of this.exchanges)
+      if (isWorking) working += keptBytes
+      else waiting += keptBytes
+    const released = this.workingBytes - working
+    const parked = waiting - this.waitingBytes
+    if (released === 0 && parked === 0) return false
+    this.workingBytes = working
+    this.waitingBytes = waiting
+    this.host.requestBudget.chargeWaiting(parked)
+    this.host.requestBudget.release(released)
+    return true
+  }
+
+  addResponse({ responseBytes }: Exchange): void {
+    this.unwrittenBytes += responseBytes
+    this.host.responseBudget.charge(responseBytes)
+  }
+
+  /** Writes the responses that are next in order, all in one write. Returns whether there were any. */
+  write(stream: ByteStream): boolean {
+    let ready = 0
+    let bytes = 0
+    const parts: Uint8Array[] = []
+    let memories: ResponseMemory[] | null = null
+    for (; ready < this.exchanges.length; ready++) {
+      const exchange = this.exchanges[ready] as Exchange
+      if (!exchange.finished) break
+      if (exchange.parts !== null) for (const part of exchange.parts) parts.push(part)
+      if (exchange.memory !== null) (memories ??= []).push(exchange.memory)
+      bytes += exchange.responseBytes
+      this.forget(exchange)
+      exchange.written()
+    }
+    if (ready > 0) this.exchanges.splice(0, ready)
+    if (parts.length === 0) return false
+    this.isBlocked = !stream.write(parts, memories === null ? undefined : releaseAll(memories))
+    if (this.isBlocked) this.bufferedBytes += bytes
+    else this.host.responseBudget.release(bytes)
+    return true
+  }
+
+  /** The socket has taken what was written, or never will. */
+  drained(): void {
+    this.isBlocked = false
+    this.host.responseBudget.release(this.bufferedBytes)
+    this.bufferedBytes = 0
+  }
+
+  /** Nobody reads responses any more. Drops all requests, or all but those on which the node works. */
+  drop(which: 'all' | 'waiting'): void {
+    const stays = (one: Exchange): boolean => which === 'waiting' && one.isWorking && !one.finished
+    const dropped = this.exchanges.filter((one) => !stays(one))
+    this.exchanges = this.exchanges.filter(stays)
+    this.waitingFetches.length = 0
+    this.drained()
+    for (const exchange of dropped) {
+      this.host.responseBudget.release(exchange.responseBytes)
+      this.forget(exchange)
+      exchange.disconnected()
+    }
+  }
+
+  addFetch(exchange: Exchange, start: () => void): void {
+    this.waitingFetches.push({ exchange, start })
+  }
+
+  /** What starts the next fetch; null while the response of the one before is not written, or if there is none. */
+  nextFetch(): (() => void) | null {
+    const next = this.currentFetch === null ? this.waitingFetches.shift() : undefined
+    if (next === undefined) return null
+    this.currentFetch = next.exchange
+    return next.start
+  }
+
+  private forget(exchange: Exchange): void {
+    this.requestBytes -= exchange.chargedBytes
+    this.unwrittenBytes -= exchange.responseBytes
+    if (exchange === this.currentFetch) this.currentFetch = null
+  }
+}
