@@ -207,7 +207,10 @@ export class Lifecycle {
       this.stopDone = null
       done?.(null)
     }
-    writeBrokerEpoch(world, directories, membership.brokerEpoch, () => directories.close(closed))
+    // From here on a disk that hangs is given up.
+    directories.stopWaiting()
+    const disk = directories.usable[0]?.logs.disk ?? world.disk
+    writeBrokerEpoch({ disk, log: world.log }, directories, membership.brokerEpoch, () => directories.close(closed))
   }
 
   private later(run: () => void): void {

@@ -32,6 +32,9 @@ export interface FormattedDirectory {
 /** Locks a folder against other processes, or rejects with a `MillraceError` DIRECTORY_LOCKED. */
 export type LockFolder = (path: string) => Promise<unknown>
 
+/** Rejects with an `IoError` if work on a folder takes too long. */
+export type LimitWait = <T>(path: string, work: Promise<T>) => Promise<T>
+
 /** Files that a folder may have before it is formatted. `nodes` has the folders of further nodes of `millrace server --nodes`. */
 const IGNORED_FILES: readonly string[] = ['lost+found', 'nodes', `${META}.tmp`, FOLDER_LOCK]
 /** With these errors the sync of a folder shows that this process cannot have created anything in it. */
@@ -68,8 +71,9 @@ export async function openDirectories(
   paths: readonly string[],
   nodeId: number,
   lock: LockFolder = async () => undefined,
+  limit: LimitWait = (_, work) => work,
 ): Promise<readonly FormattedDirectory[]> {
-  return new DirectoryStart(world, nodeId, lock).run(paths)
+  return new DirectoryStart(world, nodeId, { lock, limit }).run(paths)
 }
 
 class DirectoryStart {
@@ -77,33 +81,35 @@ class DirectoryStart {
   private readonly disk: Disk
   private readonly nodeId: number
   private readonly lock: LockFolder
+  private readonly limit: LimitWait
   /** The directories of the last start, from the meta.properties of the readable ones. */
   private known: readonly KnownDirectory[] = []
   private clusterId: Uuid | null = null
   /** Another folder says which node this is. Then the metadata log may have been moved into a new one. */
   private isFormatted = false
 
-  constructor(world: World, nodeId: number, lock: LockFolder) {
+  constructor(world: World, nodeId: number, { lock, limit }: { lock: LockFolder; limit: LimitWait }) {
     this.world = world
     this.disk = world.disk
     this.nodeId = nodeId
     this.lock = lock
+    this.limit = limit
   }
 
   async run(paths: readonly string[]): Promise<readonly FormattedDirectory[]> {
     const folders = paths.map((path) => ({ path, meta: null, unwritten: null, mountPoint: null, failure: null }))
-    const seen = await each(folders, async ({ path }) => ({ meta: await readMeta(this.disk, path, this.nodeId) }))
+    const seen = await this.each(folders, async ({ path }) => ({ meta: await readMeta(this.disk, path, this.nodeId) }))
     this.isFormatted = seen.some(({ meta }) => meta !== null)
     this.known = seen.flatMap(({ meta }) => meta?.known ?? [])
     this.clusterId = seen.find(({ meta }) => meta !== null && meta.clusterId !== null)?.meta?.clusterId ?? null
     const restored = seen.map((folder) => this.restoreDamaged(folder))
-    const identified = await each(restored, async ({ path, meta }) =>
+    const identified = await this.each(restored, async ({ path, meta }) =>
       meta === null ? this.checkUnformatted(path) : {},
     )
-    const opened = await each(identified, (folder) => this.open(folder))
+    const opened = await this.each(identified, (folder) => this.open(folder))
     checkTogether(opened)
     const known = this.knownDirectories(opened)
-    const written = await each(opened, (folder) => this.write(folder, known))
+    const written = await this.each(opened, (folder) => this.write(folder, known))
     const broken = written.filter(({ failure }) => failure !== null)
     if (broken.length === written.length) throw noneUsable(written)
     for (const folder of broken) this.report(folder)
@@ -113,6 +119,18 @@ class DirectoryStart {
       clusterId: meta?.clusterId ?? null,
       failure,
     }))
+  }
+
+  /** Runs a step for all folders that have not failed. A disk that fails or hangs concerns only its folder; any other error ends the start. */
+  private async each(folders: readonly Folder[], step: Step): Promise<readonly Folder[]> {
+    const next: Folder[] = []
+    for (const folder of folders)
+      try {
+        next.push(folder.failure === null ? { ...folder, ...(await this.limit(folder.path, step(folder))) } : folder)
+      } catch (error) {
+        next.push({ ...folder, failure: diskFailure(folder.path, error) })
+      }
+    return next
   }
 
   private restoreDamaged(folder: Folder): Folder {
@@ -226,18 +244,6 @@ class DirectoryStart {
     const error = failure as IoError
     this.world.log.error({ directory: path, error }, `log directory ${path} is offline: ${adviceOnDisk(error)}`)
   }
-}
-
-/** Runs a step for all folders that have not failed. A failure of a disk concerns only its folder; any other error ends the start. */
-async function each(folders: readonly Folder[], step: Step): Promise<readonly Folder[]> {
-  const next: Folder[] = []
-  for (const folder of folders)
-    try {
-      next.push(folder.failure === null ? { ...folder, ...(await step(folder)) } : folder)
-    } catch (error) {
-      next.push({ ...folder, failure: diskFailure(folder.path, error) })
-    }
-  return next
 }
 
 /** Returns an error that concerns only this directory; throws any other. */

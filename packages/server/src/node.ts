@@ -20,7 +20,14 @@ import { Hello, RpcDecodeError } from '@millrace/rpc'
 import { type Caller, CLUSTER_NAME, createAuthorizer, Operation, ResourceType } from '@millrace/security'
 import { ChangeLog } from './changes/change-log.ts'
 import type { NodeCluster } from './cluster/node-cluster.ts'
-import { type FormattedDirectory, type LockFolder, openDirectories, writeClusterId } from './directories.ts'
+import {
+  type FormattedDirectory,
+  type LimitWait,
+  type LockFolder,
+  openDirectories,
+  writeClusterId,
+} from './directories.ts'
+import { unlessHanging } from './disk-deadline.ts'
 import { HttpAccess, HttpLogins, httpProtection } from './http/access.ts'
 import { type Answer, answerTo } from './http/answers.ts'
 import { HttpEndpoint } from './http/endpoint.ts'
@@ -69,9 +76,12 @@ export interface StartOptions {
 export async function startNode(world: World, config: NodeConfig, options: StartOptions = {}): Promise<Node> {
   const named = { ...world, log: world.log.child({ node: config.nodeId }) }
   const own = await withPeerSecurity(named, config.security)
-  const metadataDir = config.controller ? await findMetadataLog(own, config) : config.metadataDir
+  const limit: LimitWait = (path, work) => unlessHanging(world.timers, path, work)
+  const metadataDir = config.controller
+    ? await limit(config.metadataDir, findMetadataLog(own, config))
+    : config.metadataDir
   const paths = [...new Set([...config.logDirs, config.metadataDir])]
-  const directories = await openDirectories(own, paths, config.nodeId, options.lock)
+  const directories = await openDirectories(own, paths, config.nodeId, options.lock, limit)
   if (config.controller) for (const path of [metadataDir, config.metadataDir]) checkMetadataDirectory(directories, path)
   const node = new RunningNode(own, { ...config, metadataDir }, directories)
   await node.start(options)

@@ -1,7 +1,17 @@
-import { type Disk, type Done, type File, IoError, type IoErrorCode, type World, ZERO_UUID } from '@millrace/base'
+import {
+  type Disk,
+  type Done,
+  type File,
+  IoError,
+  type IoErrorCode,
+  type Timers,
+  type World,
+  ZERO_UUID,
+} from '@millrace/base'
 import { MemoryDisk, MemoryLogger, SeededRandom, SystemClock } from '@millrace/host'
 import { describe, expect, it } from 'vitest'
-import { openDirectories } from '../src/directories.ts'
+import { type LimitWait, openDirectories } from '../src/directories.ts'
+import { unlessHanging } from '../src/disk-deadline.ts'
 
 /** A world whose disk fails the sync of one folder with this code. */
 function worldWith(fault: { folder: string }, code: IoErrorCode): { readonly world: World; readonly disk: Disk } {
@@ -15,6 +25,27 @@ function worldWith(fault: { folder: string }, code: IoErrorCode): { readonly wor
 }
 
 describe('a folder of log.dirs', () => {
+  it('is offline if its disk hangs, and the others are used', async () => {
+    const { world } = worldWith({ folder: '/nowhere' }, 'EIO')
+    const never = new Promise(() => {})
+    let hangs = false
+    // Time passes only while a call hangs.
+    const after: Timers['after'] = (_, run) => {
+      let isCancelled = false
+      const look = (): void => void (isCancelled || (hangs ? run() : setImmediate(look)))
+      setImmediate(look)
+      return { cancel: () => (isCancelled = true) }
+    }
+    const lock = async (path: string): Promise<unknown> => (hangs = path === '/bad') && never
+    const limit: LimitWait = (path, work) =>
+      unlessHanging({ after } as Timers, path, work).finally(() => (hangs = false))
+    const found = await openDirectories(world, ['/bad', '/good'], 1, lock, limit)
+    expect(found.map(({ failure }) => failure?.message)).toEqual([
+      expect.stringContaining('has not answered'),
+      undefined,
+    ])
+  })
+
   it.each(['/', '/var'])(
     'is not formatted if the sync of %s fails, because a power cut could remove it',
     async (above) => {

@@ -277,7 +277,7 @@ export interface LogDirectory {
   readonly directoryId: Uuid
   /** Opens all logs, and recovers them after a crash. A folder whose topic id `known` refuses is moved to `stray/`. */
   open(done: Done<OpenedLogs>): void
-  /** Makes an `open` that waits for free disk space fail with ENOSPC. */
+  /** The owner stops. An `open` that waits for free disk space fails with ENOSPC, and a disk that stays stalled is given up. */
   stopWaiting(): void
   /** Creates a log. Its folder and `partition.metadata` are on disk when `done` is called. */
   create(request: CreateLog, done: Done<PartitionLog>): void

@@ -227,6 +227,7 @@ export class CrashDisk implements Disk {
       const names = path.split('/').filter((name) => name !== '')
       names.forEach((_, i) => {
         const folder = `/${names.slice(0, i + 1).join('/')}`
+        if (this.tree.get(folder) instanceof Node) throw new IoError('EEXIST', folder, 'it is a file')
         if (!this.tree.has(folder)) this.change({ kind: 'link', path: folder, node: 'folder' })
       })
     })

@@ -173,6 +173,8 @@ export interface SimStorage {
   peek(path: string, at: number, into: Uint8Array): number
   /** The names of the folders in a folder, as programs see them. */
   folders(path: string): readonly string[]
+  /** Whether a folder, which must exist, has no entries. */
+  isEmpty(path: string): boolean
   /** Whether all damage is gone because it was overwritten, removed or repaired. */
   readonly intact: boolean
   /** The Raft store that was opened last. Empty before the first start, after a wipe, or if the store was lost. */

@@ -17,7 +17,7 @@ interface RepairOptions {
 export async function repairLog(given: string, { dryRun = false, json = false }: RepairOptions): Promise<void> {
   watchReader({ outlivesReader: true })
   const folder = resolve(given)
-  const [name, topic, partition] = /^(.+)-(\d+)$/.exec(basename(folder)) ?? []
+  const [name, topic, partition] = /^(.+)-(\d+)(?:\+[0-9a-f]+)?$/.exec(basename(folder)) ?? []
   if (name === undefined || topic === undefined || !existsSync(folder))
     throw new UsageError(
       `${given} is not the folder of a partition.`,

@@ -12,9 +12,11 @@ export function leftoverFolder(nodes: readonly SimNode[], image: ClusterImage): 
   for (const { id, machine } of nodes)
     for (const directory of machine.config.logDirs)
       for (const name of machine.storage.folders(directory)) {
-        const [, partition] = /-(\d+)$/.exec(name) ?? []
+        const [, partition] = /-(\d+)(?:\+[0-9a-f]+)?$/.exec(name) ?? []
         const isDeleted = name.endsWith('-delete')
         if (partition === undefined && !isDeleted) continue
+        // A crash during a creation can leave an empty folder, and a node cannot prove that it has made it.
+        if (!isDeleted && machine.storage.isEmpty(`${directory}/${name}`)) continue
         const topicId = topicIdIn(machine, `${directory}/${name}`)
         const owner = topicId === null || isDeleted ? null : image.partition(topicId, Number(partition))
         if (owner?.replicas.includes(id) !== true)

@@ -1,6 +1,6 @@
 import { replaceSmallFile, type Done } from '@millrace/base'
 import type { BatchObserver, CreateLog } from '../types.ts'
-import { folderName, PARTITION_METADATA, segmentFileName } from '../disk/file-names.ts'
+import { PARTITION_METADATA, partitionOfMarkedFolder, segmentFileName, TOPIC_NAME } from '../disk/file-names.ts'
 import { attempted, inOrder, type Step } from '../disk/flow.ts'
 import { Segment } from '../segment/segment.ts'
 import { journalKey } from '../journal/format.ts'
@@ -9,6 +9,10 @@ import { SegmentedLog } from '../log/partition-log.ts'
 import { ProducerSnapshots } from '../log/producer-snapshots.ts'
 import type { LogServices } from '../log/services.ts'
 import { encodePartitionMetadata } from './checkpoint-text.ts'
+import type { FolderClaims } from './folder-claims.ts'
+
+/** The value that goes with an error; callers check the error first. */
+export const NO_LOG = null as unknown as SegmentedLog
 
 /** The directory in which a log is created. */
 export interface CreationServices extends LogServices {
@@ -17,17 +21,44 @@ export interface CreationServices extends LogServices {
   readonly observe: (() => BatchObserver) | null
 }
 
-/** Creates a log's folder, first segment and metadata. All of it is on disk when `done` is called. `syncNames` syncs the directory. */
+/** What the creation of a log needs from the other folders of its directory. */
+export interface Siblings {
+  readonly claims: FolderClaims
+  /** Syncs the directory. */
+  readonly syncNames: Step
+}
+
+/** Creates a log's folder, first segment and metadata. All of it is on disk when `done` is called. */
 // oxlint-disable-next-line max-params -- the directory, the request and the callback.
 export function createLog(
   services: CreationServices,
-  syncNames: Step,
+  siblings: Siblings,
   request: CreateLog,
   done: Done<SegmentedLog>,
 ): void {
   const { topic, topicId, partition, startOffset } = request
-  const { journal, files, world } = services
-  const folder = `${services.path}/${folderName(topic, partition)}`
+  const { journal } = services
+  const claim: Done<void> = (unwritten) => {
+    if (unwritten !== null) return done(unwritten, NO_LOG)
+    siblings.claims.claim(topic, partition, (error, folder) =>
+      error === null ? fillFolder(services, siblings, { ...request, folder }, done) : done(error, NO_LOG),
+    )
+  }
+  // Begin with the journal. Otherwise a replay could add records of an earlier log of the same partition.
+  if (journal === null) claim(null)
+  else journal.begins(journalKey(topicId, partition), startOffset, claim)
+}
+
+// oxlint-disable-next-line max-params -- the second half of `createLog`.
+function fillFolder(
+  services: CreationServices,
+  { claims, syncNames }: Siblings,
+  request: CreateLog & { readonly folder: string },
+  done: Done<SegmentedLog>,
+): void {
+  const { topic, topicId, startOffset, folder } = request
+  const { files, world } = services
+  const isShortened = partitionOfMarkedFolder(folder.slice(services.path.length + 1))?.isShortened === true
   const segment = Segment.empty(folder, startOffset, world.clock.wallMs())
   segment.writable = true
   const makeSegment = (ended: Done<void>): void =>
@@ -37,10 +68,7 @@ export function createLog(
       ended(attempted(() => segment.index.spill(world.disk)))
     })
   const steps = [
-    // Begin with the journal. Otherwise a replay could add records of an earlier log of the same partition.
-    (ended: Done<void>) =>
-      journal === null ? ended(null) : journal.begins(journalKey(topicId, partition), startOffset, ended),
-    (ended: Done<void>) => world.disk.mkdir(folder, ended),
+    ...(isShortened ? [replaceSmallFile(world.disk, folder, TOPIC_NAME, new TextEncoder().encode(topic))] : []),
     makeSegment,
     // This also syncs the folder, and with it the segment's name.
     replaceSmallFile(world.disk, folder, PARTITION_METADATA, encodePartitionMetadata(topicId)),
@@ -50,7 +78,10 @@ export function createLog(
     if (error === null) return done(null, newLog(services, request, segment))
     files.close(segment)
     // Nobody may try again. A folder without its metadata would stay until the next start. If it can't be removed, that start moves it aside.
-    world.disk.remove(folder, () => done(error, null as unknown as SegmentedLog))
+    world.disk.remove(folder, () => {
+      claims.release(folder)
+      done(error, NO_LOG)
+    })
   })
 }
 

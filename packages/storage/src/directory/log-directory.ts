@@ -20,9 +20,10 @@ import type {
   PartitionLog,
 } from '../types.ts'
 import { DiskSpace } from '../disk/disk-space.ts'
-import { CLEAN_SHUTDOWN, PARTITION_METADATA } from '../disk/file-names.ts'
+import { CLEAN_SHUTDOWN, journalFileName, PARTITION_METADATA } from '../disk/file-names.ts'
 import { FileRemover } from '../disk/file-remover.ts'
 import { inOrder, type Step } from '../disk/flow.ts'
+import { reportForeign } from '../disk/foreign-files.ts'
 import { OpenFiles } from '../disk/open-files.ts'
 import { Shortages } from '../disk/shortages.ts'
 import { StallWatch } from '../disk/stall-watch.ts'
@@ -32,7 +33,7 @@ import { IndexCache } from '../segment/index-cache.ts'
 import { TailCache } from '../segment/tail-cache.ts'
 import { JOURNAL_FILE_BYTES, removeJournal, replaceJournalId, retireJournal } from '../journal/files.ts'
 import { Journal } from '../journal/journal.ts'
-import { listSlots } from '../journal/reading.ts'
+import { listSlots } from '../journal/slots.ts'
 import { DelayedLogs } from '../log/delayed-appends.ts'
 import { NewestRecords } from '../log/newest-records.ts'
 import { Compactor } from '../compaction/compactor.ts'
@@ -172,6 +173,7 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
     const journal = this.makeJournal()
     listSlots(world.disk, path, (error, slots) => {
       if (error !== null) return done(error)
+      reportForeign(world.log, path, slots.doubtful.map(journalFileName), 'the content is not that of a journal')
       inOrder([replaceJournalId(world.disk, path, journal.id), (ended) => journal.begin(slots, ended)], (failed) => {
         // Another attempt opens its files again.
         if (failed !== null) return journal.close(() => done(failed))
@@ -383,7 +385,7 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
     const retried = steps.map((step) =>
       repeated<void>(this.world.timers, goesOn, (ended) => (this.failed === null ? step(ended) : ended(this.failed))),
     )
-    inOrder(retried, (error) => this.finish(error, done))
+    inOrder(retried, (error) => this.finish(error === null ? null : (this.failed ?? error), done))
   }
 
   /** Writes and syncs the journal and all segments. */

@@ -3,12 +3,11 @@ import type { CreateLog, PartitionLog } from '../types.ts'
 import { deletedFolderName, folderName, STRAY, strayFolderName } from '../disk/file-names.ts'
 import { attempted, inOrder, shared, type Step } from '../disk/flow.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
-import { createLog, type CreationServices } from './log-creation.ts'
+import { FolderClaims, randomHex } from './folder-claims.ts'
+import { createLog, type CreationServices, NO_LOG } from './log-creation.ts'
 
 /** Logs that are created in parallel. */
 const PARALLEL_CREATIONS = 16
-/** The value that goes with an error; callers check the error first. */
-const NO_LOG = null as unknown as PartitionLog
 
 /** The directory that has the folders. */
 export interface FolderServices extends CreationServices {
@@ -25,6 +24,7 @@ export class LogFolders {
   private readonly directory: FolderServices
   /** Syncs all names that changed before. */
   private readonly syncNames: Step
+  private readonly claims: FolderClaims
   private readonly open = new Map<string, SegmentedLog>()
   /** The logs that are being created, each with what waits for its end. */
   private readonly creating = new Set<(() => void)[]>()
@@ -34,6 +34,7 @@ export class LogFolders {
 
   constructor(directory: FolderServices) {
     this.directory = directory
+    this.claims = new FolderClaims(directory.world, directory.path)
     this.syncNames = shared((done) => directory.world.disk.syncDir(directory.path, done))
   }
 
@@ -41,8 +42,13 @@ export class LogFolders {
     return this.open.values()
   }
 
+  has(name: string): boolean {
+    return this.open.has(name)
+  }
+
   adopt(log: SegmentedLog): void {
     this.open.set(log.name, log)
+    this.claims.hold(log.folder)
   }
 
   create(request: CreateLog, done: Done<PartitionLog>): void {
@@ -89,7 +95,7 @@ export class LogFolders {
         if (refused === null) this.createNow(request, done)
         else done(refused, NO_LOG)
       })
-    createLog(this.directory, this.syncNames, request, (error, log) => {
+    createLog(this.directory, { claims: this.claims, syncNames: this.syncNames }, request, (error, log) => {
       const refused = error ?? this.refusal(name)
       if (refused !== null) {
         if (error === null) log.release()
@@ -104,7 +110,7 @@ export class LogFolders {
     const { directory } = this
     const { world, space, remover, path } = directory
     const own = this.retire(log)
-    const target = `${path}/${deletedFolderName(own.topic, own.partition, this.freshId())}`
+    const target = `${path}/${deletedFolderName(own.topic, own.partition, randomHex(world))}`
     const rename = (): IoError | null => {
       const refused = attempted(() => space.withReserve(() => world.disk.renameNow(own.folder, target)))
       if (refused === null) this.leaving.delete(own.name)
@@ -114,6 +120,7 @@ export class LogFolders {
     const steps = [
       directory.untilRoom((ended) => ended(rename())),
       (ended: Done<void>) => {
+        this.claims.release(own.folder)
         remover.removeLater([target], own.config.fileDeleteDelayMs)
         ended(null)
       },
@@ -140,7 +147,7 @@ export class LogFolders {
     const { world, path } = this.directory
     const { disk, log } = world
     const stray = `${path}/${STRAY}`
-    const target = `${stray}/${strayFolderName(topic, partition, this.freshId())}`
+    const target = `${stray}/${strayFolderName(topic, partition, randomHex(world))}`
     const steps: readonly Step[] = [
       (ended) => disk.mkdir(stray, ended),
       (ended) => disk.rename(folder, target, ended),
@@ -152,6 +159,7 @@ export class LogFolders {
       steps.map((step) => this.directory.untilRoom(step)),
       (error) => {
         const fields = { path: folder, to: target }
+        if (error === null) this.claims.release(folder)
         if (error !== null) log.error({ ...fields, error }, `cannot move ${folder} to ${stray}`)
         else log.warn(fields, 'folder moved to stray/; delete it when you do not need its records')
         done(error)
@@ -173,11 +181,5 @@ export class LogFolders {
     own.release()
     this.open.delete(own.name)
     return own
-  }
-
-  private freshId(): string {
-    const bytes = new Uint8Array(16)
-    this.directory.world.random.fill(bytes)
-    return Buffer.from(bytes).toString('hex')
   }
 }

@@ -1,9 +1,10 @@
-import { type Done, IoError, readSmallFile, type Uuid, type World } from '@millrace/base'
+import { type DirEntry, type Done, IoError, readSmallFile, type Uuid, type World } from '@millrace/base'
 import type { FlushMode } from '../types.ts'
 import { DELETED_FILE, LEADER_EPOCHS, PARTITION_METADATA, QUARANTINED, segmentFileName } from '../disk/file-names.ts'
 import type { FileRemover } from '../disk/file-remover.ts'
+import { reportForeign } from '../disk/foreign-files.ts'
 import type { OpenFiles } from '../disk/open-files.ts'
-import { type FolderListing, readListing } from '../segment/folder-listing.ts'
+import { type FolderListing, holdsNothing, readListing } from '../segment/folder-listing.ts'
 import { Segment } from '../segment/segment.ts'
 import type { LogChanges } from '../journal/changes.ts'
 import type { SettledLog } from '../journal/settled-file.ts'
@@ -14,6 +15,7 @@ import { completeSwaps } from '../compaction/swap.ts'
 import { parseEpochs, parsePartitionMetadata } from './checkpoint-text.ts'
 import type { Checkpoints } from './checkpoints.ts'
 import { ExpectedLog } from './expected-log.ts'
+import { isMentioned } from './folder-survey.ts'
 import { type Recovered, recoverLog } from './log-recovery.ts'
 import { isUnchanged } from './settled-logs.ts'
 
@@ -24,7 +26,8 @@ export interface OpeningRequest {
   readonly flushMode: FlushMode
   /** The last process had everything below the high watermark on disk. */
   readonly wasSynced: boolean
-  readonly path: string
+  readonly folder: string
+  /** `<topic>-<partition>`, as the checkpoints call the log. */
   readonly name: string
   readonly topic: string
   readonly partition: number
@@ -32,6 +35,8 @@ export interface OpeningRequest {
   /** The last shutdown was clean: segments are read only if the folder contradicts the checkpoints. */
   readonly clean: boolean
   readonly known: (topicId: Uuid, partition: number) => boolean
+  /** The topic of the logs with this id that are open already. */
+  readonly topicOf: (topicId: Uuid) => string | undefined
   /** What the log was when it was last on disk completely; null if that is unknown, or after a clean stop. */
   readonly settled: SettledLog | null
   /** The journal's changes of a log; null if it has none. */
@@ -54,6 +59,9 @@ export type OpenedFolder =
     }
   /** The creation of the log was not finished, and nothing was appended. */
   | { readonly kind: 'unfinished' }
+  /** It has a log that cannot be used. */
+  | { readonly kind: 'stray'; readonly reason: string }
+  /** Nothing proves that this node has made the folder. */
   | { readonly kind: 'foreign'; readonly reason: string }
 
 /** Opens the log in one folder. Fails only on disk errors. */
@@ -75,6 +83,7 @@ class Opening {
     swaps: [],
     quarantined: false,
     hasMetadata: false,
+    foreign: [],
   }
   private settled: SettledLog | null = null
   private repaired = false
@@ -82,22 +91,31 @@ class Opening {
   constructor(request: OpeningRequest, done: Done<OpenedFolder>) {
     this.request = request
     this.done = done
-    this.folder = `${request.path}/${request.name}`
+    this.folder = request.folder
     this.expected = new ExpectedLog(request.name, request.checkpoints, null)
   }
 
   start(): void {
     const { disk } = this.request.world
     disk.list(this.folder, (error, entries) => {
+      // After a clean stop the checkpoints know all logs.
+      if (error?.code === 'EACCES' && this.request.clean && !this.isMentioned) return this.foreign('it cannot be read')
       if (error !== null) return this.failed(error)
       this.listing = readListing(this.folder, entries)
-      if (this.listing.swaps.length > 0 && !this.listing.quarantined) return this.completeSwaps()
       if (this.isSettled()) return this.openSettled()
       readSmallFile(disk, `${this.folder}/${PARTITION_METADATA}`, (unread, bytes) => {
         if (unread !== null) return this.failed(unread)
-        this.identify(bytes)
+        this.identify(bytes, entries)
       })
     })
+  }
+
+  private get isMentioned(): boolean {
+    return isMentioned(this.request.checkpoints, this.request.name)
+  }
+
+  private foreign(reason: string): void {
+    this.done(null, { kind: 'foreign', reason })
   }
 
   /** Whether nothing has changed since the log was last on disk completely. */
@@ -125,22 +143,31 @@ class Opening {
     )
   }
 
-  private identify(metadata: Uint8Array | null): void {
-    const empty = this.listing.segments.every(({ size }) => size === 0)
+  private identify(metadata: Uint8Array | null, entries: readonly DirEntry[]): void {
     const topicId = metadata === null ? null : parsePartitionMetadata(metadata)
-    if (topicId === null && empty) return this.done(null, { kind: 'unfinished' })
-    if (topicId === null)
-      return this.done(null, { kind: 'foreign', reason: 'partition.metadata is missing or damaged' })
+    if (topicId === null) return this.withoutTopicId(entries)
     this.topicId = topicId
-    const { checkpoints, name, partition, known, changes } = this.request
+    const { checkpoints, name, topic, partition, known, changes, topicOf } = this.request
+    const original = topicOf(topicId) ?? topic
+    if (original !== topic && !this.isMentioned) return this.foreign(`it is a copy of a log of the topic ${original}`)
     if (!known(topicId, partition))
-      return this.done(null, { kind: 'foreign', reason: `topic id ${topicId} does not belong to this cluster` })
+      return this.done(null, { kind: 'stray', reason: `topic id ${topicId} does not belong to this cluster` })
+    if (this.listing.swaps.length > 0 && !this.listing.quarantined) return this.completeSwaps()
     this.expected = new ExpectedLog(name, checkpoints, changes(topicId, partition))
     readSmallFile(this.request.world.disk, `${this.folder}/${LEADER_EPOCHS}`, (error, bytes) => {
       if (error !== null) return this.failed(error)
       const starts = bytes === null ? null : parseEpochs(bytes)
       this.open(starts === null ? null : new EpochHistory(starts))
     })
+  }
+
+  private withoutTopicId(entries: readonly DirEntry[]): void {
+    // Anybody may have made an empty folder with a plain name. A new log with this name uses it.
+    const isOwn = entries.length > 0 || !this.folder.endsWith(`/${this.request.name}`)
+    if (isOwn && holdsNothing(entries)) this.done(null, { kind: 'unfinished' })
+    else if (this.isMentioned || this.listing.hasMetadata)
+      this.done(null, { kind: 'stray', reason: 'partition.metadata is missing or damaged' })
+    else this.foreign('it has no partition.metadata')
   }
 
   private open(epochs: EpochHistory | null): void {
@@ -356,6 +383,7 @@ class Opening {
       repaired: this.repaired && quarantined === null,
     }
     const settled = recovered === null ? this.settled : null
+    reportForeign(world.log, folder, listing.foreign)
     this.done(null, { kind: 'log', state, recovered, changes, expected, settled, snapshots: listing.snapshots })
   }
 

@@ -2,6 +2,7 @@ import { type Disk, type Done, type File, IoError, parentOf, readSmallFile, repl
 import { encodeGap } from '@millrace/records'
 import {
   CLEAN_SHUTDOWN,
+  folderName,
   HIGH_WATERMARKS,
   LEADER_EPOCHS,
   LOG_STARTS,
@@ -14,6 +15,7 @@ import { attempted, eachLimited, inOrder, type Step } from '../disk/flow.ts'
 import { readListing } from '../segment/folder-listing.ts'
 import { REPAIRED } from '../log/quarantine.ts'
 import { parseEpochs, parseOffsets } from './checkpoint-text.ts'
+import { readPartitionOf } from './folder-survey.ts'
 import { findRuns, MOST_OFFSETS, type Run } from './segment-salvage.ts'
 
 /** Suffix of the copy of a damaged segment file. */
@@ -65,10 +67,17 @@ export function repairLog(request: RepairRequest, done: Done<RepairOutcome>): vo
     disk.list(folder, (failed, entries) => {
       if (failed !== null) return done(failed, { kind: 'open' })
       const { segments, quarantined } = readListing(folder, entries)
-      new Repair(request, segments, quarantined).run(done)
+      readPartitionOf(disk, folder, (unread, named) => {
+        if (unread !== null) return done(unread, { kind: 'open' })
+        const name = named === null ? '' : folderName(named.topic, named.partition)
+        new Repair({ ...request, name }, segments, quarantined).run(done)
+      })
     })
   })
 }
+
+/** `name` is what the checkpoints call the log. */
+type NamedRequest = RepairRequest & { readonly name: string }
 
 interface SegmentFile {
   readonly baseOffset: number
@@ -84,7 +93,7 @@ interface RepairedFile {
 }
 
 class Repair {
-  private readonly request: RepairRequest
+  private readonly request: NamedRequest
   private segments: readonly SegmentFile[]
   private readonly files: RepairedFile[] = []
   private readonly lost: LostOffsets[] = []
@@ -99,7 +108,7 @@ class Repair {
   /** The last leader epoch of the log, as far as the checkpoint knows; Infinity without one. */
   private knownEpoch = Number.POSITIVE_INFINITY
 
-  constructor(request: RepairRequest, segments: readonly SegmentFile[], quarantined: boolean) {
+  constructor(request: NamedRequest, segments: readonly SegmentFile[], quarantined: boolean) {
     this.request = request
     this.segments = segments
     this.quarantined = quarantined
@@ -133,9 +142,8 @@ class Repair {
   }
 
   private readCheckpoints(done: Done<void>): void {
-    const { disk, folder } = this.request
+    const { disk, folder, name } = this.request
     const directory = parentOf(folder)
-    const name = folder.slice(folder.lastIndexOf('/') + 1)
     const reading = (path: string, take: (bytes: Uint8Array | null) => void): Step => {
       return (ended) =>
         readSmallFile(disk, path, (error, bytes) => {

@@ -1,7 +1,8 @@
-import { type Done, parentOf, readSmallFile, type Uuid } from '@millrace/base'
+import { type DirEntry, type Done, parentOf, readSmallFile, type Uuid } from '@millrace/base'
 import type { DamagedLog, LogDirectoryOptions, OpenedLogs, TornLog } from '../types.ts'
-import { CLEAN_SHUTDOWN, isDeletedFolder, LOG_SIZES, partitionOfFolder } from '../disk/file-names.ts'
+import { CLEAN_SHUTDOWN, folderName, LOG_SIZES, type NamedPartition } from '../disk/file-names.ts'
 import { eachLimited, inOrder, type Step } from '../disk/flow.ts'
+import { reportForeign } from '../disk/foreign-files.ts'
 import type { LogChanges } from '../journal/changes.ts'
 import { type FoundJournal, logKey, readJournal } from '../journal/reading.ts'
 import { DEFAULT_LOG_CONFIG } from '../log/config.ts'
@@ -11,6 +12,7 @@ import { ProducerSnapshots } from '../log/producer-snapshots.ts'
 import type { LogServices } from '../log/services.ts'
 import { type Checkpoints, type DirectoryCheckpoints } from './checkpoints.ts'
 import type { ExpectedLog } from './expected-log.ts'
+import { readPartitionOf, survey } from './folder-survey.ts'
 import { replayChanges } from './journal-replay.ts'
 import type { LogFolders } from './log-folders.ts'
 import { type OpenedFolder, openFolder } from './log-opening.ts'
@@ -47,6 +49,8 @@ export class DirectoryOpening {
   }
   private journal: FoundJournal | null = null
   private readonly logs: SegmentedLog[] = []
+  /** The names of the topics of the logs in earlier rounds, by their ids. */
+  private readonly topics = new Map<Uuid, string>()
   private readonly damaged: DamagedLog[] = []
   private readonly torn: TornLog[] = []
 
@@ -126,20 +130,21 @@ export class DirectoryOpening {
   private openFolders(done: Done<void>): void {
     const { disk } = this.directory.world
     const { path } = this.options
-    let folders: readonly string[] = []
+    let found: readonly DirEntry[] = []
     const list: Step = (ended) =>
       disk.list(path, (error, entries) => {
-        if (error === null) folders = entries.filter(({ kind }) => kind === 'directory').map(({ name }) => name)
+        if (error === null) found = entries
         ended(error)
       })
     this.directory.untilRoom(list)((error) => {
       if (error !== null) return done(error)
-      const deleted = folders.filter(isDeletedFolder)
+      const { rounds, deleted, foreign } = survey(found, this.found)
+      reportForeign(this.directory.world.log, path, foreign)
       this.directory.remover.removeLater(
         deleted.map((name) => `${path}/${name}`),
         0,
       )
-      const partitions = folders.filter((name) => !isDeletedFolder(name) && partitionOfFolder(name) !== null)
+      const partitions = rounds.flat()
       const progress = new OpeningProgress(this.directory.world, path, partitions.length)
       if (!this.clean && partitions.length > 0) progress.begin()
       const open = (name: string, ended: Done<void>): void =>
@@ -147,7 +152,11 @@ export class DirectoryOpening {
           progress.checked++
           ended(failed)
         })
-      eachLimited(partitions, PARALLEL_FOLDERS, open, (failed) => {
+      const openRound = (names: readonly string[], ended: Done<void>): void => {
+        for (const { topicId, topic } of this.logs) this.topics.set(topicId, topic)
+        eachLimited(names, PARALLEL_FOLDERS, open, ended)
+      }
+      eachLimited(rounds, 1, openRound, (failed) => {
         progress.end(failed)
         done(failed)
       })
@@ -162,15 +171,33 @@ export class DirectoryOpening {
     return this.clean || this.journal !== null
   }
 
-  private openOne(name: string, done: Done<void>): void {
+  private openOne(entry: string, done: Done<void>): void {
+    const { world, path, folders } = this.directory
+    let named = { topic: '', partition: 0 }
+    const read: Step = (ended) =>
+      readPartitionOf(world.disk, `${path}/${entry}`, (error, found) => {
+        named = found ?? named
+        ended(error)
+      })
+    this.directory.untilRoom(read)((error) => {
+      if (error !== null) return done(error)
+      if (!folders.has(folderName(named.topic, named.partition))) return this.openAs(entry, named, done)
+      reportForeign(world.log, path, [entry], 'another folder has the log of this partition')
+      done(null)
+    })
+  }
+
+  private openAs(entry: string, { topic, partition }: NamedPartition, done: Done<void>): void {
     const { directory, options } = this
-    const { topic, partition } = partitionOfFolder(name) as { topic: string; partition: number }
+    const folder = `${options.path}/${entry}`
+    const name = folderName(topic, partition)
     const { world, files, remover } = directory
     const known = options.known ?? ((): boolean => true)
     const changes = (topicId: Uuid, of: number): LogChanges | null =>
       this.journal?.changes.get(logKey(topicId, of)) ?? null
     const modes = { flushMode: directory.flushMode, wasSynced: this.wasSynced }
-    const request = { world, files, remover, ...modes, path: options.path, name, topic, partition, known, changes }
+    const topicOf = (topicId: Uuid): string | undefined => this.topics.get(topicId)
+    const request = { world, files, remover, ...modes, folder, name, topic, partition, known, topicOf, changes }
     const settled = this.journal?.settled.get(name) ?? null
     let opened: OpenedFolder = { kind: 'unfinished' }
     const open: Step = (ended) =>
@@ -181,12 +208,16 @@ export class DirectoryOpening {
     directory.untilRoom(open)((error) => {
       if (error !== null) return done(error)
       if (opened.kind === 'log') return this.adopt(opened, done)
-      if (opened.kind === 'unfinished') return world.disk.remove(`${options.path}/${name}`, done)
+      if (opened.kind === 'unfinished') return world.disk.remove(folder, done)
+      if (opened.kind === 'foreign') {
+        reportForeign(world.log, options.path, [entry], opened.reason)
+        return done(null)
+      }
       world.log.warn(
-        { path: `${options.path}/${name}`, reason: opened.reason },
+        { path: folder, reason: opened.reason },
         'folder does not belong to a partition of this cluster; moving it to stray/',
       )
-      directory.folders.putAside({ folder: `${options.path}/${name}`, topic, partition }, done)
+      directory.folders.putAside({ folder, topic, partition }, done)
     })
   }
 

@@ -20,6 +20,8 @@ export const QUARANTINED = 'quarantined'
 /** In the log directory: the id of the valid journal. Kafka has no journal, and ignores these files. */
 export const JOURNAL_ID = 'journal-life'
 const JOURNAL_FILE = /^journal-(0|[1-9]\d{0,8})$/
+/** In a marked folder whose name has only the beginning of the topic's: all of it. Kafka has no such file. */
+export const TOPIC_NAME = 'topic-name'
 /** Holds the folders of unknown topics and of quarantined or diverged logs. They are never opened. */
 export const STRAY = 'stray'
 export const DELETED_FILE = '.deleted'
@@ -36,6 +38,33 @@ export const CLEANED_FILE = '.cleaned'
 /** `<base offset>.swapping`: a compacted segment is replacing others. Kafka has no such file. */
 const SWAP_MARK = /^(\d{20})\.swapping$/
 const DELETED_FOLDER = '-delete'
+const MARKED_FOLDER = /^(.+)\+[0-9a-f]{16}$/
+const MARK_DIGITS = 16
+const MARKED_TOPIC_LENGTH = 200
+const LOG_FILE =
+  /^(\d{20}(\.\d+)?\.(log|index|timeindex|snapshot|swapping)|partition\.metadata|leader-epoch-checkpoint|quarantined|topic-name)(\.(tmp|new|cleaned|damaged|deleted))*$/
+/** Used only to decide what is worth a line in the node's log. Nothing is deleted because it is missing here. */
+const DIRECTORY_ENTRIES: ReadonlySet<string> = new Set([
+  RECOVERY_POINTS,
+  HIGH_WATERMARKS,
+  LOG_STARTS,
+  CLEANED_ENDS,
+  LOG_SIZES,
+  CLEAN_SHUTDOWN,
+  SETTLED_LOGS,
+  JOURNAL_ID,
+  STRAY,
+  'meta.properties',
+  '.millrace-lock',
+  'reserved-space',
+  'broker-epoch',
+  'directory-stamp',
+  'controllers.json',
+  'quorum-identity.json',
+  '__cluster_metadata',
+  'nodes',
+  'lost+found',
+])
 
 /** `00000000000000000042.log` */
 export function segmentFileName(baseOffset: number, kind: SegmentFileKind): string {
@@ -88,12 +117,33 @@ export function folderName(topic: string, partition: number): string {
   return `${topic}-${partition}`
 }
 
+/** Whether a new log may have a folder with this name, also on a file system that ignores case. No other name of ours ends in a dash and a number. */
+export function isUsableFolderName(name: string): boolean {
+  return name.length <= MAX_NAME_BYTES && slotOfName(name.toLowerCase()) === null
+}
+
+export interface NamedPartition {
+  readonly topic: string
+  readonly partition: number
+}
+
 /** The topic and partition in a folder's name; null for any other name. */
-export function partitionOfFolder(name: string): { topic: string; partition: number } | null {
+export function partitionOfFolder(name: string): NamedPartition | null {
   const match = /^([a-zA-Z0-9._-]{1,249})-(0|[1-9]\d{0,9})$/.exec(name)
   const partition = Number(match?.[2])
   if (match === null || !(partition < 2 ** 31)) return null
   return { topic: match[1] as string, partition }
+}
+
+/** `<topic>-<partition>+<id>`, for a log that cannot have its plain name. No topic has a plus in its name. */
+export function markedFolderName(topic: string, partition: number, id: string): string {
+  return `${folderName(topic.slice(0, MARKED_TOPIC_LENGTH), partition)}+${id.slice(0, MARK_DIGITS)}`
+}
+
+/** What the name of a marked folder says; null for any other name. If the topic may be shortened, the file {@link TOPIC_NAME} has all of it. */
+export function partitionOfMarkedFolder(name: string): (NamedPartition & { readonly isShortened: boolean }) | null {
+  const named = partitionOfFolder(MARKED_FOLDER.exec(name)?.[1] ?? '')
+  return named === null ? null : { ...named, isShortened: named.topic.length === MARKED_TOPIC_LENGTH }
 }
 
 /** `<topic>-<partition>.<id>-delete`. A topic name that is too long for the file system is shortened. */
@@ -103,7 +153,18 @@ export function deletedFolderName(topic: string, partition: number, id: string):
 }
 
 export function isDeletedFolder(name: string): boolean {
-  return name.endsWith(DELETED_FOLDER)
+  const stem = /^(.+)\.[0-9a-f]+-delete$/.exec(name)?.[1]
+  return stem !== undefined && (partitionOfFolder(stem) !== null || name.length === MAX_NAME_BYTES)
+}
+
+/** Whether a file in the folder of a partition has a name that a log gives its files, also while they are written or deleted. */
+export function isLogFile(name: string): boolean {
+  return LOG_FILE.test(name)
+}
+
+/** Whether a node or a file system keeps an entry with this name in a log directory, other than the folder of a log. */
+export function isDirectoryEntry(name: string): boolean {
+  return DIRECTORY_ENTRIES.has(name.replace(/\.tmp$/, '')) || slotOfName(name) !== null
 }
 
 /** The name of a partition's folder inside `stray/`. */

@@ -1,8 +1,12 @@
 import { IoError, type Timer, type World } from '@millrace/base'
+import { isOwn } from '../segment/folder-listing.ts'
 import type { DiskSpace } from './disk-space.ts'
+import { isDeletedFolder } from './file-names.ts'
+import { reportForeign } from './foreign-files.ts'
 
 /**
  * Removes renamed files and folders after a delay, so that reads under way can finish. While the disk is full they are removed at once.
+ * A folder with foreign files stays, and loses only those of its log.
  */
 export class FileRemover {
   private readonly world: World
@@ -40,14 +44,28 @@ export class FileRemover {
   private removeAll(timer: Timer): void {
     const paths = this.waiting.get(timer) ?? []
     this.waiting.delete(timer)
-    for (const path of paths) this.remove(path)
+    for (const path of paths)
+      if (isDeletedFolder(path.slice(path.lastIndexOf('/') + 1))) this.removeFolder(path)
+      else this.remove(path)
+  }
+
+  private removeFolder(path: string): void {
+    this.world.disk.list(path, (error, entries) => {
+      if (error !== null) return this.removed(path, error)
+      const foreign = entries.filter((entry) => !isOwn(entry)).map(({ name }) => name)
+      if (foreign.length === 0) return this.remove(path)
+      reportForeign(this.world.log, path, foreign, 'the log in this folder was deleted')
+      for (const { name } of entries.filter(isOwn)) this.remove(`${path}/${name}`)
+    })
   }
 
   private remove(path: string): void {
-    this.world.disk.remove(path, (error) => {
-      if (error === null || error.code === 'ENOENT') return
-      this.world.log.warn({ path, error }, 'cannot remove a deleted file; the next start tries again')
-    })
+    this.world.disk.remove(path, (error) => this.removed(path, error))
+  }
+
+  private removed(path: string, error: IoError | null): void {
+    if (error === null || error.code === 'ENOENT') return
+    this.world.log.warn({ path, error }, 'cannot remove a deleted file; the next start tries again')
   }
 
   /** Renames a file that is to be removed. Returns its new path, or null if the file does not exist. Throws `IoError`. */

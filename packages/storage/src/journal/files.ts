@@ -1,8 +1,9 @@
 import { replaceSmallFile, type Disk, type Done, type File, type World } from '@millrace/base'
 import { crc32c } from '@millrace/records'
-import { journalFileName, JOURNAL_ID, slotOfName } from '../disk/file-names.ts'
+import { journalFileName, JOURNAL_ID } from '../disk/file-names.ts'
 import { eachLimited, inOrder } from '../disk/flow.ts'
 import { JOURNAL_ID_BYTES } from './format.ts'
+import { listSlots, type Slots } from './slots.ts'
 
 /** A file is full at this size. */
 export const JOURNAL_FILE_BYTES = 32 * 1024 * 1024
@@ -45,6 +46,7 @@ export class JournalFiles {
   private full: JournalFile[] = []
   private free: JournalFile[] = []
   private slots = 0
+  private taken: ReadonlySet<number> = new Set()
 
   constructor(options: JournalFilesOptions) {
     this.options = options
@@ -56,9 +58,10 @@ export class JournalFiles {
   }
 
   /** Opens the files that an earlier journal left, to reuse them. */
-  adopt(slots: readonly number[], done: Done<void>): void {
+  adopt({ own, taken }: Slots, done: Done<void>): void {
     const { disk, path, fileBytes } = this.options
-    this.slots = slots.reduce((most, slot) => Math.max(most, slot + 1), 0)
+    this.taken = taken
+    this.slots = own.reduce((most, slot) => Math.max(most, slot + 1), 0)
     const openOne = (slot: number, ended: Done<void>): void => {
       const name = `${path}/${journalFileName(slot)}`
       disk.open(name, 'overwrite', (error, file) => {
@@ -69,7 +72,7 @@ export class JournalFiles {
         ended(null)
       })
     }
-    eachLimited(slots, 1, openOne, done)
+    eachLimited(own, 1, openOne, done)
   }
 
   /** The place of the next group in the active file; null if a new file must begin. */
@@ -98,6 +101,7 @@ export class JournalFiles {
       return done(null)
     }
     const { disk, path } = this.options
+    while (this.taken.has(this.slots)) this.slots++
     const name = `${path}/${journalFileName(this.slots)}`
     disk.open(name, 'overwrite', (error, file) => {
       if (error !== null) return done(error)
@@ -192,13 +196,13 @@ export function removeJournal(disk: Disk, path: string, done: Done<void>): void 
 }
 
 function listJournal(disk: Disk, path: string, done: Done<readonly string[]>): void {
-  disk.list(path, (error, entries) => {
+  listSlots(disk, path, (error, { own }) => {
     if (error !== null) return done(error, [])
-    const names = entries.filter(({ kind }) => kind === 'file').map(({ name }) => name)
-    done(
-      null,
-      names.filter((name) => name === JOURNAL_ID || slotOfName(name) !== null),
-    )
+    disk.open(`${path}/${JOURNAL_ID}`, 'read', (unopened, file) => {
+      const names = own.map(journalFileName)
+      if (unopened === null) file.close(() => done(null, [...names, JOURNAL_ID]))
+      else done(unopened.code === 'ENOENT' ? null : unopened, names)
+    })
   })
 }
 

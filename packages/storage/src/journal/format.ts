@@ -50,6 +50,14 @@ export function journalKey(topicId: Uuid, partition: number): Uint8Array {
   return key
 }
 
+/** How many bytes of a file {@link beginsJournal} needs. */
+export const JOURNAL_BEGINNING_BYTES = HEADER_BYTES
+
+/** Whether a file begins with a group, or with zeros: its first write may not have ended. */
+export function beginsJournal(bytes: Uint8Array): boolean {
+  return readUint32(bytes, 0) === MAGIC || bytes.every((byte) => byte === 0)
+}
+
 /** One change of a log in the journal. */
 export interface JournalEntry {
   readonly key: Uint8Array

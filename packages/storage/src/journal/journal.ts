@@ -8,6 +8,7 @@ import { JournalCheckpoints } from './checkpoints.ts'
 import { JournalFiles } from './files.ts'
 import { headerBytes, type JournalOp, JOURNAL_ID_BYTES } from './format.ts'
 import { type Group, groupCount, groupOf, type JournaledLog, MAX_GROUP_ENTRIES, type Pending } from './group.ts'
+import type { Slots } from './slots.ts'
 
 export interface JournalOptions {
   readonly world: World
@@ -85,7 +86,7 @@ export class Journal {
   }
 
   /** Opens the first file. Reuses the files that an earlier journal left in these slots. Call it before any other method. */
-  begin(slots: readonly number[], done: Done<void>): void {
+  begin(slots: Slots, done: Done<void>): void {
     this.files.adopt(slots, (error) => (error === null ? this.files.begin(done) : done(error)))
   }
 

@@ -1,13 +1,11 @@
 import { type Disk, type Done, IoError, readSmallFile, type Uuid } from '@millrace/base'
-import { JOURNAL_ID, slotOfName } from '../disk/file-names.ts'
+import { JOURNAL_ID, journalFileName } from '../disk/file-names.ts'
 import { eachLimited } from '../disk/flow.ts'
 import { LogChanges } from './changes.ts'
 import { parseJournalId } from './files.ts'
 import { BLOCK_BYTES, type FoundGroup, groupAt, groupNumberAt } from './format.ts'
 import { readSettledLogs, type Settled, type SettledLog } from './settled-file.ts'
-
-/** A limit for the size of a journal file. A file can be larger than its normal size, because a group has at least one batch. */
-const MAX_FILE_BYTES = 1024 * 1024 * 1024
+import { listSlots, MAX_FILE_BYTES } from './slots.ts'
 
 /** The journal that was found after a crash. */
 export interface FoundJournal {
@@ -36,18 +34,6 @@ interface FileRun {
   readonly laterAt: number
 }
 
-/** Lists the slots (file numbers) of the journal files in a directory. */
-export function listSlots(disk: Disk, path: string, done: Done<readonly number[]>): void {
-  disk.list(path, (error, entries) => {
-    if (error !== null) return done(error, [])
-    const slots = entries.filter(({ kind }) => kind === 'file').map(({ name }) => slotOfName(name))
-    done(
-      null,
-      slots.filter((slot) => slot !== null),
-    )
-  })
-}
-
 /**
  * Reads the journal after a crash, up to the first damaged group: the last write may be incomplete. If intact groups follow a damaged one,
  * it was not the last write, and its records were acknowledged. Then reading fails, because it is unknown which records are missing.
@@ -57,11 +43,11 @@ export function readJournal(disk: Disk, path: string, done: Done<FoundJournal | 
     if (error !== null) return done(error, null)
     readSmallFile(disk, `${path}/${JOURNAL_ID}`, (unread, bytes) => {
       if (unread !== null) return done(unread, null)
-      if (bytes === null && slots.length === 0) return done(null, null)
+      if (bytes === null && slots.own.length === 0) return done(null, null)
       const journalId = bytes === null ? null : parseJournalId(bytes)
       const problem = bytes === null ? 'this file of the journal is missing' : 'the file has no valid journal id'
       if (journalId === null) return done(damageError(`${path}/${JOURNAL_ID}`, problem), null)
-      const paths = slots.map((slot) => `${path}/journal-${slot}`)
+      const paths = [...slots.own, ...slots.doubtful].map((slot) => `${path}/${journalFileName(slot)}`)
       readSettledLogs(disk, path, journalId, (failed, settled) => {
         if (failed !== null) done(failed, null)
         else readFiles(disk, paths, { journalId, settled }, done)

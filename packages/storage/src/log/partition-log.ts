@@ -59,9 +59,9 @@ export class SegmentedLog implements PartitionLog {
   readonly topic: string
   readonly topicId: Uuid
   readonly partition: number
-  /** The name of the folder, while the log is open. */
+  /** `<topic>-<partition>`, as the checkpoints call the log. */
   readonly name: string
-  /** Its path. */
+  /** The path of its folder, while the log is open. */
   readonly folder: string
   readonly services: LogServices
   readonly epochs: EpochHistory

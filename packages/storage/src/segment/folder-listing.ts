@@ -5,6 +5,7 @@ import {
   CLEANED_FILE,
   DELETED_FILE,
   endOffsetOfName,
+  isLogFile,
   PARTITION_METADATA,
   PROVISIONAL_FILE,
   QUARANTINED,
@@ -28,11 +29,13 @@ export interface FolderListing {
   readonly quarantined: boolean
   /** The file with the topic id exists. */
   readonly hasMetadata: boolean
+  /** Names of files and folders that no log writes. */
+  readonly foreign: readonly string[]
 }
 
-/** Sorts the files of a partition's folder. Unknown files are ignored. */
+/** Sorts the files of a partition's folder. */
 export function readListing(folder: string, entries: readonly DirEntry[]): FolderListing {
-  const sizes = new Map(entries.filter(({ kind }) => kind === 'file').map((entry) => [entry.name, entry]))
+  const sizes = new Map(entries.filter(isOwn).map((entry) => [entry.name, entry]))
   const segments: SegmentFiles[] = []
   for (const { name, size, modifiedMs } of sizes.values()) {
     const baseOffset = baseOffsetOfName(name)
@@ -49,7 +52,18 @@ export function readListing(folder: string, entries: readonly DirEntry[]): Folde
   const swaps = [...sizes.keys()].map(baseOffsetOfMark).filter((base) => base !== null)
   const snapshots = [...sizes.keys()].map(endOffsetOfName).filter((offset) => offset !== null)
   const [quarantined, hasMetadata] = [sizes.has(QUARANTINED), sizes.has(PARTITION_METADATA)]
-  return { segments, snapshots, leftovers, provisional, swaps, quarantined, hasMetadata }
+  const foreign = entries.filter((entry) => !isOwn(entry)).map(({ name }) => name)
+  return { segments, snapshots, leftovers, provisional, swaps, quarantined, hasMetadata, foreign }
+}
+
+/** Whether an entry of a partition's folder is a file of its log. */
+export function isOwn({ name, kind }: DirEntry): boolean {
+  return kind === 'file' && isLogFile(name)
+}
+
+/** Whether a folder has neither records nor foreign files, as after a creation that was not finished. */
+export function holdsNothing(entries: readonly DirEntry[]): boolean {
+  return entries.every((entry) => isOwn(entry) && (entry.size === 0 || !/^\d+\.log(\.damaged)?$/.test(entry.name)))
 }
 
 /** A power cut may remove the name of a segment's log file and keep those of its indexes. */

@@ -203,6 +203,10 @@ class MachineStorage implements SimStorage {
     return names.list(path).flatMap(({ name, kind }) => (kind === 'directory' ? [name] : []))
   }
 
+  isEmpty(path: string): boolean {
+    return this.machine.names.list(path).length === 0
+  }
+
   failNext(operation: Operation, code: IoErrorCode, within = ''): void {
     this.machine.order(operation, code, within)
   }

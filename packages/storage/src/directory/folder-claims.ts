@@ -1,0 +1,71 @@
+import { type Done, IoError, type World } from '@millrace/base'
+import { folderName, isUsableFolderName, markedFolderName } from '../disk/file-names.ts'
+import { eachLimited } from '../disk/flow.ts'
+import { holdsNothing } from '../segment/folder-listing.ts'
+
+/**
+ * Gives each new log a folder that nothing else uses. That is Kafka's `<topic>-<partition>`, unless the name is one of ours, is too long, differs
+ * only in case from that of another log, or is taken on the disk. Then the name gets a random mark.
+ */
+export class FolderClaims {
+  private readonly world: World
+  private readonly path: string
+  /** The paths of the folders in use, by their lower case. Earlier releases created some that differ only in case. */
+  private readonly held = new Map<string, Set<string>>()
+
+  constructor(world: World, path: string) {
+    this.world = world
+    this.path = path
+  }
+
+  hold(folder: string): void {
+    const key = folder.toLowerCase()
+    this.held.set(key, (this.held.get(key) ?? new Set<string>()).add(folder))
+  }
+
+  /** Call this when the folder was renamed or given up. */
+  release(folder: string): void {
+    const key = folder.toLowerCase()
+    const same = this.held.get(key)
+    if (same?.delete(folder) === true && same.size === 0) this.held.delete(key)
+  }
+
+  /** Makes an empty folder, and holds it. The value is its path. */
+  claim(topic: string, partition: number, done: Done<string>): void {
+    const name = folderName(topic, partition)
+    const marked = (): void => {
+      const folder = `${this.path}/${markedFolderName(topic, partition, randomHex(this.world))}`
+      this.take(folder, (error) =>
+        error === null ? done(null, folder) : this.world.disk.remove(folder, () => done(error, folder)),
+      )
+    }
+    const plain = `${this.path}/${name}`
+    if (!isUsableFolderName(name) || this.held.has(plain.toLowerCase())) return marked()
+    this.take(plain, (error) => (error?.code === 'EEXIST' ? marked() : done(error, plain)))
+  }
+
+  /** Fails with EEXIST if something else has the name. Removes what an unfinished creation has left in the folder. */
+  private take(folder: string, done: Done<void>): void {
+    const { disk } = this.world
+    const ended: Done<void> = (error) => {
+      if (error !== null) this.release(folder)
+      done(error)
+    }
+    this.hold(folder)
+    disk.mkdir(folder, (error) => {
+      if (error !== null) return ended(error)
+      disk.list(folder, (unlisted, entries) => {
+        if (unlisted !== null) return ended(unlisted)
+        if (!holdsNothing(entries)) return ended(new IoError('EEXIST', folder, 'the folder has other files'))
+        eachLimited(entries, 1, ({ name }, removed) => disk.remove(`${folder}/${name}`, removed), ended)
+      })
+    })
+  }
+}
+
+/** 32 digits that make a name unique. */
+export function randomHex({ random }: World): string {
+  const bytes = new Uint8Array(16)
+  random.fill(bytes)
+  return Buffer.from(bytes).toString('hex')
+}

@@ -1,0 +1,191 @@
+import assert from 'node:assert/strict'
+import { describe, expect, inject, it } from 'vitest'
+import { randomUuid } from '@millrace/base'
+import type { LogDirectoryOptions, PartitionLog } from '../../src/index.ts'
+import type { CrashDisk } from '../crash-disk.ts'
+import { batchAt, type Opened, openDirectory, readAll, Reports, SMALL } from '../log-fixture.ts'
+import { SimWorld, TestRandom } from '../sim-world.ts'
+
+const OPTIONS = { journalFileBytes: 8192, tailCacheBytes: 0 }
+const NOTE = Buffer.from('kept by the operator')
+
+/** A directory through several processes, with what its logs should hold. */
+class Directory {
+  opened: Opened
+  logs: PartitionLog[] = []
+  private starts = 0
+
+  constructor(seed = 1, options: Partial<LogDirectoryOptions> = {}) {
+    this.opened = openDirectory(new SimWorld(seed), { ...OPTIONS, ...options })
+  }
+
+  get disk(): CrashDisk {
+    return this.opened.world.disk
+  }
+
+  /** Creates the logs at the same time, and writes to them. */
+  create(...partitions: (readonly [topic: string, partition: number])[]): PartitionLog[] {
+    const { world, directory } = this.opened
+    const made: PartitionLog[] = []
+    for (const [topic, partition] of partitions) {
+      const ids = { topic, topicId: randomUuid(world.random), partition }
+      directory.create({ ...ids, config: SMALL, startOffset: 0, events: new Reports() }, (error, log) => {
+        if (error !== null) throw error
+        made.push(log)
+      })
+    }
+    world.until(() => made.length === partitions.length)
+    for (const log of made) this.write(log, 1 + world.random.below(3))
+    this.logs.push(...made)
+    return made
+  }
+
+  write(log: PartitionLog, count: number): void {
+    for (let i = 0; i < count; i++) {
+      log.append([batchAt({ at: log.endOffset, bytes: 50 + log.topic.length })], 0)
+      if (this.opened.directory.journalWrites !== null) this.opened.world.until(() => log.durableEnd === log.endOffset)
+    }
+  }
+
+  delete(log: PartitionLog): void {
+    this.logs = this.logs.filter((one) => one !== log)
+    this.opened.directory.delete(log)
+    this.opened.world.run(2_000_000)
+  }
+
+  /** Checks that the next process has exactly the same logs. `between` runs while none is running. */
+  restart(how: 'stop' | 'crash', between = (): void => {}): void {
+    const { world, directory } = this.opened
+    const contents = (logs: readonly PartitionLog[]): string[] =>
+      logs.map((log) => `${log.topic} ${log.partition} ${log.topicId} ${readAll(this.opened.world, log).length}`).sort()
+    const before = contents(this.logs)
+    if (how === 'stop') world.ask<void>((done) => directory.close(done))
+    world.kill()
+    if (how === 'crash') world.disk.loseUnsynced()
+    between()
+    this.opened = openDirectory(new SimWorld(100 + ++this.starts, world.disk), OPTIONS)
+    this.logs = [...this.opened.found.logs]
+    for (const log of this.logs) log.configure(SMALL)
+    this.opened.world.run(100_000)
+    assert.deepEqual([this.opened.found.damaged, contents(this.logs)], [[], before])
+  }
+
+  copy(from: string, to: string): void {
+    for (const path of this.filesIn(from)) this.disk.put(to + path.slice(from.length), this.disk.file(path).content)
+  }
+
+  filesIn(folder: string): string[] {
+    return this.disk.paths().filter((path) => path.startsWith(`${folder}/`))
+  }
+
+  get names(): string[] {
+    return this.disk.paths().flatMap((path) => /^\/data\/([^/]+)$/.exec(path)?.[1] ?? [])
+  }
+
+  mentions(name: string): number {
+    return this.opened.world.lines.filter(({ event }) => event.includes('left alone') && event.includes(name)).length
+  }
+}
+
+describe('the folder of a log', () => {
+  it("has Kafka's name, unless that is one of ours or differs only in case from another", () => {
+    const one = new Directory()
+    one.create(['orders', 0], ['Orders', 0], ['Orders', 1], ['journal', 0], ['JOURNAL', 1], ['stray', 0])
+    one.restart('crash')
+    expect(one.names.filter((name) => /-\d/.test(name)).map((name) => name.replace(/\+.*/, '+'))).toEqual(
+      expect.arrayContaining(['orders-0', 'Orders-0+', 'Orders-1', 'journal-0', 'journal-0+', 'JOURNAL-1+', 'stray-0']),
+    )
+  })
+
+  it('of a topic "journal" that an earlier release has made is used, and the journal avoids its name', () => {
+    const one = new Directory()
+    const [log] = one.create(['journal', 1])
+    const folder = log!.inspection.segments[0]!.logPath.replace(/\/[^/]+$/, '')
+    one.restart('stop', () => {
+      one.copy(folder, '/data/journal-1')
+      one.disk.drop(folder)
+    })
+    one.write(one.logs[0]!, 8)
+    expect(one.names).toContain('journal-2')
+    one.restart('crash')
+  })
+})
+
+describe('a start', () => {
+  it.each(['stop', 'crash'] as const)('after a %s leaves copies of a log alone, and names them once', (how) => {
+    const one = new Directory()
+    const [log] = one.create(['orders', 0])
+    one.opened.world.run(20_000_000)
+    one.write(log!, 2)
+    const copies = ['orders-0.bak', 'orders-copy-0', 'backup-20261226', 'saved-1/orders-0', 'orders-0.to-delete']
+    const state = (): unknown =>
+      copies.map((name) => one.filesIn(`/data/${name}`).map((path) => [path, one.disk.file(path).content.join()]))
+    let before: unknown
+    one.restart(how, () => {
+      for (const name of copies) one.copy('/data/orders-0', `/data/${name}`)
+      before = state()
+    })
+    expect(state()).toEqual(before)
+    expect(copies.map((name) => one.mentions(name.split('/')[0]!))).toEqual(copies.map(() => 1))
+  })
+
+  it('names nothing in a directory that has only its own files', () => {
+    const one = new Directory()
+    one.write(one.create(['orders', 0], ['journal', 0])[0]!, 40)
+    one.restart('crash')
+    expect(one.mentions('')).toBe(0)
+  })
+})
+
+describe('with drawn names and foreign files', () => {
+  const LONG = 'x'.repeat(248)
+  const TOPICS = ['journal', 'Journal', 'a', 'A', 'a-0', 'stray', 'a-0.ff-delete', 'notes', `${LONG}a`, `${LONG}A`]
+  const PARTITIONS = [0, 0, 1, 1_000_000]
+  const FOREIGN = [
+    'notes-0',
+    'a-1/note',
+    'A-0/old/note',
+    'journal-3',
+    'journal-4/note',
+    'to-delete/note',
+    'lost+found/#1',
+  ]
+  const IN_FOLDER = ['note.tmp', 'note.deleted', 'note.new', 'note.cleaned', '00000000000000000000.log.bak', 'old/note']
+  const first = Number(process.env['MILLRACE_SEED'] ?? 1)
+
+  it.each(Array.from({ length: 2 * inject('depth') }, (_, at) => first + at))('nothing is lost, seed %i', (seed) => {
+    const random = new TestRandom(seed)
+    const pick = <T>(from: readonly T[]): T => from[random.below(from.length)]!
+    const one = new Directory(seed)
+    const notes = new Set<unknown>()
+    const put = (path: string): void => {
+      one.disk.put(path, NOTE)
+      notes.add(one.disk.file(path))
+    }
+    one.restart('stop', () => FOREIGN.filter(() => random.chance(60)).forEach((name) => put(`/data/${name}`)))
+    for (let step = 0; step < 25; step++) {
+      const [topic, partition, log] = [pick(TOPICS), pick(PARTITIONS), pick(one.logs) as PartitionLog | undefined]
+      const roll = random.below(10)
+      if (roll < 5 || log === undefined) {
+        if (!one.logs.some((other) => other.topic === topic && other.partition === partition))
+          one.create([topic, partition])
+      } else if (roll < 7) {
+        const path = log.inspection.segments[0]!.logPath.replace(/[^/]+$/, pick(IN_FOLDER))
+        if (!one.disk.has(path)) put(path)
+      } else if (roll < 8) one.delete(log)
+      else one.restart(pick(['stop', 'crash']))
+      expect(one.names.filter((name) => name.length > 255)).toEqual([])
+    }
+    one.restart('crash')
+    const folders = one.logs.map((log) => log.inspection.segments[0]!.logPath.toLowerCase())
+    expect(new Set(folders).size).toBe(folders.length)
+    const kept = one.disk.paths().filter((path) => {
+      try {
+        return notes.has(one.disk.file(path)) && NOTE.equals(one.disk.file(path).content)
+      } catch {
+        return false
+      }
+    })
+    expect(kept).toHaveLength(notes.size)
+  })
+})
