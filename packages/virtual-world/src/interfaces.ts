@@ -119,6 +119,8 @@ export interface RaftMirror {
 export interface DiskCopy {
   /** See `SimStorage.peek`. */
   peek(path: string, at: number, into: Uint8Array): number
+  /** The program that makes the backup has taken until now: a random part of the files is copied again. */
+  prolong(): void
   /**
    * Replaces the content of the disk, or of that of another machine, with the backup. Can be called once, while no process runs on the machine. Its node
    * counts as damaged from then on.
@@ -166,12 +168,16 @@ export interface SimStorage {
   unmount(path: string): (() => void) | null
   /** Makes a backup of the whole disk. Null while something on it is damaged or has failed. */
   copy(): DiskCopy | null
+  /** Another program creates an empty file, or a copy of the folder `original`. Returns false if the name exists, or the original does not. */
+  addForeign(path: string, original?: string): boolean
+  /** What processes have done to such files, other than reading and moving them. */
+  readonly harm: readonly string[]
   /** Lets the next call of this kind fail, for a path that contains `within`, as soon as the fault budget allows it. */
   failNext(operation: 'read' | 'append' | 'sync' | 'open', code: IoErrorCode, within?: string): void
   faults: DiskFaults
   /** Reads a file as programs see it, without delay or faults. Returns the number of bytes, or -1 if there is no such file. */
   peek(path: string, at: number, into: Uint8Array): number
-  /** The names of the folders in a folder, as programs see them. */
+  /** The names of the folders in a folder, as programs see them, without those that have foreign files. */
   folders(path: string): readonly string[]
   /** Whether a folder, which must exist, has no entries. */
   isEmpty(path: string): boolean

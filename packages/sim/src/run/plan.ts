@@ -5,6 +5,8 @@ import { type Act, type ActKind, FAULT_KINDS } from './act.ts'
 import type { TransactionsShape, WorkloadOptions, WorkloadRates } from '../workload/shape.ts'
 import { type LastingPlan, withLastingFault } from '../lasting/plan.ts'
 import { drawAct, drawFaultSequence, type FaultSequenceOptions } from './fault-sequence.ts'
+import { type ForeignFile, withForeignFiles } from './foreign-files.ts'
+import { withDrawnNames } from './names.ts'
 import { losesElection, withMove, withPrograms } from './real-clients.ts'
 import { drawOperation, type ScenarioName } from './scenarios.ts'
 import { drawWrongClocks, hasGoodClocks } from './wrong-clocks.ts'
@@ -54,6 +56,10 @@ export interface Plan {
   readonly disk: DiskFaults
   /** The folders in which all nodes see that a disk is mounted. Absent if they cannot see it. */
   readonly mounts?: readonly string[]
+  /** Whether the disks take names that differ only in case for the same. Absent if they do not. */
+  readonly ignoresCase?: true
+  /** What other programs put into log directories. Absent in plans without that. */
+  readonly foreign?: readonly ForeignFile[]
   /** When the faults end. */
   readonly horizonUs: number
   readonly acts: readonly Act[]
@@ -120,12 +126,22 @@ const SHAPES_OF: Partial<Record<ScenarioName | 'random', typeof SHAPES>> = {
   migration: { one: 5, three: 90, five: 0, split: 5 },
 }
 
+/** What is added to some of the random plans, and to how many of 100. */
+const VARIATIONS: readonly (readonly [percent: number, vary: (plan: Plan) => Plan])[] = [
+  [0, withDrawnNames],
+  [0, withForeignFiles],
+]
+
 /** Creates the random plan of a seed. With a scenario its faults are only that one, again and again. */
 export function drawPlan(seed: number, scenario?: ScenarioName): Plan {
   const plan = drawWithoutPrograms(seed, scenario)
   if (scenario === 'migration') return withMove(plan)
   if (scenario === 'lasting-fault') return withLastingFault({ ...plan, network: CALM_NETWORK, disk: CALM_DISK })
-  return scenario === 'real-clients' ? withPrograms(plan) : plan
+  if (scenario === 'real-clients') return withPrograms(plan)
+  if (scenario === 'odd-names') return withForeignFiles(withDrawnNames(plan))
+  if (scenario !== undefined) return plan
+  const draw = new Draw(new SeededRandom(`variations/${seed}`))
+  return VARIATIONS.reduce((varied, [percent, vary]) => (draw.chance(percent) ? vary(varied) : varied), plan)
 }
 
 /** A plan without programs that use the real client. */

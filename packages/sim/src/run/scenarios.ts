@@ -222,6 +222,11 @@ function realClients(draw: Draw, nodes: readonly number[], atUs: number): Act[] 
   }
 }
 
+/** Nodes start again, and look at what is in their log directories. */
+function restarts(draw: Draw, nodes: readonly number[], atUs: number): Act[] {
+  return draw.pick([rollingRestart, powerCutOfAll])(draw, nodes, atUs + 3 * S)
+}
+
 const FAULTS = {
   'rolling-restart': rollingRestart,
   'rapid-failovers': rapidFailovers,
@@ -243,6 +248,7 @@ const SCENARIOS = {
   operations,
   'real-clients': realClients,
   migration: realClients,
+  'odd-names': restarts,
   'lasting-fault': (): Act[] => [],
 }
 

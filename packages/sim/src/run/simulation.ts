@@ -28,6 +28,7 @@ import { AcceptedLosses, withoutAcceptedLoss } from './accepted-loss.ts'
 import { hostOf, isOfOperator } from './act.ts'
 import { Backups } from './backups.ts'
 import { Cluster } from './cluster.ts'
+import { addForeignFile, checkForeignFiles } from './foreign-files.ts'
 import { leftoverFolder } from './leftover-folders.ts'
 import { Judge } from './judge.ts'
 import { Nemesis } from './nemesis.ts'
@@ -169,6 +170,8 @@ export class Simulation implements NodeWatcher {
   private async phases(): Promise<void> {
     this.cluster.startAll()
     this.nemesis.start()
+    for (const file of this.plan.foreign ?? [])
+      this.judge.after(file.atUs, () => addForeignFile(file, this.cluster.node(file.node).machine, this.story))
     this.judge.after(0, () => this.workload.start())
     if (this.plan.founders !== undefined || this.plan.acts.some(isOfOperator))
       this.workload.operate(() => this.operations.membership.next())
@@ -255,6 +258,7 @@ export class Simulation implements NodeWatcher {
         [...this.cluster.nodes.map(({ machine }) => machine), ...this.seconds.machines],
         this.isFounded,
       )
+      checkForeignFiles(this.cluster.nodes)
       this.watchRecovery()
     })
   }

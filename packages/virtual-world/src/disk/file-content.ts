@@ -73,6 +73,8 @@ export class FileContent {
   named = true
   /** Whether every read fails, as with a bad sector. */
   isUnreadable = false
+  /** Whether another program has written the file. */
+  isForeign = false
   private cached: Image = []
   private durable: Image = []
   private durableSize = 0
@@ -143,6 +145,7 @@ export class FileContent {
     copy.size = copy.durableSize = copy.lowest = this.size
     copy.versions = this.versions
     copy.modifiedMs = this.modifiedMs
+    copy.isForeign = this.isForeign
     return copy
   }
 

@@ -9,6 +9,7 @@ import { type Folder, Names } from './names.ts'
 /** What the storage of a machine needs. */
 export interface MachineParts extends FaultyDiskParts {
   readonly capacityBytes: number
+  readonly ignoresCase: boolean
   /** The folders in which disks are mounted; null if nodes cannot see that. */
   readonly mounts: Set<string> | null
   /** The machine's wall clock, for file times. */
@@ -39,7 +40,9 @@ const FULL_MAX_US = 20_000_000
 
 /** The storage of one machine for all its processes: file names and space. */
 export class Machine extends FaultyDisk {
-  readonly names = new Names()
+  readonly names: Names
+  /** What processes have done to the files of other programs. */
+  readonly harm: string[] = []
   /** Random numbers for what the machine does by itself. */
   readonly fate: Random
   readonly sectorBytes: number
@@ -57,6 +60,7 @@ export class Machine extends FaultyDisk {
   constructor(parts: MachineParts, faults: DiskFaults) {
     super(parts, faults)
     this.parts = parts
+    this.names = new Names(parts)
     this.fate = parts.random.fork('fate')
     this.sectorBytes = this.fate.below(2) === 0 ? 512 : 4096
   }

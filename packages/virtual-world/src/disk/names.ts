@@ -35,13 +35,19 @@ export class Names {
   readonly root = new Folder()
   private pending: NameChange[] = []
   private files = 0
+  private readonly ignoresCase: boolean
+
+  constructor({ ignoresCase }: { readonly ignoresCase: boolean }) {
+    this.ignoresCase = ignoresCase
+  }
 
   /** Finds the place of a path, whether it exists or not. Throws ENOENT if its folder does not exist. */
   place(path: string): Place {
     const names = split(path)
     const name = names.at(-1)
     if (name === undefined) throw new IoError('EACCES', path, 'the root cannot be changed')
-    return { folder: this.walk(names.slice(0, -1), path), name }
+    const folder = this.walk(names.slice(0, -1), path)
+    return { folder, name: this.spelled(folder, name) }
   }
 
   folder(path: string): Folder {
@@ -50,7 +56,8 @@ export class Names {
 
   find(path: string, from = this.root): Entry | undefined {
     let entry: Entry | undefined = from
-    for (const name of split(path)) entry = entry instanceof Folder ? entry.entries.get(name) : undefined
+    for (const name of split(path))
+      entry = entry instanceof Folder ? entry.entries.get(this.spelled(entry, name)) : undefined
     return entry
   }
 
@@ -65,7 +72,7 @@ export class Names {
   makeFolders(path: string, nowMs: number): void {
     let folder = this.root
     for (const name of split(path)) {
-      let next = folder.entries.get(name)
+      let next = folder.entries.get(this.spelled(folder, name))
       if (next === undefined) {
         next = new Folder()
         this.change({ kind: 'link', at: { folder, name }, entry: next }, nowMs)
@@ -167,6 +174,17 @@ export class Names {
     folder.durable = durable
   }
 
+  /** Adds a file or a folder at once and durably, with the folders above it. Returns false if the name exists. */
+  put(path: string, entry: Entry, nowMs: number): boolean {
+    const parent = path.slice(0, path.lastIndexOf('/'))
+    if (this.find(path) !== undefined) return false
+    if (this.find(parent) === undefined) this.put(parent, new Folder(), nowMs)
+    const at = this.place(path)
+    this.change({ kind: 'link', at, entry }, nowMs)
+    this.sync(at.folder)
+    return true
+  }
+
   /** Removes a name at once and durably. */
   drop(at: Place): void {
     at.folder.entries.delete(at.name)
@@ -201,10 +219,18 @@ export class Names {
     return found
   }
 
+  /** The name as the folder has it. */
+  private spelled({ entries }: Folder, name: string): string {
+    if (!this.ignoresCase || entries.has(name)) return name
+    const lower = name.toLowerCase()
+    for (const other of entries.keys()) if (other.toLowerCase() === lower) return other
+    return name
+  }
+
   private walk(all: readonly string[], path: string): Folder {
     let folder = this.root
     for (const name of all) {
-      const next = folder.entries.get(name)
+      const next = folder.entries.get(this.spelled(folder, name))
       if (!(next instanceof Folder)) throw new IoError('ENOENT', path, 'no such directory')
       folder = next
     }
@@ -222,6 +248,30 @@ export class Names {
     }
     this.pending.push(change)
   }
+}
+
+/** The file, or all files in the folder. */
+export function filesWithin(entry: Entry): FileContent[] {
+  return entry instanceof Folder ? [...entry.entries.values()].flatMap(filesWithin) : [entry]
+}
+
+/**
+ * Turns a copy of a folder into one that a program made file by file: a random part of it is as in an earlier copy. If a Raft store has changed meanwhile,
+ * its files may not fit together.
+ */
+export function mixWithEarlier(later: Folder, earlier: Folder, random: Random): void {
+  for (const name of new Set([...earlier.entries.keys(), ...later.entries.keys()])) {
+    const [old, present] = [earlier.entries.get(name), later.entries.get(name)]
+    if (old instanceof Folder && present instanceof Folder) mixWithEarlier(present, old, random)
+    else if (random.below(2) === 0) continue
+    else if (old === undefined) later.entries.delete(name)
+    else later.entries.set(name, old)
+  }
+  later.durable = new Map(later.entries)
+  if (later.raft === null || earlier.raft === null || later.raft.version === earlier.raft.version) return
+  const how = random.below(3)
+  if (how === 0) later.raft = earlier.raft
+  if (how === 1) later.raft.spoil('the log is not as quorum-state says', 'kept')
 }
 
 /** All names in a folder. What is in an inner folder comes before that folder. */

@@ -43,6 +43,7 @@ export class SimDisk implements Disk {
       machine.schedule.note(`create ${path}`)
       content = machine.names.create(place, machine.wallMs)
     }
+    if (how !== 'read' && content.isForeign) machine.harm.push(`has opened ${path} to write`)
     if (how === 'create') this.empty(content)
     return new SimFile(machine, this.life, { path, content, how })
   }
@@ -73,7 +74,7 @@ export class SimDisk implements Disk {
     machine.check('append', from)
     machine.schedule.note(`rename ${from} ${to}`)
     const replaced = machine.names.rename(from, to, machine.wallMs)
-    if (replaced instanceof FileContent) machine.unnamed([replaced])
+    if (replaced instanceof FileContent) this.destroy([replaced], to)
   }
 
   remove(path: string, done: Done<void>): void {
@@ -81,14 +82,14 @@ export class SimDisk implements Disk {
     const work = (): void => {
       machine.check('append', path)
       machine.schedule.note(`remove ${path}`)
-      machine.unnamed(machine.names.remove(path, machine.wallMs))
+      this.destroy(machine.names.remove(path, machine.wallMs), path)
     }
     // A process that dies while it removes a folder leaves a part of its files.
     const abandon = (random: Random): void => {
       if (!(machine.names.find(path) instanceof Folder)) return
       const names = random.below(8)
       machine.schedule.note(`abandoned removal of ${path}`, names)
-      machine.unnamed(machine.names.remove(path, machine.wallMs, names))
+      this.destroy(machine.names.remove(path, machine.wallMs, names), path)
     }
     machine.begin(this.at(path), done, { work, abandon })
   }
@@ -113,6 +114,11 @@ export class SimDisk implements Disk {
 
   private at(path: string): Caller {
     return { life: this.life, path }
+  }
+
+  private destroy(contents: readonly FileContent[], path: string): void {
+    if (contents.some(({ isForeign }) => isForeign)) this.machine.harm.push(`has deleted ${path}`)
+    this.machine.unnamed(contents)
   }
 
   private empty(content: FileContent): void {

@@ -14,7 +14,7 @@ import { Damager, type DamageKind } from '../faults/damage.ts'
 import { FileContent } from './file-content.ts'
 import type { Operation } from '../faults/disk.ts'
 import { Machine } from './machine.ts'
-import { Folder } from './names.ts'
+import { type Entry, filesWithin, Folder, mixWithEarlier } from './names.ts'
 import { SimDisk } from './sim-disk.ts'
 import { SimRaftStores } from './sim-raft-store.ts'
 
@@ -34,6 +34,8 @@ export interface SimStorageOptions {
   readonly capacityBytes?: number
   /** The folders in which disks are mounted, so that nodes can see whether one is missing. The default is that they cannot. */
   readonly mounts?: readonly string[]
+  /** Whether names that differ only in case are the same, as on macOS and Windows. The default is false. */
+  readonly ignoresCase?: boolean
   /** The machine's wall clock, for file times. The default is the virtual time. */
   readonly wallMs?: () => number
 }
@@ -58,6 +60,7 @@ class MachineStorage implements SimStorage {
         node,
         faultBudget,
         capacityBytes: options.capacityBytes ?? CAPACITY_BYTES,
+        ignoresCase: options.ignoresCase ?? false,
         mounts: options.mounts === undefined ? null : new Set(options.mounts),
         wallMs: options.wallMs ?? (() => BEGIN_MS + Math.floor(schedule.nowUs / 1000)),
       },
@@ -115,12 +118,36 @@ class MachineStorage implements SimStorage {
     // A backup with damaged files would be a second fault. Backups are about old data only.
     if (!this.intact || !this.machine.broken.none) return null
     const { names } = this.machine
-    const files = names.copied()
+    let files = names.copied()
     const peek = (path: string, at: number, into: Uint8Array): number => {
       const found = names.find(path, files)
       return found instanceof FileContent ? found.read(at, into) : -1
     }
-    return { peek, restore: (onto = this) => (onto as MachineStorage).restore(files) }
+    const prolong = (): void => {
+      if (!this.intact || !this.machine.broken.none) return
+      const later = names.copied()
+      mixWithEarlier(later, files, this.random.fork('backup'))
+      files = later
+    }
+    return { peek, prolong, restore: (onto = this) => (onto as MachineStorage).restore(files) }
+  }
+
+  addForeign(path: string, original?: string): boolean {
+    const { names, wallMs, schedule } = this.machine
+    const folder = original === undefined ? null : names.find(original)
+    if (folder !== null && !(folder instanceof Folder)) return false
+    const entry = folder === null ? new FileContent(0) : names.copied(folder)
+    if (!names.put(path, entry, wallMs)) return false
+    schedule.note(`foreign ${path}`)
+    for (const file of filesWithin(entry)) {
+      file.isForeign = true
+      this.machine.usedBytes += file.size
+    }
+    return true
+  }
+
+  get harm(): readonly string[] {
+    return this.machine.harm
   }
 
   unmount(path: string): (() => void) | null {
@@ -199,8 +226,11 @@ class MachineStorage implements SimStorage {
 
   folders(path: string): readonly string[] {
     const { names } = this.machine
-    if (names.find(path) === undefined) return []
-    return names.list(path).flatMap(({ name, kind }) => (kind === 'directory' ? [name] : []))
+    const folder = names.find(path)
+    if (!(folder instanceof Folder)) return []
+    const isOwn = (entry: Entry): boolean =>
+      entry instanceof Folder && !filesWithin(entry).some(({ isForeign }) => isForeign)
+    return [...folder.entries].flatMap(([name, entry]) => (isOwn(entry) ? [name] : [])).sort()
   }
 
   isEmpty(path: string): boolean {

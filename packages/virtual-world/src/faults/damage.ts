@@ -46,7 +46,7 @@ export class Damager {
     const stores = this.machine.names.raftStores().filter(({ raft }) => raft.written)
     const store = stores.length === 0 ? undefined : stores[this.random.below(stores.length)]
     if (kind === 'lost-vote') return store === undefined ? null : this.loseVote(store)
-    const files = this.machine.names.allFiles().filter(({ content }) => content.durableBytes > 0)
+    const files = this.machine.names.allFiles().filter(({ content }) => content.durableBytes > 0 && !content.isForeign)
     if (store !== undefined && (files.length === 0 || this.random.below(RAFT_SHARE) === 0))
       return this.damageStore(store, kind)
     const file = this.pick(files)
