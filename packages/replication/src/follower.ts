@@ -2,7 +2,7 @@ import type { Replica } from './replica.ts'
 import { newSession } from './session.ts'
 import { truncationTarget, type Divergence } from './log-prefix.ts'
 import { Backoff } from './tick-clock.ts'
-import type { AppendHeader, FromLeader, PartitionState, RefusedCode } from './types.ts'
+import type { AppendHeader, FromLeader, PartitionState } from './types.ts'
 
 const FIRST_RETRY_US = 20_000
 const LONGEST_RETRY_US = 1_000_000
@@ -106,7 +106,7 @@ export class Follower {
         if (this.phase === 'following') this.diverging(message)
         break
       case 'refused':
-        this.refused(message.code)
+        this.refused(message)
         break
       case 'progress':
         if (this.phase === 'accepted') this.applyLeaderOffsets(message.highWatermark, message.logStart)
@@ -117,8 +117,9 @@ export class Follower {
     }
   }
 
-  private accepted(message: { readonly highWatermark: number; readonly logStart: number }): void {
+  private accepted(message: FromLeader & { readonly kind: 'accepted' }): void {
     this.phase = 'accepted'
+    this.replica.out.adoptPurge = message.purgedEnd ?? null
     // After an unclean election the new leader decides which records are committed.
     if (this.state.uncleanlyElected) this.replica.log.lowerHighWatermark(message.highWatermark)
     this.applyLeaderOffsets(message.highWatermark, message.logStart)
@@ -147,28 +148,46 @@ export class Follower {
    * for another leader. Otherwise this copy is quarantined.
    */
   private mayTruncateCommitted(target: number): boolean {
-    const { log, out, brokerId } = this.replica
-    const { uncleanlyElected, lineEpoch, lostEpochs, isr, elr } = this.state
+    const { log, out } = this.replica
+    const { uncleanlyElected, lineEpoch, lostEpochs } = this.state
     const to = log.highWatermark
     const writtenEpoch = log.epochAt(to - 1)
     const isLost = writtenEpoch >= lostEpochs.from && writtenEpoch < lostEpochs.to
     if (isLost && uncleanlyElected) return true
     const records = `leader ${this.leader} does not have the acknowledged records at offsets ${target} to ${to - 1}`
     if (isLost) out.quarantine = `${records}, whose loss an unclean election accepted`
-    else if (writtenEpoch < lineEpoch || isr.includes(brokerId) || elr.includes(brokerId)) {
+    else if (writtenEpoch < lineEpoch || this.mayBeElected) {
       out.missingAtLeader = { leaderEpoch: this.epoch, from: target, to, writtenEpoch }
       this.retryLater()
     } else out.quarantine = `${records}; this replica's copy is outdated or damaged`
     return false
   }
 
-  private refused(code: RefusedCode): void {
-    if (code !== 'outOfRange') {
-      this.retryLater()
+  private refused({ code, restartAt = null }: FromLeader & { readonly kind: 'refused' }): void {
+    const { log, out } = this.replica
+    if (code !== 'outOfRange') this.retryLater()
+    else if (restartAt !== null) this.copyAnew(restartAt)
+    else
+      out.quarantine = `the log has records of leader epoch ${log.lastEpoch()}, but leader ${this.leader} is in epoch ${this.epoch}`
+  }
+
+  /**
+   * This log is a prefix of the leader's, which was purged beyond its end. A replica that may be elected must not become empty, so it leaves
+   * ISR and ELR first. It is behind only if it is an older copy that nobody has recognised.
+   */
+  private copyAnew(from: number): void {
+    const { log, out } = this.replica
+    if (this.mayBeElected) {
+      out.quarantine = `the log ends at offset ${log.endOffset}, and leader ${this.leader} has removed later tombstones or transaction markers`
       return
     }
-    const { log, out } = this.replica
-    out.quarantine = `the log has records of leader epoch ${log.lastEpoch()}, but leader ${this.leader} is in epoch ${this.epoch}`
+    this.phase = 'truncating'
+    out.restartAt = from
+  }
+
+  private get mayBeElected(): boolean {
+    const { isr, elr } = this.state
+    return isr.includes(this.replica.brokerId) || elr.includes(this.replica.brokerId)
   }
 
   private retryLater(): void {

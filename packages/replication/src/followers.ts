@@ -55,6 +55,27 @@ export class Followers {
     this.updateStreaming()
   }
 
+  /**
+   * A follower that is copying would have to begin anew after each purge ahead of it, and might never finish. So purges wait for it, but not
+   * for one that is away or has made no progress for `replica.lag.time.max.ms`.
+   */
+  get purgeLimit(): number {
+    const { clock, lagTimeMaxUs } = this.replica
+    let limit = Infinity
+    for (const { connected, progressedUs, reachedEnd } of this.all)
+      if (connected && clock.nowUs - progressedUs <= lagTimeMaxUs) limit = Math.min(limit, reachedEnd)
+    return limit
+  }
+
+  /** The log was purged below `end`. Followers that may not have come so far must ask again. */
+  purged(end: number): void {
+    for (const follower of this.all) {
+      if (follower.reachedEnd >= end) continue
+      follower.isFreshCopy = false
+      this.endSession(follower)
+    }
+  }
+
   /** Ends the session from the leader's side. A follower that is still connected then begins a new one. */
   endSession(follower: FollowerSession): void {
     if (!follower.connected) return

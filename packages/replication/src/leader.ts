@@ -25,9 +25,9 @@ export class Leader {
   readonly epoch: number
   readonly epochStart: number
   readonly isr: InSyncSet
+  readonly followers: Followers
   private readonly replica: Replica
   private state: PartitionState
-  private readonly followers: Followers
   private readonly logEnds: LogEndHistory
 
   constructor(replica: Replica, state: PartitionState) {
@@ -87,23 +87,28 @@ export class Leader {
     // Whatever the answer is, the follower has ended its earlier session. It acknowledges again what it holds.
     follower.end()
     follower.durableEnd = -1
+    const { from: to, session, endOffset } = input
     const parts = divergence(log, input.endOffset, input.lastEpoch)
-    if (parts !== null) {
-      out.message({ kind: 'diverging', to: input.from, session: input.session, ...parts })
-    } else {
-      follower.begin(input.session, input.brokerEpoch, input.endOffset, input.logStart)
-      follower.sentOffsets(log.highWatermark, log.logStart)
-      out.message({
-        kind: 'accepted',
-        to: input.from,
-        session: input.session,
-        leaderEpoch: this.epoch,
-        highWatermark: log.highWatermark,
-        logStart: log.logStart,
-      })
-    }
+    // Its records would stay for ever if their tombstones or transaction markers are among those that are gone.
+    const missedPurge = endOffset > log.logStart && endOffset < log.purgedEnd && !follower.isFreshCopy
+    if (parts !== null) out.message({ kind: 'diverging', to, session, ...parts })
+    else if (missedPurge) out.message({ kind: 'refused', to, session, code: 'outOfRange', restartAt: log.logStart })
+    else this.accept(follower, input)
     this.followers.updateStreaming()
     this.reconsider()
+  }
+
+  private accept(follower: FollowerSession, input: Follow): void {
+    const { clock, log, out } = this.replica
+    const { from: to, session, endOffset } = input
+    const { highWatermark, logStart, purgedEnd } = log
+    const beginsCopy = endOffset === logStart && !follower.isFreshCopy
+    if (beginsCopy || endOffset !== follower.acceptedEnd) follower.progressedUs = clock.nowUs
+    if (beginsCopy) follower.isFreshCopy = true
+    follower.begin(session, input.brokerEpoch, endOffset, input.logStart)
+    follower.sentOffsets(highWatermark, logStart)
+    const purge = endOffset < purgedEnd && { purgedEnd }
+    out.message({ kind: 'accepted', to, session, leaderEpoch: this.epoch, highWatermark, logStart, ...purge })
   }
 
   /** Why this Follow is refused before the logs are compared, or null. */
@@ -138,6 +143,7 @@ export class Leader {
     follower.logStart = input.logStart
     // An ack above the log's end is invalid: those records do not exist.
     if (input.durableEnd > log.endOffset || input.durableEnd <= follower.durableEnd) return
+    if (input.durableEnd > follower.reachedEnd) follower.progressedUs = this.replica.clock.nowUs
     follower.durableEnd = input.durableEnd
     if (input.durableEnd === log.endOffset) follower.caughtUpUs = this.replica.clock.nowUs
     if (follower.inSync) {

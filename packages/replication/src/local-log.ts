@@ -28,6 +28,10 @@ export class LocalLog {
     return this.flushMode === 'fsync' ? this.durableEnd : this.endOffset
   }
 
+  get purgedEnd(): number {
+    return this.history.purgedEnd ?? 0
+  }
+
   /** The epoch of the last record, -1 for an empty log. Epochs without a record do not count, because only records can diverge. */
   lastEpoch(): number {
     return this.endOffset === this.logStart ? -1 : this.epochAt(this.endOffset - 1)

@@ -7,6 +7,7 @@ export class Output implements PartitionOutput {
   truncateTo: number | null = null
   restartAt: number | null = null
   beginEpoch: number | null = null
+  adoptPurge: number | null = null
   highWatermark = 0
   logStart = 0
   send: readonly PartitionMessage[] = NO_MESSAGES
@@ -20,6 +21,7 @@ export class Output implements PartitionOutput {
     this.truncateTo = null
     this.restartAt = null
     this.beginEpoch = null
+    this.adoptPurge = null
     this.send = NO_MESSAGES
     this.outgoing = null
     this.alter = null

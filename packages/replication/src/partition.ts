@@ -107,6 +107,10 @@ class Partition implements PartitionMachine, PartitionInspection, Replica {
     return this.leader?.epochStart ?? -1
   }
 
+  get purgeLimit(): number {
+    return this.leader?.followers.purgeLimit ?? Infinity
+  }
+
   get isr(): readonly number[] {
     return this.leader?.isr.committed ?? NOBODY
   }
@@ -192,6 +196,9 @@ class Partition implements PartitionMachine, PartitionInspection, Replica {
       case 'truncated':
       case 'logStart':
         this.handleLocalLog(input)
+        return
+      case 'purged':
+        this.leader?.followers.purged(input.endOffset)
         return
       case 'fromLeader':
         this.follower?.message(input.from, input.message)

@@ -31,6 +31,13 @@ export class FollowerSession implements FollowerProgress {
   leaving = false
   /** About to join the ISR, so the high watermark waits for it: on a busy log its acks would otherwise never reach the watermark. */
   joining = false
+  /**
+   * The follower has copied its whole log from this leader, and nothing was purged ahead of it meanwhile. So it has no record whose tombstone
+   * or transaction marker is gone, even while its log ends in the purged part.
+   */
+  isFreshCopy = false
+  /** When its log last grew. */
+  progressedUs = -Infinity
   caughtUpUs: number
   sentHighWatermark = -1
   sentLogStart = -1
@@ -39,6 +46,11 @@ export class FollowerSession implements FollowerProgress {
   constructor(brokerId: number, caughtUpUs: number) {
     this.brokerId = brokerId
     this.caughtUpUs = caughtUpUs
+  }
+
+  /** The follower has at least the records below this offset. */
+  get reachedEnd(): number {
+    return Math.max(this.acceptedEnd, this.durableEnd)
   }
 
   begin(session: number, brokerEpoch: number, endOffset: number, logStart: number): void {
@@ -62,6 +74,7 @@ export class FollowerSession implements FollowerProgress {
   forget(): void {
     this.end()
     this.session = 0
+    this.isFreshCopy = false
     this.brokerEpoch = -1
     this.durableEnd = -1
     if (!this.inSync) this.caughtUpUs = -Infinity

@@ -96,51 +96,24 @@ export type AlterResult =
   | { readonly kind: 'lost' }
 
 /** Messages between the replicas of one partition. `to` is a broker id. */
-export type PartitionMessage =
+export type PartitionMessage = (FromFollower | Exclude<FromLeader, AppendHeader>) & { readonly to: number }
+
+type FromFollower =
   | {
       readonly kind: 'follow'
-      readonly to: number
       readonly leaderEpoch: number
       readonly session: number
       readonly endOffset: number
       readonly lastEpoch: number
       readonly logStart: number
     }
-  | { readonly kind: 'unfollow'; readonly to: number; readonly session: number }
-  | {
-      readonly kind: 'ack'
-      readonly to: number
-      readonly session: number
-      readonly durableEnd: number
-      readonly logStart: number
-    }
-  | {
-      readonly kind: 'accepted'
-      readonly to: number
-      readonly session: number
-      readonly leaderEpoch: number
-      readonly highWatermark: number
-      readonly logStart: number
-    }
-  | {
-      readonly kind: 'diverging'
-      readonly to: number
-      readonly session: number
-      readonly epoch: number
-      readonly endOffset: number
-    }
-  | { readonly kind: 'refused'; readonly to: number; readonly session: number; readonly code: RefusedCode }
-  | {
-      readonly kind: 'progress'
-      readonly to: number
-      readonly session: number
-      readonly highWatermark: number
-      readonly logStart: number
-    }
+  | { readonly kind: 'unfollow'; readonly session: number }
+  | { readonly kind: 'ack'; readonly session: number; readonly durableEnd: number; readonly logStart: number }
 
 /**
  * retry: the leader's metadata is behind. fenced: the follower's leader or broker epoch is old. notLeader: the follower must
- * look into newer metadata. outOfRange: the follower has records of a later epoch than the leader's.
+ * look into newer metadata. outOfRange: the follower's log cannot be continued, because it has records of a later epoch than
+ * the leader's or has missed a purge.
  */
 export type RefusedCode = 'retry' | 'fenced' | 'notLeader' | 'outOfRange'
 
@@ -167,9 +140,24 @@ export type FromLeader =
       readonly leaderEpoch: number
       readonly highWatermark: number
       readonly logStart: number
+      /** How far the leader's log is purged, if the follower's log ends below that. */
+      readonly purgedEnd?: number | null
     }
-  | { readonly kind: 'diverging'; readonly session: number; readonly epoch: number; readonly endOffset: number }
-  | { readonly kind: 'refused'; readonly session: number; readonly code: RefusedCode }
+  | {
+      readonly kind: 'diverging'
+      readonly session: number
+      readonly epoch: number
+      readonly endOffset: number
+      /** The leader's first epoch after the follower's last one. Earlier releases do not send it. */
+      readonly nextEpoch?: number | null
+    }
+  | {
+      readonly kind: 'refused'
+      readonly session: number
+      readonly code: RefusedCode
+      /** The follower has missed a purge, and must copy the log anew from this offset. Earlier releases ignore it and quarantine their log. */
+      readonly restartAt?: number | null
+    }
   | { readonly kind: 'progress'; readonly session: number; readonly highWatermark: number; readonly logStart: number }
   | AppendHeader
 
@@ -192,6 +180,8 @@ export type PartitionInput =
   | { readonly kind: 'durable'; readonly endOffset: number; readonly generation: number }
   | { readonly kind: 'truncated'; readonly endOffset: number; readonly generation: number }
   | { readonly kind: 'logStart'; readonly offset: number }
+  /** Compaction has removed tombstones or transaction markers below this offset. It must come before the node sends from the new log. */
+  | { readonly kind: 'purged'; readonly endOffset: number }
   | {
       readonly kind: 'follow'
       readonly from: number
@@ -229,6 +219,8 @@ export interface PartitionOutput {
   readonly restartAt: number | null
   /** Leader: add (leaderEpoch, endOffset) to the epoch history before anything is appended. */
   readonly beginEpoch: number | null
+  /** Follower: the log is purged below this offset, as the leader's is. That must be on disk before the next append. */
+  readonly adoptPurge: number | null
   readonly highWatermark: number
   readonly logStart: number
   readonly send: readonly PartitionMessage[]
@@ -245,6 +237,8 @@ export interface PartitionOutput {
 }
 
 export interface EpochHistory {
+  /** Below this offset the log may lack tombstones and transaction markers, because compaction has removed them. */
+  readonly purgedEnd?: number
   /** The largest epoch of the log at or below `epoch`, and where it ends; null if there is none. */
   epochEnd(epoch: number): { readonly epoch: number; readonly endOffset: number } | null
 }
@@ -267,6 +261,8 @@ export interface PartitionView {
   readonly enoughReplicas: boolean
   /** Leader: the offset at which its epoch begins; -1 in other roles. */
   readonly epochStart: number
+  /** Tombstones and transaction markers from this offset on should stay, because a follower is about to copy them; else Infinity. */
+  readonly purgeLimit: number
   /** Leader: the ISR by the latest metadata or reply of the controller; empty in other roles. */
   readonly isr: readonly number[]
   /**

@@ -4,6 +4,7 @@ import {
   choice,
   field,
   int32,
+  optional,
   proto,
   repeated,
   sint32,
@@ -42,13 +43,22 @@ export const AcceptedMessage = proto('AcceptedMessage', {
   leaderEpoch: field(2, int32),
   highWatermark: field(3, uint64),
   logStart: field(4, uint64),
+  /** How far the leader's log is purged, if the follower's log ends below that. */
+  purgedEnd: optional(5, uint64),
 })
 export const DivergingMessage = proto('DivergingMessage', {
   session: field(1, uint64),
   epoch: field(2, sint32),
   endOffset: field(3, sint64),
+  /** The leader's first epoch after the follower's last one. */
+  nextEpoch: optional(4, sint32),
 })
-export const RefusedMessage = proto('RefusedMessage', { session: field(1, uint64), code: field(2, RefusedCode) })
+export const RefusedMessage = proto('RefusedMessage', {
+  session: field(1, uint64),
+  code: field(2, RefusedCode),
+  /** With `outOfRange`: the follower has missed a purge, and must copy the log anew from this offset. */
+  restartAt: optional(3, uint64),
+})
 export const ProgressMessage = proto('ProgressMessage', {
   session: field(1, uint64),
   highWatermark: field(2, uint64),

@@ -29,9 +29,13 @@ const follower: FollowerFrame = {
   ],
 }
 const leader: LeaderFrame = {
-  refused: (['retry', 'fenced', 'notLeader', 'outOfRange'] as const).map((code, at) => ({ session: at + 1, code })),
-  diverging: [{ session: 5, epoch: -1, endOffset: -1 }],
-  accepted: [{ session: 6, leaderEpoch: 4, highWatermark: big, logStart: 1 }],
+  refused: (['retry', 'fenced', 'notLeader', 'outOfRange'] as const).map((code, at) => ({
+    session: at + 1,
+    code,
+    restartAt: code === 'outOfRange' ? 0 : null,
+  })),
+  diverging: [{ session: 5, epoch: -1, endOffset: -1, nextEpoch: 0 }],
+  accepted: [{ session: 6, leaderEpoch: 4, highWatermark: big, logStart: 1, purgedEnd: big }],
   append: [
     {
       session: 7,

@@ -62,6 +62,10 @@ export interface LogEvents {
    * batch. Without this method it keeps the headers of all producers.
    */
   lastBatchOf?(producerId: number): number | null
+  /** Compaction keeps the tombstones and transaction markers from this offset on, because a follower is about to copy them. */
+  purgeLimit?(): number
+  /** Compaction has removed tombstones or transaction markers below `end`, within this call. Reads that are under way may still have them. */
+  purged?(end: number): void
   /** The log is damaged, and refuses reads and appends from now on. `PartitionLog.quarantined` has the reason. */
   quarantined?(reason: string): void
 }
@@ -147,6 +151,8 @@ export interface PartitionLog {
   readonly sizeBytes: number
   /** The high watermark from the checkpoint, or the last one from `checkpointHighWatermark`. */
   readonly highWatermark: number
+  /** Below this offset the log may lack tombstones and transaction markers; 0 if it lacks none. */
+  readonly purgedEnd: number
   /** The reason if the log is damaged; else null. A quarantined log must not be served or counted as a replica. */
   readonly quarantined: string | null
   /**
@@ -215,6 +221,11 @@ export interface PartitionLog {
   maxTimestamp(done: Done<TimestampHit | null>): void
   /** The log is used from now on, although it was repaired. That is on disk when `done` is called. */
   acceptRepair(done: Done<void>): void
+  /**
+   * A follower takes over the `purgedEnd` of its leader, with the leader's epoch. Append nothing until `done` is called, which may be within
+   * the call.
+   */
+  adoptPurge(mark: EpochEnd, done: Done<void>): void
   checkpointHighWatermark(offset: number): void
   /**
    * Deletes old segments by the retention settings, but only below `highWatermark`. Returns the new log start.

@@ -1,7 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 import type { AppendMessage, TypeOf } from '@millrace/rpc'
 import { checkReplicatedBatches } from './batch-check.ts'
-import type { GuardedLog } from './guarded-log.ts'
+import { type GuardedLog, truncationMessage } from './guarded-log.ts'
 import type { BrokerReplica } from './replica.ts'
 import type { ReplicaServices } from './replica-services.ts'
 
@@ -93,6 +93,26 @@ export class FollowerAppends {
     const { endOffset } = replica.log
     const header = { session, baseOffset, endOffset, lastEpoch, highWatermark, logStart }
     replica.step({ kind: 'fromLeader', from: leader, message: { kind: 'append', ...header } })
+  }
+
+  /** Removes what the leader's log does not continue. Returns false if that failed. */
+  truncate(truncateTo: number | null, restartAt: number | null): boolean {
+    const { services } = this
+    const { log, topic, partition, machine } = this.replica
+    const from = log.endOffset
+    const wasEmpty = from === log.logStart
+    this.drop()
+    const done = this.log.change(() => {
+      if (restartAt !== null) log.restart(restartAt)
+      else if (truncateTo !== null) log.truncate(truncateTo)
+    })
+    if (!done) return false
+    services.counters.truncations++
+    const truncation = { from, to: log.endOffset, restarted: restartAt !== null }
+    const event = truncationMessage({ ...truncation, wasEmpty })
+    const fields = { topic, partition, epoch: machine.leaderEpoch, ...truncation }
+    if (event !== null) services.partitionLogger.info(fields, event, 'log truncated')
+    return true
   }
 
   drop(): void {

@@ -22,7 +22,7 @@ export class GuardedLog {
   private readonly timers: Timers
   private readonly owner: GuardedLogOwner
   private checkpointed: number
-  /** Writes of a lower checkpoint that the next append has to wait for. */
+  /** Writes of checkpoints that the next append has to wait for. */
   private holds = 0
 
   constructor(log: PartitionLog, directory: LogDirectory, timers: Timers, owner: GuardedLogOwner) {
@@ -95,10 +95,20 @@ export class GuardedLog {
         this.timers.after(CHECKPOINT_RETRY_US, () => this.writeCheckpoint())
         return
       }
-      this.holds--
-      if (error !== null) this.owner.failed(error)
-      else if (this.holds === 0) this.owner.released()
+      this.release(error)
     })
+  }
+
+  /** The next appends lack tombstones below `endOffset`. The log must know that after a crash, too, because it may lead later. */
+  adoptPurge(endOffset: number, epoch: number): void {
+    this.holds++
+    this.log.adoptPurge({ epoch, endOffset }, (error) => this.release(error))
+  }
+
+  private release(error: IoError | null): void {
+    this.holds--
+    if (error !== null) this.owner.failed(error)
+    else if (this.holds === 0) this.owner.released()
   }
 
   /** Damage in one log is no failure of its directory. */

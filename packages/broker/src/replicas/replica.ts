@@ -23,7 +23,7 @@ import type {
 import { CopiedAppends } from './copied-appends.ts'
 import { FollowerAppends } from './follower-appends.ts'
 import { closeStaleSessions, type FollowerSession } from './follower-sessions.ts'
-import { GuardedLog, type GuardedLogOwner, truncationMessage } from './guarded-log.ts'
+import { GuardedLog, type GuardedLogOwner } from './guarded-log.ts'
 import { LeaderAppends } from './leader-appends.ts'
 import { LogStartWaiters, lowWatermarkOf } from './log-start-waiters.ts'
 import { producersOf, type ReplicaProducers } from './replica-producers.ts'
@@ -266,6 +266,9 @@ export class BrokerReplica implements Replica, LogEvents, GuardedLogOwner {
     return this.producers.lastBatchOf(producerId)
   }
 
+  readonly purgeLimit = (): number => this.machine.purgeLimit
+  readonly purged = (endOffset: number): void => this.step({ kind: 'purged', endOffset })
+
   quarantined(reason: string): void {
     if (this.ended === ErrorCode.NONE) this.owner.quarantine(this, reason)
   }
@@ -340,8 +343,9 @@ export class BrokerReplica implements Replica, LogEvents, GuardedLogOwner {
     services.counters.replicaSteps++
     const { truncateTo, restartAt, beginEpoch, send, alter, failWaitersOfEpoch, quarantine, missingAtLeader } = output
     const truncates = truncateTo !== null || restartAt !== null
-    if (truncates && !this.truncate(truncateTo, restartAt)) return
+    if (truncates && !this.replicated.truncate(truncateTo, restartAt)) return this.owner.restartLater(this)
     if (beginEpoch !== null && !guardedLog.change(() => log.beginEpoch(beginEpoch))) return
+    if (output.adoptPurge !== null) guardedLog.adoptPurge(output.adoptPurge, machine.leaderEpoch)
     if (machine.logStart > log.logStart && !truncates) guardedLog.change(() => log.advanceLogStart(machine.logStart))
     if (failWaitersOfEpoch !== null) this.produced.failAll(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     if (alter !== null) services.membership.alterRequests.ask(this, alter)
@@ -352,27 +356,6 @@ export class BrokerReplica implements Replica, LogEvents, GuardedLogOwner {
     if (truncates) this.step({ kind: 'truncated', endOffset: log.endOffset, generation: log.generation })
     if (machine.highWatermark !== this.knownWatermark || machine.logStart !== this.knownLogStart) this.offsetsMoved()
     guardedLog.checkpointWatermark(machine.durableHighWatermark)
-  }
-
-  /** Returns false if it failed. Then this replica is out of service: for a moment if the disk is full, else for good. */
-  private truncate(truncateTo: number | null, restartAt: number | null): boolean {
-    const { log, services } = this
-    const from = log.endOffset
-    const wasEmpty = from === log.logStart
-    this.replicated.drop()
-    const done = this.guardedLog.change(() => {
-      if (restartAt !== null) log.restart(restartAt)
-      else if (truncateTo !== null) log.truncate(truncateTo)
-    })
-    if (!done) {
-      this.owner.restartLater(this)
-      return false
-    }
-    services.counters.truncations++
-    const truncation = { from, to: log.endOffset, restarted: restartAt !== null }
-    const event = truncationMessage({ ...truncation, wasEmpty })
-    if (event !== null) services.partitionLogger.info({ ...this.fields(), ...truncation }, event, 'log truncated')
-    return true
   }
 
   private offsetsMoved(): void {

@@ -176,12 +176,11 @@ export class FollowerStream {
       if (!(error instanceof RpcDecodeError)) throw error
       return this.violated(error)
     }
-    for (const { session, code } of frame.refused) this.deliver({ kind: 'refused', session, code })
-    for (const { session, epoch, endOffset } of frame.diverging)
-      this.deliver({ kind: 'diverging', session, epoch, endOffset })
-    for (const { session, leaderEpoch, highWatermark, logStart } of frame.accepted) {
+    for (const refused of frame.refused) this.deliver({ kind: 'refused', ...refused })
+    for (const diverging of frame.diverging) this.deliver({ kind: 'diverging', ...diverging })
+    for (const accepted of frame.accepted) {
       this.backoff.reset()
-      this.deliver({ kind: 'accepted', session, leaderEpoch, highWatermark, logStart })
+      this.deliver({ kind: 'accepted', ...accepted })
     }
     for (const append of frame.append) {
       const session = this.sessions.get(append.session)

@@ -16,9 +16,9 @@ type Append = TypeOf<typeof AppendMessage>
 
 /** The next frame for one follower. While the stream is blocked it gets no batches, and new progress messages replace old ones. */
 export class OutgoingFrame {
-  private refused: MessageOf<'refused'>[] = []
-  private diverging: MessageOf<'diverging'>[] = []
-  private accepted: MessageOf<'accepted'>[] = []
+  private refused: LeaderFrame['refused'][number][] = []
+  private diverging: LeaderFrame['diverging'][number][] = []
+  private accepted: LeaderFrame['accepted'][number][] = []
   private append: Append[] = []
   private readonly progress = new Map<number, MessageOf<'progress'>>()
   private bytes = 0
@@ -44,9 +44,9 @@ export class OutgoingFrame {
 
   addMessage(message: ToFollower): void {
     if (message.kind === 'progress') this.progress.set(message.session, message)
-    else if (message.kind === 'accepted') this.accepted.push(message)
-    else if (message.kind === 'diverging') this.diverging.push(message)
-    else this.refused.push(message)
+    else if (message.kind === 'accepted') this.accepted.push({ purgedEnd: null, ...message })
+    else if (message.kind === 'diverging') this.diverging.push({ nextEpoch: null, ...message })
+    else this.refused.push({ restartAt: null, ...message })
   }
 
   addAppend(append: Append, bytes: number): void {

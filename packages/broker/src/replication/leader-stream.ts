@@ -102,6 +102,7 @@ export class LeaderStream implements PeerHandler, SessionStream {
     if (this.over || this.replicas.get(message.session) !== replica) return
     this.outgoing.addMessage(message)
     this.wake()
+    if (message.kind === 'refused' && message.restartAt !== undefined) this.logMissedPurge(replica)
     if (message.kind === 'accepted') this.accepted(replica, message.session)
     else if (message.kind !== 'progress') this.forget(message.session)
   }
@@ -134,6 +135,13 @@ export class LeaderStream implements PeerHandler, SessionStream {
     })
     this.closeSession(session)
     this.wake()
+  }
+
+  private logMissedPurge({ topic, partition, log }: BrokerReplica): void {
+    this.parts.partitionLogger.warn(
+      { follower: this.brokerId, topic, partition, purgedEnd: log.purgedEnd },
+      'the follower lacks tombstones or transaction markers that compaction has removed: it copies the log anew',
+    )
   }
 
   private wake(): void {

@@ -74,7 +74,7 @@ class FakeLeader {
   }
 
   accept({ session, leaderEpoch }: Follow): void {
-    this.say({ accepted: [{ session, leaderEpoch, highWatermark: 0, logStart: 0 }] })
+    this.say({ accepted: [{ session, leaderEpoch, highWatermark: 0, logStart: 0, purgedEnd: null }] })
   }
 
   append(session: number, baseOffset: number, batches: readonly Uint8Array[]): void {
@@ -157,7 +157,7 @@ describe('a follower', () => {
   it('asks again after a delay if it is refused', async () => {
     const { cluster, leader, follow } = await following('refused')
     await using _ = cluster
-    leader.say({ refused: [{ session: follow.session, code: 'retry' }] })
+    leader.say({ refused: [{ session: follow.session, code: 'retry', restartAt: null }] })
     const again = await leader.followed(2)
     expect(again.session).not.toBe(follow.session)
   })

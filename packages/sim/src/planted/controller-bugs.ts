@@ -11,7 +11,7 @@ const OUTDATED_COPY_BUGS: readonly PlantedBug[] = [
       'a complete replica gives way to an outdated leader',
       [
         'replication/src/follower.ts',
-        'else if (writtenEpoch < lineEpoch || isr.includes(brokerId) || elr.includes(brokerId)) {',
+        'else if (writtenEpoch < lineEpoch || this.mayBeElected) {',
         'else if (writtenEpoch < 0) {',
       ],
       // Otherwise no outdated replica becomes leader.

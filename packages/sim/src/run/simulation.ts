@@ -46,7 +46,6 @@ import { Settling, TRANSACTIONS_END_US } from './settling.ts'
 import { ServerFiles } from './server-files.ts'
 import { RarePaths } from './rare-paths.ts'
 import { Story } from './story.ts'
-import { hasGoodClocks } from './wrong-clocks.ts'
 
 const S = 1_000_000
 /** After the last write all replicas are equal within this time. */
@@ -350,7 +349,6 @@ export class Simulation implements NodeWatcher {
               compacted: {
                 cleanedEnd: (broker: number) => this.invariants.cleanedEnd(broker, COMPACTED_TOPIC),
                 isWhole: () => this.isWhole,
-                hasGoodClocks: hasGoodClocks(plan),
               },
             }
           : {}),

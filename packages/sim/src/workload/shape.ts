@@ -27,8 +27,6 @@ export interface CompactedView {
   cleanedEnd(broker: number): number
   /** Whether no records were lost to damage or to an election that an operator has forced. */
   isWhole(): boolean
-  /** Whether the clocks of the machines differ by less than `delete.retention.ms`. */
-  readonly hasGoodClocks: boolean
 }
 
 export interface WorkloadOptions {

@@ -96,6 +96,8 @@ export interface CleaningRules {
   readonly transactions: CompactedTransactions
   /** Whether the pass has kept an earlier batch without reading its records. */
   readonly hasUnread: boolean
+  /** Tombstones and transaction markers from this offset on stay. */
+  purgeLimit(): number
   /** Whether the batch that ends with `last` is the producer's last one. Its header must stay. */
   keepsProducer(producer: number, last: number): boolean
   /** Called with a batch that stays, as it was or with fewer records. */
@@ -109,6 +111,8 @@ export class Cleaning implements BatchVisitor {
   readonly full = false
   /** A batch was kept without reading its records. Tombstones after it must stay, because they may delete one of those records. */
   hasUnread: boolean
+  /** The offset after the last tombstone or transaction marker that was removed; 0 if none was. */
+  purgedEnd = 0
   private readonly rules: CleaningRules
   /** Whether the present batch was mended, so that it differs from the file even if all of it stays. */
   private mended = false
@@ -135,8 +139,11 @@ export class Cleaning implements BatchVisitor {
   }
 
   private marker(batch: Uint8Array, isDone: boolean): void {
-    if (isDone || this.rules.transactions.keepsMarker(batch)) this.rules.kept(batch, false)
-    else this.rules.removed(batch)
+    const { rules } = this
+    const offset = baseOffset(batch, 0)
+    if (isDone || rules.transactions.keepsMarker(batch) || offset >= rules.purgeLimit()) return rules.kept(batch, false)
+    this.purgedEnd = offset + 1
+    rules.removed(batch)
   }
 
   private needsRecords(batch: Uint8Array): boolean {
@@ -178,6 +185,7 @@ export class Cleaning implements BatchVisitor {
 
   private finish(batch: Uint8Array, work: RecordCleaning): void {
     const rest = work.rest()
+    this.purgedEnd = Math.max(this.purgedEnd, work.purgedEnd)
     if (rest === null) this.emptied(batch, true)
     else this.keep(rest, rest !== batch)
   }
@@ -193,6 +201,8 @@ export class Cleaning implements BatchVisitor {
 
 /** Filters the records of one batch. */
 export class RecordCleaning {
+  /** The offset after the last expired tombstone; 0 if there is none. */
+  purgedEnd = 0
   private readonly rules: CleaningRules
   private readonly batch: Uint8Array
   private readonly filter: RecordFilter
@@ -207,7 +217,8 @@ export class RecordCleaning {
     this.batch = batch
     this.filter = new RecordFilter(batch, section)
     const marked = hasDeleteHorizon(batch, 0)
-    this.tombstonesGo = marked && !hasUnread && baseTimestamp(batch, 0) <= rules.nowMs
+    const isExpired = marked && baseTimestamp(batch, 0) <= rules.nowMs
+    this.tombstonesGo = isExpired && !hasUnread && lastOffset(batch, 0) < rules.purgeLimit()
     // If the map ends inside the batch, older records with the keys of its tombstones may remain.
     const mayEnd = !marked && !hasUnread && lastOffset(batch, 0) <= rules.map.latest
     this.horizon = mayEnd ? this.horizonFrom(rules.nowMs + rules.deleteRetentionMs) : null
@@ -232,7 +243,9 @@ export class RecordCleaning {
     const { map } = this.rules
     if (offset > map.latest) return true
     if (key === null || map.get(key) > offset) return false
-    return value !== null || !this.tombstonesGo
+    if (value !== null || !this.tombstonesGo) return true
+    this.purgedEnd = offset + 1
+    return false
   }
 
   /** The batch of the remaining records: the same object if all remain, null if none does. */

@@ -60,6 +60,8 @@ export class CompactionPass {
   run(done: Done<void>): void {
     const steps = [
       (ended: Done<void>) => this.checkEnd(ended),
+      // A compacted log without a mark counts as purged by an earlier release.
+      (ended: Done<void>) => this.plan.log.purgeMark.raise(0, ended),
       (ended: Done<void>) => this.index(ended),
       (ended: Done<void>) => eachLimited(groupsOf(this.plan, this.map.latest + 1), 1, this.rewrite, ended),
     ]
@@ -125,7 +127,9 @@ export class CompactionPass {
     const visits = (ended: Done<void>): void =>
       eachLimited(sources, 1, (source, visited) => this.visit(source, cleaning, alive, visited), ended)
     const finish = (ended: Done<void>): void => (tried(() => output.finish(), ended) ? file.sync(ended) : undefined)
-    inOrder([visits, finish], (failed) => file.close((unclosed) => done(failed ?? unclosed)))
+    const mark = (ended: Done<void>): void =>
+      alive() ? this.plan.log.purgeMark.raise(cleaning.purgedEnd, ended) : ended(null)
+    inOrder([visits, finish, mark], (failed) => file.close((unclosed) => done(failed ?? unclosed)))
   }
 
   /** Replaces the sources by the new segment. If some were removed meanwhile, rewrites the others again. */
@@ -140,7 +144,7 @@ export class CompactionPass {
     const again = (): void => this.rewrite(sources, done)
     const isUseless = sources.length === 1 && !output.changed
     if (problem === null && !isUseless && this.allThere(sources))
-      return this.swap(sources, fresh, (error, swapped) => {
+      return this.swap(rewriting, (error, swapped) => {
         if (error !== null) done(error)
         else if (swapped) cleaned()
         else again()
@@ -165,6 +169,7 @@ export class CompactionPass {
       hasUnread: this.hasUnread,
       nowMs: this.nowMs,
       deleteRetentionMs: log.config.deleteRetentionMs,
+      purgeLimit: () => log.events.purgeLimit?.() ?? Infinity,
       keepsProducer: (producer, last) => {
         if (events.lastBatchOf === undefined) return true
         const latest = events.lastBatchOf(producer) ?? -1
@@ -176,11 +181,12 @@ export class CompactionPass {
     })
   }
 
-  private swap(sources: readonly Segment[], fresh: Segment, done: Done<boolean>): void {
+  private swap({ sources, fresh, cleaning }: Rewriting, done: Done<boolean>): void {
     const { log } = this.plan
     const { did } = this
     const before = sizeOf(sources)
-    swapIn({ log, sources, fresh, alive: () => this.allThere(sources) }, (error, swapped) => {
+    const { purgedEnd } = cleaning
+    swapIn({ log, sources, fresh, purgedEnd, alive: () => this.allThere(sources) }, (error, swapped) => {
       if (swapped) {
         did.segments += sources.length
         did.bytesBefore += before

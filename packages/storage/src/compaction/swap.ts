@@ -17,6 +17,8 @@ export interface Swap {
   readonly log: SegmentedLog
   readonly sources: readonly Segment[]
   readonly fresh: Segment
+  /** The offset after the last tombstone or transaction marker that only the old segments have; 0 if there is none. */
+  readonly purgedEnd: number
   /** Returns false if the log or the old segments changed meanwhile. */
   alive(): boolean
 }
@@ -77,7 +79,7 @@ export function giveUp({ log, fresh }: Pick<Swap, 'log' | 'fresh'>, done: Done<v
   inOrder(steps, (error) => done(log.closed ? null : error))
 }
 
-function exchange({ log, sources, fresh }: Swap): void {
+function exchange({ log, sources, fresh, purgedEnd }: Swap): void {
   const { services, truncation } = log
   const at = log.segments.indexOf(sources[0] as Segment)
   for (const source of sources) truncation.discard(truncation.takeOut(log.segments.indexOf(source)))
@@ -87,6 +89,7 @@ function exchange({ log, sources, fresh }: Swap): void {
   log.reads.forgetPlaces()
   log.tail.forgetBelow(log.segments[at + 1]?.baseOffset ?? log.endOffset)
   log.writer.spill(fresh)
+  if (purgedEnd > 0) log.events.purged?.(purgedEnd)
 }
 
 function syncing(disk: Disk, folder: string): (done: Done<void>) => void {

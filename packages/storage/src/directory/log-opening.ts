@@ -10,6 +10,7 @@ import type { LogChanges } from '../journal/changes.ts'
 import type { SettledLog } from '../journal/settled-file.ts'
 import { EpochHistory } from '../log/epoch-history.ts'
 import type { LogState } from '../log/partition-log.ts'
+import { readPurgeMark } from '../log/purge-mark.ts'
 import { markQuarantined, REPAIRED } from '../log/quarantine.ts'
 import { completeSwaps } from '../compaction/swap.ts'
 import { parseEpochs, parsePartitionMetadata } from './checkpoint-text.ts'
@@ -75,16 +76,7 @@ class Opening {
   private readonly folder: string
   private topicId: Uuid = ''
   private expected: ExpectedLog
-  private listing: FolderListing = {
-    segments: [],
-    snapshots: [],
-    leftovers: [],
-    provisional: [],
-    swaps: [],
-    quarantined: false,
-    hasMetadata: false,
-    foreign: [],
-  }
+  private listing: FolderListing = readListing('', [])
   private settled: SettledLog | null = null
   private repaired = false
 

@@ -6,6 +6,8 @@ export type SegmentFileKind = 'log' | 'index' | 'timeindex'
 
 export const PARTITION_METADATA = 'partition.metadata'
 export const LEADER_EPOCHS = 'leader-epoch-checkpoint'
+/** In a partition's folder: how far tombstones and transaction markers were removed. Kafka has no such file. */
+export const PURGE_MARK = 'purge-checkpoint'
 export const RECOVERY_POINTS = 'recovery-point-offset-checkpoint'
 export const HIGH_WATERMARKS = 'replication-offset-checkpoint'
 export const LOG_STARTS = 'log-start-offset-checkpoint'
@@ -42,7 +44,7 @@ const MARKED_FOLDER = /^(.+)\+[0-9a-f]{16}$/
 const MARK_DIGITS = 16
 const MARKED_TOPIC_LENGTH = 200
 const LOG_FILE =
-  /^(\d{20}(\.\d+)?\.(log|index|timeindex|snapshot|swapping)|partition\.metadata|leader-epoch-checkpoint|quarantined|topic-name)(\.(tmp|new|cleaned|damaged|deleted))*$/
+  /^(\d{20}(\.\d+)?\.(log|index|timeindex|snapshot|swapping)|partition\.metadata|leader-epoch-checkpoint|purge-checkpoint|quarantined|topic-name)(\.(tmp|new|cleaned|damaged|deleted))*$/
 /** Used only to decide what is worth a line in the node's log. Nothing is deleted because it is missing here. */
 const DIRECTORY_ENTRIES: ReadonlySet<string> = new Set([
   RECOVERY_POINTS,

@@ -22,6 +22,7 @@ import { DEFAULT_LOG_CONFIG } from './config.ts'
 import type { LogEndCheck } from './end-check.ts'
 import type { EpochHistory } from './epoch-history.ts'
 import type { ProducerSnapshots } from './producer-snapshots.ts'
+import { PurgeMark } from './purge-mark.ts'
 import { markQuarantined } from './quarantine.ts'
 import { LogReads } from './reads.ts'
 import { LogRetention } from './retention.ts'
@@ -45,6 +46,7 @@ export interface LogState {
   readonly durableEnd: number
   readonly highWatermark: number
   readonly cleanedEnd?: number
+  readonly purgeMark?: EpochEnd
   readonly quarantined: string | null
   readonly repaired?: boolean
 }
@@ -71,6 +73,7 @@ export class SegmentedLog implements PartitionLog {
   readonly writer: LogWriter
   readonly truncation: LogTruncation
   readonly reads: LogReads
+  readonly purgeMark: PurgeMark
   config: LogConfig
   events: LogEvents = SILENT
   logStart: number
@@ -126,6 +129,7 @@ export class SegmentedLog implements PartitionLog {
     this.writer = new LogWriter(this)
     this.truncation = new LogTruncation(this)
     this.reads = new LogReads(this)
+    this.purgeMark = new PurgeMark(this, state.purgeMark ?? null)
     this.retention = new LogRetention(this)
     this.search = new LogSearch(this)
     this.active.writable = true
@@ -137,6 +141,10 @@ export class SegmentedLog implements PartitionLog {
 
   get lastEpoch(): number {
     return this.epochs.lastEpoch
+  }
+
+  get purgedEnd(): number {
+    return this.purgeMark.end
   }
 
   get observer(): BatchObserver | null {
@@ -256,6 +264,10 @@ export class SegmentedLog implements PartitionLog {
 
   maxTimestamp(done: Done<TimestampHit | null>): void {
     this.search.maxTimestamp(done)
+  }
+
+  adoptPurge(mark: EpochEnd, done: Done<void>): void {
+    this.purgeMark.adopt(mark, (error) => done(this.closed ? null : error))
   }
 
   checkpointHighWatermark(offset: number): void {

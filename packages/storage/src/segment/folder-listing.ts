@@ -8,6 +8,7 @@ import {
   isLogFile,
   PARTITION_METADATA,
   PROVISIONAL_FILE,
+  PURGE_MARK,
   QUARANTINED,
   segmentFileName,
 } from '../disk/file-names.ts'
@@ -29,6 +30,7 @@ export interface FolderListing {
   readonly quarantined: boolean
   /** The file with the topic id exists. */
   readonly hasMetadata: boolean
+  readonly hasPurgeMark: boolean
   /** Names of files and folders that no log writes. */
   readonly foreign: readonly string[]
 }
@@ -51,9 +53,13 @@ export function readListing(folder: string, entries: readonly DirEntry[]): Folde
   )
   const swaps = [...sizes.keys()].map(baseOffsetOfMark).filter((base) => base !== null)
   const snapshots = [...sizes.keys()].map(endOffsetOfName).filter((offset) => offset !== null)
-  const [quarantined, hasMetadata] = [sizes.has(QUARANTINED), sizes.has(PARTITION_METADATA)]
+  const [quarantined, hasMetadata, hasPurgeMark] = [
+    sizes.has(QUARANTINED),
+    sizes.has(PARTITION_METADATA),
+    sizes.has(PURGE_MARK),
+  ]
   const foreign = entries.filter((entry) => !isOwn(entry)).map(({ name }) => name)
-  return { segments, snapshots, leftovers, provisional, swaps, quarantined, hasMetadata, foreign }
+  return { segments, snapshots, leftovers, provisional, swaps, quarantined, hasMetadata, hasPurgeMark, foreign }
 }
 
 /** Whether an entry of a partition's folder is a file of its log. */

@@ -86,6 +86,7 @@ export class CompactionLife {
   private history = new History()
   /** The histories before truncations. A crash may restore them until the truncation is on disk. */
   private former: History[] = []
+  private readonly rareKeys: string[] = []
   private promised = 0
   private epoch = 0
   private incarnation = 0
@@ -152,16 +153,23 @@ export class CompactionLife {
     const keys = 1 + random.below(12)
     for (let left = 1 + random.below(20); left > 0; left--) {
       const at = this.log.endOffset
-      const records = Array.from({ length: 1 + random.below(4) }, (_, i) => ({
-        key: `k${random.below(keys)}`,
-        value: random.chance(25) ? null : `${at + i}${'-'.repeat(random.below(80))}`,
-        timestamp: this.timestamp(),
-      }))
+      const records = Array.from({ length: 1 + random.below(4) }, (_, i) => {
+        const value = random.chance(25) ? null : `${at + i}${'-'.repeat(random.below(80))}`
+        const key = random.chance(20) ? this.rareKey(value) : `k${random.below(keys)}`
+        return { key, value, timestamp: this.timestamp() }
+      })
       const producer = random.below(PRODUCERS * 2)
       const own = { producer: { id: producer, epoch: 0, sequence: 0 }, transactional: producer % 2 === 0 }
       const codec = CODECS[random.below(CODECS.length)] ?? 'none'
       this.add(keyedBatch({ at, records, epoch: this.epoch, codec, ...(producer < PRODUCERS ? own : {}) }))
     }
+  }
+
+  /** A key that is written once and deleted once, so that no later record hides what became of it. */
+  private rareKey(value: string | null): string {
+    if (value === null) return this.rareKeys.splice(this.random.below(this.rareKeys.length + 1), 1)[0] ?? 'none'
+    this.rareKeys.push(value)
+    return value
   }
 
   private timestamp(): number {
@@ -303,13 +311,26 @@ export class CompactionLife {
     for (let attempt = 0; attempt < 3 && problem !== null; attempt++) {
       if (attempt > 0) this.opened.world.run(200_000_000)
       const { committed, all } = this.read()
-      problem = this.problemOf(committed) ?? this.problemOfSearch(all)
+      problem = this.problemOf(committed) ?? this.problemOfPurge(all) ?? this.problemOfSearch(all)
       if (attempt === 0) this.gone += this.history.records.length - committed.length
     }
     assert.equal(problem, null)
     assert.equal(this.log.quarantined, null)
     for (const [producer, last] of this.history.lastBatches())
       if (last >= this.log.logStart) assert.equal(this.reports.lastBatchOf(producer), last, `last batch of ${producer}`)
+  }
+
+  /** A tombstone that no later record replaces is gone only where the log says that it is purged. */
+  private problemOfPurge(all: Read['all']): string | null {
+    const { logStart, purgedEnd, highWatermark } = this.log
+    const plain = this.history.batches.flatMap(({ kind, records }) => (kind === 'plain' ? records : []))
+    const last = new Map(this.history.records.map(({ key, offset }) => [key, offset]))
+    const from = Math.max(logStart, purgedEnd)
+    const due = plain.filter(({ key, value, offset }) => value === null && last.get(key) === offset && offset >= from)
+    const gone = due.find(({ offset }) => offset < highWatermark && !all.some((one) => one.offset === offset))
+    return gone === undefined
+      ? null
+      : `the tombstone at ${gone.offset} is gone, but the log is purged below ${purgedEnd}`
   }
 
   private problemOfSearch(all: Read['all']): string | null {

@@ -17,8 +17,6 @@ export const COMPACTED_TOPIC = '__compacted'
 const PAUSE_MEAN_US = 100_000
 const CODECS = ['none', 'gzip', 'lz4', 'zstd'] as const
 const KEYS = 5
-/** A machine may be down for longer than this. */
-const SHORT_MS = 100_000
 /** The first version of Produce that allows zstd. */
 const ZSTD_SINCE = 7
 const CONFIGS: Readonly<Record<string, string>> = { 'segment.ms': '400', 'min.cleanable.dirty.ratio': '0' }
@@ -59,7 +57,7 @@ export class CompactedTopic extends TransactionalRole {
   }
 
   private async create(): Promise<void> {
-    const { client, values, cluster } = this
+    const { client, values } = this
     const { view, draw, crowd } = client
     const { replicas = 1 } = crowd.topics[0] ?? {}
     const connection = client.connections.to(view.anyAddress())
@@ -74,8 +72,6 @@ export class CompactedTopic extends TransactionalRole {
       ...drawSettings(draw),
       ...retains,
     }
-    const isShort = Number(configs['delete.retention.ms'] ?? Infinity) < SHORT_MS
-    values.forgetsDeletions ||= replicas > 1 && (isShort || !cluster.hasGoodClocks)
     const topic = {
       name: COMPACTED_TOPIC,
       numPartitions: 1,

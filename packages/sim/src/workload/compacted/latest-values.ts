@@ -21,11 +21,6 @@ interface Key {
 export class LatestValues {
   /** Records below this offset may have been deleted, whatever their keys. */
   deletable = 0
-  /**
-   * Whether deleted keys may come back. A replica that was away while a tombstone was written and removed again keeps the value before it, as in Kafka,
-   * where `delete.retention.ms` must be longer than that.
-   */
-  forgetsDeletions = false
   /** The offset after the last acknowledged record. */
   end = 0
   private readonly keys = new Map<string, Key>()
@@ -53,7 +48,6 @@ export class LatestValues {
       const { value, offset } = found.get(key) ?? { value: null, offset: -1 }
       if (value === (last?.value ?? null) || [...unsure].some((one) => one.value === value)) continue
       if (value === null && (last?.offset ?? 0) < this.deletable) continue
-      if (last?.value === null && this.forgetsDeletions) continue
       const where = offset < 0 ? 'is missing' : `is ${value} at offset ${offset}`
       return `the last value of ${key} ${where}, but ${last?.value ?? 'its deletion'} was acknowledged later, at offset ${last?.offset}`
     }

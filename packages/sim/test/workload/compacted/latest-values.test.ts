@@ -35,14 +35,6 @@ describe('the last value of a key', () => {
     expect(latest.problem(found('old'))).not.toBe(null)
   })
 
-  it('may come back where a replica can miss the deletion', () => {
-    const latest = written('old', null, 'new')
-    latest.forgetsDeletions = true
-    expect(latest.problem(found('old'))).not.toBe(null)
-    latest.written([{ key: 'k', value: null }], 3)
-    expect(latest.problem(found('old'))).toBe(null)
-  })
-
   it('may be gone where records were deleted, but no older one comes back', () => {
     const latest = written('old', 'new')
     latest.deletable = 2

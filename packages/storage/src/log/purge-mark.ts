@@ -1,0 +1,71 @@
+import { type Done, readSmallFile, replaceSmallFile, type World } from '@millrace/base'
+import { encodeEpochs, parseEpochs } from '../directory/checkpoint-text.ts'
+import { PURGE_MARK } from '../disk/file-names.ts'
+import { shared } from '../disk/flow.ts'
+import type { LogState, SegmentedLog } from './partition-log.ts'
+import { abandoned } from '../segment/record-reader.ts'
+import type { EpochEnd } from '../types.ts'
+
+/**
+ * How far a log is *purged*: below this offset it may lack tombstones and transaction markers, because compaction removed them here or in the
+ * log that this one was copied from. A replica that has only some of the records below it cannot learn from this log what became of them.
+ *
+ * The mark is on disk before the log lacks anything that it covers. It has a leader epoch, and covers no records of later ones. So it needs
+ * no change when a log is truncated, or is elected before its copy is complete.
+ */
+export class PurgeMark {
+  private readonly log: SegmentedLog
+  private mark: EpochEnd
+  private written: EpochEnd | null
+  private readonly write = shared((done) => this.writeNow(done))
+
+  /** Earlier releases write no mark. They may have purged all that they compacted. */
+  constructor(log: SegmentedLog, found: EpochEnd | null) {
+    this.log = log
+    this.mark = found ?? { epoch: Math.max(log.lastEpoch, 0), endOffset: Math.min(log.cleanedEnd, log.endOffset) }
+    this.written = found
+  }
+
+  get end(): number {
+    const { epoch, endOffset } = this.mark
+    return Math.min(endOffset, this.log.epochEnd(epoch)?.endOffset ?? 0)
+  }
+
+  /** Compaction is about to purge the log below `end`. Calls `done` when the mark is on disk, which may be within the call. */
+  raise(end: number, done: Done<void>): void {
+    if (end > this.end) this.mark = { epoch: this.log.lastEpoch, endOffset: end }
+    this.write(done)
+  }
+
+  /** The log is about to get records from a leader whose log has this mark. */
+  adopt(mark: EpochEnd, done: Done<void>): void {
+    if (mark.epoch !== this.mark.epoch || mark.endOffset !== this.mark.endOffset) this.mark = mark
+    this.log.services.untilRoom(this.write)(done)
+  }
+
+  private writeNow(done: Done<void>): void {
+    const { log, mark } = this
+    if (mark === this.written) return done(null)
+    // The folder of a closed log may belong to another one.
+    if (log.closed) return done(abandoned(log.folder))
+    const content = encodeEpochs([{ epoch: mark.epoch, startOffset: mark.endOffset }])
+    const replace = replaceSmallFile(log.services.world.disk, log.folder, PURGE_MARK, content)
+    replace((error) => {
+      if (error === null) this.written = mark
+      done(error)
+    })
+  }
+}
+
+/** Reads the mark of a log that is being opened. In place of a damaged one, all committed records count as purged. */
+export function readPurgeMark(world: World, state: LogState, done: Done<EpochEnd>): void {
+  const path = `${state.folder}/${PURGE_MARK}`
+  readSmallFile(world.disk, path, (error, bytes) => {
+    const found = error === null && bytes !== null ? parseEpochs(bytes)?.[0] : undefined
+    if (found !== undefined) return done(null, { epoch: found.epoch, endOffset: found.startOffset })
+    if (error === null)
+      world.log.warn({ path }, 'checkpoint is damaged and ignored; replicas that are behind are copied anew')
+    const endOffset = Math.max(state.cleanedEnd ?? 0, state.highWatermark)
+    done(error, { epoch: Math.max(state.epochs.lastEpoch, 0), endOffset })
+  })
+}
