@@ -5,6 +5,7 @@ import {
   createFaultBudget,
   createNetwork,
   createSchedule,
+  type DiskCopy,
   drive,
   type SimSchedule,
   VirtualMachine,
@@ -17,7 +18,7 @@ import { brokerConfig } from './broker-config.ts'
 interface Machine {
   readonly id: number
   readonly hardware: VirtualMachine
-  readonly directoryId: Uuid
+  directoryId: Uuid
   broker: Broker | null
 }
 
@@ -79,6 +80,25 @@ export class VirtualCluster {
     machine.hardware.kill()
     machine.broker = null
     this.controller.fence(id)
+  }
+
+  /** A controlled shutdown. */
+  async stop(id: number): Promise<void> {
+    const { broker } = this.machine(id)
+    if (broker !== null) await this.answer((answered) => broker.stop(answered))
+    this.kill(id)
+  }
+
+  /** A snapshot of the broker's disk. */
+  backup(id: number): DiskCopy {
+    return this.machine(id).hardware.storage.copy() as DiskCopy
+  }
+
+  /** Replaces the disk of a stopped broker by an empty one. */
+  wipe(id: number): void {
+    const machine = this.machine(id)
+    machine.hardware.storage.wipe()
+    machine.directoryId = randomUuid(this.random)
   }
 
   replica(id: number, topicId: Uuid, partition: number): Replica | ErrorCode {

@@ -508,7 +508,7 @@ describe('a leader that lacks acknowledged records', () => {
     const [one, two] = brokers as [FakeBroker, FakeBroker]
     one.createTopic('t', [[1, 2]])
     const { topicId } = cluster.partition('t')
-    const missing = { topicId, partition: 0, leaderEpoch: 0, from: 100, to: 200, writtenEpoch: 0 }
+    const missing = { topicId, partition: 0, leaderEpoch: 0, from: 100, to: 200, writtenEpoch: 0, nextEpoch: null }
     two.heartbeat({ missingAtLeaders: [missing] })
     expect(cluster.partition('t')).toMatchObject({ leader: 2, isr: [2], leaderEpoch: 1 })
     const line = cluster.log.lines.find(({ event }) => event.startsWith('leader 1 was replaced'))

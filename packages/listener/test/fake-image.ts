@@ -72,6 +72,8 @@ export class FakeImage implements ClusterImage {
         lineEpoch: 0,
         lostFromEpoch: 0,
         lostToEpoch: 0,
+        keptEpochs: [],
+        doubtEpoch: 0,
         ...change,
       })),
     }

@@ -131,7 +131,8 @@ function partitionChanges(
     const directory = directoryOf(partition, brokerId)
     // It is also unknown whether an offline directory was closed cleanly.
     const lost = !directories.includes(directory) && (fromMemory || !isOffline(broker, directory))
-    return lostMemory || lost || outdated.includes(directory) ? { untrusted: itself } : {}
+    if (outdated.includes(directory)) return { untrusted: itself, restored: itself }
+    return lostMemory || lost ? { untrusted: itself } : {}
   })
 }
 

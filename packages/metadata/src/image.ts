@@ -34,6 +34,19 @@ export interface PartitionImage {
   /** Records of the leader epochs [from, to) may be lost: an election accepted their loss. */
   readonly lostFromEpoch: number
   readonly lostToEpoch: number
+  /** The exceptions: epochs between two such elections, which neither of them gave up. */
+  readonly keptEpochs: readonly EpochRange[]
+  /**
+   * From this leader epoch on the leaders descend from an older copy, and other replicas may have more. 0 if they don't, and once all
+   * replicas are in sync. It is the next epoch while such a copy waits for its election.
+   */
+  readonly doubtEpoch: number
+}
+
+/** The leader epochs from `from` up to, but not including, `to`. */
+export interface EpochRange {
+  readonly from: number
+  readonly to: number
 }
 
 export interface TopicImage {

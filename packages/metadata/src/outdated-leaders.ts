@@ -1,6 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 import { epochError } from './brokers.ts'
 import type { PartitionImage } from './image.ts'
+import { isLost } from './leader-line.ts'
 import type { MachineContext } from './machine.ts'
 import type { OutdatedLeader, RequestedChange } from './partition-change.ts'
 import type { MetadataRecord, RecordValue } from './records.ts'
@@ -26,7 +27,9 @@ export function replaceLeaders(
     if (partition === null || replaced.has(partition) || !isOutdated(partition, report, brokerId)) continue
     // A broker that cannot lead yet repeats its report.
     if (!decider.eligible(brokerId, partition.directories[partition.replicas.indexOf(brokerId)] as string)) continue
-    const lostFromEpoch = Math.max(partition.lineEpoch, report.writtenEpoch + 1)
+    // The outdated copy may have led before its present line, if its broker has restarted.
+    const firstEpoch = Math.min(partition.lineEpoch, report.nextEpoch ?? Infinity)
+    const lostFromEpoch = Math.max(firstEpoch, report.writtenEpoch + 1)
     const record = decider.change(partition, withoutLeader(partition, { successor: brokerId, lostFromEpoch }))
     if (record === null) continue
     records.push(record)
@@ -47,10 +50,10 @@ function isOutdated(
   { leaderEpoch, writtenEpoch }: MissingRecords,
   reporter: number,
 ): boolean {
-  const { leader, replicas, isr, elr, lineEpoch, lostFromEpoch, lostToEpoch } = partition
+  const { leader, replicas, isr, elr, lineEpoch } = partition
   if (leader === -1 || leader === reporter || leaderEpoch !== partition.leaderEpoch || !replicas.includes(reporter))
     return false
-  if (writtenEpoch >= lostFromEpoch && writtenEpoch < lostToEpoch) return false
+  if (isLost(partition, writtenEpoch)) return false
   return writtenEpoch < lineEpoch || isr.includes(reporter) || elr.includes(reporter)
 }
 

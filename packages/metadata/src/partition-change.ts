@@ -1,5 +1,6 @@
 import type { Uuid } from '@millrace/base'
 import { type PartitionImage, UNASSIGNED } from './image.ts'
+import { lineAfter, type Succession } from './leader-line.ts'
 import { assigned, type Assignment, isReassigning, neededInSync, originOf, settled, targetOf } from './reassignment.ts'
 import type { MetadataRecord } from './records.ts'
 
@@ -30,6 +31,8 @@ export interface RequestedChange {
    * Those of the untrusted brokers whose replicas never had records. If the partition has no leader, their directory becomes unassigned.
    */
   readonly blank?: ReadonlySet<number>
+  /** Those of the untrusted brokers whose replicas were restored from older copies. */
+  readonly restored?: ReadonlySet<number>
   /** The leader is replaced because it lacks acknowledged records. */
   readonly outdated?: OutdatedLeader
   /** `preferred`: the first replica leads if it is in sync. `unclean`: any replica on an active broker may lead. */
@@ -49,8 +52,6 @@ export interface Rules {
   eligible(broker: number, directory: Uuid): boolean
   /** The disk of this directory has room. */
   hasRoom(broker: number, directory: Uuid): boolean
-  /** The directory was restored from an older copy, and its replicas have neither led nor caught up since. */
-  outdated(broker: number, directory: Uuid): boolean
   /** The directory of a replica that was in `directory`: the same one, or another one if it no longer exists. */
   currentDirectory(broker: number, directory: Uuid, partition: number): Uuid
   readonly minIsr: number
@@ -63,7 +64,8 @@ interface NextState {
   lastKnownElr: readonly number[]
   directories: readonly Uuid[]
   leader: number
-  unclean: boolean
+  /** How a leader was elected that is not known to be complete. */
+  fallback: 'doubt' | 'unclean' | null
 }
 
 const NONE: ReadonlySet<number> = new Set()
@@ -72,8 +74,9 @@ const NONE: ReadonlySet<number> = new Set()
 export function changeOf(partition: PartitionImage, requested: RequestedChange, rules: Rules): MetadataRecord | null {
   const { next, outcome } = applyChange(partition, requested, rules)
   if (outcome.leader !== -1) outcome.directories = currentDirectories(next, outcome, rules)
-  const recovering =
-    outcome.isr.length < next.replicas.length && (outcome.unclean || partition.leaderRecovery === 'recovering')
+  const unclean = outcome.fallback === 'unclean'
+  const allInSync = outcome.isr.length === next.replicas.length
+  const recovering = !allInSync && (unclean || partition.leaderRecovery === 'recovering')
   const changed = {
     isr: unlessSame(outcome.isr, partition.isr),
     elr: unlessSame(outcome.elr, partition.elr),
@@ -85,11 +88,13 @@ export function changeOf(partition: PartitionImage, requested: RequestedChange, 
   }
   const moved = outcome.leader !== partition.leader
   const recovery = recovering !== (partition.leaderRecovery === 'recovering')
-  if (!moved && !recovery && Object.values(changed).every((list) => list === null)) return null
   // An unclean election begins a new leader epoch even if the leader stays, because its log may have been truncated. So does the removal of
   // a replica: if that replica is added again with an empty log, its old acknowledgements must not count.
-  const anew = moved || outcome.unclean || partition.replicas.some((broker) => !next.replicas.includes(broker))
+  const anew = moved || unclean || partition.replicas.some((broker) => !next.replicas.includes(broker))
   const leaderEpoch = partition.leaderEpoch + (anew ? 1 : 0)
+  const line = lineAfter(partition, { ...successionOf(partition, requested, outcome), leaderEpoch, allInSync })
+  const isSame = !moved && !recovery && line.doubtEpoch === -1
+  if (isSame && Object.values(changed).every((list) => list === null)) return null
   return {
     name: 'partitionChange',
     value: {
@@ -100,28 +105,29 @@ export function changeOf(partition: PartitionImage, requested: RequestedChange, 
       partitionEpoch: partition.partitionEpoch + 1,
       leaderRecovery: recovering ? 1 : 0,
       ...changed,
-      ...epochsOf(partition, requested, { ...outcome, leaderEpoch }),
+      ...line,
     },
   }
 }
 
-/** The leader epochs that {@link PartitionImage} calls `lineEpoch`, `lostFromEpoch` and `lostToEpoch`; -1 for those that stay. */
-function epochsOf(
+function successionOf(
   partition: PartitionImage,
   requested: RequestedChange,
-  { leader, leaderEpoch, unclean }: Pick<NextState, 'leader' | 'unclean'> & { readonly leaderEpoch: number },
-): { readonly lineEpoch: number; readonly lostFromEpoch: number; readonly lostToEpoch: number } {
-  const continues = (requested.isr ?? partition.isr).includes(leader)
-  const lineEpoch = leader === -1 || continues ? -1 : leaderEpoch
-  if (unclean) return { lineEpoch, lostFromEpoch: 0, lostToEpoch: leaderEpoch }
-  if (requested.outdated === undefined || continues) return { lineEpoch, lostFromEpoch: -1, lostToEpoch: -1 }
-  const from = partition.lostToEpoch === 0 ? Number.POSITIVE_INFINITY : partition.lostFromEpoch
-  return { lineEpoch, lostFromEpoch: Math.min(from, requested.outdated.lostFromEpoch), lostToEpoch: leaderEpoch }
+  outcome: NextState,
+): Omit<Succession, 'leaderEpoch' | 'allInSync'> {
+  const { leader, lastKnownElr, fallback } = outcome
+  const { outdated, restored = NONE } = requested
+  return {
+    leader,
+    source: fallback ?? ((requested.isr ?? partition.isr).includes(leader) ? 'isr' : 'elr'),
+    hasOlderCopy: outdated !== undefined || lastKnownElr.some((broker) => restored.has(broker)),
+    lostFromEpoch: outdated?.lostFromEpoch ?? null,
+  }
 }
 
 /**
- * Makes the requested change, and ends the reassignment if its whole target is in sync now. After an unclean election it does not end,
- * because the other replicas may have records that the leader lacks.
+ * Makes the requested change, and ends the reassignment if its whole target is in sync now. It does not end with the election of a leader
+ * that is not known to be complete, because the other replicas may have records that it lacks.
  */
 function applyChange(
   partition: PartitionImage,
@@ -131,7 +137,7 @@ function applyChange(
   const next = requested.assignment === undefined ? partition : assigned(partition, requested.assignment)
   const outcome = decide(next, requested, rules)
   const target = targetOf(next)
-  if (!isReassigning(next) || outcome.unclean || !target.every((broker) => outcome.isr.includes(broker)))
+  if (!isReassigning(next) || outcome.fallback !== null || !target.every((broker) => outcome.isr.includes(broker)))
     return { next, outcome }
   const moved = assigned(next, settled(target))
   const isr = outcome.isr.filter((broker) => target.includes(broker))
@@ -153,7 +159,7 @@ function decide(partition: PartitionImage, requested: RequestedChange, rules: Ru
   const complete = partition.replicas.filter(
     (broker) => (partition.isr.includes(broker) || partition.elr.includes(broker)) && !untrusted.has(broker),
   )
-  const base = { directories, unclean: false, lastKnownElr: [] }
+  const base = { directories, fallback: null, lastKnownElr: [] }
   if (isr.length > 0) {
     const leader = leaderWithin(partition, isr, requested)
     return { ...base, isr, elr: elrOf(partition, isr, complete, rules), leader }
@@ -212,14 +218,14 @@ function withoutCleanLeader(
     forced || rules.uncleanElection
       ? withRoom(oldestFirst(partition).filter((one) => alive(one) && !untrusted.has(one)))[0]
       : undefined
-  const isOutdated = (broker: number): boolean =>
-    rules.outdated(broker, partition.directories[partition.replicas.indexOf(broker)] as Uuid)
+  // The records that an older copy lacks are not given up as long as other replicas may have them, see `replaceLeaders`.
+  const isOlderCopy = last !== undefined && (last === successor || partition.doubtEpoch > 0)
   const newLeader =
     last ??
     any ??
     (forced || unwritten ? emptyReplica(partition, directories, rules, forced ? untrusted : NONE) : undefined)
   if (newLeader === undefined)
-    return { isr: [], elr: complete, lastKnownElr: lastKnown, directories, leader: -1, unclean: false }
+    return { isr: [], elr: complete, lastKnownElr: lastKnown, directories, leader: -1, fallback: null }
   return {
     isr: [newLeader],
     elr: [],
@@ -228,8 +234,7 @@ function withoutCleanLeader(
       partition.replicas[at] === newLeader ? rules.currentDirectory(newLeader, one, partition.partition) : one,
     ),
     leader: newLeader,
-    // The records that an outdated copy lacks are not given up as long as other replicas may have them, see `replaceLeaders`.
-    unclean: !unwritten && !(newLeader === last && (newLeader === successor || isOutdated(newLeader))),
+    fallback: unwritten ? null : isOlderCopy ? 'doubt' : 'unclean',
   }
 }
 

@@ -75,7 +75,6 @@ export class PartitionDecider {
     const rules: Rules = {
       eligible: (id, directory) => this.eligible(id, directory),
       hasRoom: (id, directory) => this.hasRoom(id, directory),
-      outdated: (id, directory) => this.broker(id)?.outdated.includes(directory) ?? false,
       currentDirectory: (id, directory, partition) => this.currentDirectory(id, directory, partition),
       minIsr: minIsrOf(own, clusterWide),
       uncleanElection: uncleanElectionOf(own, clusterWide, this.properties),

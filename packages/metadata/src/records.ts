@@ -21,6 +21,8 @@ export const TopicRecord = record({
   fields: { topicId: uuid, name: string },
 })
 
+const epochRange = struct({ from: int32, to: int32 })
+
 /** The whole state of a partition: of a new one, or in a snapshot. */
 export const PartitionRecord = record({
   type: 3,
@@ -45,6 +47,8 @@ export const PartitionRecord = record({
     lineEpoch: tagged(4, 0, int32, 0),
     lostFromEpoch: tagged(5, 0, int32, 0),
     lostToEpoch: tagged(6, 0, int32, 0),
+    keptEpochs: tagged(7, 0, array(epochRange), []),
+    doubtEpoch: tagged(8, 0, int32, 0),
   },
 })
 
@@ -71,6 +75,8 @@ export const PartitionChangeRecord = record({
     lineEpoch: tagged(7, 0, int32, -1),
     lostFromEpoch: tagged(8, 0, int32, -1),
     lostToEpoch: tagged(9, 0, int32, -1),
+    keptEpochs: tagged(10, 0, nullableArray(epochRange), null),
+    doubtEpoch: tagged(11, 0, int32, -1),
   },
 })
 

@@ -99,6 +99,8 @@ export interface MissingRecords extends ReplicaName {
   readonly to: number
   /** The leader epoch of the last of these records. */
   readonly writtenEpoch: number
+  /** The first epoch after it in the leader's log. Earlier releases do not send it. */
+  readonly nextEpoch?: number | null
 }
 
 /** A leader that was replaced because its copy was outdated. `successor` is the new leader; -1 if there is none yet. */

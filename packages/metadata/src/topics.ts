@@ -176,6 +176,8 @@ export function newPartitions(
       lineEpoch: 0,
       lostFromEpoch: 0,
       lostToEpoch: 0,
+      keptEpochs: [],
+      doubtEpoch: 0,
     })
   })
 }

@@ -1,8 +1,8 @@
 import type { Replica } from './replica.ts'
 import { newSession } from './session.ts'
-import { truncationTarget, type Divergence } from './log-prefix.ts'
+import { truncationTarget } from './log-prefix.ts'
 import { Backoff } from './tick-clock.ts'
-import type { AppendHeader, FromLeader, PartitionState } from './types.ts'
+import type { AppendHeader, EpochRange, FromLeader, PartitionState } from './types.ts'
 
 const FIRST_RETRY_US = 20_000
 const LONGEST_RETRY_US = 1_000_000
@@ -127,10 +127,12 @@ export class Follower {
   }
 
   /** Truncates the log by leader epochs, never to the high watermark (KIP-101). */
-  private diverging(leaders: Divergence): void {
+  private diverging(leaders: FromLeader & { readonly kind: 'diverging' }): void {
     const { log, out } = this.replica
     const target = truncationTarget(log, leaders)
-    if (target < log.highWatermark && !this.mayTruncateCommitted(target)) return
+    const { nextEpoch = null } = leaders
+    const acknowledged = this.acknowledgedEnd(nextEpoch)
+    if (target < acknowledged && !this.mayTruncateCommitted(target, acknowledged, nextEpoch)) return
     if (target === log.endOffset) {
       // The answer is invalid: a truncation to the log's end would lead to the same answer again.
       this.retryLater()
@@ -143,24 +145,48 @@ export class Follower {
   }
 
   /**
-   * Whether the acknowledged records from `target` on may be truncated. If not, one of the two copies is outdated or damaged. It is the leader's copy
-   * if this replica is in the ISR or ELR, or if the missing records are older than `lineEpoch`: then this log is kept, and the controller is asked
-   * for another leader. Otherwise this copy is quarantined.
+   * The records below this offset may have been acknowledged. After a crash the high watermark can be too low. That does not matter with a
+   * complete leader, but against an older copy the whole log counts, unless a later complete leader has overruled its end.
    */
-  private mayTruncateCommitted(target: number): boolean {
+  private acknowledgedEnd(nextEpoch: number | null): number {
+    const { log } = this.replica
+    const { doubtEpoch = 0 } = this.state
+    const isNewer = this.lastEpoch < doubtEpoch && (nextEpoch ?? -1) >= doubtEpoch && !this.isLost(this.lastEpoch)
+    return isNewer ? log.endOffset : log.highWatermark
+  }
+
+  /**
+   * Whether the acknowledged records [from, to) may be truncated. If not, one of the two copies is outdated or damaged. It is the leader's copy
+   * if this replica is in the ISR or ELR, or if the missing records are older than `lineEpoch`: then this log is kept, and the controller is asked
+   * for another leader. Otherwise this copy is quarantined. So it is if the leader has later records that the last such decision has upheld.
+   */
+  private mayTruncateCommitted(from: number, to: number, nextEpoch: number | null): boolean {
     const { log, out } = this.replica
     const { uncleanlyElected, lineEpoch, lostEpochs } = this.state
-    const to = log.highWatermark
     const writtenEpoch = log.epochAt(to - 1)
-    const isLost = writtenEpoch >= lostEpochs.from && writtenEpoch < lostEpochs.to
+    const isLost = this.isLost(writtenEpoch)
     if (isLost && uncleanlyElected) return true
-    const records = `leader ${this.leader} does not have the acknowledged records at offsets ${target} to ${to - 1}`
+    const isOverruled = nextEpoch !== null && nextEpoch < lostEpochs.to && !this.isLost(nextEpoch)
+    const records = `leader ${this.leader} does not have the acknowledged records at offsets ${from} to ${to - 1}`
     if (isLost) out.quarantine = `${records}, whose loss an unclean election accepted`
-    else if (writtenEpoch < lineEpoch || this.mayBeElected) {
-      out.missingAtLeader = { leaderEpoch: this.epoch, from: target, to, writtenEpoch }
+    else if (!isOverruled && (writtenEpoch < lineEpoch || this.mayBeElected)) {
+      out.missingAtLeader = {
+        leaderEpoch: this.epoch,
+        from,
+        to,
+        writtenEpoch,
+        ...(nextEpoch !== null && { nextEpoch }),
+      }
       this.retryLater()
     } else out.quarantine = `${records}; this replica's copy is outdated or damaged`
     return false
+  }
+
+  /** Whether an election has given up the records of this leader epoch. */
+  private isLost(epoch: number): boolean {
+    const { lostEpochs, keptEpochs = [] } = this.state
+    const has = ({ from, to }: EpochRange): boolean => epoch >= from && epoch < to
+    return has(lostEpochs) && !keptEpochs.some(has)
   }
 
   private refused({ code, restartAt = null }: FromLeader & { readonly kind: 'refused' }): void {

@@ -87,11 +87,11 @@ export class Leader {
     // Whatever the answer is, the follower has ended its earlier session. It acknowledges again what it holds.
     follower.end()
     follower.durableEnd = -1
-    const { from: to, session, endOffset } = input
+    const { from: to, session, endOffset, lastEpoch } = input
     const parts = divergence(log, input.endOffset, input.lastEpoch)
     // Its records would stay for ever if their tombstones or transaction markers are among those that are gone.
     const missedPurge = endOffset > log.logStart && endOffset < log.purgedEnd && !follower.isFreshCopy
-    if (parts !== null) out.message({ kind: 'diverging', to, session, ...parts })
+    if (parts !== null) out.message({ kind: 'diverging', to, session, ...parts, nextEpoch: log.epochAfter(lastEpoch) })
     else if (missedPurge) out.message({ kind: 'refused', to, session, code: 'outOfRange', restartAt: log.logStart })
     else this.accept(follower, input)
     this.followers.updateStreaming()

@@ -48,6 +48,14 @@ export class LocalLog {
     return -1
   }
 
+  /** The smallest epoch in the epoch history that is larger than `epoch`; null if there is none. */
+  epochAfter(epoch: number): number | null {
+    let next: number | null = null
+    let found = this.history.epochEnd(Number.MAX_SAFE_INTEGER)
+    for (; found !== null && found.epoch > epoch; found = this.history.epochEnd(found.epoch - 1)) next = found.epoch
+    return next
+  }
+
   /** The largest epoch in the epoch history, with or without records; -1 if there is none. */
   lastBegunEpoch(): number {
     return this.history.epochEnd(Number.MAX_SAFE_INTEGER)?.epoch ?? -1

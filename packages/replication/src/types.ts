@@ -21,6 +21,10 @@ export interface PartitionState {
   readonly lineEpoch: number
   /** Records of these leader epochs may be lost: an unclean election accepted that. */
   readonly lostEpochs: EpochRange
+  /** The exceptions within `lostEpochs`. */
+  readonly keptEpochs?: readonly EpochRange[]
+  /** From this leader epoch on the leaders descend from an older copy, and other replicas may have more; 0 if they don't. */
+  readonly doubtEpoch?: number
   /** Already capped to the number of replicas. */
   readonly minInsyncReplicas: number
 }
@@ -38,6 +42,8 @@ export interface MissingRecords {
   readonly to: number
   /** The leader epoch of the newest of them. */
   readonly writtenEpoch: number
+  /** The first epoch after it in the leader's log, if the leader has said so. */
+  readonly nextEpoch?: number
 }
 
 /** A broker in the metadata. `eligible`: it is unfenced and not shutting down, so it may join the ISR. */

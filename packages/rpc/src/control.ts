@@ -89,6 +89,8 @@ export const MissingRecords = proto('MissingRecords', {
   to: field(5, uint64),
   /** The leader epoch of the last of these records. */
   writtenEpoch: field(6, sint32),
+  /** The first epoch after it in the leader's log. */
+  nextEpoch: optional(7, sint32),
 })
 export type MissingRecords = TypeOf<typeof MissingRecords>
 

@@ -56,6 +56,7 @@ class KnownTags implements TagSection {
 function isSet(field: TaggedField, value: Record<string, unknown>): boolean {
   const fallback = field.fallback
   const mine = value[field.name]
+  if (mine === undefined) return false
   return typeof fallback === 'object' ? !sameValue(mine, fallback) : mine !== fallback
 }
 

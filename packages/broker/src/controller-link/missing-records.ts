@@ -30,7 +30,7 @@ export class MissingRecords {
   add({ topicId, topic, partition, image }: ReportingReplica, missing: Missing): void {
     const key = `${topicId}/${partition}`
     if (this.reports.get(key)?.leaderEpoch === missing.leaderEpoch) return
-    this.reports.set(key, { topicId, partition, ...missing })
+    this.reports.set(key, { topicId, partition, nextEpoch: null, ...missing })
     const { leader } = image
     const { leaderEpoch: epoch, from, to } = missing
     this.partitionLogger.error(

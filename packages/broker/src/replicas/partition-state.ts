@@ -11,7 +11,7 @@ import type { BrokerState, PartitionState } from '@millrace/replication'
 
 /** The committed metadata of a partition in the form that its machine takes. */
 export function partitionState(image: PartitionImage, minInsyncReplicas: number): PartitionState {
-  const { replicas, isr, elr, leader, leaderEpoch, partitionEpoch, lineEpoch } = image
+  const { replicas, isr, elr, leader, leaderEpoch, partitionEpoch, lineEpoch, keptEpochs, doubtEpoch } = image
   const uncleanlyElected = image.leaderRecovery === 'recovering'
   // Metadata of older versions doesn't name the epochs that an unclean election lost: then it may be all of them.
   const isUnknown = uncleanlyElected && image.lostToEpoch === 0
@@ -26,6 +26,8 @@ export function partitionState(image: PartitionImage, minInsyncReplicas: number)
     uncleanlyElected,
     lineEpoch,
     lostEpochs,
+    keptEpochs,
+    doubtEpoch,
     minInsyncReplicas: neededInSync(image, minInsyncReplicas),
   }
 }

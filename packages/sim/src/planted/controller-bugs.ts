@@ -11,7 +11,7 @@ const OUTDATED_COPY_BUGS: readonly PlantedBug[] = [
       'a complete replica gives way to an outdated leader',
       [
         'replication/src/follower.ts',
-        'else if (writtenEpoch < lineEpoch || this.mayBeElected) {',
+        'else if (!isOverruled && (writtenEpoch < lineEpoch || this.mayBeElected)) {',
         'else if (writtenEpoch < 0) {',
       ],
       // Otherwise no outdated replica becomes leader.
@@ -29,8 +29,8 @@ export const CONTROLLER_BUGS: readonly PlantedBug[] = [
   ]),
   bug('a new leader gets the epoch of the old one', [
     'metadata/src/partition-change.ts',
-    'const anew = moved || outcome.unclean ||',
-    'const anew = outcome.unclean ||',
+    'const anew = moved || unclean ||',
+    'const anew = unclean ||',
   ]),
   bug('a fenced broker stays in sync', [
     'metadata/src/partition-change.ts',

@@ -392,6 +392,8 @@ export class FakeCluster {
           lineEpoch: 0,
           lostFromEpoch: 0,
           lostToEpoch: 0,
+          keptEpochs: [],
+          doubtEpoch: 0,
         },
       },
       ...config,
