@@ -238,6 +238,12 @@ export interface Damage {
   readonly reason: string
 }
 
+/**
+ * The file that an operator creates in the folder of a damaged Raft store. The next `open` removes it, and goes on with the damaged log if
+ * that can be read, although it may lack writes.
+ */
+export const ACCEPT_DAMAGED_LOG = 'accept-damaged-log'
+
 export interface RaftStoreState {
   readonly hardState: HardState | null
   /** The first and last index of the log; `lastIndex` is `firstIndex - 1` if it is empty. A new store has 1 and 0. */

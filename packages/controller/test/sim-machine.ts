@@ -22,10 +22,9 @@ export class SimMachine extends VirtualMachine {
     return result
   }
 
-  /** Every call of the disk that begins from now on takes this much longer. */
-  slowDisk(delayMs: number): void {
-    const us = delayMs * 1000
-    this.storage.faults = { ...this.storage.faults, delayMinUs: 20 + us, delayMeanUs: 1500 + us }
+  /** Every call for a path with this text takes so much longer. With `Infinity` it hangs until this is called again. */
+  slowDisk(delayMs: number, within = ''): void {
+    this.storage.ail(delayMs === 0 ? null : { affects: (path) => path.includes(within), extraUs: delayMs * 1000 })
   }
 
   /** The log is unreadable when the node starts next. Its vote is not lost. */

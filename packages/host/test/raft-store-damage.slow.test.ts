@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process'
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { ACCEPT_DAMAGED_LOG } from '@millrace/base'
 import type { Entry, RaftStore, RaftStoreState, RaftWrite } from '@millrace/base'
 import { ask, LevelStoreFactory, MemoryLogger, SystemClock, SystemTimers, untilReal } from '../src/index.ts'
 import { temporaryFolder } from './contracts.ts'
@@ -173,6 +174,30 @@ describe('a damaged Raft store', () => {
     expect(table).toBeDefined()
     flip(table as string, Math.floor(statSync(table as string).size / 2))
     expect(await damage()).toMatch(/entry \d+ is (missing|corrupt)|LevelDB cannot read|ends at/)
+  })
+
+  test.each(['before', 'after'])('is used as it is, once, if the operator accepts it %s it was found', async (when) => {
+    await filled()
+    cpSync(path, `${path}-backup`, { recursive: true })
+    const store = await open()
+    await write(store, { hardState: { term: 4, votedFor: VOTER } })
+    await close(store)
+    cpSync(join(path, 'quorum-state'), join(`${path}-backup`, 'quorum-state'))
+    path = `${path}-backup`
+    if (when === 'after') await damage()
+    writeFileSync(join(path, ACCEPT_DAMAGED_LOG), '')
+    expect(await reopened()).toMatchObject({ lastIndex: 10, hardState: { term: 4, votedFor: VOTER }, damage: null })
+    rmSync(join(path, 'quorum-state'))
+    expect(await damage()).toMatch(/missing/)
+  })
+
+  test('stays damaged if the operator accepts a log that cannot be read', async () => {
+    await filled()
+    rmSync(join(path, 'log-1', 'CURRENT'))
+    await damage()
+    writeFileSync(join(path, ACCEPT_DAMAGED_LOG), '')
+    expect(await damage()).toMatch(/^LevelDB cannot read/)
+    expect(log.lines.at(-1)?.event).toContain('cannot accept the damaged metadata log')
   })
 
   test('keeps only the last three damaged logs', async () => {

@@ -1,6 +1,6 @@
 import { assert, type Entry, type VoterId } from '@millrace/base'
 import type { RaftNode } from './node.ts'
-import type { RaftMessage, VoterSet } from './types.ts'
+import type { LogPosition, RaftMessage, VoterSet } from './types.ts'
 
 type Append = Extract<RaftMessage, { kind: 'append' }>
 type Reply = Extract<RaftMessage, { kind: 'appendReply' }>
@@ -11,7 +11,8 @@ export function handleAppend(node: RaftNode, from: VoterId, message: Append): vo
   if (!wellFormed(message)) return
   hear(node, from)
   const { prevIndex, prevTerm, entries } = message
-  // Every leader has the committed entries, so below the commit index the logs match without a comparison.
+  if (contradictsCommitted(node, [{ index: prevIndex, term: prevTerm }, ...entries])) return
+  // Below the commit index the logs match, also where this one was trimmed.
   if (prevIndex >= node.knownCommit && node.log.term(prevIndex) !== prevTerm) {
     refuse(node, from, message)
     return
@@ -31,6 +32,7 @@ export function handleAppend(node: RaftNode, from: VoterId, message: Append): vo
 export function handleSnapshotOffer(node: RaftNode, from: VoterId, message: Offer): void {
   hear(node, from)
   const { index, snapshotTerm, round } = message
+  if (contradictsCommitted(node, [{ index, term: snapshotTerm }])) return
   const known = index <= node.knownCommit
   node.wantedSnapshot = known ? null : { from, index, term: snapshotTerm }
   if (known) node.outbox.send(from, reply(node, round, { success: true, index }), index)
@@ -80,6 +82,19 @@ function hear(node: RaftNode, from: VoterId): void {
   node.leader = from
   node.leaderReachable = true
   node.electionElapsed = 0
+}
+
+/**
+ * Whether the leader has other entries where this node has committed ones. Raft rules that out, unless a voter was
+ * restored from a backup. Following such a leader would mix two histories, so this node ignores it for its whole term.
+ */
+function contradictsCommitted(node: RaftNode, positions: readonly LogPosition[]): boolean {
+  if (node.conflict?.term === node.term) return true
+  const found = positions.find(
+    ({ index, term }) => index <= node.knownCommit && (node.log.term(index) ?? term) !== term,
+  )
+  if (found !== undefined) node.conflict = { index: found.index, term: node.term }
+  return found !== undefined
 }
 
 function takeEntry(node: RaftNode, entry: Entry): void {

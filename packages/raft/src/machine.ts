@@ -105,6 +105,7 @@ function ready(node: RaftNode, tokens: Tokens): RaftOutput {
     term: node.term,
     leader: node.leader,
     fetchSnapshot: node.wantedSnapshot,
+    conflict: node.conflict,
     voters: node.membership.voters,
   }
 }

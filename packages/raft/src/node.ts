@@ -39,6 +39,7 @@ export class RaftNode {
   /** Connected nodes outside the voter set. */
   readonly learners = new Map<string, VoterId>()
   wantedSnapshot: RaftOutput['fetchSnapshot'] = null
+  conflict: RaftOutput['conflict'] = null
 
   /** Ticks since the last message of the leader, or since the election began. */
   electionElapsed = 0

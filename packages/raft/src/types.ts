@@ -220,6 +220,8 @@ export interface RaftOutput {
   readonly leader: VoterId | null
   /** The snapshot that this follower must fetch from the leader; null if none is needed. */
   readonly fetchSnapshot: { readonly from: VoterId; readonly index: number; readonly term: number } | null
+  /** The last term whose leader this node ignored, because that one lacks the committed entry at `index`. */
+  readonly conflict: LogPosition | null
   readonly voters: readonly VoterId[]
 }
 

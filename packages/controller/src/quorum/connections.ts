@@ -155,7 +155,7 @@ export class Connections {
     return {
       directoryId,
       processId: hello?.processId ?? null,
-      address: this.addressOf(id),
+      address: this.announcedBy(id) ?? this.#targets.get(id)?.address ?? null,
       isConnected: hello !== null,
     }
   }
@@ -183,8 +183,10 @@ export class Connections {
     return link === undefined || link.hello === null ? null : link
   }
 
-  addressOf(id: number): Address | null {
-    return this.announcedBy(id) ?? this.#targets.get(id)?.address ?? null
+  /** Where a node may be reached. The name that it has for itself comes last, because others may not know it. */
+  addressesOf(id: number): readonly Address[] {
+    const announced = this.announcedBy(id)
+    return distinct([...this.#addressesOf(id), ...(announced === null ? [] : [announced])])
   }
 
   /** Where a connected node says that others reach it. */

@@ -20,8 +20,8 @@ import type { QuorumConfig } from './types.ts'
  * For this many steps a node listens whether others call it. The nodes of an existing cluster call a controller that they miss several
  * times in this time. A process that stood still reads what has arrived meanwhile only after its timer, so one long step would not do.
  */
-const LISTENING_STEPS = 10
-const LISTENING_STEP_US = 50_000
+export const LISTENING_STEPS = 10
+export const LISTENING_STEP_US = 50_000
 
 /** How often a waiting node logs what it waits for. */
 const WAITING_LOG_US = 10_000_000

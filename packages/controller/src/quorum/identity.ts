@@ -19,7 +19,11 @@ export interface Identity {
   readonly formation: Formation | null
   /** The folder of the Raft log, in the quorum's folder. A new identity begins with a new log. */
   readonly store: string
+  /** The identities that lost data, the oldest first. Their logs are kept until this one has the log of a leader. */
+  readonly former?: readonly FormerIdentity[]
 }
+
+export type FormerIdentity = Pick<Identity, 'directoryId' | 'store'>
 
 /** The folder of a node's first Raft log. */
 export const FIRST_STORE = 'raft'
@@ -42,9 +46,11 @@ export function readIdentity(disk: Disk, directory: string, done: Done<IdentityA
 }
 
 export function writeIdentity(disk: Disk, directory: string, identity: Identity, done: Done<void>): void {
-  const { directoryId, clusterId, formation, store } = identity
-  const checksum = checksumOf(identity)
-  const text = `${JSON.stringify({ version: VERSION, directoryId, clusterId, formation, store, checksum }, null, 2)}\n`
+  const { directoryId, clusterId, formation, store, former = [] } = identity
+  const fields = { version: VERSION, directoryId, clusterId, formation, store, checksum: checksumOf(identity) }
+  // Older releases check `checksum` and ignore these.
+  const more = former.length > 0 && { former, formerChecksum: crc32(JSON.stringify(former)) }
+  const text = `${JSON.stringify({ ...fields, ...more }, null, 2)}\n`
   replaceSmallFile(disk, directory, NAME, new TextEncoder().encode(text))(done)
 }
 
@@ -60,8 +66,8 @@ function parse(content: Uint8Array): IdentityAnswer {
   const { directoryId, clusterId, store } = value
   const formation = value['formation'] === null ? null : parseFormation(value['formation'])
   if (!isId(directoryId) || !isId(clusterId) || formation === undefined) return { kind: 'damaged' }
-  if (typeof store !== 'string' || !/^raft[A-Za-z0-9_-]*$/.test(store)) return { kind: 'damaged' }
-  const identity = { directoryId, clusterId, formation, store }
+  if (!isStore(store)) return { kind: 'damaged' }
+  const identity = { directoryId, clusterId, formation, store, ...parseFormer(value) }
   return value['checksum'] === checksumOf(identity) ? { kind: 'read', identity } : { kind: 'damaged' }
 }
 
@@ -78,6 +84,18 @@ function parseFormation(value: unknown): Formation | undefined {
     voters.push({ id: voter['id'] as number, directoryId: voter['directoryId'] })
   }
   return { clusterId: value['clusterId'], voters }
+}
+
+/** A damaged list counts as none: its folders stay on the disk. */
+function parseFormer({ former, formerChecksum }: Readonly<Record<string, unknown>>): Pick<Identity, 'former'> {
+  if (!Array.isArray(former) || formerChecksum !== crc32(JSON.stringify(former))) return {}
+  const isFormer = (one: unknown): one is FormerIdentity =>
+    isObject(one) && isId(one['directoryId']) && isStore(one['store'])
+  return former.every(isFormer) ? { former } : {}
+}
+
+function isStore(value: unknown): value is string {
+  return typeof value === 'string' && /^raft[A-Za-z0-9_-]*$/.test(value)
 }
 
 function isId(value: unknown): value is Uuid {

@@ -1,6 +1,8 @@
 import {
+  ACCEPT_DAMAGED_LOG,
   parentOf,
   randomUuid,
+  readSmallFile,
   untilRoom,
   type Done,
   type Entry,
@@ -11,7 +13,8 @@ import {
   type World,
 } from '@millrace/base'
 import type { RaftStart } from '@millrace/raft'
-import { RaftVoters } from '@millrace/rpc'
+import { type Hello, RaftVoters } from '@millrace/rpc'
+import { LISTENING_STEP_US } from './founding.ts'
 import {
   FIRST_STORE,
   readIdentity,
@@ -20,6 +23,7 @@ import {
   type Identity,
   type IdentityAnswer,
 } from './identity.ts'
+import { DIVERGED, divergedError } from './lost-logs.ts'
 import { MemberLog, type LogContents } from './member-log.ts'
 import { removeQuietly, type SnapshotFiles } from './snapshot-files.ts'
 import { voterSetOf, type Snapshot } from './snapshot-format.ts'
@@ -29,6 +33,9 @@ import type { QuorumConfig } from './types.ts'
 /** The most payload bytes of entries that stay in memory. */
 export const MAX_TAIL_BYTES = 8 * 1024 * 1024
 
+/** For this many steps a node listens before it gives up. The others call a machine that was down only once a second. */
+const CALL_STEPS = 40
+
 type Outcome<T> = (error: IoError | MillraceError | null, value: T) => void
 
 /** The durable data of one member: its identity, log and snapshots. */
@@ -37,7 +44,10 @@ export class MemberStore {
   readonly #config: QuorumConfig
   readonly #files: SnapshotFiles
   #log: MemberLog | null = null
-  #storePath = ''
+  /** The folder of the open log. */
+  #store = FIRST_STORE
+  #identity: Identity | null = null
+  #wasCalled = false
   #contents: LogContents | null = null
   #closed = false
   snapshot: Snapshot | null = null
@@ -60,7 +70,7 @@ export class MemberStore {
     const loadLog = (identity: IdentityAnswer): void =>
       this.#openLog(
         identity.kind === 'read' ? identity.identity.store : FIRST_STORE,
-        steps(() => this.#carryOut(this.#plan(identity), done)),
+        steps(() => this.#returnIfAccepted(identity, () => this.#decide(identity, done), done)),
       )
     const loadSnapshot = (identity: IdentityAnswer): void =>
       this.#files.load(
@@ -69,7 +79,10 @@ export class MemberStore {
           loadLog(identity)
         }),
       )
-    const read = steps(() => readIdentity(disk, directory, steps(loadSnapshot)))
+    const check = steps((mark: Uint8Array | null) =>
+      mark === null ? readIdentity(disk, directory, steps(loadSnapshot)) : done(divergedError(directory), null),
+    )
+    const read = steps(() => readSmallFile(disk, `${directory}/${DIVERGED}`, check))
     // Folders are synced because a power failure removes new files and folders with all their content until their parent is synced, and a
     // voter would forget its votes. The process that created the names may have been killed before it synced them.
     const named = steps(() => disk.syncDir(directory, read))
@@ -92,6 +105,35 @@ export class MemberStore {
         ),
       ),
     )
+  }
+
+  /** The folder of the log that lost data, as long as it is kept. */
+  get keptLog(): string | null {
+    const store = this.#identity?.former?.[0]?.store
+    return store === undefined ? null : this.#pathOf(store)
+  }
+
+  /** Another node has called while this store opens. */
+  calledBy({ clusterId, voters }: Hello): void {
+    const config = this.#config
+    this.#wasCalled ||= clusterId === config.clusterId && voters.some(({ id }) => id !== config.nodeId)
+  }
+
+  /** This node has the log of a leader, which has everything that was committed. So the logs that lost data are not needed any more. */
+  caughtUp(): void {
+    const former = this.#identity?.former ?? []
+    if (this.#identity === null || former.length === 0) return
+    const { disk, log } = this.#world
+    const identity = { ...this.#identity, former: [] }
+    this.#identity = identity
+    log.info({ former }, 'this node has the metadata log again: the log that lost data is deleted')
+    const removeFrom = (at: number): void => {
+      const store = former[at]?.store
+      // After a failure the next start tries again.
+      if (store === undefined) writeIdentity(disk, this.#config.directory, identity, () => {})
+      else disk.remove(this.#pathOf(store), () => void (this.#closed || removeFrom(at + 1)))
+    }
+    removeFrom(0)
   }
 
   close(done: Outcome<void>): void {
@@ -118,16 +160,54 @@ export class MemberStore {
     }
   }
 
-  #plan(identity: IdentityAnswer): StartPlan {
-    const { nodeId, directoryId, clusterId, voters, known = [] } = this.#config
+  /**
+   * A node that seems to be the only voter and cannot go on listens for calls first: its cluster may have grown, and only the lost log said
+   * so.
+   */
+  #decide(identity: IdentityAnswer, done: Outcome<Identity | null>, stepsLeft = CALL_STEPS): void {
+    if (this.#closed) return
+    const plan = this.#plan(identity, this.#isAlone)
+    const mayBeCalled = plan.kind === 'refuse' && this.#plan(identity, false).kind !== 'refuse' && stepsLeft > 0
+    if (mayBeCalled) this.#world.timers.after(LISTENING_STEP_US, () => this.#decide(identity, done, stepsLeft - 1))
+    else this.#carryOut(plan, identity, done)
+  }
+
+  get #isAlone(): boolean {
+    const { nodeId, voters, known = [] } = this.#config
+    return !this.#wasCalled && [...voters, ...known].every(({ id }) => id === nodeId) && voters.length > 0
+  }
+
+  /** Takes the former identity again if the operator has accepted its damaged log, and no leader has reached the new one. */
+  #returnIfAccepted(answer: IdentityAnswer, otherwise: () => void, done: Outcome<Identity | null>): void {
+    const steps = chain(done)
+    const [first, ...unused] = answer.kind === 'read' ? (answer.identity.former ?? []) : []
+    const term = this.#contents?.state.hardState?.term ?? 0
+    if (answer.kind !== 'read' || first === undefined || term > 0) return otherwise()
+    const identity = { ...answer.identity, ...first, former: [] }
+    const switchTo = (store: string, next: () => void): void =>
+      this.log.close(steps(() => this.#openLog(store, steps(next))))
+    const returned = steps(() => {
+      for (const { store } of [...unused, answer.identity]) removeQuietly(this.#world.disk, this.#pathOf(store))
+      this.#alignWithSnapshot(identity, done)
+    })
+    const tryFormer = (): void =>
+      this.#plan({ kind: 'read', identity }, false).kind === 'run'
+        ? this.#save(identity, returned)
+        : switchTo(answer.identity.store, otherwise)
+    const asked = steps((file: Uint8Array | null) => (file === null ? otherwise() : switchTo(first.store, tryFormer)))
+    readSmallFile(this.#world.disk, `${this.#pathOf(first.store)}/${ACCEPT_DAMAGED_LOG}`, asked)
+  }
+
+  #plan(identity: IdentityAnswer, alone: boolean): StartPlan {
+    const { nodeId, directoryId, clusterId } = this.#config
     const { state, voterEntries } = this.#contents as LogContents
     const formation = formationOf(voterEntries[0])
-    const alone = [...voters, ...known].every(({ id }) => id === nodeId) && voters.length > 0
     return planStart({
       nodeId,
       directoryId,
       clusterId,
       alone,
+      storePath: this.#pathOf(this.#store),
       identity,
       store: state,
       formation,
@@ -135,39 +215,39 @@ export class MemberStore {
     })
   }
 
-  #carryOut(plan: StartPlan, done: Outcome<Identity | null>): void {
+  #carryOut(plan: StartPlan, found: IdentityAnswer, done: Outcome<Identity | null>): void {
     const steps = chain(done)
     if (plan.kind === 'refuse') return done(plan.error, null)
     if (plan.kind === 'wait') return done(null, null)
-    if (plan.kind === 'joinAgain') return this.#joinAgain(plan, done)
+    if (plan.kind === 'joinAgain') return this.#joinAgain(plan, found.kind === 'read' ? found.identity : null, done)
     const { identity } = plan
+    this.#identity = identity
     const ready = steps(() => this.#alignWithSnapshot(identity, done))
     if (plan.write) this.#save(identity, ready)
     else ready(null, undefined)
   }
 
-  /** Starts a new identity with the newest snapshot, which has only committed state. */
+  /** Starts a new identity with the newest snapshot, which has only committed state. The old log stays: it may be the last copy. */
   #joinAgain(
     { clusterId, formation, reason }: { clusterId: Uuid; formation: Formation | null; reason: string },
+    old: Identity | null,
     done: Outcome<Identity | null>,
   ): void {
     const steps = chain(done)
     const directoryId = randomUuid(this.#world.random)
-    const identity = { directoryId, clusterId, formation, store: `${FIRST_STORE}-${directoryId}` }
+    const lost = { directoryId: old?.directoryId ?? this.#config.directoryId, store: this.#store }
+    const former = [...(old?.former ?? []), lost]
+    const identity = { directoryId, clusterId, formation, store: `${FIRST_STORE}-${directoryId}`, former }
     this.#world.log.error(
-      { reason, directoryId: identity.directoryId },
+      { reason, directoryId, kept: this.#pathOf(lost.store) },
       'the metadata log lost data: this node joins the controller quorum again as a new voter',
     )
-    const oldStore = this.#storePath
     const restartAt = (this.snapshot?.index ?? 0) + 1
     const change = { hardState: { term: 0, votedFor: null }, restartAt }
     const begin = steps(() =>
       this.log.write(
         change,
-        steps(() => {
-          removeQuietly(this.#world.disk, oldStore)
-          this.#load(steps(() => done(null, identity)))
-        }),
+        steps(() => this.#load(steps(() => done(null, identity)))),
       ),
     )
     const save = steps(() =>
@@ -179,10 +259,14 @@ export class MemberStore {
     this.log.close(save)
   }
 
+  #pathOf(store: string): string {
+    return `${this.#config.directory}/${store}`
+  }
+
   #openLog(store: string, done: Outcome<void>): void {
-    this.#storePath = `${this.#config.directory}/${store}`
+    this.#store = store
     const { raftStore } = this.#world
-    this.#waitForRoom<MemberLog>((opened) => MemberLog.open(raftStore, this.#storePath, MAX_TAIL_BYTES, opened))(
+    this.#waitForRoom<MemberLog>((opened) => MemberLog.open(raftStore, this.#pathOf(store), MAX_TAIL_BYTES, opened))(
       chain(done)((log) => {
         this.#log = log
         this.#load(done)
@@ -206,6 +290,7 @@ export class MemberStore {
 
   #save(identity: Identity, done: Outcome<void>): void {
     const { directory } = this.#config
+    this.#identity = identity
     this.#waitForRoom<void>((written) => writeIdentity(this.#world.disk, directory, identity, written))(done)
   }
 

@@ -11,6 +11,7 @@ import { includesVoter } from '@millrace/raft'
 import type { Hello, RaftFrame } from '@millrace/rpc'
 import type { Connections } from './connections.ts'
 import type { Identity } from './identity.ts'
+import { acceptanceStep, markDiverged } from './lost-logs.ts'
 import type { MemberStore } from './member-store.ts'
 import { findNamesake } from './namesake.ts'
 import type { PeerLink } from './peer-link.ts'
@@ -18,6 +19,7 @@ import { RaftDriver } from './raft-driver.ts'
 import type { ReplicaTimes } from './replica-times.ts'
 import type { SnapshotFetch } from './snapshot-fetch.ts'
 import type { SnapshotFiles } from './snapshot-files.ts'
+import { SoleVoter } from './sole-voter.ts'
 import type { QuorumConfig, QuorumListener } from './types.ts'
 import { flatAddresses } from './voters-codec.ts'
 
@@ -45,6 +47,7 @@ export class Member {
   readonly driver: RaftDriver
   readonly #parts: MemberParts
   readonly #self: VoterId
+  readonly #soleVoter: SoleVoter
   #isEnding = false
   #leaderlessLog: Timer | null = null
   #firstElectionStarted = false
@@ -69,13 +72,22 @@ export class Member {
         if (this.driver.controllers.length > 0) this.sendFormations()
       },
       wantSnapshot: (source) => parts.fetch.want(source),
+      waits: () => this.#soleVoter.waits,
       failed: (error) => parts.failed(error),
+    })
+    this.#soleVoter = new SoleVoter({
+      world,
+      identity,
+      raft: this.driver.view,
+      connections,
+      elect: () => this.driver.step({ kind: 'campaign' }),
+      diverged: (peer) => this.#stopDiverged(peer),
     })
   }
 
   /** `early` are the messages that arrived while the node entered its cluster; null if it belonged to one when its process started. */
   start(early: readonly { readonly from: VoterId; readonly frame: RaftFrame }[] | null): void {
-    const { connections } = this.#parts
+    const { connections, config } = this.#parts
     this.driver.start()
     this.#logLeaderless()
     if (early === null) {
@@ -84,19 +96,21 @@ export class Member {
     } else connections.follow()
     this.driver.membersChanged()
     for (const { from, frame } of early ?? []) this.frame(from, frame)
-    if (this.isAlone) this.driver.step({ kind: 'campaign' })
+    if (!this.isAlone) return
+    if (early === null && config.isNew !== true) this.#soleVoter.start(config.known ?? [])
+    else this.driver.step({ kind: 'campaign' })
   }
 
   stop(): void {
     this.#isEnding = true
     this.#leaderlessLog?.cancel()
+    this.#soleVoter.stop()
     this.driver.stop()
   }
 
   /** Whether this node is the only voter. */
   get isAlone(): boolean {
-    const { voters } = this.driver.status
-    return voters.length === 1 && includesVoter(voters, this.#self)
+    return this.#soleVoter.isAlone
   }
 
   /** Gives the leadership to another node. Waits for that one, at most for an election timeout. */
@@ -114,7 +128,13 @@ export class Member {
     wait()
   }
 
+  /** Another controller asks who is here, or connects. */
+  calledBy(hello: Hello): void {
+    if (!this.#isEnding) this.#soleVoter.heard(hello)
+  }
+
   peerConnected(link: PeerLink): void {
+    this.calledBy(link.hello as Hello)
     // Always sent, because the peer may be empty, and may have connected while this node still was.
     this.#sendFormation(link)
     this.driver.membersChanged()
@@ -129,6 +149,7 @@ export class Member {
   frame(from: VoterId, frame: RaftFrame): void {
     const { connections, times } = this.#parts
     this.#peerHasJoined(from)
+    this.#soleVoter.frame(from, frame)
     if (frame.kind === 'formation') return connections.learn(frame.addresses)
     if (frame.kind === 'appendReply') times.heard(from)
     this.driver.step({ kind: 'message', from, message: frame })
@@ -167,7 +188,7 @@ export class Member {
     const { world } = this.#parts
     const { voters } = this.driver.status
     const present = voters.filter((voter) => includesVoter(this.#connected, voter)).length + 1
-    if (this.#firstElectionStarted || present <= voters.length / 2) return
+    if (this.#firstElectionStarted || this.isAlone || present <= voters.length / 2) return
     this.#firstElectionStarted = true
     world.timers.after(world.random.below(FIRST_ELECTION_US), () => {
       if (!this.#isEnding && this.driver.status.leader === null) this.driver.step({ kind: 'campaign' })
@@ -176,14 +197,22 @@ export class Member {
 
   /** Without a leader of the quorum the cluster cannot change its metadata. So missing controllers are logged again and again. */
   #logLeaderless(): void {
-    const { world } = this.#parts
+    const { world, store } = this.#parts
     this.#leaderlessLog = world.timers.after(LEADERLESS_LOG_US, () => {
       const { leader, term, voters } = this.driver.status
       const present = [this.#self, ...this.#connected]
       const missing = voters.filter((voter) => !includesVoter(present, voter))
-      if (leader === null) world.log.warn({ term, voters, missing }, leaderlessEvent(missing))
+      if (leader === null) world.log.warn({ term, voters, missing }, leaderlessEvent(missing, store.keptLog))
       this.#logLeaderless()
     })
+  }
+
+  /** Its entries may have the same indexes and terms as others of the real quorum, so Raft could not repair this log. */
+  #stopDiverged(peer: number): void {
+    const { world, config } = this.#parts
+    world.log.error({ peer }, `controller ${peer} knows voters that this node has never had: stopping`)
+    this.stop()
+    markDiverged(world.disk, config.directory, (error) => this.#parts.failed(error))
   }
 
   /** Two processes with the same disk would vote twice. The one that started later stops. */
@@ -202,7 +231,12 @@ export class Member {
   }
 }
 
-function leaderlessEvent(missing: readonly VoterId[]): string {
+function leaderlessEvent(missing: readonly VoterId[], keptLog: string | null): string {
+  if (keptLog !== null)
+    return (
+      'the controller quorum has no leader, and this node has no vote because its metadata log lost data. Start the other controllers. ' +
+      `If most of them have lost data, too, as after the restore of backups that were taken while they ran: ${acceptanceStep(keptLog)}`
+    )
   const ids = missing.map(({ id }) => id).join(', ')
   const reason = ids === '' ? 'an election is in progress' : `no connection to controller ${ids}`
   return `the controller quorum has no leader: ${reason}`

@@ -83,7 +83,7 @@ class QuorumNode implements Quorum {
     this.#files = new SnapshotFiles(world.disk, config.directory, world.log)
     this.#store = new MemberStore(world, config, this.#files)
     this.#fetch = new SnapshotFetch(world, this.#files, {
-      addressOf: (id) => this.#connections.addressOf(id),
+      addressesOf: (id) => this.#connections.addressesOf(id),
       hello: () => Hello.encode({ ...this.#hello(), purpose: 'snapshot' }),
       arrived: (snapshot) => this.#member?.driver.install(snapshot),
     })
@@ -156,7 +156,10 @@ class QuorumNode implements Quorum {
   }
 
   accept(hello: Hello, lane: Lane, stream: PeerStream): Accepted | Refusal {
-    if (this.#phase === 'created' || this.#phase === 'loading') return { refused: NOT_OPEN_YET }
+    if (this.#phase === 'created' || this.#phase === 'loading') {
+      this.#store.calledBy(hello)
+      return { refused: NOT_OPEN_YET }
+    }
     if (this.#phase === 'stopped' || this.#phase === 'stopping') return { refused: STOPPING }
     return hello.purpose === 'snapshot'
       ? this.#serveSnapshot(hello, lane, stream)
@@ -247,6 +250,7 @@ class QuorumNode implements Quorum {
     if (lane !== 'bulk') return { refused: 'snapshots must be fetched over the bulk lane' }
     if (this.#phase === 'waiting') this.#founding?.heard(hello)
     else this.#connections.missedBy(hello)
+    this.#member?.calledBy(hello)
     // A node without a cluster has no snapshots, but others may ask who it is.
     const other = clusterMismatch(this.#host, hello)
     if (other !== null) return { refused: other }

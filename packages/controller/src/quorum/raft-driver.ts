@@ -26,6 +26,7 @@ import {
 import { Applier } from './applier.ts'
 import { Confirmations } from './confirmations.ts'
 import { DiskWatch } from './disk-watch.ts'
+import { conflictEvent } from './lost-logs.ts'
 import type { MemberStore } from './member-store.ts'
 import type { SnapshotFiles } from './snapshot-files.ts'
 import { voterSetOf, type Snapshot } from './snapshot-format.ts'
@@ -59,6 +60,8 @@ export interface RaftDriverParts {
   votersChanged(): void
   /** The snapshot that must be fetched; null if none is needed. */
   wantSnapshot(source: SnapshotSource | null): void
+  /** Whether time must not pass for the machine, so that it starts no election. */
+  waits(): boolean
   failed(error: IoError): void
 }
 
@@ -225,7 +228,7 @@ export class RaftDriver {
   }
 
   #flush(): void {
-    const before = this.#output?.voters
+    const before = this.#output
     const output = this.#machine.ready()
     this.#output = output
     if (output.write !== null) this.#write(output.write)
@@ -239,10 +242,12 @@ export class RaftDriver {
     this.#reportLeadership()
     this.#confirmations.progressed()
     this.#parts.wantSnapshot(wanted(output))
-    if (before !== output.voters) {
+    if (before?.voters !== output.voters) {
       this.#parts.votersChanged()
       this.membersChanged()
     }
+    if (output.conflict !== null && output.conflict !== before?.conflict)
+      this.#parts.world.log.error({ ...output.conflict }, conflictEvent(this.#parts.config.directory))
     this.#keepTicking()
   }
 
@@ -305,6 +310,7 @@ export class RaftDriver {
     if (this.#stopped) return
     this.#reportLeadership()
     this.#reportMembership()
+    if (this.view.leader !== null && this.#applier.term === this.view.term) this.#parts.store.caughtUp()
     if (this.#applier.bytesSinceSnapshot < this.#parts.config.snapshotMaxBytes || this.#saving) return
     this.#takeSnapshot()
   }
@@ -354,6 +360,7 @@ export class RaftDriver {
 
   #tick(): void {
     if (this.#stopped) return
+    if (this.#parts.waits()) return this.#ticker.request()
     this.step({ kind: 'tick' })
     if (this.leads && this.#changes.tick()) this.#schedule()
   }

@@ -20,7 +20,8 @@ export interface SnapshotSource extends SnapshotPoint {
 }
 
 export interface SnapshotFetchHooks {
-  addressOf(id: number): Address | null
+  /** Where a node may be reached. Some of these addresses may be old, or unknown on this machine. */
+  addressesOf(id: number): readonly Address[]
   hello(): Uint8Array
   /** The snapshot is on disk under its final name. */
   arrived(snapshot: Snapshot): void
@@ -43,6 +44,9 @@ export class SnapshotFetch {
   #target: SnapshotSource | null = null
   /** Rises with every attempt. Callbacks of older attempts are ignored. */
   #attempt = 0
+  /** The attempts that got no data. Each one is followed by the next address. */
+  #misses = 0
+  #hasData = true
   #stream: PeerStream | null = null
   #file: File | null = null
   #timer: Timer | null = null
@@ -81,8 +85,11 @@ export class SnapshotFetch {
   }
 
   #connect(target: SnapshotSource, attemptNumber: number): void {
-    const address = this.#hooks.addressOf(target.from)
-    if (address === null) return this.#retry(`node ${target.from} has no address`)
+    if (!this.#hasData) this.#misses++
+    this.#hasData = false
+    const addresses = this.#hooks.addressesOf(target.from)
+    const address = addresses[this.#misses % addresses.length]
+    if (address === undefined) return this.#retry(`node ${target.from} has no address`)
     const current = (run: () => void): void => {
       if (attemptNumber === this.#attempt) run()
     }
@@ -115,6 +122,7 @@ export class SnapshotFetch {
 
   #chunk(target: SnapshotSource, chunk: { position: number; totalBytes: number; data: Uint8Array }): void {
     const file = this.#file as File
+    this.#hasData = true
     if (chunk.totalBytes > MAX_BYTES) return this.#discard(target, `it is too large: ${chunk.totalBytes} bytes`)
     if (chunk.position !== file.size) return this.#discard(target, 'a piece begins at a wrong position')
     const failed = tryAppend(file, [chunk.data])

@@ -18,7 +18,7 @@ export interface SnapshotPoint {
 
 const NAME = /^snapshot-(\d{20})-(\d+)\.mrsnap$/
 const PART = /^snapshot-(\d{20})-\d+\.mrsnap\.part$/
-const LEFTOVER = /^snapshot-.*\.tmp$/
+const LEFTOVER = /^snapshot-\d{20}-\d+\.mrsnap\.tmp$/
 
 /**
  * The snapshot files of one node. The newest two are kept, and the log has all entries since the older one. So if the newest file is
@@ -66,8 +66,8 @@ export class SnapshotFiles {
     this.#disk.list(this.#directory, (error, entries) => {
       if (error !== null) return done(error, null)
       const points = entries.flatMap(pointOf).toSorted((a, b) => a.index - b.index)
-      for (const { name } of entries)
-        if (LEFTOVER.test(name) || isOldPart(name, points.at(-1)?.index ?? 0))
+      for (const { name, kind } of entries)
+        if (kind === 'file' && (LEFTOVER.test(name) || isOldPart(name, points.at(-1)?.index ?? 0)))
           removeQuietly(this.#disk, `${this.#directory}/${name}`)
       this.#held = [...points]
       this.#loadNewest(points, done)

@@ -1,6 +1,7 @@
 import { MillraceError, type RaftStoreState, type Uuid, type VoterId } from '@millrace/base'
 import { sameVoter } from '@millrace/raft'
 import { FIRST_STORE, type Formation, type Identity, type IdentityAnswer } from './identity.ts'
+import { acceptanceStep } from './lost-logs.ts'
 
 /** What a starting node finds on its disk. */
 export interface StartFacts {
@@ -9,8 +10,10 @@ export interface StartFacts {
   readonly directoryId: Uuid
   /** From `meta.properties`; null if the node has never belonged to a cluster. */
   readonly clusterId: Uuid | null
-  /** Whether this node is the only configured voter, so that no other node has a copy of the log. */
+  /** Whether this node knows of no other voter, so that no other node may have a copy of the log. */
   readonly alone: boolean
+  /** The folder of the Raft log, for messages. */
+  readonly storePath: string
   readonly identity: IdentityAnswer
   readonly store: RaftStoreState
   /** From the first entry of the log. */
@@ -94,8 +97,15 @@ function joinAgain(facts: StartFacts, known: Identity | null, reason: string): S
   const formation = known?.formation ?? facts.formation
   const clusterId = known?.clusterId ?? facts.clusterId ?? formation?.clusterId ?? facts.snapshot?.clusterId ?? null
   if (clusterId === null) return refuse(`the metadata log lost data, and the id of its cluster is unknown: ${reason}`)
-  if (facts.alone) return refuse(`the only controller lost data of the metadata log: ${reason}`)
+  if (facts.alone) return refuseAlone(facts, reason)
   return { kind: 'joinAgain', clusterId, formation, reason }
+}
+
+function refuseAlone({ store, storePath }: StartFacts, reason: string): StartPlan {
+  const accept = store.damage === null ? '' : `. Or ${acceptanceStep(storePath)}`
+  const fix = `if the cluster has other controllers, start them first, or list them in controller.quorum.voters. Otherwise restore the metadata directory from a backup${accept}`
+  const message = `the only controller lost data of the metadata log: ${reason}`
+  return { kind: 'refuse', error: new MillraceError('STORE_DAMAGED', message, { fix }) }
 }
 
 function foreignCluster(facts: StartFacts, known: Identity | null): string | null {

@@ -1,8 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { Cluster, type TestMember } from './cluster.ts'
 
-const MINUTE_MS = 60_000
-
 async function running(nodes: number, snapshotMaxBytes = 1_000_000): Promise<[Cluster, TestMember, ...TestMember[]]> {
   const group = new Cluster({ nodes, snapshotMaxBytes })
   group.start()
@@ -17,7 +15,7 @@ function logged(group: Cluster, node: number, text: string): number {
 
 describe('a disk that stalls', () => {
   it.each([
-    ['hangs', MINUTE_MS],
+    ['hangs', Infinity],
     ['crawls', 3000],
   ])('makes the leader hand over if it %s, and counts again when it is well', async (_, delayMs) => {
     const [group, sick, ...others] = await running(3)
@@ -28,16 +26,24 @@ describe('a disk that stalls', () => {
     expect([sick, ...others].map(({ quorum }) => quorum.status.diskStalled)).toEqual([true, false, false])
 
     sick.machine.slowDisk(0)
-    await group.until(() => !sick.quorum.status.diskStalled, 'a disk that is well', 2 * MINUTE_MS)
+    await group.until(() => !sick.quorum.status.diskStalled, 'a disk that is well')
     group.kill((await group.leads()).id)
     await group.commit('with it')
     expect(sick.applied).toEqual(['before', 'stuck', 'without it', 'with it'])
     expect([logged(group, sick.id, 'hangs or is very slow'), logged(group, sick.id, 'is well again')]).toEqual([1, 1])
   })
 
+  it('makes the leader hand over if only its snapshot hangs', async () => {
+    const [group, sick, ...others] = await running(3, 100)
+    sick.machine.slowDisk(Infinity, 'snapshot-')
+    await group.commit('x'.repeat(200))
+    await group.until(() => others.includes(group.leader as TestMember), 'another leader', 6000)
+    expect(sick.quorum.status.diskStalled).toBe(true)
+  })
+
   it('keeps a follower from being elected and from collecting entries', async () => {
     const [group, leader, sick, ...others] = await running(5)
-    sick?.machine.slowDisk(10 * MINUTE_MS)
+    sick?.machine.slowDisk(Infinity)
     for (let at = 0; at < 40; at++) await group.commit(`x${at}`, others)
     await group.pause(3000)
     expect(sick?.quorum.raft?.lastIndex).toBeLessThan(25)

@@ -27,7 +27,17 @@ describe('a cluster whose nodes are stopped, moved, replaced and copied', () => 
   })
 
   it('had every kind of operation', () => {
-    const names = ['kill', 'start', 'move', 'moveAll', 'replaceDisk', 'loseFolder', 'startSecond', 'stopSecond']
+    const names = [
+      'kill',
+      'start',
+      'move',
+      'moveAll',
+      'replaceDisk',
+      'loseFolder',
+      'restore',
+      'startSecond',
+      'stopSecond',
+    ]
     expect(names.filter((name) => !counts.has(name))).toEqual([])
   })
 })

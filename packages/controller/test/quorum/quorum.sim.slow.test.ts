@@ -9,6 +9,7 @@ function storm(seed: number): QuorumSimulation {
   try {
     simulation.storm(STEPS)
     simulation.converge()
+    if (simulation.size > 1) simulation.outliveDisk()
   } catch (error) {
     const what = error instanceof Error ? error.message : String(error)
     throw new Error(`seed ${seed}: ${what}`, { cause: error })
@@ -18,7 +19,7 @@ function storm(seed: number): QuorumSimulation {
 }
 
 /** Together they have every size of quorum and every kind of fault. Few seeds wipe a disk. */
-const VARIED = [1, 3, 5, 9]
+const VARIED = [3, 5, 9, 16]
 const first = Number(process.env['MILLRACE_SEED'] ?? 1)
 const seeds = [...new Set([...VARIED, ...Array.from({ length: 2 * inject('depth') }, (_, at) => first + at)])]
 
@@ -38,7 +39,19 @@ describe('quorum members with random crashes, lost writes and broken connections
   })
 
   it('had every kind of fault in some run', () => {
-    const wanted = ['powerCut', 'crash', 'restart', 'wiped', 'damaged', 'flipped', 'forgot', 'stall', 'stop', 'cut']
+    const wanted = [
+      'powerCut',
+      'crash',
+      'restart',
+      'wiped',
+      'damaged',
+      'flipped',
+      'forgot',
+      'stall',
+      'stop',
+      'cut',
+      'hang',
+    ]
     expect(wanted.filter((name) => (counts.get(name) ?? 0) === 0)).toEqual([])
   })
 })

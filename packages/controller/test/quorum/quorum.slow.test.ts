@@ -307,6 +307,7 @@ describe('snapshots', () => {
   /** Commits sixty texts and waits until every running member has two snapshots. */
   const fill = async (three: Cluster, from = 0): Promise<void> => {
     for (let at = from; at < 60; at++) await three.commit(`${at} ${'x'.repeat(200)}`)
+    await three.pause(50)
     for (const id of three.members.keys()) {
       for (let left = 200; left > 0 && (await snapshots(three, id)).length !== 2; left--) await three.pause(50)
       expect(await snapshots(three, id)).toHaveLength(2)
@@ -359,6 +360,23 @@ describe('snapshots', () => {
       'the swap',
     )
     expect(three.member(victim).applied.length).toBe(61)
+  })
+
+  it('are fetched at the configured address from a leader that announces a name which others do not know', async () => {
+    const three = new Cluster({ nodes: 3, snapshotMaxBytes: 2000 })
+    const start = (id: number): void => {
+      three.start(id)
+      const { config } = three.member(id)
+      Object.assign(config, { address: { ...config.address, host: `own-name-${id}` } })
+    }
+    for (const id of [1, 2, 3]) start(id)
+    for (let at = 0; at < 30; at++) await three.commit(`${at} ${'x'.repeat(200)}`)
+    const victim = three.ids.find((id) => id !== three.leader?.id) as number
+    three.kill(victim)
+    three.wipe(victim)
+    start(victim)
+    await three.commit('after')
+    expect(three.member(victim).restores).toBe(1)
   })
 
   it('are used after a crash between the fetch and the restart of the log', async () => {

@@ -1,7 +1,7 @@
-import { cpSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { cpSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { randomUuid, type Listener, type Uuid, type World } from '@millrace/base'
+import { ACCEPT_DAMAGED_LOG, randomUuid, type Listener, type Uuid, type World } from '@millrace/base'
 import { productionWorld, untilReal } from '@millrace/host'
 import { Hello } from '@millrace/rpc'
 import { afterAll, describe, expect, it } from 'vitest'
@@ -152,5 +152,23 @@ describe('three members over gRPC and on LevelDB', () => {
     await copy.stop()
     await commit('without the copy')
     expect(copy.applied).not.toContain('without the copy')
+  })
+
+  it('keep their logs if all find them damaged, and go on with them when the operator accepts that', async () => {
+    const ids = [1, 2, 3]
+    const store = (id: number): string => join(folder, `node-${id}`, 'raft')
+    const restart = async (change: (id: number) => void): Promise<void> => {
+      for (const member of all()) await member.stop()
+      for (const id of ids) change(id)
+      for (const id of ids) members.set(id, await start(id, ports))
+    }
+    await restart((id) => rmSync(join(store(id), 'quorum-state')))
+    await untilReal(() => all().every(({ quorum }) => quorum.raft?.role === 'learner'), 'new identities')
+    await restart((id) => writeFileSync(join(store(id), ACCEPT_DAMAGED_LOG), ''))
+    await commit('accepted')
+    for (const { applied } of all()) expect(applied).toEqual(expect.arrayContaining(['first', 'without the copy']))
+    const hasOneLog = (id: number): boolean =>
+      readdirSync(join(store(id), '..')).every((name) => !name.startsWith('raft-'))
+    await untilReal(() => ids.every(hasOneLog), 'the removal of the empty logs')
   })
 })

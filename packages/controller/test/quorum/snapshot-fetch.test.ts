@@ -56,7 +56,7 @@ async function fetchFrom(answers: readonly Answer[]): Promise<{ arrived: Snapsho
   const files = new SnapshotFiles(disk, '/quorum', log)
   const got: Snapshot[] = []
   const fetch = new SnapshotFetch(world, files, {
-    addressOf: () => ({ host: 'test', port: 1 }),
+    addressesOf: () => [{ host: 'test', port: 1 }],
     hello: () => new Uint8Array(0),
     arrived: (arrived) => void got.push(arrived),
   })

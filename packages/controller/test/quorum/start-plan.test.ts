@@ -25,6 +25,7 @@ function plan(facts: Partial<StartFacts>): StartPlan {
     directoryId: OWN,
     clusterId: null,
     alone: false,
+    storePath: '/quorum/raft',
     identity: { kind: 'absent' },
     store: blank,
     formation: null,

@@ -1,5 +1,6 @@
 import { copyFile, mkdir, readdir, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { ACCEPT_DAMAGED_LOG } from '@millrace/base'
 import type { Done, HardState, Logger, RaftStore, RaftStoreFactory, Timers } from '@millrace/base'
 import { answer } from '../answer.ts'
 import { LevelLog, LogDamaged, STATE_KEY } from './level-log.ts'
@@ -25,6 +26,7 @@ export interface LevelStoreOptions {
  *
  * `open` reads the whole log and compares it with `quorum-state`. If the log is damaged, it begins an empty log of the next generation by replacing
  * `quorum-state`. The new state keeps the highest known term and vote, and the reason of the damage until the node writes `healed`.
+ * An operator undoes that with the file {@link ACCEPT_DAMAGED_LOG}.
  * For a problem of the machine (permission, full disk, lock of another process) `open` fails and changes nothing.
  */
 export class LevelStoreFactory implements RaftStoreFactory {
@@ -53,11 +55,53 @@ class Opening {
   async run(): Promise<RaftStore> {
     await mkdir(this.path, { recursive: true })
     await syncFolder(dirname(this.path))
+    if ((await readdir(this.path)).includes(ACCEPT_DAMAGED_LOG)) await this.acceptDamaged()
     const recorded = await readQuorumState(this.quorumPath)
     if (recorded !== 'missing' && recorded !== 'corrupt') return this.openLog(recorded)
     const last = await this.lastState()
     if (recorded === 'missing' && (await this.isUnfinished(last))) return this.begin(blank(1, null, null))
     return this.replaceDamaged(`quorum-state is ${recorded}`, last?.hardState ?? null)
+  }
+
+  /** Makes the last log that was in use the current one again, if it is complete in itself. The operator's file counts once. */
+  private async acceptDamaged(): Promise<void> {
+    const { path, options } = this
+    try {
+      for (const generation of (await this.numbered(/^(?:log|damaged)-(\d+)$/)).toReversed())
+        if (await this.reinstate(generation)) break
+    } catch (error) {
+      if (!(error instanceof LogDamaged)) throw error
+      options.log.error(
+        { path, reason: error.message },
+        'cannot accept the damaged metadata log, because it cannot be read: restore another backup',
+      )
+    }
+    await rm(join(path, ACCEPT_DAMAGED_LOG))
+    await syncFolder(path)
+  }
+
+  /** Returns false for a log that only took the place of a damaged one. The highest known term and vote stay. */
+  private async reinstate(generation: number): Promise<boolean> {
+    const isRenamed = !(await this.generations()).includes(generation)
+    const from = isRenamed ? join(this.path, `damaged-${generation}`) : this.logPath(generation)
+    const recorded = await readQuorumState(this.quorumPath)
+    const log = await LevelLog.open(from, false)
+    let state: StoredState
+    try {
+      state = await log.state()
+      if (state.damage !== null) return false
+      await log.extent(state)
+      if (typeof recorded !== 'string' && isLater(recorded.hardState, state.hardState))
+        state = { ...state, hardState: recorded.hardState }
+      await log.batch([{ type: 'put', key: STATE_KEY, value: encodeState(state) }])
+    } finally {
+      await log.close()
+    }
+    if (isRenamed) await rename(from, this.logPath(generation))
+    await (await QuorumStateFile.create(this.quorumPath, state)).close()
+    const fields = { path: this.path, lastIndex: state.lastIndex, lastTerm: state.lastTerm }
+    this.options.log.warn(fields, 'the damaged metadata log is used as it is, as the operator has asked')
+    return true
   }
 
   /** Whether nothing was ever written to this store: the folder is empty, or a crash interrupted its creation. */
@@ -112,7 +156,8 @@ class Opening {
   private async replaceDamaged(reason: string, hardState: HardState | null): Promise<RaftStore> {
     const generation = (await this.numbered(/^(?:log|damaged|quorum-state\.damaged)-(\d+)$/)).at(-1) ?? 0
     const term = hardState?.term ?? null
-    const event = `the metadata log is damaged; it is kept as damaged-${generation}, and a new log begins empty`
+    const kept = (await this.generations()).at(-1) ?? generation
+    const event = `the metadata log is damaged; it is kept as damaged-${kept}, and a new log begins empty`
     this.options.log.error({ path: this.path, reason, generation, term }, event)
     await copyIfThere(this.quorumPath, `${this.quorumPath}.damaged-${generation}`)
     return this.begin(blank(generation + 1, hardState, reason))
@@ -179,6 +224,10 @@ function checkAgainst(recorded: StoredState, state: StoredState): void {
   if (state.generation !== recorded.generation)
     throw new LogDamaged('the log is of another generation than quorum-state')
   if (ahead === 0 && !sameState(recorded, state)) throw new LogDamaged('quorum-state and the log differ')
+}
+
+function isLater(a: HardState | null, b: HardState | null): boolean {
+  return a !== null && (b === null || a.term > b.term || (a.term === b.term && b.votedFor === null))
 }
 
 function blank(generation: number, hardState: HardState | null, damage: string | null): StoredState {

@@ -1,6 +1,12 @@
 import { randomUuid } from '@millrace/base'
 import { MemoryLogger, SeededRandom } from '@millrace/host'
-import { createNetwork, createSchedule, type SimNetwork, type SimSchedule } from '@millrace/virtual-world'
+import {
+  createNetwork,
+  createSchedule,
+  type DiskCopy,
+  type SimNetwork,
+  type SimSchedule,
+} from '@millrace/virtual-world'
 import type { VoterAddress } from '../../../src/quorum/types.ts'
 import { SimMachine } from '../../sim-machine.ts'
 import { PORT, SimNode, type SimHooks } from './sim-node.ts'
@@ -44,6 +50,8 @@ export class OperatedCluster {
   /** The disk of a node that starts without it at present. */
   #missing: { readonly id: number; readonly disk: SimMachine } | null = null
   readonly #clusterIds = new Set<string>()
+  /** A backup of the first node from before the cluster grew. */
+  #backup: { readonly machine: SimMachine; readonly copy: DiskCopy | null } | null = null
   #names = 0
   #isWriting = true
   #steps = 0
@@ -61,6 +69,7 @@ export class OperatedCluster {
     for (const id of this.#ids) this.#replaceMachine(id)
     for (const id of this.#first) this.#start(id)
     this.#until('a leader', () => this.#leader !== null)
+    this.#backup = { machine: this.#machine(1), copy: this.#machine(1).storage.copy() }
     for (const id of this.#ids) if (!this.#first.includes(id)) this.#start(id)
     this.#until('all votes', () => this.#isWhole)
   }
@@ -74,6 +83,7 @@ export class OperatedCluster {
       moveAll: () => this.#move(this.#ids),
       replaceDisk: () => this.#replaceDisk(this.#any()),
       loseFolder: () => this.#loseFolder(this.#any()),
+      restore: () => this.#restore(),
       startSecond: () => this.#startSecond(this.#any()),
       stopSecond: () => this.#stopSecond(),
     }
@@ -127,6 +137,19 @@ export class OperatedCluster {
     this.#replaceMachine(id)
     this.#start(id)
     this.#until('the node with the new disk', () => this.#machine(id).clusterId !== null)
+    return true
+  }
+
+  /** The first node gets its old disk back, and is started when the others have a leader. */
+  #restore(): boolean {
+    const copy = this.#backup?.machine === this.#machine(1) ? this.#backup.copy : null
+    if (copy === null || !this.#isWhole) return false
+    this.#kill(1)
+    const before = this.committed.size
+    this.#until('entries without the first node', () => this.committed.size > before + 3)
+    copy.restore()
+    this.#start(1)
+    this.#until('the restored node', () => (this.#nodes.get(1) as SimNode).state.count > before + 3)
     return true
   }
 

@@ -110,6 +110,7 @@ export class QuorumSimulation {
   /** Ends all faults. Then all members must agree and work again. */
   converge(): void {
     this.network.healAll()
+    for (const machine of this.#machines.values()) machine.slowDisk(0)
     for (let at = 0; at < 3000; at++) {
       // Some of these members were asked to stop earlier and have only stopped now.
       for (let id = 1; id <= this.size; id++) if (!this.nodes.has(id)) this.#start(id)
@@ -118,6 +119,18 @@ export class QuorumSimulation {
       if (this.#settled()) return this.#proveService()
     }
     throw new Error(`the members do not agree: ${this.describe()}`)
+  }
+
+  /** The disk of the leader hangs for good. Another one must commit within four seconds. */
+  outliveDisk(): void {
+    const sick = this.#leader() as SimNode
+    const before = this.#lastIndex
+    sick.machine.slowDisk(Infinity)
+    for (let at = 0; this.#leader() === sick || this.#lastIndex === before; at++) {
+      if (at === 200) throw new Error(`a hanging disk stops the quorum: ${this.describe()}`)
+      this.#leader()?.propose(`p${++this.#proposals}`)
+      this.#run(STEP_US)
+    }
   }
 
   describe(): string {
@@ -144,7 +157,17 @@ export class QuorumSimulation {
       if (node.machine.clusterId !== null) this.#clusterIds.add(node.machine.clusterId)
       const few = node.leadership.kind === 'leader' ? this.#random(4) : 0
       for (let at = 0; at < few; at++) node.propose(`p${++this.#proposals}`)
+      if (few === 1) this.#confirm(node)
     }
+  }
+
+  /** A leader is never confirmed if a later one existed when it asked. */
+  #confirm({ id, machine, quorum, leadership }: SimNode): void {
+    const isReplaced = leadership.term < Math.max(...this.#leaders.keys())
+    const confirmed = (): void => {
+      if (isReplaced) throw new Error(`node ${id} was confirmed in term ${leadership.term}, after it was replaced`)
+    }
+    machine.call(() => quorum.confirm(confirmed))
   }
 
   #fault(): void {
@@ -160,6 +183,8 @@ export class QuorumSimulation {
       [6, 'damage', () => this.#lose((id) => this.#machine(id).damageLog(), 'damaged')],
       [8, 'forget', () => this.#lose((id) => this.#machine(id).emptyDirectory(), 'forgot')],
       [12, 'flip', () => this.#lose((id) => void this.#machine(id).storage.damage('bit-rot'), 'flipped')],
+      [4, 'hang', () => this.#machine(this.#anyId()).slowDisk(this.#random(2) * 2500 || Infinity)],
+      [12, 'mend', () => this.#machines.forEach((machine) => machine.slowDisk(0))],
       [4, 'stop', () => this.#stop()],
       [5, 'remove', () => this.#remove()],
       [10, 'add', () => this.#add()],

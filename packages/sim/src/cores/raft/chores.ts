@@ -19,6 +19,8 @@ const IDLE: Busy = { life: 0, syncing: false, reading: false, fetching: false, s
 export class Chores {
   /** The mean duration of a sync. */
   syncUs: number
+  /** The member whose syncs never end. */
+  hanging: Member | null = null
   /** The percentage of inputs whose outputs wait for the end of the turn. */
   private laziness: number
   private readonly storm: Storm
@@ -45,7 +47,7 @@ export class Chores {
   /** Starts the work that the last output asks for. */
   look(member: Member): void {
     const busy = this.of(member)
-    if (member.writes.length > 0 && !busy.syncing) {
+    if (member.writes.length > 0 && !busy.syncing && member !== this.hanging) {
       busy.syncing = true
       this.later(member, 2 * this.syncUs, () => {
         busy.syncing = false

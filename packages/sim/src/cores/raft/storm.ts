@@ -110,10 +110,24 @@ export class Storm {
       if (this.random.below(50) === 0) this.proposeTo(this.group.leader(), 'the end')
       return this.group.all.every((member) => member.applied.at(-1) === 'the end')
     })
+    this.outliveDisk()
     const { checks, committedEntries } = this.group.invariants
     const { confirmed } = this.rounds
     const { counts } = this
     return { events: agenda.events, checks, committed: committedEntries.length, confirmedRounds: confirmed, counts }
+  }
+
+  /** The disk of the leader hangs for good. The others must go on. */
+  private outliveDisk(): void {
+    const sick = this.group.leader()
+    if (sick === null) return
+    this.tell(`the disk of ${voterName(sick.voter)} hangs`)
+    this.chores.hanging = sick
+    sick.step({ kind: 'disk', stalled: true })
+    this.within(20, 'a hanging disk stops the others', () => {
+      this.proposeTo(this.group.leader(), 'without it')
+      return this.group.all.every((member) => member === sick || member.applied.at(-1) === 'without it')
+    })
   }
 
   private heal(): void {

@@ -1,0 +1,106 @@
+import type { Timer, VoterId, World } from '@millrace/base'
+import { includesVoter, type RaftView, type VoterAddress } from '@millrace/raft'
+import type { Hello, RaftFrame } from '@millrace/rpc'
+import type { Connections } from './connections.ts'
+import { LISTENING_STEP_US, LISTENING_STEPS } from './founding.ts'
+import type { Identity } from './identity.ts'
+import { identityOf } from './peer-link.ts'
+import { flatAddresses } from './voters-codec.ts'
+
+/** A controller that does not answer for this many steps is not waited for any more. */
+const ANSWER_STEPS = 100
+
+export interface SoleVoterParts {
+  readonly world: World
+  readonly identity: Identity
+  readonly raft: RaftView
+  readonly connections: Connections
+  /** Nothing speaks against an election. */
+  elect(): void
+  /** This node has led alone, although the cluster has had other voters. */
+  diverged(peer: number): void
+}
+
+/**
+ * A node whose log says that it is the only voter. The log may come from a backup of before the cluster grew, and no majority would keep
+ * such a node from leading beside the real leader. So it first listens for calls, as in `Founding`. A controller that calls and is a voter
+ * by its own log is either behind or ahead of this node, and is asked for a pre-vote: only one that is behind grants it.
+ */
+export class SoleVoter {
+  /** Whether this node must not start an election yet. */
+  waits = false
+  readonly #parts: SoleVoterParts
+  /** The controllers that were asked, each with the step until which it is waited for; 0 once it has agreed. */
+  readonly #asked = new Map<number, number>()
+  #steps = 0
+  #timer: Timer | null = null
+
+  constructor(parts: SoleVoterParts) {
+    this.#parts = parts
+  }
+
+  /** Whether the log says that this node is the only voter. */
+  get isAlone(): boolean {
+    const { voters, self } = this.#parts.raft
+    return voters.length === 1 && includesVoter(voters, self)
+  }
+
+  /** `known` are the controllers that the log directories name. They may be newer than the metadata log. */
+  start(known: readonly VoterAddress[]): void {
+    const { raft, connections } = this.#parts
+    if (raft.addresses.length === 0) connections.introduce(flatAddresses(known))
+    this.#listen()
+  }
+
+  #listen(): void {
+    this.waits = true
+    this.#timer = this.#parts.world.timers.after(LISTENING_STEP_US, () => this.#step())
+  }
+
+  stop(): void {
+    this.#timer?.cancel()
+  }
+
+  /** Another controller calls or has connected. */
+  heard(hello: Hello): void {
+    const { identity, raft, connections, world } = this.#parts
+    const { nodeId: peer, voters } = hello
+    if (!this.isAlone || hello.clusterId !== identity.clusterId || peer === raft.self.id) return
+    const hasGrown = this.#provesGrowth(hello)
+    if (!this.waits) return hasGrown ? this.#parts.diverged(peer) : undefined
+    if (this.#asked.has(peer) || !(hasGrown || includesVoter(voters, identityOf(hello)))) return
+    this.#asked.set(peer, hasGrown ? Infinity : this.#steps + ANSWER_STEPS)
+    world.log.warn(
+      { peer, voters },
+      `this node is the only voter by its metadata log, but controller ${peer} knows others: it does not lead while that one may have newer metadata`,
+    )
+    connections.introduce(hello.controllers)
+  }
+
+  frame(from: VoterId, frame: RaftFrame): void {
+    if (frame.kind !== 'preVoteReply' || !this.waits || this.#asked.get(from.id) === Infinity) return
+    this.#asked.set(from.id, frame.granted ? 0 : this.#steps + ANSWER_STEPS)
+  }
+
+  /**
+   * This log has never had another voter, and the peer's has a later set. One added voter proves nothing: this node may have sent that
+   * entry and crashed before it was on its own disk. A second change is made only when the first is committed.
+   */
+  #provesGrowth({ voters }: Hello): boolean {
+    const { identity, raft } = this.#parts
+    if (identity.formation?.voters.length !== 1 || raft.addresses.length > 0) return false
+    const others = voters.filter(({ id }) => id !== raft.self.id).length
+    return others > 1 || (others === 1 && voters.length === 1)
+  }
+
+  #step(): void {
+    const { raft, connections } = this.#parts
+    this.#steps++
+    const open = [...this.#asked].filter(([, until]) => until > this.#steps)
+    this.waits = this.isAlone && (this.#steps < LISTENING_STEPS || open.length > 0)
+    if (!this.waits) return this.isAlone ? this.#parts.elect() : undefined
+    const { term, lastIndex, lastTerm } = raft
+    for (const [id] of open) connections.of(id)?.send({ kind: 'preVote', term: term + 1, lastIndex, lastTerm })
+    this.#listen()
+  }
+}
