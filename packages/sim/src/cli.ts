@@ -20,6 +20,7 @@ const USAGE = `Runs simulated clusters of Millrace with random faults. A seed de
   --scenario NAME       nodes fail only in this way, again and again:
                         ${listed(SCENARIO_NAMES)}
   --with TEXT           skips seeds whose plan lacks this text, such as "disk-hangs of the active controller" with lasting-fault
+  --probes              fails if no seed takes one of the rare code paths; meant for --scenario mixed
   --jobs N              number of processes (default: 2)
   --json                prints one line of JSON for each seed, and one for the summary
   --repeat N            runs the first N seeds twice, and compares the digests
@@ -39,6 +40,7 @@ const { values } = parseArgs({
     jobs: { type: 'string', default: '2' },
     lines: { type: 'string', default: '60' },
     json: { type: 'boolean', default: false },
+    probes: { type: 'boolean', default: false },
     shrink: { type: 'boolean', default: false },
     golden: { type: 'boolean', default: false },
     cores: { type: 'boolean', default: false },
@@ -84,6 +86,7 @@ async function main(): Promise<boolean> {
     scenario,
     json: values.json,
     with: values.with,
+    probes: values.probes,
     ...(repeat === null ? {} : { repeat }),
   })
 }
@@ -99,8 +102,7 @@ function scenarioOf(text: string | undefined): ScenarioName | undefined {
 
 /** The names, in lines below each other. */
 function listed(names: readonly string[]): string {
-  const half = Math.ceil(names.length / 2)
-  return [names.slice(0, half), names.slice(half)].map((line) => line.join(', ')).join(',\n                        ')
+  return names.map((name, at) => (at > 0 && at % 6 === 0 ? `\n${' '.repeat(24)}` : '') + name).join(', ')
 }
 
 function number(name: string, text: string): number {

@@ -5,6 +5,7 @@ import { type ClusterImage, minInsyncReplicas, type PartitionImage } from '@mill
 import type { NodeView } from '@millrace/server'
 import { COMPACTED_TOPIC } from '../workload/compacted/compacted-topic.ts'
 import { CoordinatedTransactions, type EndedTransaction } from './coordinated-transactions.ts'
+import type { Denial } from './denials.ts'
 import { demand } from './demand.ts'
 import { MetadataChecks, partitionKey } from './metadata-checks.ts'
 import { PartitionModel } from './partition-model.ts'
@@ -18,7 +19,7 @@ import {
 import { checkQuiet } from './quiet-checks.ts'
 import { RaftChecks } from './raft-checks.ts'
 import type { RaftWatch } from './raft-watch.ts'
-import { type Files, ReplicaMirror } from './replica-mirror.ts'
+import { ReplicaMirror } from './replica-mirror.ts'
 import { ReplicaWatch } from './replica-watch.ts'
 import { TopicLives } from './topic-lives.ts'
 import { tapPeers, tapRaftStores } from './taps.ts'
@@ -39,7 +40,7 @@ interface NodeWatch {
 }
 
 export class ClusterInvariants implements Invariants {
-  private readonly files: Files
+  private readonly options: InvariantsOptions
   private readonly fsync: boolean
   private readonly raft: RaftChecks
   private readonly metadata: MetadataChecks
@@ -56,7 +57,7 @@ export class ClusterInvariants implements Invariants {
 
   constructor(options: InvariantsOptions) {
     const { fsync = true, uncleanElection = false } = options
-    this.files = options
+    this.options = options
     this.fsync = fsync
     this.topics = new TopicLives(options.nowUs ?? (() => 0))
     this.raft = new RaftChecks({
@@ -82,7 +83,7 @@ export class ClusterInvariants implements Invariants {
   }
 
   get counts(): InvariantCounts {
-    const { commits, elections, snapshots } = this.raft.counts
+    const { commits, elections, snapshots, transfers } = this.raft.counts
     const { images } = this.metadata.counts
     const { events } = this
     return {
@@ -91,6 +92,7 @@ export class ClusterInvariants implements Invariants {
       raftCommits: commits,
       raftElections: elections,
       raftSnapshots: snapshots,
+      raftTransfers: transfers,
       promises: this.raft.promises.checked,
       images,
     }
@@ -155,10 +157,10 @@ export class ClusterInvariants implements Invariants {
 
   /** Whether the disk has lost data since the last call. */
   private mayForget(node: number): boolean {
-    const wipes = this.files.wipes(node)
+    const wipes = this.options.wipes(node)
     const wiped = wipes !== (this.wipes.get(node) ?? 0)
     this.wipes.set(node, wipes)
-    return wiped || this.files.damaged(node)
+    return wiped || this.options.damaged(node)
   }
 
   // Checks after an event.
@@ -201,7 +203,7 @@ export class ClusterInvariants implements Invariants {
     if (seen < watch.replicas.size) this.detach(watch)
     const { quarantined = null } = watch.compacted?.log ?? {}
     demand(
-      compacted !== null || quarantined === null || this.files.damaged(node),
+      compacted !== null || quarantined === null || this.options.damaged(node),
       'QuarantineHasCause',
       () => `${watch.life} ${COMPACTED_TOPIC} was quarantined: ${quarantined}`,
     )
@@ -246,7 +248,7 @@ export class ClusterInvariants implements Invariants {
     const { directoryId } = replica.directory
     let mirror = model.mirrors.get(node)
     if (mirror === undefined) {
-      model.mirrors.set(node, (mirror = new ReplicaMirror(node, directoryId, this.files)))
+      model.mirrors.set(node, (mirror = new ReplicaMirror(node, directoryId, this.options)))
       if (replica.topic === TRANSACTION_STATE_TOPIC) mirror.coordinated = new CoordinatedTransactions()
     }
     const watch = new ReplicaWatch({ replica, model, mirror, life })
@@ -285,6 +287,9 @@ export class ClusterInvariants implements Invariants {
     const { log, machine } = replica
     watch.steps = replica.steps
     this.followLog(watch)
+    const isBehind = watch.leaderEpoch < model.uncleanEpoch || watch.generation !== log.generation
+    if (model.uncleanEpoch >= 0 && isBehind && this.rules.uncleanElection(replica.topic))
+      this.options.allowedLoss?.(model.name)
     watch.check()
     const completed = mirror.coordinated?.takeCompleted() ?? []
     if (machine.role === 'leader') {
@@ -300,6 +305,7 @@ export class ClusterInvariants implements Invariants {
     watch.highWatermark = machine.highWatermark
     watch.logStart = log.logStart
     watch.generation = log.generation
+    model.denials.ran(watch, this.options.nowUs?.() ?? 0)
     if (mirror.list.length > watch.checked) model.wrote(watch)
   }
 
@@ -352,6 +358,10 @@ export class ClusterInvariants implements Invariants {
       () =>
         `a consumer has read offset ${offset} of ${model.name}, but only the records up to ${model.end} are committed`,
     )
+  }
+
+  denied(denial: Denial): void {
+    this.named(denial.topic, denial.partition)?.denials.check(denial)
   }
 
   private named(topic: string, partition: number): PartitionModel | null {

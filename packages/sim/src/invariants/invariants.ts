@@ -2,6 +2,7 @@ import type { World } from '@millrace/base'
 import type { TopicLife } from '@millrace/history'
 import type { ClusterImage } from '@millrace/metadata'
 import type { NodeView } from '@millrace/server'
+import type { Denial } from './denials.ts'
 import type { InvariantCounts } from './partition-rules.ts'
 import type { Files } from './replica-mirror.ts'
 import { ClusterInvariants } from './cluster-invariants.ts'
@@ -16,6 +17,8 @@ export interface InvariantsOptions extends Files {
   readonly nowUs?: () => number
   /** Called when a partition goes on under a leader that has lost committed records to disk damage, because no other replica was known to have them. */
   readonly damageCost?: (partition: string) => void
+  /** Called after an unclean election that the topic allows, whenever a replica runs that may still have lost records. */
+  readonly allowedLoss?: (partition: string) => void
 }
 
 /**
@@ -41,6 +44,8 @@ export interface Invariants {
   acked(topic: string, partition: number, end: number): void
   /** A consumer has read the record at `offset`. */
   read(topic: string, partition: number, offset: number): void
+  /** A broker has told a client that it lacks records. */
+  denied(denial: Denial): void
   /** Whether no record was ever committed in this partition. Then any replica can lead without loss. */
   isBlank(topicId: string, partition: number): boolean
   /** The offset up to which a node has compacted the first partition of a topic; 0 if it has no replica. */

@@ -35,8 +35,9 @@ export interface InvariantCounts extends PartitionCounts {
   readonly events: number
   readonly raftCommits: number
   readonly raftElections: number
-  /** How often a metadata log continued from a snapshot of another node. */
+  /** How often a metadata log continued from a snapshot, and how often a node had got that from another one. */
   readonly raftSnapshots: number
+  readonly raftTransfers: number
   readonly promises: number
   readonly images: number
 }

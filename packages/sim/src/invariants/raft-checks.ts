@@ -42,7 +42,7 @@ interface Committed {
  * promise when it is sent, so that most events need only a few comparisons.
  */
 export class RaftChecks {
-  readonly counts = { entries: 0, commits: 0, elections: 0, snapshots: 0 }
+  readonly counts = { entries: 0, commits: 0, elections: 0, snapshots: 0, transfers: 0 }
   /** The committed log. The entry with index 1 is at 0. */
   readonly committed: Committed[] = []
   private readonly written = new Map<number, Written[]>()
@@ -110,6 +110,7 @@ export class RaftChecks {
     const { view, name } = watch
     const { truncateFrom, restartAt, append } = change
     const leads = view !== null && view.role === 'leader'
+    if (restartAt !== undefined && view !== null) this.counts.transfers++
     if (truncateFrom !== undefined) {
       demand(
         truncateFrom > watch.commitIndex,

@@ -1,5 +1,6 @@
 import { Draw } from '@millrace/base'
 import { SeededRandom } from '@millrace/host'
+import { CALM_DISK, CALM_NETWORK } from '../run/calm.ts'
 import type { Plan } from '../run/plan.ts'
 
 /** Faults of a whole node. They hit the active controller, or a broker that is not. */
@@ -79,7 +80,17 @@ export function withLastingFault(plan: Plan): Plan {
     'transaction.state.log.min.isr': '2',
     ...(/^(first|last)-disk/.test(kind) ? { 'log.dirs': '/data,/more' } : {}),
   }
-  return { ...plan, horizonUs: 0, acts: [], lost: [], clients: { count: 0, topics: [ORDERS] }, properties, lasting }
+  return {
+    ...plan,
+    network: CALM_NETWORK,
+    disk: CALM_DISK,
+    horizonUs: 0,
+    acts: [],
+    lost: [],
+    clients: { count: 0, topics: [ORDERS] },
+    properties,
+    lasting,
+  }
 }
 
 /** Describes the fault in one line. */

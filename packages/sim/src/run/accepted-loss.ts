@@ -3,7 +3,7 @@ import { OFFSETS_TOPIC } from '@millrace/base'
 import type { FaultBudget } from '@millrace/virtual-world'
 import type { Plan } from './plan.ts'
 
-/** The losses of a run that are no fault. There are some only in page-cache mode, where no log is trusted after its process has died. */
+/** The losses of a run that are no fault. There are some in topics that allow unclean elections, and in page-cache mode, where no log is trusted after its process has died. */
 export class AcceptedLosses {
   readonly inPageCache: boolean
   /** When a leader was elected that may lack records, by `topic-partition`. */
@@ -21,6 +21,11 @@ export class AcceptedLosses {
    */
   accept(partition: string): void {
     if (this.inPageCache) this.byPartition.set(partition, this.nowUs())
+  }
+
+  /** After an unclean election that the topic allows, a replica may have served records until now that are lost. */
+  allow(partition: string): void {
+    this.byPartition.set(partition, this.nowUs())
   }
 
   /** Whether the cluster may wait for an operator, although a replica has everything. */
@@ -46,7 +51,7 @@ export function withoutAcceptedLoss(
     const lostUs = losses.get(`${operation.topic}-${operation.partition}`) ?? Number.NEGATIVE_INFINITY
     if (ofGroup(operation) && offsetsLost) return []
     if (lostUs >= 0 && (ofGroup(operation) || operation.asked === 'epoch-end')) return []
-    if (operation.endedUs > lostUs) return [operation]
+    if (operation.invokedUs > lostUs) return [operation]
     switch (operation.kind) {
       case 'send':
         return [forgotten(operation)]

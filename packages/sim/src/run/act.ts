@@ -61,6 +61,10 @@ export type Fault =
       readonly kind: 'restore'
       readonly node: number
       readonly ageUs: number
+      /** How long it took to copy the files one by one. Absent for a snapshot of the whole disk. */
+      readonly copyUs?: number
+      /** A broker that keeps its disk. As long as it has everything, any number of other brokers may be restored. */
+      readonly intact?: number
     })
   | (Lasting & {
       readonly kind: 'cut'
@@ -138,7 +142,7 @@ export function tellAct(act: Act): string {
     case 'damage':
       return `${act.damage} on ${hostOf(act.node)}${lasting === '' ? '' : `, which is down${lasting}`}`
     case 'restore':
-      return `the disk of ${hostOf(act.node)} is replaced by a backup from ${(act.ageUs / 1e6).toFixed(1)} s ago; the node is down${lasting}`
+      return `the disk of ${hostOf(act.node)} is replaced by a backup from ${(act.ageUs / 1e6).toFixed(1)} s ago${act.copyUs === undefined ? '' : ', made file by file'}; the node is down${lasting}`
     case 'cut':
       return `network partition ${act.bothWays ? 'between' : 'from'} ${act.from.join(', ')} ${act.bothWays ? 'and' : 'to'} ${act.to.join(', ')}${lasting}`
     case 'clog':

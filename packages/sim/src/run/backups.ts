@@ -29,19 +29,29 @@ export class Backups {
     const { schedule, cluster } = this.parts
     schedule.post(Math.max(0, act.atUs - act.ageUs), life, () => {
       const copy = cluster.node(act.node).machine.storage.copy()
-      if (copy !== null) this.copies.set(act, copy)
+      if (copy === null) return
+      this.copies.set(act, copy)
+      if (act.copyUs !== undefined) schedule.post(act.copyUs, life, () => this.copies.get(act)?.prolong())
     })
   }
 
   restore(act: Restore): boolean {
     const { cluster, faultBudget, restored } = this.parts
     const copy = this.copies.get(act)
-    if (copy === undefined || !faultBudget.mayDamage(act.node)) return false
+    if (copy === undefined || !(faultBudget.mayDamage(act.node) || this.leavesIntactCopy(act))) return false
     if (!this.isKnownOlder(act.node, copy) || !this.othersDecideAlone(act.node)) return false
     cluster.kill(act.node, act.forUs)
+    this.copies.delete(act)
     copy.restore()
     restored(act.node)
     return true
+  }
+
+  /** Whether the broker that keeps its disk has all records of the restored one. */
+  private leavesIntactCopy({ node, intact }: Restore): boolean {
+    const { faultBudget, image } = this.parts
+    if (intact === undefined || faultBudget.damagedNodes.includes(intact)) return false
+    return [...image().partitionsOf(node)].every(({ isr }) => isr.includes(intact))
   }
 
   /** Whether the broker has acknowledged nothing since it wrote its last directory stamp. The controller would not notice that newer records are missing. */

@@ -3,7 +3,7 @@ import { DeterminismCheck } from './determinism.ts'
 import { type RunKind, runJobs } from './jobs.ts'
 import { describePlan } from './one.ts'
 import { drawPlan } from './plan.ts'
-import { addReport, newSummary, printSummary, type RunReport, type Summary } from './report.ts'
+import { addReport, missedPaths, newSummary, printSummary, type RunReport, type Summary } from './report.ts'
 
 /** Which seeds to run, for how long, and in how many processes. */
 export interface ManyOptions extends RunKind {
@@ -16,6 +16,8 @@ export interface ManyOptions extends RunKind {
   readonly json?: boolean
   /** Only seeds run whose plan has this text in its description. */
   readonly with?: string | undefined
+  /** Whether each rare code path must be taken in some seed. */
+  readonly probes?: boolean
   /** So many seeds run twice, and must give the same digest. The default is 0. */
   readonly repeat?: number
 }
@@ -56,7 +58,10 @@ export async function runMany(options: ManyOptions): Promise<boolean> {
     if (idle) process.stdout.write('In too many runs nothing was acknowledged, so the simulation tests too little.\n')
   }
   if (determinism !== null && options.json !== true) process.stdout.write(`${determinism.summary()}\n`)
-  return summary.failures.length === 0 && !idle && determinism?.good !== false
+  const missed = options.probes === true ? missedPaths(summary) : []
+  if (missed.length > 0)
+    process.stderr.write(`No seed took these rare code paths, so they are not tested: ${missed.join('; ')}\n`)
+  return summary.failures.length === 0 && !idle && missed.length === 0 && determinism?.good !== false
 }
 
 /** Returns the first seed, and a function that gives one seed after the other. */

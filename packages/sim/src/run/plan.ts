@@ -3,14 +3,17 @@ import { SeededRandom } from '@millrace/host'
 import type { DiskFaults, NetworkFaults } from '@millrace/virtual-world'
 import { type Act, type ActKind, FAULT_KINDS } from './act.ts'
 import type { TransactionsShape, WorkloadOptions, WorkloadRates } from '../workload/shape.ts'
-import { type LastingPlan, withLastingFault } from '../lasting/plan.ts'
+import type { LastingPlan } from '../lasting/plan.ts'
+import { CALM_DISK, CALM_NETWORK } from './calm.ts'
 import { drawAct, drawFaultSequence, type FaultSequenceOptions } from './fault-sequence.ts'
-import { type ForeignFile, withForeignFiles } from './foreign-files.ts'
-import { withDrawnNames } from './names.ts'
-import { losesElection, withMove, withPrograms } from './real-clients.ts'
+import type { ForeignFile } from './foreign-files.ts'
+import { losesElection } from './real-clients.ts'
 import { drawOperation, type ScenarioName } from './scenarios.ts'
+import { scenarioOfMixed, varied } from './variations.ts'
 import { drawWrongClocks, hasGoodClocks } from './wrong-clocks.ts'
 import type { ProgramPlan } from '../workload/programs/plan.ts'
+
+export { CALM_DISK, CALM_NETWORK }
 
 /** One node of a plan. */
 export interface NodePlan {
@@ -41,6 +44,8 @@ export interface TopicPlan {
   readonly partitions: number
   readonly replicas: number
   readonly minInSync: number
+  /** Whether `unclean.leader.election.enable` is set. Absent if it is not. */
+  readonly isUnclean?: true
 }
 
 /** Everything that defines a run, as plain values: it can be printed, reduced, saved and run again. */
@@ -65,33 +70,12 @@ export interface Plan {
   readonly acts: readonly Act[]
   /** The cluster copies a topic of its own, and goes on with the copy. Absent in plans without that. */
   readonly isMoving?: true
+  /** Programs cause work that the listener holds back. Absent in plans without them. */
+  readonly holdsBack?: true
   /** A fault of one node that lasts until the others have shown that they work without it. Absent in plans without one. */
   readonly lasting?: LastingPlan
   /** Nodes that stay down after the faults have ended. The cluster must work without them. */
   readonly lost: readonly number[]
-}
-
-/** A network that only delays. */
-export const CALM_NETWORK: NetworkFaults = {
-  delayMinUs: 200,
-  delayMeanUs: 500,
-  breakPer10k: 0,
-  retransmitPer10k: 0,
-  retransmitMeanUs: 0,
-  deliverAfterBreakPercent: 0,
-}
-
-/** A disk without faults. A power cut still loses unsynced data. */
-export const CALM_DISK: DiskFaults = {
-  delayMinUs: 50,
-  delayMeanUs: 300,
-  slowPer100k: 0,
-  readErrorPer100k: 0,
-  writeErrorPer100k: 0,
-  syncErrorPer100k: 0,
-  fullPer100k: 0,
-  survivesPercent: 50,
-  garbagePercent: 10,
 }
 
 /** For operations: a second node with a used id is refused only as long as the first one answers. */
@@ -111,6 +95,10 @@ const CLIENTS_OF: Partial<Record<ScenarioName, Pick<ClientsPlan, 'recurring' | '
     recurring: 2,
     rates: { visitors: 6, changeMeanUs: 150_000, visitMeanUs: 30_000, thinkMeanUs: 200_000, groups: 0 },
   },
+  'new-topics': { rates: { idempotentPercent: 100, adminMeanUs: 200_000, deletingPercent: 0, groups: 0 } },
+  'odd-names': { recurring: 1, rates: { thinkMeanUs: 100_000, groups: 0 } },
+  'unclean-elections': { rates: { thinkMeanUs: 100_000 } },
+  'restored-backups': { rates: { thinkMeanUs: 100_000 } },
   // Offsets of a group without members expire.
   'wrong-clock': { recurring: 1 },
 }
@@ -123,29 +111,19 @@ const SHAPES_OF: Partial<Record<ScenarioName | 'random', typeof SHAPES>> = {
   operations: { one: 0, three: 40, five: 45, split: 15 },
   'real-clients': { one: 5, three: 85, five: 5, split: 5 },
   'lasting-fault': { one: 0, three: 85, five: 5, split: 10 },
+  'unclean-elections': ONLY_THREE,
+  'restored-backups': { one: 0, three: 50, five: 0, split: 50 },
+  'held-back': { one: 100, three: 0, five: 0, split: 0 },
   migration: { one: 5, three: 90, five: 0, split: 5 },
 }
 
-/** What is added to some of the random plans, and to how many of 100. */
-const VARIATIONS: readonly (readonly [percent: number, vary: (plan: Plan) => Plan])[] = [
-  [0, withDrawnNames],
-  [0, withForeignFiles],
-]
-
 /** Creates the random plan of a seed. With a scenario its faults are only that one, again and again. */
 export function drawPlan(seed: number, scenario?: ScenarioName): Plan {
-  const plan = drawWithoutPrograms(seed, scenario)
-  if (scenario === 'migration') return withMove(plan)
-  if (scenario === 'lasting-fault') return withLastingFault({ ...plan, network: CALM_NETWORK, disk: CALM_DISK })
-  if (scenario === 'real-clients') return withPrograms(plan)
-  if (scenario === 'odd-names') return withForeignFiles(withDrawnNames(plan))
-  if (scenario !== undefined) return plan
-  const draw = new Draw(new SeededRandom(`variations/${seed}`))
-  return VARIATIONS.reduce((varied, [percent, vary]) => (draw.chance(percent) ? vary(varied) : varied), plan)
+  if (scenario === 'mixed') return drawPlan(seed, scenarioOfMixed(seed))
+  return varied(drawBasicPlan(seed, scenario), scenario)
 }
 
-/** A plan without programs that use the real client. */
-function drawWithoutPrograms(seed: number, scenario?: ScenarioName): Plan {
+function drawBasicPlan(seed: number, scenario?: ScenarioName): Plan {
   const random = new SeededRandom(`plan/${seed}`)
   const shapes = scenario === 'migration' && losesElection(seed) ? ONLY_THREE : SHAPES_OF[scenario ?? 'random']
   const machines = drawNodes(new Draw(random.fork('nodes')), shapes)

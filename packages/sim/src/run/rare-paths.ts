@@ -50,6 +50,7 @@ export class RarePaths {
       'fewer in-sync replicas than the minimum': counts.belowMinimum,
       'replica quarantined': counts.quarantines,
       'metadata log continued from a snapshot': counts.raftSnapshots,
+      'metadata snapshot fetched from another controller': counts.raftTransfers,
       'records deleted by request': doneOf(history, 'delete-records'),
       'retention limited': doneOf(history, 'retention'),
       'leader election requested': doneOf(history, 'elect-leaders'),

@@ -85,6 +85,11 @@ export function addReport(summary: Summary, report: RunReport): void {
   if (report.violation !== null) summary.failures.push(report)
 }
 
+/** The rare code paths that no run has taken. */
+export function missedPaths({ paths }: Summary): readonly string[] {
+  return [...paths].flatMap(([path, runs]) => (runs === 0 ? [path] : []))
+}
+
 /** Formats the summary for the terminal. */
 export function printSummary(summary: Summary): string {
   const perSecond = summary.realMs === 0 ? 0 : (summary.events / summary.realMs) * 1000

@@ -1,4 +1,5 @@
 import { loadInside } from '@millrace/server'
+import { heldBackWork } from '../user/held-back.ts'
 import { movingTopics } from '../user/moving-topics.ts'
 import { drawPlan, type Plan } from './plan.ts'
 import { brokersOf } from './real-clients.ts'
@@ -20,6 +21,7 @@ export function runSeed(seed: number, scenario?: ScenarioName): Promise<RunRepor
 /** Runs a plan: first load and faults, then recovery without faults, then a read of everything. Resolves at the end, or when an invariant is violated. */
 export async function runPlan(plan: Plan, options: RunOptions = {}): Promise<RunReport> {
   if (plan.lasting !== undefined) return new Simulation(plan, async () => undefined).run(options.storyLines ?? 0)
+  if (plan.holdsBack === true) return new Simulation(plan, heldBackWork(plan.seed)).run(options.storyLines ?? 0)
   if (plan.isMoving !== true) return new Simulation(plan).run(options.storyLines ?? 0)
   await loadInside()
   return new Simulation(plan, movingTopics(plan.seed, brokersOf(plan))).run(options.storyLines ?? 0)

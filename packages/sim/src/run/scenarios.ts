@@ -227,6 +227,21 @@ function restarts(draw: Draw, nodes: readonly number[], atUs: number): Act[] {
   return draw.pick([rollingRestart, powerCutOfAll])(draw, nodes, atUs + 3 * S)
 }
 
+/** A node is down until it has left the ISR. When it comes back, another one goes. */
+function outagesInTurn(draw: Draw, nodes: readonly number[], atUs: number): Act[] {
+  const first = draw.pick(nodes)
+  const second = draw.pick(nodes.filter((node) => node !== first))
+  const forUs = draw.between(2 * S, 5 * S)
+  return [
+    { kind: 'kill', atUs: atUs + S, forUs, nodes: [first] },
+    { kind: draw.pick(['kill', 'power-cut', 'pause']), atUs: atUs + S + forUs, forUs: 6 * S, nodes: [second] },
+  ]
+}
+
+function none(): Act[] {
+  return []
+}
+
 const FAULTS = {
   'rolling-restart': rollingRestart,
   'rapid-failovers': rapidFailovers,
@@ -249,7 +264,13 @@ const SCENARIOS = {
   'real-clients': realClients,
   migration: realClients,
   'odd-names': restarts,
-  'lasting-fault': (): Act[] => [],
+  'new-topics': rapidFailovers,
+  'unclean-elections': outagesInTurn,
+  // These have no sequence that is repeated: see `variations.ts`.
+  'restored-backups': none,
+  'lasting-fault': none,
+  'held-back': none,
+  mixed: none,
 }
 
 export type ScenarioName = keyof typeof SCENARIOS

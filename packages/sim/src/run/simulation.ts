@@ -18,7 +18,7 @@ import {
   type Life,
 } from '@millrace/virtual-world'
 import { ClusterIds } from '../invariants/cluster-ids.ts'
-import { createInvariants } from '../invariants/invariants.ts'
+import { createInvariants, type Invariants } from '../invariants/invariants.ts'
 import { LastingRun } from '../lasting/lasting-run.ts'
 import type { Workload } from '../workload/types.ts'
 import { type UserLoadParts, UserWorkload } from '../user/user-workload.ts'
@@ -86,14 +86,7 @@ export class Simulation implements NodeWatcher {
     const { schedule, random } = this
     this.network = createNetwork({ schedule, random: random.fork('network') }, plan.network)
     this.losses = new AcceptedLosses(plan, () => schedule.nowUs)
-    this.invariants = createInvariants({
-      peek: (node, path, at, into) => this.cluster.node(node).machine.storage.peek(path, at, into),
-      damaged: (node) => this.faultBudget.isRotten(node),
-      wipes: (node) => this.faultBudget.wipesOf(node),
-      fsync: !this.losses.inPageCache,
-      nowUs: () => this.schedule.nowUs,
-      damageCost: (partition) => this.losses.accept(partition),
-    })
+    this.invariants = this.newInvariants()
     this.files = new ServerFiles(plan)
     this.faultBudget = createFaultBudget(this.faultBudgetOptions())
     this.story = new Story(() => schedule.nowUs)
@@ -317,6 +310,18 @@ export class Simulation implements NodeWatcher {
 
   // Setup and report.
 
+  private newInvariants(): Invariants {
+    return createInvariants({
+      peek: (node, path, at, into) => this.cluster.node(node).machine.storage.peek(path, at, into),
+      damaged: (node) => this.faultBudget.isRotten(node),
+      wipes: (node) => this.faultBudget.wipesOf(node),
+      fsync: !this.losses.inPageCache,
+      nowUs: () => this.schedule.nowUs,
+      allowedLoss: (partition) => this.losses.allow(partition),
+      damageCost: (partition) => this.losses.accept(partition),
+    })
+  }
+
   private faultBudgetOptions(): FaultBudgetOptions {
     const { nodes } = this.plan
     const voters = (): readonly number[] => this.operations.membership.voters
@@ -343,6 +348,7 @@ export class Simulation implements NodeWatcher {
       return createWorkload(bench, {
         ...options,
         ...shapeOf(plan),
+        denied: (denial) => this.invariants.denied(denial),
         tell: (who, text) => this.story.tell(who, text),
         ...(plan.properties['log.cleaner.enable'] === 'true'
           ? {

@@ -71,6 +71,7 @@ export class Admin implements Role {
   private create(topic: PlannedTopic, connection: WireConnection, done: (created: boolean) => void): void {
     const { name, partitions, replicas, minInSync } = topic
     const configs = [{ name: 'min.insync.replicas', value: String(minInSync) }]
+    if (topic.isUnclean === true) configs.push({ name: 'unclean.leader.election.enable', value: 'true' })
     const wanted = { name, numPartitions: partitions, replicationFactor: replicas, assignments: [], configs }
     const operation = this.begin({ kind: 'create-topic', topic: name })
     this.ask(connection, operation, {

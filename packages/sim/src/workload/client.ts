@@ -4,7 +4,7 @@ import type { Life, Schedule } from '@millrace/virtual-world'
 import type { Bench } from './types.ts'
 import { ClusterView } from './cluster-view.ts'
 import { Connections } from './connections.ts'
-import type { PlannedTopic, WorkloadRates } from './shape.ts'
+import type { PlannedTopic, WorkloadOptions, WorkloadRates } from './shape.ts'
 import type { WireConnection } from './wire.ts'
 
 /** What the clients of a workload share. */
@@ -22,6 +22,8 @@ export interface Crowd {
   begun(operation: Operation): void
   /** An operation has ended, and its outcome is set. It is added to the history if it is not there yet. */
   ended(operation: Operation): void
+  /** A broker says that it lacks records. Absent if nobody can tell whether it may. */
+  readonly denied?: WorkloadOptions['denied']
 }
 
 /** The task of a client: producer, consumer, admin and others. */

@@ -207,6 +207,9 @@ export class Consumer implements Role {
     const { reading, from } = one
     const { errorCode } = answer
     if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) {
+      const { topic, partition } = reading.view
+      const { broker, invokedUs } = polling
+      this.client.crowd.denied?.({ kind: 'out-of-range', topic, partition, offset: from, broker, invokedUs })
       this.record(polling, one, answer, [])
       return reading.moveTo('earliest')
     }

@@ -23,6 +23,8 @@ import type { WireConnection } from './wire.ts'
 const MOST_IN_FLIGHT = 5
 /** The percentage of producers that request a new id when they must start new sequence numbers. The others request a higher epoch. */
 const FRESH_ID_PERCENT = 25
+/** The first batches for a partition follow each other within about this time, as those of a producer that has waited for a new topic. */
+const BURST_US = 10_000
 const AGAIN_US = 200_000
 const S = 1_000_000
 
@@ -140,8 +142,18 @@ export class IdempotentProducer implements Role {
 
   private laneOf(view: PartitionView): Lane {
     let lane = this.lanes.get(view)
-    if (lane === undefined) this.lanes.set(view, (lane = new Lane(view)))
+    if (lane !== undefined) return lane
+    this.lanes.set(view, (lane = new Lane(view)))
+    for (let more = 1; more < this.inFlight; more++)
+      this.client.after(this.client.draw.around(BURST_US), () => this.sendTo(lane))
     return lane
+  }
+
+  private sendTo(lane: Lane): void {
+    const { client, identity } = this
+    const connection = client.connectionTo(lane.view.leader)
+    if (identity !== null && connection !== null && !client.crowd.quiet && lane.mayTake(this.inFlight))
+      this.request(connection, [this.newBatch(lane, identity)])
   }
 
   private newBatch(lane: Lane, identity: Pick<ProducerNumbers, 'producerId' | 'epoch'>): NumberedBatch {
@@ -164,6 +176,7 @@ export class IdempotentProducer implements Role {
       const { operation, repeated } = batch
       batch.waiting = false
       batch.inLine = batch.lane.isNext(batch)
+      batch.sent = { broker: batch.lane.view.leader, invokedUs: this.client.nowUs }
       batch.perhaps++
       operation.copies = 1
       operation.connection = repeated ? -1 : connection.id
@@ -186,7 +199,7 @@ export class IdempotentProducer implements Role {
     const { errorCode } = answer
     if (errorCode === ErrorCode.NONE) {
       placeValues(batch, answer)
-      lane.known = true
+      lane.ackedEnd = Math.max(lane.ackedEnd, answer.baseOffset + operation.values.length)
       return this.finish(batch, 'ok')
     }
     operation.error = errorCode
@@ -207,30 +220,19 @@ export class IdempotentProducer implements Role {
         'producer-refused',
         `a batch to ${place} was refused with error ${error}, although the producer has followed the protocol`,
       )
-    if (error !== ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER) {
-      batch.outOfLine = 0
-      return
-    }
-    if (!batch.inLine || this.mayForget(lane)) return
-    if (batch.outOfLine++ === 0) batch.outOfLineSinceUs = this.client.nowUs
-    const sinceUs = this.client.nowUs - batch.outOfLineSinceUs
-    if (batch.outOfLine >= PATIENCE_TRIES && sinceUs >= ELECT_AFTER_US)
-      throw new Violation(
-        'producer-refused',
-        `for ${sinceUs / 1e6} s, the leader of ${place} has rejected the next sequence number ${operation.numbered?.sequence} as out of order`,
-      )
-  }
-
-  /** Whether the leader may not know the producer, because its batches were deleted. */
-  private mayForget({ view }: Lane): boolean {
-    return this.client.crowd.topics.some(({ name, deleting }) => name === view.topic && deleting)
+    const isDenied = error === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER && batch.inLine
+    batch.outOfLine = isDenied ? batch.outOfLine + 1 : 0
+    const { topic, partition } = operation
+    if (isDenied)
+      this.client.crowd.denied?.({ kind: 'out-of-order', topic, partition, offset: lane.ackedEnd, ...batch.sent })
   }
 
   /** Repeats the batch with the same sequence number. */
   private again(batch: NumberedBatch): void {
     const { client } = this
     const { lane } = batch
-    if (lane.broken || client.nowUs >= batch.untilUs || client.crowd.quiet) return this.giveUp(batch)
+    const isOver = client.nowUs >= batch.untilUs || batch.outOfLine >= MOST_DENIALS
+    if (lane.broken || isOver || client.crowd.quiet) return this.giveUp(batch)
     batch.repeated = true
     batch.waiting = true
     client.after(client.draw.between(20_000, 200_000), () => this.retry(lane))
@@ -272,6 +274,5 @@ const NEVER: ReadonlySet<number> = new Set([
   ErrorCode.INVALID_RECORD,
 ])
 
-/** A former leader may refuse a batch as out of order, because it lacks one that the new leader has acknowledged. It must know of the new leader within this time. */
-const PATIENCE_TRIES = 6
-const ELECT_AFTER_US = 35_000_000
+/** A former leader may refuse the next batch as out of order. If that goes on, the batches before it are lost, and the producer starts anew (KIP-360). */
+const MOST_DENIALS = 20

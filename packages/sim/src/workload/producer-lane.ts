@@ -17,9 +17,10 @@ export interface NumberedBatch extends Batch {
   perhaps: number
   /** Whether all batches before it were acknowledged when it was sent last. */
   inLine: boolean
-  /** How often in a row it was refused as out of order although it was not, and since when. */
+  /** How often in a row it was refused as out of order although it was not. */
   outOfLine: number
-  outOfLineSinceUs: number
+  /** To which broker it was sent last, and when. */
+  sent: { readonly broker: number; readonly invokedUs: number }
 }
 
 /** The open batches of an idempotent producer for one partition. */
@@ -29,8 +30,8 @@ export class Lane {
   readonly queue: NumberedBatch[] = []
   /** A batch was given up. New batches wait until all others have ended and new sequence numbers start. */
   broken = false
-  /** Whether the partition has a batch of this producer id. Otherwise it accepts any first sequence number. */
-  known = false
+  /** The offset after the last acknowledged batch. */
+  ackedEnd = 0
   private producerId = -1
   private epoch = -1
   private nextSequence = 0
@@ -47,13 +48,12 @@ export class Lane {
   mayTake(most: number): boolean {
     if (this.broken || this.queue.some(({ waiting }) => waiting)) return false
     const oldest = this.queue[0]?.place ?? this.added
-    return this.added - oldest < (this.known ? most : 1)
+    return this.added - oldest < most
   }
 
   /** The sequence number of the next batch. After a change of the producer id or epoch it starts at 0, when all earlier batches have ended. */
   number(records: number, { producerId, epoch }: Pick<ProducerNumbers, 'producerId' | 'epoch'>): ProducerNumbers {
     if (this.queue.length === 0 && (producerId !== this.producerId || epoch !== this.epoch)) {
-      if (producerId !== this.producerId) this.known = false
       this.producerId = producerId
       this.epoch = epoch
       this.nextSequence = 0
@@ -74,7 +74,7 @@ export class Lane {
       perhaps: 0,
       inLine: false,
       outOfLine: 0,
-      outOfLineSinceUs: 0,
+      sent: { broker: -1, invokedUs: 0 },
     }
     this.queue.push(numbered)
     return numbered

@@ -1,5 +1,6 @@
 import type { Address, Codec, Draw } from '@millrace/base'
 import type { Operation } from '@millrace/history'
+import type { Denial } from '../invariants/denials.ts'
 import type { ProgramPlan } from './programs/plan.ts'
 
 /** A topic that the workload creates at the start. */
@@ -8,6 +9,8 @@ export interface TopicShape {
   readonly partitions: number
   readonly replicas: number
   readonly minInSync: number
+  /** Whether `unclean.leader.election.enable` is set. The default is false. */
+  readonly isUnclean?: boolean
 }
 
 /** The transactional clients of a run. */
@@ -45,6 +48,8 @@ export interface WorkloadOptions {
   readonly calmFromUs?: number
   /** Called for each operation when it ends. */
   readonly told?: (operation: Operation) => void
+  /** Called when a broker says that it lacks records. */
+  readonly denied?: (denial: Denial) => void
   /** For runs with compaction: what the client of `COMPACTED_TOPIC` can learn of the cluster. */
   readonly compacted?: CompactedView
   /** Programs that use the real client. The default is none. */

@@ -68,6 +68,7 @@ class SimWorkload implements Workload, Crowd {
   readonly history: Operation[] = []
   readonly ledger: Ledger | null
   readonly recurring: RecurringTopics | null
+  readonly denied: WorkloadOptions['denied']
   progress = 0
   quiet = false
   private readonly clients: number
@@ -93,6 +94,7 @@ class SimWorkload implements Workload, Crowd {
     this.recurring =
       options.recurring === undefined ? null : new RecurringTopics(options.recurring + 1, this.calmFromUs)
     this.told = options.told
+    this.denied = options.denied
     this.compacted = options.compacted
     this.life = bench.schedule.newLife('workload')
     this.draw = new Draw(bench.random.fork('workload'))

@@ -23,25 +23,16 @@ describe('the batches of an idempotent producer for one partition', () => {
     expect(lane.number(1, { ...ID, epoch: 1 })).toEqual({ producerId: 4, epoch: 1, sequence: 0 })
   })
 
-  it('allow one open batch until the partition knows the producer', () => {
+  it('follow the first one at once, unless it must be repeated', () => {
     const lane = newLane()
-    lane.number(1, ID)
-    expect(lane.mayTake(5)).toBe(true)
     const first = add(lane)
-    expect(lane.mayTake(5)).toBe(false)
-    lane.known = true
     expect(lane.mayTake(5)).toBe(true)
     first.waiting = true
-    expect(lane.mayTake(5)).toBe(false)
-    lane.remove(first)
-    lane.number(1, { producerId: 5, epoch: 0 })
-    add(lane)
     expect(lane.mayTake(5)).toBe(false)
   })
 
   it('allow a new batch only when the oldest one has ended', () => {
     const lane = newLane()
-    lane.known = true
     const [first, second] = [add(lane), add(lane)]
     expect(lane.mayTake(2)).toBe(false)
     lane.remove(second)
@@ -52,7 +43,6 @@ describe('the batches of an idempotent producer for one partition', () => {
 
   it('wait after a batch was given up until all others have ended', () => {
     const lane = newLane()
-    lane.known = true
     const [first, second] = [add(lane), add(lane)]
     expect([lane.isNext(first), lane.isNext(second)]).toEqual([true, false])
     lane.broken = true

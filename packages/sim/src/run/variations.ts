@@ -1,0 +1,74 @@
+import { Draw } from '@millrace/base'
+import { SeededRandom } from '@millrace/host'
+import { withLastingFault } from '../lasting/plan.ts'
+import { CALM_DISK, CALM_NETWORK } from './calm.ts'
+import { withForeignFiles } from './foreign-files.ts'
+import { withDrawnNames } from './names.ts'
+import type { Plan, TopicPlan } from './plan.ts'
+import { withMove, withPrograms } from './real-clients.ts'
+import { withRestores, withSlowBackups } from './restore-plans.ts'
+import type { ScenarioName } from './scenarios.ts'
+
+type Variation = (plan: Plan) => Plan
+
+const S = 1_000_000
+
+/** What is added to some of the random plans, and to how many of 100. */
+const OF_RANDOM_PLANS: readonly (readonly [percent: number, Variation])[] = [
+  [0, withDrawnNames],
+  [0, withForeignFiles],
+  [0, withSlowBackups],
+  [0, (plan) => withTopics(plan, { isUnclean: true })],
+]
+
+/** What scenarios change besides the faults. */
+const OF_SCENARIOS: Partial<Record<ScenarioName, Variation>> = {
+  migration: withMove,
+  'real-clients': withPrograms,
+  'lasting-fault': withLastingFault,
+  'odd-names': (plan) => withForeignFiles(withDrawnNames(until(plan, 20 * S))),
+  'new-topics': (plan) => until(plan, 10 * S),
+  // With three replicas on three nodes, the controllers would lose their majority before a partition loses its ISR.
+  'unclean-elections': (plan) => withTopics(until(plan, 25 * S), { isUnclean: true, replicas: 2, minInSync: 1 }),
+  'restored-backups': (plan) => withRestores(withTopics(plan, { replicas: 3, minInSync: 2 })),
+  'held-back': (plan) => ({
+    ...until(plan, 0),
+    network: CALM_NETWORK,
+    disk: CALM_DISK,
+    clients: { count: 0, topics: [] },
+    holdsBack: true,
+  }),
+}
+
+/** The seeds of the scenario `mixed` take these in turn; undefined is a random plan. Their number is odd, so that all lasting faults get their turn. */
+const MIXED: readonly (ScenarioName | undefined)[] = [
+  ...Array.from({ length: 11 }, () => undefined),
+  ...Array.from({ length: 7 }, () => 'lasting-fault' as const),
+  'real-clients',
+  'real-clients',
+  'odd-names',
+  'new-topics',
+  'unclean-elections',
+  'restored-backups',
+  'held-back',
+]
+
+export function scenarioOfMixed(seed: number): ScenarioName | undefined {
+  return MIXED[seed % MIXED.length]
+}
+
+/** Completes a plan. Each variation has random numbers of its own, so a new one leaves the rest of the plan as it is. */
+export function varied(plan: Plan, scenario?: ScenarioName): Plan {
+  if (scenario !== undefined) return OF_SCENARIOS[scenario]?.(plan) ?? plan
+  const draw = new Draw(new SeededRandom(`variations/${plan.seed}`))
+  return OF_RANDOM_PLANS.reduce((before, [percent, vary]) => (draw.chance(percent) ? vary(before) : before), plan)
+}
+
+function withTopics(plan: Plan, changes: Partial<TopicPlan>): Plan {
+  const topics = plan.clients.topics.map((topic) => ({ ...topic, ...changes }))
+  return { ...plan, clients: { ...plan.clients, topics } }
+}
+
+function until(plan: Plan, horizonUs: number): Plan {
+  return { ...plan, horizonUs, acts: plan.acts.filter(({ atUs }) => atUs < horizonUs), lost: [] }
+}
