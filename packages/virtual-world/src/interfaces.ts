@@ -168,7 +168,7 @@ export interface SimStorage {
   unmount(path: string): (() => void) | null
   /** Makes a backup of the whole disk. Null while something on it is damaged or has failed. */
   copy(): DiskCopy | null
-  /** Another program creates an empty file, or a copy of the folder `original`. Returns false if the name exists, or the original does not. */
+  /** Another program creates a small file, or a copy of the folder `original`. Returns false if the name exists, or the original does not. */
   addForeign(path: string, original?: string): boolean
   /** What processes have done to such files, other than reading and moving them. */
   readonly harm: readonly string[]

@@ -11,7 +11,7 @@ export interface ForeignFile {
   readonly node: number
   /** The path in the log directory. `*` stands for the name of a partition's folder. */
   readonly name: string
-  /** Whether it is a copy of that folder. Otherwise it is an empty file. */
+  /** Whether it is a copy of that folder. Otherwise it is a small file. */
   readonly isCopy: boolean
 }
 

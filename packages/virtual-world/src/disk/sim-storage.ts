@@ -136,7 +136,7 @@ class MachineStorage implements SimStorage {
     const { names, wallMs, schedule } = this.machine
     const folder = original === undefined ? null : names.find(original)
     if (folder !== null && !(folder instanceof Folder)) return false
-    const entry = folder === null ? new FileContent(0) : names.copied(folder)
+    const entry = folder === null ? textFile('not written by a node') : names.copied(folder)
     if (!names.put(path, entry, wallMs)) return false
     schedule.note(`foreign ${path}`)
     for (const file of filesWithin(entry)) {
@@ -248,4 +248,10 @@ class MachineStorage implements SimStorage {
   private checkIdle(): void {
     assert(this.machine.idle, 'a process still runs on this machine')
   }
+}
+
+function textFile(text: string): FileContent {
+  const content = new FileContent(0)
+  content.writeThrough(0, Buffer.from(text))
+  return content
 }
