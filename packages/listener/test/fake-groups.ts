@@ -79,3 +79,21 @@ export function groupHarness(options: HarnessOptions = {}): GroupHarness {
 export const OK = { error: ErrorCode.NONE }
 
 export const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text))
+
+/** The request of a member with a subscription of this size. */
+export function joinRequest(groupId: string, memberId: string, subscriptionBytes: number) {
+  const protocols = [{ name: 'range', metadata: new Uint8Array(subscriptionBytes) }]
+  const times = { sessionTimeoutMs: 45_000, rebalanceTimeoutMs: 300_000 }
+  return { groupId, memberId, groupInstanceId: null, protocolType: 'consumer', protocols, reason: null, ...times }
+}
+
+export const NOT_JOINED = {
+  error: ErrorCode.REBALANCE_IN_PROGRESS,
+  generation: -1,
+  protocolType: null,
+  protocolName: null,
+  leader: '',
+  skipAssignment: false,
+  memberId: '',
+  members: [],
+}

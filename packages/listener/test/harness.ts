@@ -88,6 +88,11 @@ export class TestClient {
     this.asked.shift()
   }
 
+  /** The newest request has no response. */
+  forgetLast(): void {
+    this.asked.pop()
+  }
+
   /** Returns the responses that have arrived. They must be in the order of the requests. */
   receive(): Answer<unknown>[] {
     this.world.time.turn()

@@ -51,6 +51,8 @@ export class Connection implements ByteHandler, BudgetWaiter {
   private state: State = 'open'
   /** What the requests that have not started are charged with in the request budget. */
   private frameBytes = 0
+  /** As much of it as is charged as waiting, because the connection is held for reasons of its own. */
+  private waitingFrameBytes = 0
   private frameStartUs = 0
   private paused = false
   private advanceScheduled = false
@@ -308,10 +310,16 @@ export class Connection implements ByteHandler, BudgetWaiter {
   }
 
   private chargeFrames(): void {
-    const change = this.frames.heldBytes - this.frameBytes
-    this.frameBytes += change
-    if (change > 0) this.host.requestBudget.charge(change)
-    else if (change < 0) this.host.requestBudget.release(-change)
+    const { requestBudget } = this.host
+    const bytes = this.frames.heldBytes
+    const waitingBytes = bytes > 0 && this.holds.isAtItsLimits ? bytes : 0
+    const parked = waitingBytes - this.waitingFrameBytes
+    const change = bytes - this.frameBytes - parked
+    this.frameBytes = bytes
+    this.waitingFrameBytes = waitingBytes
+    requestBudget.chargeWaiting(parked)
+    if (change > 0) requestBudget.charge(change)
+    else if (change < 0 || parked < 0) requestBudget.release(-change)
   }
 
   /** Reasons of the same kind are logged once in ten seconds. */

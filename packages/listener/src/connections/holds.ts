@@ -49,6 +49,11 @@ export class Holds extends Deadline {
     return this.limitHold ?? (this.needsBudget() ? 'memory' : this.orderHold)
   }
 
+  /** Whether the connection is held for what its own client does, which can last minutes. */
+  get isAtItsLimits(): boolean {
+    return this.limitHold !== null
+  }
+
   /** Whether nothing but the request budget can hold the connection. */
   get isFreeButForMemory(): boolean {
     return this.limitHold === null && this.orderHold === null

@@ -279,6 +279,15 @@ test('a token logs in until it expires', async () => {
   expect(answer?.value.sessionLifetimeMs).toBeLessThanOrEqual(60_000)
 })
 
+test('requests that follow a login wait until it is checked', async () => {
+  const client = secured().connect()
+  handshake(client, 'OAUTHBEARER')
+  client.send(SaslAuthenticateApi, 2, { authBytes: Buffer.from('n,,\x01auth=Bearer good\x01\x01') })
+  client.send(ListGroupsApi, 5, GROUPS)
+  await new Promise(setImmediate)
+  expect(client.receive()).toMatchObject([{ value: { errorCode: 0 } }, { value: { errorCode: 0 } }])
+})
+
 describe('a login with a limited time', () => {
   function loggedIn() {
     const { world, connect } = secured()
@@ -303,6 +312,16 @@ describe('a login with a limited time', () => {
     client.send(ListGroupsApi, 5, GROUPS)
     expect(client.receive()).toEqual([])
     expect(client.end.closedByServer).toBe(true)
+  })
+
+  test('is valid for requests that arrived before its end and were held back', () => {
+    const { world, client } = loggedIn()
+    client.end.stalled = true
+    client.ask(ListGroupsApi, 5, GROUPS)
+    client.end.handler?.data(client.frame(ListGroupsApi, 5, GROUPS))
+    world.time.pass(10_001)
+    client.end.drain()
+    expect(client.receive()).toHaveLength(1)
   })
 
   test('cannot be renewed by another user or with another mechanism', () => {
