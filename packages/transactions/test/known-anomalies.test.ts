@@ -156,6 +156,34 @@ describe('the coordinator', () => {
     expect(coordinator.state).toBe('CompleteAbort')
   })
 
+  test.each([55, 120, 3_600])(
+    'on another broker, whose clock is %i s ahead, gives a transaction its whole timeout',
+    (ahead) => {
+      const coordinator = new Coordinator()
+      coordinator.add(coordinator.init())
+      coordinator.nowMs += ahead * SECOND
+      coordinator.failOver()
+      coordinator.tick(50 * SECOND)
+      expect(coordinator.state).toBe('Ongoing')
+      coordinator.tick(10 * SECOND)
+      expect(coordinator.state).toBe('PrepareAbort')
+    },
+  )
+
+  test('ends each transaction after its timeout, however often the coordinator changes', () => {
+    const coordinator = new Coordinator()
+    for (let round = 0; round < 2; round++) {
+      const producer = coordinator.init()
+      for (let partition = 0; partition < 6; partition++) {
+        expect(coordinator.add(producer, [{ topic: 'orders', partitions: [partition] }])).toBe(ErrorCode.NONE)
+        coordinator.failOver()
+        coordinator.tick(10 * SECOND)
+      }
+      coordinator.writeMarkers()
+      expect(coordinator.state).toBe('CompleteAbort')
+    }
+  })
+
   test.each([YEAR, -YEAR])(
     'keeps transactions and transactional ids when its clock was wrong by %i ms at the start, and is set right',
     (wrongMs) => {

@@ -21,7 +21,7 @@ export interface Step {
 const TRANSACTIONAL_ID = 'billing'
 const CONFIG = { maxTimeoutMs: 900_000, timeoutCheckMs: 10_000, expirationMs: 6e8, expirationCheckMs: 3_600_000 }
 /** Clocks of coordinators differ by up to an hour. */
-const CLOCKS_MS = [0, 5_000, -60_000, 3_600_000, -3_600_000]
+const CLOCKS_MS = [0, 5_000, 60_000, -60_000, 3_600_000, -3_600_000]
 
 interface Marking {
   readonly markers: TransactionMarkers
@@ -44,6 +44,8 @@ export class TransactionalLife implements Network {
   private machine: TransactionShard
   private coordinatorEpoch = 0
   private nowMs = 1_000_000_000
+  /** The time that has really passed since the open transaction began. */
+  private openMs = 0
   private nextProducerId = 4000
   private hasProducerIds = true
   private fate: Step['fate'] = 'answered'
@@ -132,8 +134,13 @@ export class TransactionalLife implements Network {
     let answer: unknown = null
     const reply = (response: unknown): void => void (answer = response)
     const request = { ...asked, transactionalId: TRANSACTIONAL_ID, reply } as TransactionRequest
+    if (!this.isOngoing) this.openMs = 0
     this.apply(this.machine.handle(request, this.nowMs))
     return answer
+  }
+
+  private get isOngoing(): boolean {
+    return this.machine.transaction(TRANSACTIONAL_ID)?.state === 'Ongoing'
   }
 
   private startInstance(): void {
@@ -180,7 +187,13 @@ export class TransactionalLife implements Network {
   private wait(ms: number): void {
     this.answerTick()
     this.nowMs += ms
+    this.openMs += ms
+    const wasOngoing = this.isOngoing
     const { records, responses } = this.machine.tick(this.nowMs)
+    assert(
+      !wasOngoing || this.isOngoing || this.openMs >= TIMEOUT_MS,
+      `a transaction times out after ${this.openMs} ms`,
+    )
     this.store(records)
     this.ofTick.push(...responses)
   }

@@ -54,7 +54,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   ]),
   bug('a transaction without its producer never times out', [
     'transactions/src/coordinator/transaction-shard.ts',
-    '} else if (transaction.isTimedOut(out.nowMs, out.ageOf(transaction.startMs)))',
-    '} else if (transaction.isTimedOut(-Infinity, -Infinity))',
+    'if (openMs >= transaction.timeoutMs) this.prepare',
+    'if (openMs < 0) this.prepare',
   ]),
 ]

@@ -65,14 +65,17 @@ const VALUE = message({
      * -1 if that producer is fenced.
      */
     replacedEpoch: ignorable(tagged(OWN_TAG, 1, int16, NOT_RECORDED)),
+    /** Not in Kafka's records either. For how long coordinators have seen the transaction open, by their own clocks. */
+    openMs: ignorable(tagged(OWN_TAG + 1, 1, int32, 0)),
   },
 })
 const WRITTEN_VERSION = 1
 
 type StoredState = TypeOf<typeof VALUE>
+type OwnField = 'replacedEpoch' | 'openMs'
 
-/** What the log holds about a transactional id. Records of earlier versions have no `replacedEpoch`. */
-export type TransactionState = Omit<StoredState, 'replacedEpoch'> & Partial<Pick<StoredState, 'replacedEpoch'>>
+/** What the log holds about a transactional id. Records of earlier versions lack the own fields. */
+export type TransactionState = Omit<StoredState, OwnField> & Partial<Pick<StoredState, OwnField>>
 export type TransactionPartitions = NonNullable<StoredState['partitions']>
 
 /** The state of a transactional id that was never used. */
@@ -102,7 +105,10 @@ export function encodeTransactionRecord({ transactionalId, state }: TransactionR
   key.int16(KEY.type)
   encodeTo(KEY, 0, { transactionalId }, key)
   if (state === null) return { key: key.bytes(), value: null }
-  return { key: key.bytes(), value: encodeVersioned(VALUE, WRITTEN_VERSION, { replacedEpoch: NOT_RECORDED, ...state }) }
+  return {
+    key: key.bytes(),
+    value: encodeVersioned(VALUE, WRITTEN_VERSION, { replacedEpoch: NOT_RECORDED, openMs: 0, ...state }),
+  }
 }
 
 /** Returns null for record types of newer brokers. Throws `DecodeError` if the bytes are invalid. */
@@ -112,6 +118,7 @@ export function decodeTransactionRecord(key: Uint8Array, value: Uint8Array | nul
   const { transactionalId } = decodeFrom(KEY, 0, reader)
   reader.expectEnd()
   if (value === null) return { transactionalId, state: null }
-  const { replacedEpoch, ...state } = decodeVersioned(VALUE, value).value
-  return { transactionalId, state: replacedEpoch === NOT_RECORDED ? state : { ...state, replacedEpoch } }
+  const { replacedEpoch, openMs, ...state } = decodeVersioned(VALUE, value).value
+  const own = { ...(replacedEpoch !== NOT_RECORDED && { replacedEpoch }), ...(openMs > 0 && { openMs }) }
+  return { transactionalId, state: { ...state, ...own } }
 }

@@ -272,8 +272,9 @@ class Shard implements TransactionShard {
     if (this.open.size === 0) this.timeoutCheckMs = out.nowMs + this.config.timeoutCheckMs
     const partitions = withPartitions(isFirst ? [] : transaction.partitions, missing)
     const startMs = isFirst ? out.dateMs : transaction.startMs
+    const openMs = isFirst ? 0 : (transaction.log.openMs ?? 0)
     const clientVersion = request.raisesEpoch ? RAISES_EPOCH : 0
-    this.change(transaction, { status: Ongoing, partitions, startMs, clientVersion }, out)
+    this.change(transaction, { status: Ongoing, partitions, startMs, clientVersion, openMs }, out)
     if (isFirst) transaction.knownSince(out.nowMs)
     return ErrorCode.NONE
   }
@@ -377,7 +378,14 @@ class Shard implements TransactionShard {
       this.askForMarkers(transaction, out)
       for (const { transactionalId, reply } of transaction.waiting.splice(0))
         out.answer(transactionalId, reply, { error: ErrorCode.CONCURRENT_TRANSACTIONS })
-    } else if (transaction.isTimedOut(out.nowMs, out.ageOf(transaction.startMs))) this.prepare(transaction, ABORT, out)
+    } else this.checkTimeout(transaction, out)
+  }
+
+  /** The time of a long transaction is written at each check, so that it ends however often its coordinator changes. */
+  private checkTimeout(transaction: Transaction, out: Out): void {
+    const openMs = transaction.openMs(out.nowMs)
+    if (openMs >= transaction.timeoutMs) this.prepare(transaction, ABORT, out)
+    else if (openMs >= this.config.timeoutCheckMs) this.change(transaction, { openMs }, out)
   }
 }
 

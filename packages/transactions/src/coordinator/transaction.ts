@@ -15,16 +15,13 @@ const NAMES: Record<TransactionStatus, TransactionStateName> = {
 /** The client raises the epoch at the end of each transaction (KIP-890). */
 export const RAISES_EPOCH = 2
 
-/** Coordinators end a transaction soon after its timeout, unless all of them were down. */
-const MAX_LATE_MS = 86_400_000
-
 /** A transactional id and its last transaction. Only records of the log change `state`. */
 export class Transaction implements TransactionView {
   readonly transactionalId: string
   /** Requests for the next transaction, which begins when all markers of this one are written. */
   waiting: AddPartitions[] = []
-  /** When the open transaction began here, or this coordinator took it over. */
-  private knownSinceMs = Infinity
+  /** When the open transaction began, on the clock of this coordinator. */
+  private beganMs = Infinity
   private current: TransactionState
   /** The partitions of the transaction, by topic. */
   private members: Map<string, ReadonlySet<number>> | null = null
@@ -65,16 +62,12 @@ export class Transaction implements TransactionView {
 
   /** Call this when the transaction begins or is taken over. */
   knownSince(nowMs: number): void {
-    this.knownSinceMs = nowMs
+    this.beganMs = nowMs - (this.current.openMs ?? 0)
   }
 
-  /**
-   * `ageMs` is its age by its date in the log, which also counts the time under another coordinator. But the clocks of two coordinators differ, or were wrong for
-   * a while: by the date alone a transaction could stay open for much longer than its timeout. If the date says that it should have ended long ago, the date is wrong.
-   */
-  isTimedOut(nowMs: number, ageMs: number): boolean {
-    const isDateRight = ageMs < this.timeoutMs + MAX_LATE_MS
-    return Math.max(nowMs - this.knownSinceMs, isDateRight ? ageMs : 0) >= this.timeoutMs
+  /** For how long coordinators have seen the transaction open. `startMs` does not tell that, because their clocks differ. */
+  openMs(nowMs: number): number {
+    return nowMs - this.beganMs
   }
 
   get keepsEpoch(): boolean {
