@@ -8,6 +8,13 @@ export type Reply<R> = (response: R) => void
 export interface CoordinatorRecord {
   readonly key: Uint8Array
   readonly value: Uint8Array | null
+  readonly headers?: readonly CoordinatorHeader[]
+}
+
+/** A fact that has no place in the format of a value. */
+export interface CoordinatorHeader {
+  readonly key: string
+  readonly value: Uint8Array | null
 }
 
 /**
@@ -51,7 +58,8 @@ export interface CoordinatorMachine<Request> {
    * Applies a record of the log; records come in log order. `producerId` is given for records in the transaction of a client. Throws when the record
    * cannot be read; it is then skipped.
    */
-  replay(key: Uint8Array, value: Uint8Array | null, producerId?: number): void
+  // oxlint-disable-next-line max-params -- the parts of a record, and its producer.
+  replay(key: Uint8Array, value: Uint8Array | null, producerId?: number, headers?: readonly CoordinatorHeader[]): void
   /** A marker in the log has ended the transaction of a producer. Only state machines with transactional records need this. */
   transactionEnded?(producerId: number, commit: boolean): void
   /** Ends the replay of the log. All timeouts start at `nowMs`. */

@@ -123,6 +123,6 @@ timed('members of one group join again', large.length, () => {
 })
 timed('records of them are replayed', log.length, () => {
   const replayed = createGroupShard(config, topics, new SeededRandom('2'))
-  for (const { key, value } of log) replayed.replay(key, value)
+  for (const { key, value, headers } of log) replayed.replay(key, value, -1, headers)
   took(replayed.loaded(nowMs))
 })

@@ -1,5 +1,5 @@
 import { type CoordinatorRecord, DecisionBuilder, type TransactionalRecords } from '@millrace/base'
-import { encodeGroupRecord } from './records/codec.ts'
+import { encodeWithHeaders } from './records/headers.ts'
 import type { GroupRecord } from './records/kinds.ts'
 import type { GroupDecision, Rebalance } from './shard-interface.ts'
 
@@ -14,14 +14,14 @@ export class GroupDecisionBuilder extends DecisionBuilder<GroupRecord> implement
   transactional: (TransactionalRecords & { readonly records: CoordinatorRecord[] }) | null = null
 
   constructor(apply: (record: GroupRecord) => void, dateMs = 0) {
-    super(encodeGroupRecord, apply)
+    super(encodeWithHeaders, apply)
     this.dateMs = dateMs
   }
 
   /** Adds a record to the transaction of a producer. The caller keeps it as pending. */
   recordInTransaction({ producerId, producerEpoch }: Omit<TransactionalRecords, 'records'>, record: GroupRecord): void {
     this.transactional ??= { producerId, producerEpoch, records: [] }
-    this.transactional.records.push(encodeGroupRecord(record))
+    this.transactional.records.push(encodeWithHeaders(record))
   }
 
   rebalanced(rebalance: Rebalance): void {

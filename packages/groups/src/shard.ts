@@ -1,4 +1,4 @@
-import type { Random } from '@millrace/base'
+import type { CoordinatorHeader, Random } from '@millrace/base'
 import { answerAdmin } from './admin.ts'
 import { DueGroups } from './due-groups.ts'
 import { MemberRequests } from './member-requests.ts'
@@ -6,7 +6,7 @@ import { OffsetExpiry } from './offsets/expiry.ts'
 import { removeMissing } from './offsets/missing-partitions.ts'
 import { commitInTransaction, commitOffsets, deleteOffsets, fetchOffsets } from './offsets/requests.ts'
 import { GroupDecisionBuilder, type Turn } from './decision.ts'
-import { decodeGroupRecord } from './records/codec.ts'
+import { decodeWithHeaders } from './records/headers.ts'
 import { Registry } from './registry.ts'
 import type { GroupsConfig, TopicsView } from './config.ts'
 import type { GroupRequest } from './requests.ts'
@@ -58,8 +58,9 @@ class Shard implements GroupShard {
     return Math.max(Math.min(this.due.earliestMs, this.expiry.dueMs), this.graceUntilMs ?? 0)
   }
 
-  replay(key: Uint8Array, value: Uint8Array | null, producerId = -1): void {
-    const record = decodeGroupRecord(key, value)
+  // oxlint-disable-next-line max-params -- the parts of a record, and its producer.
+  replay(key: Uint8Array, value: Uint8Array | null, producerId = -1, headers: readonly CoordinatorHeader[] = []): void {
+    const record = decodeWithHeaders({ key, value, headers })
     if (record === null) return
     if (producerId >= 0 && record.name === 'offsetCommit') this.registry.addPending(producerId, record)
     else this.registry.apply(record)
@@ -91,7 +92,9 @@ class Shard implements GroupShard {
     const out = this.decision(Math.max(nowMs, wallMs))
     const turn = { nowMs, out }
     this.dispatch(request, turn)
-    if ('groupId' in request) this.settle(request.groupId, turn)
+    if (!('groupId' in request)) return out
+    this.settle(request.groupId, turn)
+    if (!this.isReadOnly(request)) this.expiry.keepRead(request.groupId, out)
     return out
   }
 
@@ -108,6 +111,7 @@ class Shard implements GroupShard {
     for (const groupId of due) {
       this.registry.get(groupId)?.tick(nowMs, out)
       this.settle(groupId, { nowMs, out })
+      this.expiry.keepRead(groupId, out)
     }
     this.expiry.tick({ nowMs, wallMs }, out, (groupId) => this.note(groupId))
     return out
@@ -166,6 +170,7 @@ class Shard implements GroupShard {
       if (group.type !== 'consumer') continue
       group.topicsChanged(nowMs, out)
       this.settle(group.groupId, { nowMs, out })
+      this.expiry.keepRead(group.groupId, out)
     }
   }
 

@@ -12,7 +12,7 @@ const WEIGHTS: Readonly<Record<Step['kind'], number>> = {
   endTransaction: 8,
   recreate: 3,
   advance: 6,
-  quietDays: 2,
+  quietDays: 6,
   emptyDays: 3,
   jump: 2,
   failOver: 4,

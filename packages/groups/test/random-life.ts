@@ -65,6 +65,7 @@ class Client {
   readonly instanceId: string | null
   readonly isClassic: boolean
   readonly hasPattern: boolean
+  readonly topics: readonly string[]
   memberId = ''
   generation = -1
 
@@ -72,6 +73,7 @@ class Client {
     this.name = `client-${at}`
     this.isClassic = at % 2 === 1
     this.hasPattern = at === 0
+    this.topics = at === 0 ? NAMES : NAMES.slice(at % 2, 1 + (at % 2))
     this.instanceId = at % 4 >= 2 ? `static-${at}` : null
   }
 }
@@ -95,7 +97,8 @@ export class RandomLife {
   private nextOffset = 1
   /** By topic id and partition. */
   private readonly acknowledged = new Map<string, Acknowledged[]>()
-  private lastMemberMs = 0
+  /** When a member last subscribed to each topic. */
+  private readonly lastReadMs = new Map<string, number>()
   committed = 0
 
   constructor() {
@@ -140,7 +143,7 @@ export class RandomLife {
         this.pass(amount * 1000)
         break
       case 'quietDays':
-        this.quietDays(amount)
+        this.quietDays(amount % 2 === 0 ? 1 : amount)
         break
       case 'emptyDays':
         this.pass(DAY_MS)
@@ -176,8 +179,8 @@ export class RandomLife {
 
   private replayed(log: readonly Entry[] = this.log): GroupShard {
     const shard = this.newShard()
-    for (const { key, value, producerId, ends } of log)
-      if (ends === undefined) shard.replay(key, value, producerId)
+    for (const { key, value, headers, producerId, ends } of log)
+      if (ends === undefined) shard.replay(key, value, producerId, headers)
       else shard.transactionEnded?.(producerId, ends === 'commit')
     return shard
   }
@@ -206,8 +209,8 @@ export class RandomLife {
   /** Days in which the members only send heartbeats. */
   private quietDays(days: number): void {
     this.trueMs += days * DAY_MS
-    for (const client of this.clients) this.beat(client)
-    this.pass(SESSION_MS / 10)
+    for (const client of this.clients) if (client.memberId !== '') this.beat(client)
+    this.pass(SESSION_MS / 5)
   }
 
   private recreate(amount: number): void {
@@ -229,7 +232,7 @@ export class RandomLife {
   }
 
   private beatConsumer(client: Client, memberEpoch: number): void {
-    const subscribed = client.hasPattern ? { topicNames: [], topicRegex: '[tu]' } : { topicNames: NAMES }
+    const subscribed = client.hasPattern ? { topicNames: [], topicRegex: '[tu]' } : { topicNames: client.topics }
     const request = consumerHeartbeat({
       memberId: client.name,
       memberEpoch,
@@ -261,7 +264,7 @@ export class RandomLife {
       groupInstanceId: client.instanceId,
       sessionTimeoutMs: SESSION_MS,
       rebalanceTimeoutMs: 60_000,
-      topics: NAMES,
+      topics: client.topics,
       requireKnownMemberId: false,
       clientId: client.name,
     })
@@ -359,7 +362,10 @@ export class RandomLife {
 
   private check(): void {
     const view = this.shard.group(GROUP)
-    if ((view?.members ?? 0) > 0) this.lastMemberMs = this.trueMs
+    // The subscription of a classic member counts from its first generation.
+    const readers = view?.state === 'PreparingRebalance' ? [] : Array.from(view?.roster() ?? [], (one) => one.clientId)
+    for (const { name, topics } of this.clients)
+      if (readers.includes(name)) for (const topic of topics) this.lastReadMs.set(topic, this.trueMs)
     for (const name of NAMES)
       for (let partition = 0; partition < PARTITIONS; partition++) this.checkOffset(name, partition)
     checkOwners([...(view?.roster() ?? [])])
@@ -376,8 +382,8 @@ export class RandomLife {
     const last = this.acknowledged.get(key)?.findLast(({ state }) => state === 'counts')
     const found = offsetIn(this.shard, name, partition)
     if (found === (last?.offset ?? -1)) return
-    // It may have expired: a week after the last commit, when there was no member for a week.
-    const sinceMs = Math.max(this.lastMemberMs, last?.atMs ?? 0)
+    // It may have expired: a week after the last commit, when no member has subscribed to its topic for a week.
+    const sinceMs = Math.max(this.lastReadMs.get(name) ?? 0, last?.atMs ?? 0)
     const isExpired = found === -1 && this.trueMs - sinceMs >= this.config.offsetsRetentionMs
     assert(isExpired, `${name}-${partition} has offset ${found}, not ${last?.offset ?? 'none'}`)
     this.acknowledged.delete(key)

@@ -6,6 +6,7 @@ import type {
   GroupShard,
   HeartbeatResponse,
   JoinGroupResponse,
+  LeaveGroupResponse,
   OffsetCommitResponse,
   Reply,
   SyncGroupResponse,
@@ -70,6 +71,11 @@ export class RandomWorld {
   private readonly owners = new Map<string, string>()
   /** The leader by coordinator, creation of the group and generation. */
   private readonly leaders = new Map<string, string>()
+  /** The member ids that JoinGroup has returned, and those that have left a stable group. */
+  private readonly told = new Set<string>()
+  private readonly left = new Set<string>()
+  /** The member ids that a new coordinator would know. */
+  private membersInLog = new Set<string>()
   /** The records of the next call cannot be written, and no response is sent. */
   private losing = false
   /** The last result of `stateInLog`. */
@@ -155,6 +161,7 @@ export class RandomWorld {
     })
     const isLost = amount % 7 === 6
     this.ask<JoinGroupResponse>('a JoinGroup', request, (response) => {
+      if (response.error === ErrorCode.NONE) this.told.add(response.memberId)
       if (!isLost) this.joined(client, response)
     })
   }
@@ -217,7 +224,10 @@ export class RandomWorld {
 
   private leave(client: Client): void {
     const { groupId, memberId, groupInstanceId } = client
-    this.ask('a LeaveGroup', leaveGroup(groupId, { memberId, groupInstanceId }), () => {})
+    const isStable = this.harness.shard.group(groupId)?.state === 'Stable'
+    this.ask<LeaveGroupResponse>('a LeaveGroup', leaveGroup(groupId, { memberId, groupInstanceId }), ({ members }) => {
+      if (isStable && members[0]?.error === ErrorCode.NONE) this.left.add(memberId)
+    })
     client.memberId = ''
     client.joined = null
   }
@@ -300,6 +310,7 @@ export class RandomWorld {
       assert(same(offsetsOf(shard, groupId), new Map(expected)), `offsets of ${groupId}`)
     }
     this.checkDurable()
+    this.checkTold()
   }
 
   private checkGenerations(groupId: string): void {
@@ -325,6 +336,17 @@ export class RandomWorld {
     for (const groupId of logged.keys()) assert(live.has(groupId), `${groupId} is in the log but not in the shard`)
   }
 
+  /** Also during a rebalance, a new coordinator would fence no static member that knows its id, and would not wait for a member that has left. */
+  private checkTold(): void {
+    const live = memberIdsOf(this.harness.shard)
+    for (const memberId of live)
+      if (isStatic(memberId) && this.told.has(memberId))
+        assert(this.membersInLog.has(memberId), `${memberId} is not in the log`)
+    for (const memberId of this.left)
+      if (live.has(memberId)) this.left.delete(memberId)
+      else assert(!this.membersInLog.has(memberId), `${memberId} has left, but not in the log`)
+  }
+
   /** Loads the log as it is and compacted. Many steps change neither the log nor the time, and then the result is the same. */
   private stateInLog(): Map<string, Durable> {
     const { config, topics, log, nowMs } = this.harness
@@ -334,6 +356,7 @@ export class RandomWorld {
       // loading.
       const read = replayed({ ...config, maxSize: 1000 }, topics, records, 1)
       read.loaded(nowMs)
+      this.membersInLog = memberIdsOf(read)
       return durableOf(read, nowMs)
     }
     const [groups, short] = [stateOf(log), stateOf(compacted(log))]
@@ -356,6 +379,10 @@ export class RandomWorld {
 function forget(client: Client): void {
   client.memberId = ''
   client.joined = null
+}
+
+function memberIdsOf(shard: GroupShard): Set<string> {
+  return new Set([...shard.groups()].flatMap((view) => Array.from(view.roster(), ({ memberId }) => memberId)))
 }
 
 function isStatic(memberId: string): boolean {

@@ -1,6 +1,7 @@
 import { assert, ErrorCode } from '@millrace/base'
 import type { CoordinatorRecord, Uuid } from '@millrace/base'
-import { createGroupShard, decodeGroupRecord } from '../src/index.ts'
+import { createGroupShard } from '../src/index.ts'
+import { decodeWithHeaders } from '../src/records/headers.ts'
 import type {
   ConsumerHeartbeat,
   ConsumerHeartbeatResponse,
@@ -91,8 +92,8 @@ export class ShardHarness {
   }
 
   took(outcome: GroupDecision): void {
-    this.records = outcome.records.map(({ key, value }) => {
-      const record = decodeGroupRecord(key, value)
+    this.records = outcome.records.map((encoded) => {
+      const record = decodeWithHeaders(encoded)
       assert(record !== null, 'unknown record type')
       return record
     })
@@ -222,7 +223,7 @@ export function replayed(
   seed: number,
 ): GroupShard {
   const shard = createGroupShard(config, topics, new SeededRandom(`${seed}`))
-  for (const { key, value } of log) shard.replay(key, value)
+  for (const { key, value, headers } of log) shard.replay(key, value, -1, headers)
   return shard
 }
 

@@ -30,8 +30,8 @@ export type ClassicState = 'Empty' | 'PreparingRebalance' | 'CompletingRebalance
  * | CompletingRebalance | SyncGroup requests wait for the leader's one     | Stable, with a record; PreparingRebalance when members change  |
  * | Stable              | members send heartbeats                          | PreparingRebalance when members or subscriptions change        |
  *
- * Only Stable and Empty generations are written to the log. A coordinator that takes over during a rebalance knows the members of the last
- * written generation. Their requests then fail with ILLEGAL_GENERATION, so they join again.
+ * Stable and Empty generations are written to the log. A coordinator that takes over during a rebalance knows the members of the last record,
+ * and the others join again. What they cannot correct that way is written before a client is told: see `writeUnfinished`.
  */
 export class ClassicGroup {
   readonly type = 'classic'
@@ -131,12 +131,7 @@ export class ClassicGroup {
     if (this.roster.size > this.config.maxSize)
       this.cause('removed', null, 'more members than group.max.size', turn.nowMs)
     else if (this.needsRebalance)
-      this.cause(
-        'left',
-        null,
-        'the last member of the consumer protocol left under the previous coordinator',
-        turn.nowMs,
-      )
+      this.cause('left', null, 'the members changed under the previous coordinator', turn.nowMs)
     else return
     this.prepareRebalance(turn)
   }
@@ -245,6 +240,7 @@ export class ClassicGroup {
     this.needsRebalance = false
     this.protocol = this.roster.elected() ?? ''
     this.topics = this.isConsumerProtocol ? this.roster.topics(this.protocol) : null
+    if (this.roster.hasStatic) this.writeUnfinished(out)
     for (const member of this.roster) {
       this.answerJoin(member, out, joined(this, member))
       member.isNew = false
@@ -309,6 +305,21 @@ export class ClassicGroup {
     out.record({ name: 'groupMetadata', key: { groupId: this.groupId }, value: recorded(this) })
   }
 
+  /**
+   * Writes the members during a rebalance, without a leader, so that a new coordinator rebalances them. It would otherwise fence a static member that has got a
+   * new id, or wait for the session of a member that has left.
+   */
+  writeUnfinished(out: GroupDecisionBuilder): void {
+    const { protocolType, generation, stateMs, roster } = this
+    const unfinished = { protocolType, generation, protocol: roster.elected(), stateMs, roster, needsRebalance: true }
+    if (!this.isRebalancing || unfinished.protocol === null || mayExceedRecord(unfinished)) return
+    out.record({ name: 'groupMetadata', key: { groupId: this.groupId }, value: recorded(unfinished) })
+  }
+
+  private get isRebalancing(): boolean {
+    return this.state === 'PreparingRebalance' || this.state === 'CompletingRebalance'
+  }
+
   /** Removes the group's record. Its offsets stay. */
   erase(out: GroupDecisionBuilder): void {
     if (this.isWritten) out.record({ name: 'groupMetadata', key: { groupId: this.groupId }, value: null })
@@ -318,12 +329,15 @@ export class ClassicGroup {
   replay({ value }: RecordNamed<'groupMetadata'>): void {
     if (value === null) return
     this.isWritten = true
+    const isUnfinished = value.leader === null && value.members.length > 0
+    // The rebalance that has written the record goes on.
+    if (isUnfinished && this.isRebalancing) return
     this.protocolType = value.protocolType
     this.generation = value.generation
     this.protocol = value.protocol
     this.stateMs = value.stateMs
     this.state = value.members.length === 0 ? 'Empty' : 'Stable'
-    this.needsRebalance = value.leader === null && value.members.length > 0
+    this.needsRebalance = isUnfinished
     restore(this.roster, value)
     this.topics = this.isConsumerProtocol ? this.roster.topics(this.protocol) : null
   }

@@ -59,9 +59,13 @@ export function leaveGroup(group: ClassicGroup, request: LeaveGroup, turn: Turn)
   }))
   turn.out.answer(group.groupId, request.reply, { error: ErrorCode.NONE, members })
   if (!members.some(({ error }) => error === ErrorCode.NONE)) return
-  if (group.state === 'PreparingRebalance') group.joinedOrLeft(turn)
   // A client that had got a member id and not joined with it has no partitions.
-  else if (group.roster.size < size) group.prepareRebalance(turn)
+  const hasLeft = group.roster.size < size
+  // A record has all members, so a group that shuts down does not write one for each of them. The sessions of static members can be very long.
+  const mustWrite = hasLeft && (group.state === 'Stable' || members.some((one) => one.groupInstanceId !== null))
+  if (group.state === 'PreparingRebalance') group.joinedOrLeft(turn)
+  else if (hasLeft) group.prepareRebalance(turn)
+  if (mustWrite) group.writeUnfinished(turn.out)
 }
 
 function leave(group: ClassicGroup, leaving: LeaveGroup['members'][number], turn: Turn): ErrorCode {

@@ -35,6 +35,7 @@ function recordedMember(member: ClassicMember, protocol: string | null): Recorde
     sessionTimeoutMs,
     subscription,
     assignment,
+    ...(terms.protocols.length > 1 && { protocols: terms.protocols.map(({ name }) => name) }),
   }
 }
 
@@ -46,6 +47,7 @@ export function mayExceedRecord({ protocol, roster }: Durable): boolean {
     const text = memberId.length + (groupInstanceId?.length ?? 0) + terms.clientId.length + terms.clientHost.length
     // A UTF-16 unit takes at most three bytes in UTF-8.
     bytes += 64 + 3 * text + member.metadata(protocol).length + assignment.length
+    for (const { name } of terms.protocols) bytes += 24 + 3 * name.length
   }
   return bytes > MAX_RECORD_BYTES
 }
@@ -68,10 +70,10 @@ function restoreMember(roster: Roster, stored: RecordedMember, protocol: string)
   } else if (!isJustDecided(known, stored, protocol)) roster.setTerms(known, recordedTerms(stored, protocol))
 }
 
-/** A record contains only the protocol that the group chose, not all protocols of a member. */
+/** A record contains only the metadata for the protocol that the group chose. It stands for the others until the member joins again. */
 function recordedTerms(stored: RecordedMember, protocol: string): MemberTerms {
   const { clientId, clientHost, rebalanceTimeoutMs, sessionTimeoutMs } = stored
-  const protocols = [{ name: protocol, metadata: stored.subscription }]
+  const protocols = (stored.protocols ?? [protocol]).map((name) => ({ name, metadata: stored.subscription }))
   // Records of version 0 have one timeout for both.
   const timeoutMs = rebalanceTimeoutMs < 0 ? sessionTimeoutMs : rebalanceTimeoutMs
   return { clientId, clientHost, sessionTimeoutMs, rebalanceTimeoutMs: timeoutMs, protocols }

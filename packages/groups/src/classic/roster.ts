@@ -24,6 +24,10 @@ export class Roster {
     return this.members.get(memberId) ?? null
   }
 
+  get hasStatic(): boolean {
+    return this.statics.size > 0
+  }
+
   staticMemberId(groupInstanceId: string): string | null {
     return this.statics.get(groupInstanceId) ?? null
   }

@@ -2,6 +2,7 @@ import { LONG_MAX } from '@millrace/base'
 import type { GroupDecisionBuilder } from '../decision.ts'
 import type { Group, Registry } from '../registry.ts'
 import type { ValueOf } from '../records/kinds.ts'
+import { isRead } from './copied-offsets.ts'
 import type { Commit } from './group-offsets.ts'
 
 /** The limits for one call. All changes of a call are one write, and requests wait for it. */
@@ -16,6 +17,9 @@ interface Clocks {
   readonly wallMs: number
 }
 
+/** What a round does with an offset. With `unread` its time begins to run, with `dated` it begins anew. */
+type Fate = 'kept' | 'unread' | 'dated' | 'removed'
+
 interface Budget {
   looks: number
   changes: number
@@ -24,6 +28,9 @@ interface Budget {
 /**
  * Periodically removes expired offsets, and groups that are empty afterwards. A round over all groups takes several
  * calls.
+ *
+ * While a group has members, the time of an offset runs from when a round finds that nobody reads its topic. That is written with the offset, and taken back
+ * as soon as a member subscribes, so a member that restarts finds its offsets under any coordinator, however old they are.
  *
  * The date of an offset is wrong if the clock of the coordinator was wrong that took it, and nobody can tell later. So an offset is removed only by a
  * coordinator that has seen it expire. One that seems to have expired before is dated anew, and so has the full time once more: a coordinator that runs removes
@@ -65,6 +72,24 @@ export class OffsetExpiry {
     this.begin(clocks.nowMs)
   }
 
+  /** Call this when members or subscriptions of a group may have changed. It stops the time of offsets that are read again. */
+  keepRead(groupId: string, out: GroupDecisionBuilder): void {
+    const { registry } = this
+    const offsets = registry.offsetsOf(groupId)
+    if (offsets === null) return
+    for (const topic of offsets.unread) {
+      if (!isRead(registry.get(groupId), topic)) continue
+      let isLeft = false
+      for (const commit of offsets.of(topic)) {
+        const { partition, unreadMs } = commit
+        if (unreadMs === -1) continue
+        if (registry.pending.has(groupId, topic, partition)) isLeft = true
+        else out.record({ name: 'offsetCommit', key: { groupId, topic, partition }, value: valueOf(commit) })
+      }
+      if (!isLeft) offsets.unread.delete(topic)
+    }
+  }
+
   private begin(nowMs: number): void {
     this.dueMs = nowMs + this.registry.context.config.offsetsCheckMs
   }
@@ -84,7 +109,7 @@ export class OffsetExpiry {
         if (budget.changes === 0) return
         budget.changes--
         const key = { groupId, topic, partition: commit.partition }
-        out.record({ name: 'offsetCommit', key, value: fate === 'removed' ? null : dated(commit, out.dateMs) })
+        out.record({ name: 'offsetCommit', key, value: valueAfter(fate, commit, out.dateMs) })
       }
     }
     if (group.state !== 'Empty' || this.registry.hasOffsets(groupId)) return
@@ -93,16 +118,20 @@ export class OffsetExpiry {
     else group.tombstones(out)
   }
 
-  private fateOf(commit: Commit, since: Since | null, clocks: Clocks): 'kept' | 'removed' | 'dated' {
+  private fateOf(commit: Commit, since: Since | null, clocks: Clocks): Fate {
     if (this.isDatedTooEarly(commit, clocks)) return 'dated'
+    if (since === null) return 'kept'
+    const sinceMs = since(commit)
+    if (sinceMs === Infinity && commit.expireMs === -1) return 'unread'
     // Either clock can be ahead: the wall clock after a jump, the other one if the wall clock was wrong at the start.
-    if (since === null || !this.isOver(commit, since(commit), Math.min(clocks.nowMs, clocks.wallMs))) return 'kept'
-    return this.isOver(commit, since(commit), latest(this.loadedAt)) ? 'dated' : 'removed'
+    if (!this.isOver(commit, sinceMs, Math.min(clocks.nowMs, clocks.wallMs))) return 'kept'
+    return this.isOver(commit, sinceMs, latest(this.loadedAt)) ? 'dated' : 'removed'
   }
 
   /** Whether an offset seems to be older than this coordinator, which took it: the wall clock was late, and has been set right since. */
-  private isDatedTooEarly({ commitMs }: Commit, { nowMs, wallMs }: Clocks): boolean {
-    return commitMs >= latest(this.loadedAt) && wallMs - commitMs > nowMs - this.loadedAt.nowMs + TOLERANCE_MS
+  private isDatedTooEarly({ commitMs, unreadMs }: Commit, { nowMs, wallMs }: Clocks): boolean {
+    const dateMs = Math.max(commitMs, unreadMs)
+    return dateMs >= latest(this.loadedAt) && wallMs - dateMs > nowMs - this.loadedAt.nowMs + TOLERANCE_MS
   }
 
   private isOver(commit: Commit, sinceMs: number, nowMs: number): boolean {
@@ -115,23 +144,26 @@ function latest({ nowMs, wallMs }: Clocks): number {
   return Math.max(nowMs, wallMs)
 }
 
-/** The same offset as if it were committed now. */
-function dated(
-  { offset, leaderEpoch, metadata, topicId, commitMs, expireMs }: Commit,
-  nowMs: number,
-): ValueOf<'offsetCommit'> {
-  const ownExpireMs = expireMs === -1 ? -1 : Math.min(nowMs + expireMs - commitMs, LONG_MAX)
-  return { offset, leaderEpoch, metadata, topicId, commitMs: nowMs, expireMs: -1, ownExpireMs }
+function valueAfter(fate: Exclude<Fate, 'kept'>, commit: Commit, nowMs: number): ValueOf<'offsetCommit'> | null {
+  if (fate === 'removed') return null
+  if (fate === 'unread') return { ...valueOf(commit), unreadMs: nowMs }
+  const expireMs = commit.expireMs === -1 ? -1 : Math.min(nowMs + commit.expireMs - commit.commitMs, LONG_MAX)
+  return { ...valueOf(commit), commitMs: nowMs, expireMs }
+}
+
+/** The offset as it was committed. */
+function valueOf({ offset, leaderEpoch, metadata, topicId, commitMs, expireMs }: Commit): ValueOf<'offsetCommit'> {
+  return { offset, leaderEpoch, metadata, topicId, commitMs, expireMs, ownExpireMs: -1 }
 }
 
 type Since = (commit: Commit) => number
 
 /**
- * The time from which the retention of an offset counts: the last commit, or the time when the group lost its last
- * member, if that is later. Null while the group's offsets must not expire, because its subscriptions are not known.
+ * The time from which the retention of an offset counts. In an empty group that is the last commit, or the time when it lost its last member, if that is later.
+ * In others it is `unreadMs`, and Infinity while that is missing. Null while the group's offsets must not expire, because its subscriptions are not known.
  */
 function retainedSince(group: Group): Since | null {
   if (group.state === 'Empty') return ({ commitMs }) => Math.max(commitMs, group.emptyMs)
   const isKnown = group.type === 'consumer' || group.state === 'Stable'
-  return isKnown && group.knowsSubscriptions ? ({ commitMs }) => commitMs : null
+  return isKnown && group.knowsSubscriptions ? ({ unreadMs }) => (unreadMs === -1 ? Infinity : unreadMs) : null
 }

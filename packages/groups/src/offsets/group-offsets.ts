@@ -8,6 +8,8 @@ export interface Commit extends CommittedOffset {
   /** -1 unless the commit had its own retention time. */
   readonly expireMs: number
   readonly topicId: Uuid
+  /** Since when no member reads the topic; -1 if that was not noticed yet. */
+  readonly unreadMs: number
 }
 
 /**
@@ -24,6 +26,8 @@ export function isOfTopic(topics: TopicsView, name: string, id: Uuid): boolean {
  * new topic of the same name.
  */
 export class GroupOffsets {
+  /** The topics that may have offsets with `unreadMs`. */
+  readonly unread = new Set<string>()
   private readonly view: TopicsView
   private readonly topics = new Map<string, Map<number, Commit>>()
 
@@ -54,6 +58,10 @@ export class GroupOffsets {
     return this.topics
   }
 
+  of(topic: string): Iterable<Commit> {
+    return this.topics.get(topic)?.values() ?? []
+  }
+
   *all(): Iterable<Commit> {
     for (const commits of this.topics.values())
       for (const commit of commits.values()) if (this.isCurrent(commit)) yield commit
@@ -64,12 +72,15 @@ export class GroupOffsets {
     const commits = this.topics.get(topic)
     if (value === null) {
       commits?.delete(partition)
-      if (commits?.size === 0) this.topics.delete(topic)
+      if (commits?.size !== 0) return
+      this.topics.delete(topic)
+      this.unread.delete(topic)
       return
     }
-    const { offset, leaderEpoch, metadata, commitMs, topicId } = value
+    const { offset, leaderEpoch, metadata, commitMs, topicId, unreadMs = -1 } = value
     const expireMs = Math.max(value.expireMs, value.ownExpireMs)
-    const commit: Commit = { topic, partition, offset, leaderEpoch, metadata, commitMs, expireMs, topicId }
+    const commit: Commit = { topic, partition, offset, leaderEpoch, metadata, commitMs, expireMs, topicId, unreadMs }
+    if (unreadMs !== -1) this.unread.add(topic)
     if (commits === undefined) this.topics.set(topic, new Map([[partition, commit]]))
     else commits.set(partition, commit)
   }

@@ -29,7 +29,7 @@ export function commitOffsets(
   const error = commitProblem(group, request, nowMs)
   const { maxMetadataBytes } = registry.context.config
   const { dateMs: commitMs } = out
-  const ownExpireMs = expiresAt(request.retentionMs, commitMs)
+  const expireMs = expiresAt(request.retentionMs, commitMs)
   const commit = (topic: CommitTopic, one: CommitPartition): ErrorCode => {
     const { partition, offset, leaderEpoch, metadata } = one
     // A group can run here on some topics while its offsets for others are copied.
@@ -43,7 +43,7 @@ export function commitOffsets(
       const problem = partitionProblem(group, request, topic, one)
       if (problem !== ErrorCode.NONE) return problem
     }
-    const value = { offset, leaderEpoch, metadata, commitMs, expireMs: -1, ownExpireMs, topicId: topic.id }
+    const value = { offset, leaderEpoch, metadata, commitMs, expireMs, ownExpireMs: -1, topicId: topic.id }
     out.record({ name: 'offsetCommit', key: { groupId, topic: topic.name, partition }, value })
     return ErrorCode.NONE
   }

@@ -12,7 +12,7 @@ import {
   uuid,
 } from '@millrace/schema'
 import { ZERO_UUID } from '@millrace/base'
-import type { Reader, RecordSchema, Schema, Type, Writer } from '@millrace/schema'
+import type { Reader, RecordSchema, Schema, Type, TypeOf, Writer } from '@millrace/schema'
 
 const HIGH = 0x1_0000_0000
 
@@ -64,7 +64,7 @@ const topicPartitions = struct({ topicId: uuid, partitions: array(int32) })
 /** Tags from this one on belong to this project. Other readers skip them. */
 const OWN_TAGS = 10_000
 
-/** A committed offset. Version 4 names the topic by its id too, as in Kafka since 4.1. */
+/** A committed offset. Version 4 names the topic by its id too, as in Kafka since 4.1. The coordinator only reads it: see `headers.ts`. */
 const OffsetCommitValue = message({
   name: 'OffsetCommitValue',
   versions: [0, 4],
@@ -74,10 +74,10 @@ const OffsetCommitValue = message({
     leaderEpoch: ignorable(since(3, int32, -1)),
     metadata: string,
     commitMs: int64,
-    /** Set in records of Kafka and of earlier versions when the commit had its own retention time; else -1. */
+    /** Set when the commit had its own retention time; else -1. */
     expireMs: between(1, 1, int64, -1),
     topicId: ignorable(tagged(0, 4, uuid, ZERO_UUID)),
-    /** The same in version 4, where Kafka has no place for it. */
+    /** `expireMs` in version 4, as an earlier release wrote it. */
     ownExpireMs: tagged(OWN_TAGS, 4, int64, -1),
   },
 })
@@ -212,14 +212,27 @@ function key<const N extends string, const F extends Parameters<typeof struct>[0
   return record({ type, name, versions: [0, 0], fields })
 }
 
-const OFFSET_COMMIT = kind(key(1, 'offsetCommit', ofPartition), OffsetCommitValue, ({ topicId, ownExpireMs }) =>
-  topicId === ZERO_UUID && ownExpireMs === -1 ? 3 : 4,
-)
+interface OffsetValue extends TypeOf<typeof OffsetCommitValue> {
+  /** When the group had members and was found not to read the topic. Absent if it has read the topic since. */
+  readonly unreadMs?: number
+}
+
+type StoredGroup = TypeOf<typeof GroupMetadataValue>
+
+interface GroupValue extends StoredGroup {
+  /** `protocols` has the names of all that a member supports, if there are several. */
+  readonly members: readonly (StoredGroup['members'][number] & { readonly protocols?: readonly string[] })[]
+}
+
+const OFFSET_COMMIT = kind(key(1, 'offsetCommit', ofPartition), OffsetCommitValue as Schema<OffsetValue>, (value) => {
+  if (value.topicId !== ZERO_UUID || value.ownExpireMs !== -1) return 4
+  return value.expireMs === -1 ? 3 : 1
+})
 
 /** All record types that the coordinator reads and writes. */
 export const KINDS = [
   OFFSET_COMMIT,
-  kind(key(2, 'groupMetadata', ofGroup), GroupMetadataValue, () => 3),
+  kind(key(2, 'groupMetadata', ofGroup), GroupMetadataValue as Schema<GroupValue>, () => 3),
   kind(key(3, 'consumerGroup', ofGroup), ConsumerGroupValue),
   kind(key(4, 'consumerPartitions', ofGroup), ConsumerPartitionsValue),
   kind(key(5, 'consumerMember', ofMember), ConsumerMemberValue),

@@ -203,3 +203,94 @@ describe('the offsets of an empty group', () => {
     expect(harness.fetch()).toEqual({ 't:0': 5 })
   })
 })
+
+/** A group with one member for each topic that it reads. */
+class Readers {
+  readonly harness = new ShardHarness({ initialRebalanceDelayMs: 0 })
+  private readonly members = new Map<string, { memberId: string; generation: number }>()
+  private readonly isClassic: boolean
+
+  /** The offset of `quiet` is older than the retention time. */
+  constructor(protocol: string) {
+    this.isClassic = protocol === 'classic'
+    for (const topic of ['busy', 'quiet']) this.harness.topics.set(topic, 1)
+    this.harness.commit({ 'quiet:0': 500 })
+    this.join('busy')
+    this.join('quiet')
+    this.pass(8)
+  }
+
+  get offset(): number | undefined {
+    return this.harness.fetch(['quiet:0'])['quiet:0']
+  }
+
+  join(topic: string): void {
+    const { harness, members, isClassic } = this
+    if (isClassic) members.set(topic, harness.join({ topics: [topic] }).response)
+    else
+      members.set(topic, { memberId: topic, generation: harness.beat(topic, 0, { topicNames: [topic] }).memberEpoch })
+    this.rebalance(topic)
+  }
+
+  leave(topic: string): void {
+    const { memberId = '' } = this.members.get(topic) ?? {}
+    this.members.delete(topic)
+    if (this.isClassic) this.harness.leave({ memberId })
+    else this.harness.beat(memberId, -1)
+    this.rebalance()
+  }
+
+  pass(days: number): void {
+    const { harness } = this
+    harness.nowMs += days * DAY_MS + CHECK_MS
+    for (const member of this.members.values()) {
+      if (this.isClassic) harness.heartbeat(member)
+      else member.generation = harness.beat(member.memberId, member.generation).memberEpoch
+    }
+    harness.advance(6000)
+  }
+
+  private rebalance(first = ''): void {
+    if (!this.isClassic) return
+    const { harness, members } = this
+    const topics = [...members.keys()].toSorted((a, b) => Number(b === first) - Number(a === first))
+    const joins = topics.map((topic) => harness.join({ memberId: members.get(topic)?.memberId ?? '', topics: [topic] }))
+    for (const [at, { response }] of joins.entries()) {
+      members.set(topics[at] as string, { ...response })
+      harness.sync(response)
+    }
+  }
+}
+
+describe.each(['classic', 'consumer'])(
+  'the old offset of a quiet topic in a %s group that also reads another',
+  (protocol) => {
+    test.each([
+      ['its member has left', false],
+      ['all have left, and the other member is back', true],
+    ])('is kept for a week after %s, however often the coordinator changes', (_, isEmptied) => {
+      const readers = new Readers(protocol)
+      if (isEmptied) readers.leave('busy')
+      readers.leave('quiet')
+      if (isEmptied) readers.join('busy')
+      for (const days of [0, 3, 3]) {
+        readers.pass(days)
+        readers.harness.reload()
+      }
+      expect(readers.offset).toBe(500)
+      readers.pass(1)
+      expect(readers.offset).toBe(-1)
+    })
+
+    test('has the full time again after a member has subscribed for a moment', () => {
+      const readers = new Readers(protocol)
+      readers.leave('quiet')
+      for (const days of [0, 6]) readers.pass(days)
+      readers.join('quiet')
+      readers.leave('quiet')
+      readers.harness.reload()
+      for (const days of [0, 6]) readers.pass(days)
+      expect(readers.offset).toBe(500)
+    })
+  },
+)

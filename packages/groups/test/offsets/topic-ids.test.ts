@@ -136,7 +136,7 @@ describe('an offset in a transaction that is open while its topic is deleted and
     harness.topics.set('t', 1)
     if (isNew) {
       harness.reload()
-      for (const { key, value } of records) harness.shard.replay(key, value, 7)
+      for (const { key, value, headers } of records) harness.shard.replay(key, value, 7, headers)
     }
     expect(stable(harness)).toBe(-1)
     harness.shard.transactionEnded?.(7, true)

@@ -1,4 +1,4 @@
-import { type Compute, ErrorCode, IoError } from '@millrace/base'
+import { type Compute, type CoordinatorRecord, ErrorCode, IoError } from '@millrace/base'
 import {
   InvalidBatch,
   RecordReader,
@@ -28,7 +28,7 @@ export interface ReplayParts {
   readonly compute: Compute
   readonly queue: WorkQueue
   /** Applies a record. Throws when it cannot be read. `producerId` is -1 unless it is part of a client's transaction. */
-  readonly replay: (key: Uint8Array, value: Uint8Array | null, producerId: number) => void
+  readonly replay: (record: CoordinatorRecord, producerId: number) => void
   /** Applies a marker that ended the transaction of a producer. */
   readonly transactionEnded: (producerId: number, commit: boolean) => void
   /** Called once, unless the replay is cancelled, with the end of the log or an error. */
@@ -134,10 +134,13 @@ export class LogReplay {
     }
   }
 
-  private takeRecord({ offset, key, value }: RecordReader, producer: number): void {
+  private takeRecord({ offset, key, value, headers }: RecordReader, producer: number): void {
     try {
       // The state machine keeps parts of the value, which must not keep the whole read buffer in memory.
-      this.parts.replay(key as Uint8Array, value === null ? null : Uint8Array.from(value), producer)
+      this.parts.replay(
+        { key: key as Uint8Array, value: value === null ? null : Uint8Array.from(value), headers },
+        producer,
+      )
       this.records++
     } catch (error) {
       // Any error is caught: one bad record must not stop every broker that becomes leader of the partition.

@@ -4,6 +4,8 @@ import { BATCH_HEADER_BYTES, type BatchOptions, encodeBatch, type NewRecord, rec
 /** The limit for a single record, whatever the topic allows: see {@link recordBatches}. */
 export const MAX_BATCH_BYTES = 16 * 1024 * 1024
 
+const NO_HEADERS = [] as const
+
 /**
  * Encodes the records of one decision as batches of at most `maxBytes` (`max.message.bytes` of the topic). Usually this is one batch. All of them
  * are appended in one write. A larger record gets its own batch up to {@link MAX_BATCH_BYTES}: Kafka refuses it, and a group whose members send
@@ -20,8 +22,8 @@ export function recordBatches(
   const batches: Uint8Array[] = []
   let batch: NewRecord[] = []
   let bytes = BATCH_HEADER_BYTES
-  for (const { key, value } of records) {
-    const record: NewRecord = { timestamp, key, value }
+  for (const { key, value, headers = NO_HEADERS } of records) {
+    const record: NewRecord = { timestamp, key, value, headers }
     const size = recordBytes(record, 0, batch.length)
     if (BATCH_HEADER_BYTES + size > Math.max(maxBytes, MAX_BATCH_BYTES)) return null
     if (batch.length > 0 && bytes + size > maxBytes) {

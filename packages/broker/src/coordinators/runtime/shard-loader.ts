@@ -41,7 +41,7 @@ export class ShardLoader<Machine extends CoordinatorMachine<never>> {
       replica,
       compute: world.compute,
       queue: replays,
-      replay: (key, value, producerId) => machine.replay(key, value, producerId),
+      replay: ({ key, value, headers }, producerId) => machine.replay(key, value, producerId, headers),
       transactionEnded: (producerId, commit) => machine.transactionEnded?.(producerId, commit),
       done: (error, end) => {
         if (error !== null) return this.failed(error)

@@ -1,5 +1,6 @@
 import { ErrorCode, OFFSETS_TOPIC, ZERO_UUID } from '@millrace/base'
 import { decodeGroupRecord } from '@millrace/groups'
+import type { TopicImage } from '@millrace/metadata'
 import {
   ConsumerGroupDescribeApi,
   ConsumerGroupHeartbeatApi,
@@ -277,6 +278,18 @@ describe("a consumer group (KIP-848) over Kafka's protocol", () => {
       [...readRecords(batch, 0)].map(({ key, value }) => decodeGroupRecord(key ?? new Uint8Array(), value)?.name),
     )
     expect(names).not.toContain(undefined)
+  })
+
+  test('the next coordinator knows for which topic of a name an offset was committed', () => {
+    const parts = setup()
+    const { client, broker } = parts
+    expect(client.ask(OffsetCommitApi, 9, commit('', -1, 7)).topics[0]?.partitions[0]?.errorCode).toBe(0)
+    const old = broker.image.topicByName('t') as TopicImage
+    const id = 'AAECAwQFBgcICQoLDA0ODw'
+    broker.image.topics.delete(old.id)
+    broker.image.topics.set(id, { ...old, id })
+    loadAnew(parts)
+    expect(committed(client)).toBe(-1)
   })
 
   test('a changed heartbeat interval of the group applies from the next heartbeat', () => {

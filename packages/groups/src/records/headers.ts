@@ -1,0 +1,65 @@
+// Exporters of lag read `__consumer_offsets` themselves, and many know the values of offsets and classic groups only up to version 3. So what that version lacks
+// is in headers of the record, as text. These readers, Kafka and earlier releases ignore headers.
+import { type CoordinatorHeader, type CoordinatorRecord, isUuid, ZERO_UUID } from '@millrace/base'
+import { decodeGroupRecord, encodeGroupRecord } from './codec.ts'
+import type { GroupRecord, ValueOf } from './kinds.ts'
+
+const TOPIC_ID = 'topic.id'
+const UNREAD_MS = 'unread.ms'
+/** One header for each protocol of a member that has several: its position in the record, a space, and the name. */
+const PROTOCOL = 'protocol'
+
+const encoder = new TextEncoder()
+const decoder = new TextDecoder()
+
+/** A record as the coordinator writes it. */
+export function encodeWithHeaders(record: GroupRecord): CoordinatorRecord {
+  if (record.name === 'groupMetadata' && record.value !== null) {
+    const headers = record.value.members.flatMap(({ protocols = [] }, at) =>
+      protocols.map((name) => header(PROTOCOL, `${at} ${name}`)),
+    )
+    return { ...encodeGroupRecord(record), headers }
+  }
+  if (record.name !== 'offsetCommit' || record.value === null) return encodeGroupRecord(record)
+  const { topicId, unreadMs } = record.value
+  const headers: CoordinatorHeader[] = []
+  if (topicId !== ZERO_UUID) headers.push(header(TOPIC_ID, topicId))
+  if (unreadMs !== undefined) headers.push(header(UNREAD_MS, String(unreadMs)))
+  const { key, value } = encodeGroupRecord({ ...record, value: { ...record.value, topicId: ZERO_UUID } })
+  return { key, value, headers }
+}
+
+/** Like `decodeGroupRecord`. Headers that are unknown or invalid are ignored. */
+export function decodeWithHeaders({ key, value, headers = [] }: CoordinatorRecord): GroupRecord | null {
+  const record = decodeGroupRecord(key, value)
+  if (record === null || record.value === null || headers.length === 0) return record
+  if (record.name === 'offsetCommit') return { ...record, value: offsetWith(record.value, headers) }
+  return record.name === 'groupMetadata' ? { ...record, value: groupWith(record.value, headers) } : record
+}
+
+function offsetWith(offset: ValueOf<'offsetCommit'>, headers: readonly CoordinatorHeader[]): ValueOf<'offsetCommit'> {
+  const [topicId = ''] = textsOf(headers, TOPIC_ID)
+  const [unreadMs = ''] = textsOf(headers, UNREAD_MS)
+  return {
+    ...offset,
+    ...(isUuid(topicId) && { topicId }),
+    ...(/^\d{1,15}$/.test(unreadMs) && { unreadMs: Number(unreadMs) }),
+  }
+}
+
+function groupWith(group: ValueOf<'groupMetadata'>, headers: readonly CoordinatorHeader[]): ValueOf<'groupMetadata'> {
+  const byMember = Map.groupBy(textsOf(headers, PROTOCOL), (text) => Number.parseInt(text, 10))
+  const members = group.members.map((member, at) => {
+    const protocols = byMember.get(at)?.map((text) => text.slice(text.indexOf(' ') + 1))
+    return protocols?.includes(group.protocol ?? '') === true ? { ...member, protocols } : member
+  })
+  return { ...group, members }
+}
+
+function header(key: string, text: string): CoordinatorHeader {
+  return { key, value: encoder.encode(text) }
+}
+
+function textsOf(headers: readonly CoordinatorHeader[], name: string): string[] {
+  return headers.flatMap(({ key, value }) => (key === name && value !== null ? [decoder.decode(value)] : []))
+}
