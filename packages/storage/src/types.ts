@@ -68,6 +68,8 @@ export interface LogEvents {
   purged?(end: number): void
   /** The log is damaged, and refuses reads and appends from now on. `PartitionLog.quarantined` has the reason. */
   quarantined?(reason: string): void
+  /** Whether no other replica is in sync. Then a part that cannot be read fails its reads, but does not quarantine the log. */
+  isLastCopy?(): boolean
 }
 
 /** Memory for the results of reads. Do not use it for anything else until the read has answered. */

@@ -268,6 +268,7 @@ export class BrokerReplica implements Replica, LogEvents, GuardedLogOwner {
 
   readonly purgeLimit = (): number => this.machine.purgeLimit
   readonly purged = (endOffset: number): void => this.step({ kind: 'purged', endOffset })
+  readonly isLastCopy = (): boolean => this.image.isr.every((id) => id === this.services.brokerId)
 
   quarantined(reason: string): void {
     if (this.ended === ErrorCode.NONE) this.owner.quarantine(this, reason)

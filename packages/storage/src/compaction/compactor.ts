@@ -2,7 +2,7 @@ import type { Done, IoError } from '@millrace/base'
 import type { CompactionCounts, CompactionSettings } from '../types.ts'
 import { inOrder } from '../disk/flow.ts'
 import { PacedTurns } from '../disk/paced-turns.ts'
-import { LogDamage } from '../segment/segment.ts'
+import { LogDamage } from '../segment/segment-file.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
 import type { LogServices } from '../log/services.ts'
 import { type CompactionPlan, compactionPlans } from './choice.ts'
@@ -87,7 +87,7 @@ export class Compactor {
     // Ignore errors of a log that was closed or removed meanwhile.
     if (log.closed || error.code === 'ECLOSED') return
     this.counts.failures++
-    if (error instanceof LogDamage) log.quarantine(error.message)
+    if (error instanceof LogDamage) log.damaged(error)
     else if (error.code === 'ENOSPC')
       this.services.world.log.warn(
         { path: log.folder, reason: error.message },

@@ -6,6 +6,7 @@ import type { FileRemover } from '../disk/file-remover.ts'
 import { eachLimited, inOrder } from '../disk/flow.ts'
 import type { OpenFiles } from '../disk/open-files.ts'
 import { walkBatches } from '../segment/batch-walk.ts'
+import { Unreadable } from '../segment/segment-file.ts'
 import { type BatchBoundary, type Segment, firstBatchProblem } from '../segment/segment.ts'
 import { EpochHistory } from '../log/epoch-history.ts'
 import { segmentAt } from '../log/reads.ts'
@@ -303,7 +304,7 @@ class Recovery {
   private failed(error: unknown): void {
     if (!(error instanceof IoError)) throw error
     if (error.code !== 'EIO') return this.done(error, this.outcome(null, 0))
-    if (this.request.again === true) return this.finish(error.message, 0)
+    if (this.request.again === true || error instanceof Unreadable) return this.finish(error.message, 0)
     // The epoch history was changed during the failed check, so read the whole log.
     recoverLog({ ...this.request, epochs: null, again: true }, this.done)
   }

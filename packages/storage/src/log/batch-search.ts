@@ -16,6 +16,7 @@ import {
 } from '@millrace/records'
 import type { TimestampHit } from '../types.ts'
 import type { Segment } from '../segment/segment.ts'
+import { readSegment } from '../segment/segment-file.ts'
 import type { SegmentedLog } from './partition-log.ts'
 
 /** The limit for decompressed batches. A larger batch is answered with its first offset. */
@@ -43,9 +44,9 @@ export function searchBatch(
   log.services.files.later(place.segment, (error, file) => {
     if (error !== null) return done(error, null)
     const bytes = new Uint8Array(place.size)
-    file.read(place.position, bytes, (failed, count) => {
+    readSegment(file, place.position, bytes, (failed) => {
       if (failed !== null) return done(failed, null)
-      if (count < place.size || batchBytes(bytes, 0) !== place.size) return done(null, null)
+      if (batchBytes(bytes, 0) !== place.size) return done(null, null)
       mendCompacted(bytes, 0)
       inflate(log, bytes, { wanted, isSure: place.isSure }, done)
     })

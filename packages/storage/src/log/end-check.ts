@@ -1,7 +1,8 @@
 import { type Done, type IoError, isShortage } from '@millrace/base'
 import { baseOffset, nextOffset } from '@millrace/records'
 import type { VisitBatch } from '../segment/batch-walk.ts'
-import { LogDamage, type Segment, walkSegment } from '../segment/segment.ts'
+import { type Segment, walkSegment } from '../segment/segment.ts'
+import { LogDamage } from '../segment/segment-file.ts'
 import type { SegmentedLog } from './partition-log.ts'
 
 /**
@@ -61,7 +62,7 @@ export class LogEndCheck {
     const shortage = error !== null && isShortage(error) ? error : null
     if (shortage === null) log.endCheck = null
     const isSame = log.generation === this.generation && !segment.removed && !log.closed
-    if (error instanceof LogDamage && isSame) log.quarantine(error.message)
+    if (error instanceof LogDamage && isSame) log.damaged(error)
     for (const done of this.waiting.splice(0)) done(shortage)
   }
 }

@@ -2,7 +2,8 @@ import { codec, InvalidBatch, isLogAppendTime, maxTimestamp, recordCount, Record
 import { PacedTurns } from '../disk/paced-turns.ts'
 import type { BatchWork } from '../segment/record-reader.ts'
 import { visitBatches, type BatchVisitor } from '../segment/record-reader.ts'
-import { LogDamage, type Segment } from '../segment/segment.ts'
+import type { Segment } from '../segment/segment.ts'
+import { LogDamage } from '../segment/segment-file.ts'
 import type { SegmentedLog } from './partition-log.ts'
 
 const BYTES_PER_SECOND = 64 * 1024 * 1024
@@ -37,7 +38,7 @@ export class NewestRecords {
     visitBatches({ world, turns, path: segment.logPath, size, visitor, alive }, (error) => {
       this.waiting.delete(segment)
       if (error === null) segment.newestRecord = { timestamp: visitor.timestamp, size }
-      else if (error instanceof LogDamage && alive()) log.quarantine(error.message)
+      else if (error instanceof LogDamage && alive()) log.damaged(error)
       this.next()
     })
   }

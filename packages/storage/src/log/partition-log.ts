@@ -15,7 +15,8 @@ import type {
 } from '../types.ts'
 import { folderName, QUARANTINED } from '../disk/file-names.ts'
 import { attempted, inOrder } from '../disk/flow.ts'
-import { LogDamage, type Segment, type SegmentSources } from '../segment/segment.ts'
+import type { Segment, SegmentSources } from '../segment/segment.ts'
+import { LogDamage, Unreadable } from '../segment/segment-file.ts'
 import { LogTail, OWN_MEMORY } from '../segment/tail-cache.ts'
 import { journalKey } from '../journal/format.ts'
 import { DEFAULT_LOG_CONFIG } from './config.ts'
@@ -50,6 +51,9 @@ export interface LogState {
   readonly quarantined: string | null
   readonly repaired?: boolean
 }
+
+/** How often the log of the node repeats that the last copy of some records cannot be read. */
+const REPEAT_US = 60_000_000
 
 const SILENT: LogEvents = { durable: () => undefined, failed: () => undefined }
 
@@ -101,6 +105,8 @@ export class SegmentedLog implements PartitionLog {
   /** The check that the first read from the files waits for; null if none is due. */
   endCheck: LogEndCheck | null = null
   private stopped = false
+  /** When the operator was last told of records that cannot be read. */
+  private unreadableUs = Number.NEGATIVE_INFINITY
   private readonly retention: LogRetention
   private readonly search: LogSearch
 
@@ -309,6 +315,19 @@ export class SegmentedLog implements PartitionLog {
     this.services.world.log.error({ path: this.folder, reason }, `log quarantined: ${reason}`)
     markQuarantined(this.services.world, this.folder, reason)
     this.events.quarantined?.(reason)
+  }
+
+  /** A read has found damage. The log is quarantined, unless a part cannot be read and no other replica could serve the rest. */
+  damaged(error: LogDamage): void {
+    const isKept = error instanceof Unreadable && this.events.isLastCopy?.() === true
+    if (!isKept) return this.quarantine(error.message)
+    const { clock, log } = this.services.world
+    if (this.closed || clock.monotonicUs() - this.unreadableUs < REPEAT_US) return
+    this.unreadableUs = clock.monotonicUs()
+    log.error(
+      { path: this.folder, reason: error.message },
+      `records of ${this.name} cannot be read, and no other replica is in sync: the rest is still served; check the disk, and restore the file or repair the log (millrace log repair)`,
+    )
   }
 
   /** Quarantines the log if `run` finds damage, and throws the error again. */

@@ -5,7 +5,8 @@ import { DELETED_FILE, snapshotFileName } from '../disk/file-names.ts'
 import { attempted, eachLimited, type Step } from '../disk/flow.ts'
 import { walkBatches, walkHeadersNow } from '../segment/batch-walk.ts'
 import { withFile } from '../segment/index-file.ts'
-import { LogDamage, type Segment } from '../segment/segment.ts'
+import type { Segment } from '../segment/segment.ts'
+import { LogDamage } from '../segment/segment-file.ts'
 import type { SegmentedLog } from './partition-log.ts'
 
 /**

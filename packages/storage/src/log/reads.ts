@@ -13,7 +13,8 @@ import {
 import type { LogSlice, ReadMemory } from '../types.ts'
 import { attempted } from '../disk/flow.ts'
 import { headerProblem } from '../segment/batch-walk.ts'
-import { LogDamage, type Segment } from '../segment/segment.ts'
+import type { Segment } from '../segment/segment.ts'
+import { isLostFile, LogDamage, readSegment, Unreadable } from '../segment/segment-file.ts'
 import { OWN_MEMORY } from '../segment/tail-cache.ts'
 import type { EpochHistory } from './epoch-history.ts'
 import type { SegmentedLog } from './partition-log.ts'
@@ -52,6 +53,10 @@ interface ReadRequest extends LogRead {
   /** The buffer from `memory`; a read that begins again reuses it. */
   into: Uint8Array
   attempts: number
+  /** A part of the file cannot be read, so only the bytes of the first batch are asked for. */
+  isNarrow: boolean
+  /** The file that could not be opened; null if there is none. */
+  failedPath: string | null
 }
 
 /** One read of a segment, up to the size that it had when the read began. */
@@ -110,7 +115,15 @@ export class LogReads {
     const atMost = Math.min(maxBytes, MAX_READ_BYTES)
     const cached = log.tail.read(from, atMost, limit, memory)
     if (cached !== null) return cached
-    this.start({ ...asked, maxBytes: atMost, below: limit, into: NO_BYTES, attempts: MAX_ATTEMPTS })
+    this.start({
+      ...asked,
+      maxBytes: atMost,
+      below: limit,
+      into: NO_BYTES,
+      attempts: MAX_ATTEMPTS,
+      isNarrow: false,
+      failedPath: null,
+    })
     return null
   }
 
@@ -156,7 +169,7 @@ export class LogReads {
 
   private indexed(request: ReadRequest, segment: Segment, error: IoError | null): void {
     if (segment.removed || error === null) return this.start(request)
-    if (error instanceof LogDamage) this.log.quarantine(error.message)
+    if (error instanceof LogDamage) this.log.damaged(error)
     this.failed(request, segment, error)
   }
 
@@ -177,18 +190,39 @@ export class LogReads {
   /** Reads at least `bytes`, if the segment has them. */
   private open(request: ReadRequest, window: Window, bytes = 0): void {
     const { files } = this.log.services
-    const usual = this.usefulBytes(request, window)
-    const wanted = Math.min(Math.max(bytes, usual, MIN_READ_BYTES), window.end - window.position)
+    const usual = request.isNarrow ? BATCH_HEADER_BYTES : Math.max(this.usefulBytes(request, window), MIN_READ_BYTES)
+    const wanted = Math.min(Math.max(bytes, usual), window.end - window.position)
     if (wanted <= 0) return this.nextSegment(request, window.segment)
     files.later(window.segment, (error, file) => {
-      if (error !== null) return this.failed(request, window.segment, error)
+      if (error !== null) return this.unopened(request, window, error)
       if (request.into.length < wanted) request.into = request.memory.take(wanted)
       const into = request.into.subarray(0, wanted)
-      file.read(window.position, into, (unread, count) => {
-        if (unread !== null) return this.failed(request, window.segment, unread)
-        this.arrived(request, window, into.subarray(0, count))
+      readSegment(file, window.position, into, (unread) => {
+        if (unread === null) this.arrived(request, window, into)
+        else if (unread instanceof Unreadable) this.unreadable(request, window, unread)
+        else this.failed(request, window.segment, unread)
       })
     })
+  }
+
+  private unopened(request: ReadRequest, window: Window, error: IoError): void {
+    const { segment, position } = window
+    if (!isLostFile(error) || segment.removed) return this.failed(request, segment, error)
+    if (request.failedPath === segment.logPath)
+      return this.unreadable(request, window, new Unreadable(segment.logPath, position, error))
+    request.failedPath = error.path
+    this.start(request)
+  }
+
+  /** If the log stays in service, the first batch may lie before the part that cannot be read. */
+  private unreadable(request: ReadRequest, { segment, generation }: Window, error: Unreadable): void {
+    const { log } = this
+    // A truncation makes the file shorter, too.
+    if (generation !== log.generation || segment.removed) return this.start(request)
+    log.damaged(error)
+    if (request.isNarrow || log.quarantined !== null) return request.done(error, NOTHING)
+    request.isNarrow = true
+    this.start(request)
   }
 
   /** What the request allows, without the beginning of a large batch that would not fit and so be read twice. */
@@ -231,7 +265,7 @@ export class LogReads {
   private loadIndex(segment: Segment): void {
     const { log } = this
     log.services.indexes.load(segment, log.config.indexIntervalBytes, (error) => {
-      if (error instanceof LogDamage && !segment.removed && !log.closed) log.quarantine(error.message)
+      if (error instanceof LogDamage && !segment.removed && !log.closed) log.damaged(error)
     })
   }
 

@@ -1,6 +1,7 @@
 import type { RetentionOptions } from '../types.ts'
 import { attempted } from '../disk/flow.ts'
 import type { Segment } from '../segment/segment.ts'
+import { Unreadable } from '../segment/segment-file.ts'
 import type { SegmentedLog } from './partition-log.ts'
 
 /** Differences up to this between record timestamps and our clock are ignored. */
@@ -44,6 +45,7 @@ export class LogRetention {
     // Continue on a full disk, because deleting segments frees space.
     if (refused !== null && refused.code !== 'ENOSPC') throw refused
     const reasons = this.deletable(Math.min(highWatermark, log.writer.writtenEnd), nowMs)
+    if (log.quarantined !== null) return log.logStart
     if (reasons.length === log.segments.length && !this.rolled(nowMs)) reasons.pop()
     const first = log.segments[reasons.length]
     if (reasons.length > 0 && first !== undefined) {
@@ -94,11 +96,22 @@ export class LogRetention {
       return false
     }
     // The index has no checksum, so confirm its timestamp with the log before records are deleted.
-    if (!isOld(segment.lastTimestampNow(disk))) return false
+    if (!isOld(this.lastTimestamp(segment))) return false
     if (!segment.compressed || isOld(segment.modifiedMs)) return true
     // The headers are old, but the file was written recently. Check the records themselves.
     const newest = this.newestRecord(segment, largest, nowMs)
     return newest !== null && isOld(newest)
+  }
+
+  /** Infinity if the segment cannot be read. That is damage: otherwise the log would grow for ever without a word. */
+  private lastTimestamp(segment: Segment): number {
+    try {
+      return segment.lastTimestampNow(this.log.services.world.disk)
+    } catch (error) {
+      if (!(error instanceof Unreadable)) throw error
+      this.log.damaged(error)
+      return Number.POSITIVE_INFINITY
+    }
   }
 
   /** The timestamp of a segment's newest record; null while it is not known. */

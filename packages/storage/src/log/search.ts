@@ -3,7 +3,8 @@ import { baseOffset, lastOffset, nextOffset, recordCount } from '@millrace/recor
 import type { TimestampHit } from '../types.ts'
 import { attempted } from '../disk/flow.ts'
 import type { VisitBatch, WalkEnd, WalkRequest } from '../segment/batch-walk.ts'
-import { LogDamage, type Segment, walkSegment } from '../segment/segment.ts'
+import { type Segment, walkSegment } from '../segment/segment.ts'
+import { LogDamage, Unreadable } from '../segment/segment-file.ts'
 import { type BatchPlace, hasUnknownMaximum, newestOf, searchBatch, type Wanted } from './batch-search.ts'
 import type { SegmentedLog } from './partition-log.ts'
 
@@ -55,8 +56,11 @@ export class LogSearch {
   /** A closed log may have been searched only in part. */
   private unlessClosed(done: Done<TimestampHit | null>): Done<TimestampHit | null> {
     const { log } = this
-    return (error, hit) =>
-      log.closed ? done(new IoError('ECLOSED', log.folder, 'the log is closed'), null) : done(error, hit)
+    return (error, hit) => {
+      if (error instanceof Unreadable) log.damaged(error)
+      if (log.closed) done(new IoError('ECLOSED', log.folder, 'the log is closed'), null)
+      else done(error, hit)
+    }
   }
 
   /** Begins in a later turn, so that the answer never comes within the call. */
@@ -260,7 +264,7 @@ export class LogSearch {
     const { log } = this
     const { generation } = log
     return (error) => {
-      if (error instanceof LogDamage && log.generation === generation && !segment.removed) log.quarantine(error.message)
+      if (error instanceof LogDamage && log.generation === generation && !segment.removed) log.damaged(error)
       return error
     }
   }

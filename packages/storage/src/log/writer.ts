@@ -1,7 +1,8 @@
 import { assert, type File, IoError } from '@millrace/base'
 import { baseOffset, leaderEpoch, maxTimestamp, nextOffset } from '@millrace/records'
 import { attempted } from '../disk/flow.ts'
-import { LogDamage, Segment } from '../segment/segment.ts'
+import { Segment } from '../segment/segment.ts'
+import { LogDamage } from '../segment/segment-file.ts'
 import type { Chunk } from '../segment/tail-cache.ts'
 import { type AppendRun, type Incoming, planRuns, shouldRoll } from './append-plan.ts'
 import { DelayedAppends, type DelayedLog } from './delayed-appends.ts'
@@ -293,7 +294,7 @@ export class LogWriter implements DelayedLog {
       if (segment === log.active || segment.size <= SMALL_SEGMENT_BYTES) this.spill(segment)
       else
         indexes.rebuildLater(segment, log.config.indexIntervalBytes, (error) => {
-          if (error instanceof LogDamage && !segment.removed && !log.closed) log.quarantine(error.message)
+          if (error instanceof LogDamage && !segment.removed && !log.closed) log.damaged(error)
         })
     }
   }

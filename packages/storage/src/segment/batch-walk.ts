@@ -1,4 +1,4 @@
-import { type Disk, type Done, type File, IoError } from '@millrace/base'
+import { type Disk, type Done, type File } from '@millrace/base'
 import {
   BATCH_HEADER_BYTES,
   batchBytes,
@@ -11,6 +11,7 @@ import {
   readUint32,
   wholeBatchBytes,
 } from '@millrace/records'
+import { readSegment, readSegmentNow, Unreadable } from './segment-file.ts'
 
 /** Bytes read at once. */
 const CHUNK_BYTES = 1024 * 1024
@@ -89,10 +90,9 @@ class BatchWalk {
     const wanted = Math.min(this.buffer.length, this.request.to - position)
     if (wanted <= 0) return this.end('end', position, '')
     this.position = position
-    this.file.read(position, this.buffer.subarray(0, wanted), (error, count) => {
+    readSegment(this.file, position, this.buffer.subarray(0, wanted), (error) => {
       if (error !== null) return this.done(error, NOWHERE)
-      this.filled = count
-      if (count < wanted) return this.end('damage', position, 'the file is shorter than expected')
+      this.filled = wanted
       this.walk()
     })
   }
@@ -127,9 +127,8 @@ class BatchWalk {
     const more = (at: number): void => {
       const wanted = Math.min(this.buffer.length, begin + size - at)
       if (wanted === 0) return finish()
-      this.file.read(at, this.buffer.subarray(0, wanted), (error, count) => {
+      readSegment(this.file, at, this.buffer.subarray(0, wanted), (error) => {
         if (error !== null) return this.done(error, NOWHERE)
-        if (count < wanted) return this.end('damage', begin, 'the file is shorter than expected')
         crc = continueCrc32c(crc, this.buffer.subarray(0, wanted))
         more(at + wanted)
       })
@@ -158,8 +157,8 @@ export function walkHeadersNow(file: File, from: number, to: number, visit: Visi
     const needed = Math.min(SMALL_BATCH_BYTES, to - position)
     if (position + needed > begin + filled) {
       begin = position
-      filled = file.readNow(begin, buffer.subarray(0, Math.min(buffer.length, to - begin)))
-      if (filled < needed) throw new IoError('EIO', file.path, 'the file is shorter than expected')
+      filled = readSegmentNow(file, begin, buffer.subarray(0, Math.min(buffer.length, to - begin)))
+      if (filled < needed) throw new Unreadable(file.path, begin + filled, null)
     }
     const at = position - begin
     const problem = headerProblem(buffer.subarray(0, filled), at, to - position)

@@ -4,7 +4,8 @@ import { eachLimited } from '../disk/flow.ts'
 import type { IndexFile } from './index-file.ts'
 import { IndexTable } from './index-table.ts'
 import { SegmentIndex } from './segment-index.ts'
-import { LogDamage, type Segment, walkSegment } from './segment.ts'
+import { type Segment, walkSegment } from './segment.ts'
+import { LogDamage } from './segment-file.ts'
 
 /** How often a load begins again because the index changed meanwhile. */
 const MAX_ATTEMPTS = 8
@@ -131,11 +132,11 @@ export class IndexCache {
       },
     }
     walkSegment(this.disk, segment, request, (error, end) => {
-      if (error !== null) return done(error)
       if (segment.index.version !== version)
         return attempts > 0
           ? this.rebuildNow(segment, intervalBytes, attempts - 1, done)
           : done(new IoError('EIO', segment.logPath, 'the segment changed while its index was rebuilt'))
+      if (error !== null) return done(error)
       if (end.why === 'damage') return done(new LogDamage(segment.logPath, `${end.detail}, at byte ${end.position}`))
       if (!segment.writable) fresh.finish()
       segment.index.adopt(fresh)

@@ -2,7 +2,7 @@ import { type Done, type File, IoError, type World } from '@millrace/base'
 import { BATCH_HEADER_BYTES, batchBytes, codec, crcMatches, recordsSection } from '@millrace/records'
 import type { PacedTurns } from '../disk/paced-turns.ts'
 import { headerProblem } from './batch-walk.ts'
-import { LogDamage } from './segment.ts'
+import { isLostFile, LogDamage, readSegment, Unreadable } from './segment-file.ts'
 
 const CHUNK_BYTES = 512 * 1024
 /** Number of records between two checks of the time. */
@@ -41,10 +41,14 @@ export interface ReadRequest {
  * `alive` returns false.
  */
 export function visitBatches(request: ReadRequest, done: Done<void>): void {
-  request.world.disk.open(request.path, 'read', (error, file) => {
-    if (error !== null) return done(error)
-    new BatchReading(request, file, (failed) => file.close(() => done(failed))).start()
-  })
+  const open = (isLast: boolean): void =>
+    request.world.disk.open(request.path, 'read', (error, file) => {
+      if (error === null) new BatchReading(request, file, (failed) => file.close(() => done(failed))).start()
+      else if (!isLostFile(error)) done(error)
+      else if (isLast) done(new Unreadable(request.path, 0, error))
+      else open(true)
+    })
+  open(false)
 }
 
 /** The error of a compaction that was cancelled. */
@@ -107,11 +111,10 @@ class BatchReading {
     this.at = 0
     this.filled = 0
     if (bytes > this.buffer.length) this.buffer = new Uint8Array(bytes)
-    this.file.read(this.position, this.buffer.subarray(0, bytes), (error, count) => {
+    readSegment(this.file, this.position, this.buffer.subarray(0, bytes), (error) => {
       if (error !== null) return this.done(error)
-      if (count < bytes) return this.damaged('the file is shorter than expected')
-      this.filled = count
-      request.turns.spent(count)
+      this.filled = bytes
+      request.turns.spent(bytes)
       request.turns.next(() => this.run())
     })
   }

@@ -19,6 +19,7 @@ import { headerProblem, walkBatches, type WalkEnd, walkHeadersNow, type WalkRequ
 import { withFile } from './index-file.ts'
 import type { IndexTable } from './index-table.ts'
 import { type IndexedBatch, type IndexedPosition, SegmentIndex } from './segment-index.ts'
+import { isLostFile, LogDamage, readSegmentNow, Unreadable } from './segment-file.ts'
 
 /** Relative offsets and positions are int32 in the index files. */
 const MAX_RELATIVE = 2 ** 31 - 1
@@ -263,7 +264,7 @@ export class Segment implements FileOwner {
   /** The position after the batch of an index entry; null if the entry does not match a batch. */
   private batchEnd(file: File, entry: IndexedPosition): (BatchBoundary & { size: number }) | null {
     const header = new Uint8Array(BATCH_HEADER_BYTES)
-    if (entry.position < 0 || file.readNow(entry.position, header) < header.length) return null
+    if (entry.position < 0 || readSegmentNow(file, entry.position, header) < header.length) return null
     if (headerProblem(header, 0, this.size - entry.position) !== null) return null
     if (lastOffset(header, 0) - this.baseOffset !== entry.lastOffset) return null
     const size = batchBytes(header, 0)
@@ -294,7 +295,7 @@ export class Segment implements FileOwner {
 
   private readFirstTimestamp(file: File): void {
     const header = new Uint8Array(BATCH_HEADER_BYTES)
-    if (file.readNow(0, header) === header.length) this.firstTimestamp = maxTimestamp(header, 0)
+    if (readSegmentNow(file, 0, header) === header.length) this.firstTimestamp = maxTimestamp(header, 0)
   }
 
   /** The largest timestamp in the index, read synchronously; -1 if the index has none. */
@@ -304,7 +305,7 @@ export class Segment implements FileOwner {
     return last === null || last.count === 0 || !this.isPlausibleTime(last) ? -1 : last.int64(0, 0)
   }
 
-  /** The largest timestamp of the last batches, read synchronously from the log; infinity if it cannot be read, -1 if they have none. */
+  /** The largest timestamp of the last batches, read synchronously from the log; infinity if that fails, -1 if they have none. Throws `Unreadable`. */
   lastTimestampNow(disk: Disk): number {
     const last = attempt(() => this.index.offsets.lastNow(disk))
     try {
@@ -320,8 +321,9 @@ export class Segment implements FileOwner {
         return end.why === 'end' ? largest : Number.POSITIVE_INFINITY
       })
     } catch (error) {
-      if (error instanceof IoError) return Number.POSITIVE_INFINITY
-      throw error
+      if (!(error instanceof IoError) || error instanceof Unreadable) throw error
+      if (error.code === 'ENOENT' && this.size > 0) throw new Unreadable(this.logPath, 0, error)
+      return Number.POSITIVE_INFINITY
     }
   }
 }
@@ -344,13 +346,6 @@ interface Resumption {
   readonly afterCrash?: boolean
 }
 
-/** A log is damaged: its bytes can be read, but contradict what was written. */
-export class LogDamage extends IoError {
-  constructor(path: string, message: string) {
-    super('EIO', path, message)
-  }
-}
-
 /** What a segment needs to read its state. */
 export interface SegmentSources {
   readonly disk: Disk
@@ -358,19 +353,23 @@ export interface SegmentSources {
   readonly indexIntervalBytes: number
 }
 
-/** Reads the batches of a segment in the background. Tries again if a provisional file was renamed before it was open. */
+/** Reads the batches of a segment in the background. Tries again if the file cannot be opened: a provisional one may have been renamed. */
 export function walkSegment(
   disk: Disk,
   segment: Segment,
   request: Omit<WalkRequest, 'path'>,
   done: Done<WalkEnd>,
 ): void {
-  const path = segment.logPath
-  walkBatches(disk, { ...request, path }, (error, end) => {
-    const isRenamed = error?.code === 'ENOENT' && segment.logPath !== path && !segment.removed
-    if (isRenamed) walkSegment(disk, segment, request, done)
-    else done(error, end)
-  })
+  const walk = (failedPath: string | null): void => {
+    const path = segment.logPath
+    walkBatches(disk, { ...request, path }, (error, end) => {
+      // During a shortage an empty segment may have no file yet.
+      if (!isLostFile(error) || segment.removed || request.to === 0) done(error, end)
+      else if (failedPath !== segment.logPath) walk(path)
+      else done(new Unreadable(path, request.from, error), end)
+    })
+  }
+  walk(null)
 }
 
 /** Returns null if the file cannot be read. */

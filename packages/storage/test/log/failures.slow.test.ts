@@ -221,14 +221,13 @@ describe('a write of the journal, or a sync, that fails', () => {
 })
 
 describe('a read that fails', () => {
-  it('does not affect the log', () => {
+  it('once is repeated, and does not affect the log', () => {
     const { world, log, reports } = fresh()
     filler(log, 5)
-    const heal = failing(world, 'read', 'EIO')
-    expect(() => world.ask<LogSlice>((done) => log.read(0, 100, 100, done))).toThrow('EIO')
-    heal()
-    expect(reports.error).toBeNull()
+    const codes = ['EIO' as const]
+    world.disk.fault = (operation) => (operation === 'read' ? codes.pop() : undefined)
     expect(readAll(world, log).length).toBe(5)
+    expect([codes, reports.error, log.quarantined]).toEqual([[], null, null])
   })
 
   it('because of too many open files does not affect the log', () => {

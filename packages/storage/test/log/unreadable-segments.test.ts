@@ -1,0 +1,72 @@
+import { describe, expect, it } from 'vitest'
+import type { LogSlice, PartitionLog } from '../../src/index.ts'
+import { batchAt, createLog, offsetsOf, openDirectory, readAll, readLog, Reports, SMALL } from '../log-fixture.ts'
+import { SimWorld } from '../sim-world.ts'
+
+const FILE = '/data/topic-0/00000000000000000000.log'
+const T0 = 1_700_000_000_000
+
+/** A log of several segments, none of them in memory. */
+function reopened() {
+  const before = openDirectory(new SimWorld(1))
+  const written = createLog(before).log
+  for (let at = 0; at < 100; at++) written.append([batchAt({ at, timestamp: T0 + at })], T0)
+  written.checkpointHighWatermark(100)
+  before.world.ask<void>((done) => before.directory.close(done))
+  const opened = openDirectory(new SimWorld(2, before.world.disk))
+  const log = opened.found.logs[0] as PartitionLog
+  const reports = new Reports()
+  log.configure(SMALL)
+  log.attach(reports)
+  return { ...opened, log, reports }
+}
+
+type Reopened = ReturnType<typeof reopened>
+
+const FAULTS: Record<string, (world: SimWorld) => void> = {
+  'has a bad sector': ({ disk }) =>
+    (disk.fault = (call, path) => (call === 'read' && path === FILE ? 'EIO' : undefined)),
+  'was shortened': ({ disk }) => disk.file(FILE).resize(200),
+  'was removed': ({ disk }) => disk.drop(FILE),
+}
+
+const READERS: Record<string, (one: Reopened) => unknown> = {
+  'a fetch': ({ log }) => log.read(10, 1000, 100, () => {}),
+  replication: ({ log }) => log.readProven(10, 1000, 100, () => {}),
+  'a search by time': ({ log }) => log.offsetForTimestamp(T0 + 10, () => {}),
+  retention: ({ log }) => log.applyRetention(100, 2 * T0),
+  compaction: ({ log, directory }) => {
+    log.configure({ ...SMALL, cleanupPolicy: ['compact'] })
+    directory.compact({ bytesPerSecond: Number.POSITIVE_INFINITY, keyMapBytes: 1 << 16 })
+  },
+}
+
+describe.each(Object.entries(FAULTS))('a segment that %s', (_, spoil) => {
+  it.each(Object.entries(READERS))('is found by %s, and quarantines the log', (__, read) => {
+    const one = reopened()
+    spoil(one.world)
+    read(one)
+    one.world.run(1_000_000)
+    expect(one.reports).toMatchObject({ rot: expect.stringContaining(FILE), error: null })
+  })
+
+  it('fails only its own reads if no other replica is in sync, and is reported once', () => {
+    const { world, log, reports } = reopened()
+    log.attach(Object.assign(reports, { isLastCopy: () => true }))
+    spoil(world)
+    for (const from of [10, 11])
+      expect(() => world.ask<LogSlice>((done) => log.read(from, 1000, 100, done))).toThrow('EIO')
+    log.append([batchAt({ at: 100 })], T0)
+    expect(offsetsOf(readAll(world, log, 1500, 50))).toHaveLength(51)
+    expect([log.quarantined, reports.error]).toEqual([null, null])
+    expect(world.lines.filter(({ event }) => event.includes('no other replica is in sync'))).toHaveLength(1)
+  })
+})
+
+it('the last copy serves the batches before the part that cannot be read', () => {
+  const { world, log, reports } = reopened()
+  log.attach(Object.assign(reports, { isLastCopy: () => true }))
+  world.disk.file(FILE).resize(5 * batchAt({ at: 0 }).length + 7)
+  expect([0, 1, 2, 3, 4].map((from) => readLog(world, log, from).nextOffset)).toEqual([1, 2, 3, 4, 5])
+  expect(() => readLog(world, log, 5)).toThrow('shorter than expected')
+})
