@@ -20,14 +20,7 @@ import { Hello, RpcDecodeError } from '@millrace/rpc'
 import { type Caller, CLUSTER_NAME, createAuthorizer, Operation, ResourceType } from '@millrace/security'
 import { ChangeLog } from './changes/change-log.ts'
 import type { NodeCluster } from './cluster/node-cluster.ts'
-import {
-  type FormattedDirectory,
-  type LimitWait,
-  type LockFolder,
-  openDirectories,
-  writeClusterId,
-} from './directories.ts'
-import { unlessHanging } from './disk-deadline.ts'
+import { type FormattedDirectory, type LockFolder, writeClusterId } from './directories.ts'
 import { HttpAccess, HttpLogins, httpProtection } from './http/access.ts'
 import { type Answer, answerTo } from './http/answers.ts'
 import { HttpEndpoint } from './http/endpoint.ts'
@@ -36,7 +29,8 @@ import { NodeHttp } from './http/node-http.ts'
 import { clusterModule } from './inside.ts'
 import { promised } from './promised.ts'
 import { type GatedStreams, gateStreams } from './gated-streams.ts'
-import { type ClusterTraces, findMetadataLog, METADATA_LOG, tracesOfCluster } from './metadata-log.ts'
+import { type ClusterTraces, METADATA_LOG, tracesOfCluster } from './metadata-log.ts'
+import { openNodeDirectories } from './node-directories.ts'
 import type { NodeConfig } from './node-config.ts'
 import { NodeServices } from './node-services.ts'
 import type { ListenerProtection } from './security/node-security.ts'
@@ -76,27 +70,10 @@ export interface StartOptions {
 export async function startNode(world: World, config: NodeConfig, options: StartOptions = {}): Promise<Node> {
   const named = { ...world, log: world.log.child({ node: config.nodeId }) }
   const own = await withPeerSecurity(named, config.security)
-  const limit: LimitWait = (path, work) => unlessHanging(world.timers, path, work)
-  const metadataDir = config.controller
-    ? await limit(config.metadataDir, findMetadataLog(own, config))
-    : config.metadataDir
-  const paths = [...new Set([...config.logDirs, config.metadataDir])]
-  const directories = await openDirectories(own, paths, config.nodeId, options.lock, limit)
-  if (config.controller) for (const path of [metadataDir, config.metadataDir]) checkMetadataDirectory(directories, path)
+  const { directories, metadataDir } = await openNodeDirectories(own, config, options.lock)
   const node = new RunningNode(own, { ...config, metadataDir }, directories)
   await node.start(options)
   return node
-}
-
-/** A controller needs the directory of the metadata log: without its votes and entries it could help to undo committed changes. */
-function checkMetadataDirectory(directories: readonly FormattedDirectory[], metadataDir: string): void {
-  const failure = directories.find(({ path }) => path === metadataDir)?.failure ?? null
-  if (failure === null) return
-  const message = `The folder ${metadataDir} of the metadata log cannot be used: ${failure.message}`
-  throw new MillraceError('IO_FAILED', `${message}. A controller cannot start without it.`, {
-    cause: failure,
-    fix: 'Repair its disk. If the disk is lost and most other controllers are running, set an empty folder in metadata.log.dir: this node then copies the metadata log from them.',
-  })
 }
 
 class RunningNode implements Node {

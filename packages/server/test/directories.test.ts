@@ -11,7 +11,7 @@ import {
 import { MemoryDisk, MemoryLogger, SeededRandom, SystemClock } from '@millrace/host'
 import { describe, expect, it } from 'vitest'
 import { type LimitWait, openDirectories } from '../src/directories.ts'
-import { unlessHanging } from '../src/disk-deadline.ts'
+import { unlessHanging } from '../src/node-directories.ts'
 
 /** A world whose disk fails the sync of one folder with this code. */
 function worldWith(fault: { folder: string }, code: IoErrorCode): { readonly world: World; readonly disk: Disk } {

@@ -1,13 +1,4 @@
-import {
-  type Disk,
-  type Done,
-  IoError,
-  isShortage,
-  repeated,
-  replaceSmallFile,
-  type Uuid,
-  type World,
-} from '@millrace/base'
+import { type Disk, type Done, IoError, isShortage, repeated, type Uuid, type World } from '@millrace/base'
 import type {
   BatchObserver,
   CompactionCounts,
@@ -20,7 +11,7 @@ import type {
   PartitionLog,
 } from '../types.ts'
 import { DiskSpace } from '../disk/disk-space.ts'
-import { CLEAN_SHUTDOWN, journalFileName, PARTITION_METADATA } from '../disk/file-names.ts'
+import { journalFileName, PARTITION_METADATA } from '../disk/file-names.ts'
 import { FileRemover } from '../disk/file-remover.ts'
 import { inOrder, type Step } from '../disk/flow.ts'
 import { reportForeign } from '../disk/foreign-files.ts'
@@ -31,14 +22,14 @@ import { SyncScheduler } from '../disk/sync-scheduler.ts'
 import { DiskStalled, WatchedDisk } from '../disk/watched-disk.ts'
 import { IndexCache } from '../segment/index-cache.ts'
 import { TailCache } from '../segment/tail-cache.ts'
-import { JOURNAL_FILE_BYTES, removeJournal, replaceJournalId, retireJournal } from '../journal/files.ts'
+import { JOURNAL_FILE_BYTES, replaceJournalId, retireJournal } from '../journal/files.ts'
 import { Journal } from '../journal/journal.ts'
 import { listSlots } from '../journal/slots.ts'
 import { DelayedLogs } from '../log/delayed-appends.ts'
 import { NewestRecords } from '../log/newest-records.ts'
 import { Compactor } from '../compaction/compactor.ts'
-import { encodeCleanShutdown } from './checkpoint-text.ts'
 import { DirectoryCheckpoints } from './checkpoints.ts'
+import { closeCleanly, CLOSING_TRIES, type ClosingDirectory, TRUNCATION_POLL_US } from './closing.ts'
 import { type FolderServices, LogFolders } from './log-folders.ts'
 import { DirectoryOpening, type OpeningDirectory } from './opening.ts'
 import { SettledLogs } from './settled-logs.ts'
@@ -48,12 +39,8 @@ const DEFAULT_TAIL_BYTES = 32 * MIB
 const DEFAULT_INDEX_BYTES = 16 * MIB
 const DEFAULT_OPEN_FILES = 1024
 const DEFAULT_DELAYED_BYTES = 256 * 1024
-/** How many writes may fail for lack of a resource before `close` gives up. The next start can do without these files. */
-const CLOSING_TRIES = 4
 /** How long an opening waits for file handles or memory. Then it fails, so that a node with too low limits does not hang. */
 const OPENING_PATIENCE_US = 30_000_000
-/** How often to look whether the last truncations are on disk. */
-const TRUNCATION_POLL_US = 10_000
 
 /**
  * Opens a log directory on the world's disk. Call `open` first, and wait for it before any other call. The caller makes sure that no other
@@ -63,7 +50,7 @@ export function openLogDirectory(world: World, options: LogDirectoryOptions): Lo
   return new FileLogDirectory(world, options)
 }
 
-class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory {
+class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory, ClosingDirectory {
   readonly path: string
   readonly directoryId: Uuid
   readonly world: World
@@ -86,9 +73,9 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
   private opened = false
   closing = false
   private readonly options: LogDirectoryOptions
-  private readonly checkpoints: DirectoryCheckpoints
+  readonly checkpoints: DirectoryCheckpoints
   readonly folders: LogFolders
-  private readonly compactor: Compactor
+  readonly compactor: Compactor
 
   constructor(host: World, options: LogDirectoryOptions) {
     const { path, stallTimeoutMs: timeoutMs } = options
@@ -246,8 +233,7 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
     })
   }
 
-  /** Whether a truncation waits for the journal, or to be done to the files. */
-  private get isTruncating(): boolean {
+  get isTruncating(): boolean {
     for (const log of this.folders.logs()) if (log.truncation.isUnfinished && log.quarantined === null) return true
     return false
   }
@@ -355,57 +341,9 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
   }
 
   close(done: Done<void>): void {
-    const { disk } = this.world
     if (this.failed !== null) return void this.world.timers.after(0, () => this.finish(this.failed, done))
-    const journal = this.journal
     this.closing = true
-    // The reserved space is for files like those that a clean stop writes.
-    if (this.space.full) this.space.release()
-    const steps = [
-      (ended: Done<void>) => this.compactor.end(() => ended(null)),
-      (ended: Done<void>) => this.drain(ended),
-      (ended: Done<void>) => {
-        for (const log of this.folders.logs()) {
-          log.stop()
-          if (log.quarantined === null) log.snapshots?.take(log.endOffset)
-        }
-        this.checkpoints.write(ended, true)
-      },
-      replaceSmallFile(disk, this.path, CLEAN_SHUTDOWN, encodeCleanShutdown(-1)),
-    ]
-    // After a clean stop the segments have everything, so the journal is not needed.
-    if (journal !== null)
-      steps.push(
-        (ended) => journal.close(ended),
-        (ended) => removeJournal(disk, this.path, ended),
-      )
-    let tries = CLOSING_TRIES
-    const goesOn = (error: IoError): boolean => isShortage(error) && --tries > 0
-    // After a failure the marker of a clean stop would be wrong.
-    const retried = steps.map((step) =>
-      repeated<void>(this.world.timers, goesOn, (ended) => (this.failed === null ? step(ended) : ended(this.failed))),
-    )
-    inOrder(retried, (error) => this.finish(error === null ? null : (this.failed ?? error), done))
-  }
-
-  /** Writes and syncs the journal and all segments. */
-  private drain(done: Done<void>): void {
-    const { journal, scheduler } = this
-    const sync = (error: IoError | null): void => {
-      const refused = error ?? this.delayedLogs?.writeOut() ?? null
-      if (refused !== null) return done(refused)
-      for (const log of this.folders.logs()) log.settle()
-      scheduler.drain((unsynced) => {
-        const refusal = unsynced ?? this.failed
-        if (refusal !== null) done(refusal)
-        else if (journal?.idle === false) this.drain(done)
-        // The files still have what was truncated. The attempt that is due ends that, or fails the directory.
-        else if (this.isTruncating) this.world.timers.after(TRUNCATION_POLL_US, () => this.drain(done))
-        else done(null)
-      })
-    }
-    if (journal === null) sync(null)
-    else journal.flush(sync)
+    closeCleanly(this, (error) => this.finish(error === null ? null : (this.failed ?? error), done))
   }
 
   private finish(error: IoError | null, done: Done<void>): void {

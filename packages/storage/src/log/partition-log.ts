@@ -24,7 +24,7 @@ import type { LogEndCheck } from './end-check.ts'
 import type { EpochHistory } from './epoch-history.ts'
 import type { ProducerSnapshots } from './producer-snapshots.ts'
 import { PurgeMark } from './purge-mark.ts'
-import { markQuarantined } from './quarantine.ts'
+import { lastCopyWarning, markQuarantined } from './quarantine.ts'
 import { LogReads } from './reads.ts'
 import { LogRetention } from './retention.ts'
 import { LogSearch } from './search.ts'
@@ -51,9 +51,6 @@ export interface LogState {
   readonly quarantined: string | null
   readonly repaired?: boolean
 }
-
-/** How often the log of the node repeats that the last copy of some records cannot be read. */
-const REPEAT_US = 60_000_000
 
 const SILENT: LogEvents = { durable: () => undefined, failed: () => undefined }
 
@@ -105,8 +102,7 @@ export class SegmentedLog implements PartitionLog {
   /** The check that the first read from the files waits for; null if none is due. */
   endCheck: LogEndCheck | null = null
   private stopped = false
-  /** When the operator was last told of records that cannot be read. */
-  private unreadableUs = Number.NEGATIVE_INFINITY
+  private warnOfLastCopy: ((reason: string) => void) | null = null
   private readonly retention: LogRetention
   private readonly search: LogSearch
 
@@ -319,15 +315,9 @@ export class SegmentedLog implements PartitionLog {
 
   /** A read has found damage. The log is quarantined, unless a part cannot be read and no other replica could serve the rest. */
   damaged(error: LogDamage): void {
-    const isKept = error instanceof Unreadable && this.events.isLastCopy?.() === true
-    if (!isKept) return this.quarantine(error.message)
-    const { clock, log } = this.services.world
-    if (this.closed || clock.monotonicUs() - this.unreadableUs < REPEAT_US) return
-    this.unreadableUs = clock.monotonicUs()
-    log.error(
-      { path: this.folder, reason: error.message },
-      `records of ${this.name} cannot be read, and no other replica is in sync: the rest is still served; check the disk, and restore the file or repair the log (millrace log repair)`,
-    )
+    if (!(error instanceof Unreadable) || this.events.isLastCopy?.() !== true) return this.quarantine(error.message)
+    this.warnOfLastCopy ??= lastCopyWarning(this.services.world, this.folder)
+    if (!this.closed) this.warnOfLastCopy(error.message)
   }
 
   /** Quarantines the log if `run` finds damage, and throws the error again. */

@@ -15,3 +15,19 @@ export function markQuarantined(world: World, folder: string, reason: string): v
       )
   })
 }
+
+/** How often the log of the node repeats that the last copy of some records cannot be read. */
+const REPEAT_US = 60_000_000
+
+/** Returns a function that tells the operator that a log stays in service although a part of it cannot be read. */
+export function lastCopyWarning({ clock, log }: World, folder: string): (reason: string) => void {
+  let toldUs = Number.NEGATIVE_INFINITY
+  return (reason) => {
+    if (clock.monotonicUs() - toldUs < REPEAT_US) return
+    toldUs = clock.monotonicUs()
+    log.error(
+      { path: folder, reason },
+      `records in ${folder} cannot be read, and no other replica is in sync: the rest is still served; check the disk, and restore the file or repair the log (millrace log repair)`,
+    )
+  }
+}

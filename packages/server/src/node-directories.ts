@@ -1,0 +1,50 @@
+import { IoError, MillraceError, type Timers, type World } from '@millrace/base'
+import { type FormattedDirectory, type LimitWait, type LockFolder, openDirectories } from './directories.ts'
+import { findMetadataLog } from './metadata-log.ts'
+import type { NodeConfig } from './node-config.ts'
+
+/** How long a start waits for a step that needs a few calls to a disk. */
+const SECONDS = 20
+
+/** Opens the folders of a node, and finds the one with its metadata log. A folder whose disk hangs is offline. */
+export async function openNodeDirectories(
+  world: World,
+  config: NodeConfig,
+  lock?: LockFolder,
+): Promise<{ readonly directories: readonly FormattedDirectory[]; readonly metadataDir: string }> {
+  const limit: LimitWait = (path, work) => unlessHanging(world.timers, path, work)
+  const metadataDir = config.controller
+    ? await limit(config.metadataDir, findMetadataLog(world, config))
+    : config.metadataDir
+  const paths = [...new Set([...config.logDirs, config.metadataDir])]
+  const directories = await openDirectories(world, paths, config.nodeId, lock, limit)
+  if (config.controller) for (const path of [metadataDir, config.metadataDir]) checkMetadataDirectory(directories, path)
+  return { directories, metadataDir }
+}
+
+/** A controller needs the directory of the metadata log: without its votes and entries it could help to undo committed changes. */
+function checkMetadataDirectory(directories: readonly FormattedDirectory[], metadataDir: string): void {
+  const failure = directories.find(({ path }) => path === metadataDir)?.failure ?? null
+  if (failure === null) return
+  const message = `The folder ${metadataDir} of the metadata log cannot be used: ${failure.message}`
+  throw new MillraceError('IO_FAILED', `${message}. A controller cannot start without it.`, {
+    cause: failure,
+    fix: 'Repair its disk. If the disk is lost and most other controllers are running, set an empty folder in metadata.log.dir: this node then copies the metadata log from them.',
+  })
+}
+
+/**
+ * Rejects with an `IoError` if work on the folder `path` does not end, because its disk hangs. Time is counted in ticks, so a pause of the process
+ * counts once.
+ */
+export function unlessHanging<T>(timers: Timers, path: string, work: Promise<T>): Promise<T> {
+  return new Promise((resolve, reject) => {
+    let left = SECONDS
+    const tick = (): void => {
+      if (--left > 0) timer = timers.after(1_000_000, tick)
+      else reject(new IoError('EOTHER', path, `the disk has not answered for ${SECONDS} seconds`))
+    }
+    let timer = timers.after(1_000_000, tick)
+    work.finally(() => timer.cancel()).then(resolve, reject)
+  })
+}

@@ -1,0 +1,79 @@
+import { type Done, type IoError, isShortage, repeated, replaceSmallFile } from '@millrace/base'
+import { CLEAN_SHUTDOWN } from '../disk/file-names.ts'
+import { inOrder } from '../disk/flow.ts'
+import { removeJournal } from '../journal/files.ts'
+import type { LogServices } from '../log/services.ts'
+import type { Compactor } from '../compaction/compactor.ts'
+import { encodeCleanShutdown } from './checkpoint-text.ts'
+import type { DirectoryCheckpoints } from './checkpoints.ts'
+import type { LogFolders } from './log-folders.ts'
+
+/** How many writes may fail for lack of a resource before `close` gives up. The next start can do without these files. */
+export const CLOSING_TRIES = 4
+/** How often to look whether the last truncations are on disk. */
+export const TRUNCATION_POLL_US = 10_000
+
+/** The parts of a log directory that its closing uses. */
+export interface ClosingDirectory extends LogServices {
+  readonly path: string
+  readonly folders: LogFolders
+  readonly compactor: Compactor
+  readonly checkpoints: DirectoryCheckpoints
+  /** Whether a truncation waits for the journal, or to be done to the files. */
+  readonly isTruncating: boolean
+}
+
+/** Syncs all logs, writes the checkpoints and the marker of a clean stop, and removes the journal. */
+export function closeCleanly(directory: ClosingDirectory, done: Done<void>): void {
+  const { journal } = directory
+  const { disk } = directory.world
+  // The reserved space is for files like those that a clean stop writes.
+  if (directory.space.full) directory.space.release()
+  const steps = [
+    (ended: Done<void>) => directory.compactor.end(() => ended(null)),
+    (ended: Done<void>) => drain(directory, ended),
+    (ended: Done<void>) => {
+      for (const log of directory.folders.logs()) {
+        log.stop()
+        if (log.quarantined === null) log.snapshots?.take(log.endOffset)
+      }
+      directory.checkpoints.write(ended, true)
+    },
+    replaceSmallFile(disk, directory.path, CLEAN_SHUTDOWN, encodeCleanShutdown(-1)),
+  ]
+  // After a clean stop the segments have everything, so the journal is not needed.
+  if (journal !== null)
+    steps.push(
+      (ended) => journal.close(ended),
+      (ended) => removeJournal(disk, directory.path, ended),
+    )
+  let tries = CLOSING_TRIES
+  const goesOn = (error: IoError): boolean => isShortage(error) && --tries > 0
+  // After a failure the marker of a clean stop would be wrong.
+  const retried = steps.map((step) =>
+    repeated<void>(directory.world.timers, goesOn, (ended) =>
+      directory.failed === null ? step(ended) : ended(directory.failed),
+    ),
+  )
+  inOrder(retried, done)
+}
+
+/** Writes and syncs the journal and all segments. */
+function drain(directory: ClosingDirectory, done: Done<void>): void {
+  const { journal, scheduler } = directory
+  const sync = (error: IoError | null): void => {
+    const refused = error ?? directory.delayedLogs?.writeOut() ?? null
+    if (refused !== null) return done(refused)
+    for (const log of directory.folders.logs()) log.settle()
+    scheduler.drain((unsynced) => {
+      const refusal = unsynced ?? directory.failed
+      if (refusal !== null) done(refusal)
+      else if (journal?.idle === false) drain(directory, done)
+      // The files still have what was truncated. The attempt that is due ends that, or fails the directory.
+      else if (directory.isTruncating) directory.world.timers.after(TRUNCATION_POLL_US, () => drain(directory, done))
+      else done(null)
+    })
+  }
+  if (journal === null) sync(null)
+  else journal.flush(sync)
+}
