@@ -190,6 +190,27 @@ tests:
     promql_expr_test:
       - { expr: *firing, eval_time: 1m }
       - { expr: *firing, eval_time: 4m, exp_samples: [{ labels: '{alertname="MillraceDiskFull", instance="n1"}', value: 1 }] }
+  - name: the disk of a log directory does not answer
+    interval: 1m
+    input_series:
+      - { series: 'millrace_broker_directory_state{instance="n1", directory="/d", state="stalled"}', values: 0x2 1x2 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m }
+      - { expr: *firing, eval_time: 4m, exp_samples: [{ labels: '{alertname="MillraceDiskStalled", instance="n1"}', value: 1 }] }
+  - name: the disk of a metadata log does not answer
+    interval: 1m
+    input_series:
+      - { series: 'millrace_controller_disk_stalled{instance="n1"}', values: 0x2 1x3 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m }
+      - { expr: *firing, eval_time: 5m, exp_samples: [{ labels: '{alertname="MillraceMetadataDiskStalled", instance="n1"}', value: 1 }] }
+  - name: a broker is isolated
+    interval: 1m
+    input_series:
+      - { series: 'millrace_broker_isolated{instance="n1"}', values: 0x2 1x2 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m }
+      - { expr: *firing, eval_time: 4m, exp_samples: [{ labels: '{alertname="MillraceBrokerIsolated", instance="n1"}', value: 1 }] }
   - name: logs fill up a disk
     interval: 1m
     input_series:

@@ -168,6 +168,25 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} takes no records in {{ $labels.directory }}"
           description: "Its disk is full. Make room, or lower retention.ms or retention.bytes of large topics."
+      - alert: MillraceDiskStalled
+        expr: millrace_broker_directory_state{state="stalled"} == 1
+        labels: { severity: critical }
+        annotations:
+          summary: "The disk of {{ $labels.directory }} on {{ $labels.instance }} does not answer"
+          description: "Other in-sync replicas lead its partitions until it answers again. Check the disk and its mount."
+      - alert: MillraceMetadataDiskStalled
+        expr: millrace_controller_disk_stalled == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The disk of the metadata log on {{ $labels.instance }} does not answer in time, or is full"
+          description: "The node is the active controller only if no other one can be. Check the disk and its mount."
+      - alert: MillraceBrokerIsolated
+        expr: millrace_broker_isolated == 1
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} reaches no controller and sends clients to other brokers"
+          description: "Check the network between the nodes, and whether the other nodes run."
       - alert: MillraceDiskFillsUp
         # Little is left, or it will be gone within four hours as the last six went.
         expr: >-

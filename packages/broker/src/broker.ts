@@ -8,7 +8,8 @@ import { Membership, type MembershipParts } from './controller-link/membership.t
 import { ProducerIdBlocks } from './controller-link/producer-id-blocks.ts'
 import { GroupCoordinator } from './coordinators/groups/group-coordinator.ts'
 import { DirectoryStamps } from './directories/directory-stamps.ts'
-import { LogDirectories } from './directories/log-directories.ts'
+import { LogDirectories, type LogDirectoriesParts } from './directories/log-directories.ts'
+import { stallProofDisk } from './directories/stall-proof-disk.ts'
 import { IgnoredSettings } from './ignored-settings.ts'
 import type { BrokerInspection } from './inspection.ts'
 import { LagService } from './lag/lag-service.ts'
@@ -85,17 +86,18 @@ class BrokerNode implements Broker, BrokerInspection {
   private readonly pending: PendingReplicas
   private readonly lifecycle: Lifecycle
 
-  constructor(world: World, config: BrokerConfig) {
-    const turn = new Turn(world.timers)
+  constructor(host: World, config: BrokerConfig) {
+    const turn = new Turn(host.timers)
     const schedule = (): void => turn.schedule()
-    const partitionLogger = new PartitionLogger(world.log, schedule)
+    const partitionLogger = new PartitionLogger(host.log, schedule)
     const { counters, slots: replicas } = this
+    const { directories, world } = createDirectories({ world: host, config, counters, partitionLogger })
     const common = { world, config, brokerId: config.nodeId, counters, partitionLogger, schedule }
     const membership = new Membership(common)
     const { image } = membership
     const ticks = new ReplicaTicks(config, world.clock.monotonicUs())
     const shared = { ...common, membership, replicas, ticks }
-    const disks = createDiskParts(shared)
+    const disks = createDiskParts({ ...shared, directories })
     const streams = new ReplicationStreams(shared)
     const broker = { world, config, image, controller: membership, serving: () => membership.serving() }
     const groups = new GroupCoordinator({
@@ -137,7 +139,7 @@ class BrokerNode implements Broker, BrokerInspection {
     this.pending = replicaParts.pending
     this.connect()
     this.context = {
-      world,
+      world: host,
       config,
       image,
       replicas: served,
@@ -223,6 +225,7 @@ class BrokerNode implements Broker, BrokerInspection {
       brokerEpoch: membership.brokerEpoch,
       controllerId: membership.controllerId,
       fenced: membership.fenced,
+      isolation: membership.failures.isolation,
       metadataIndex: membership.image.index,
       sleeps: membership.pauseDetector.pauses,
       partitions: { ...slots.phases(), leaders, underMinIsr, underReplicated },
@@ -268,14 +271,20 @@ interface DiskParts {
   readonly fullDirectories: FullDirectories
 }
 
+/** The log directories, and the world of all other parts, whose disk does not let them wait for a stalled directory. */
+function createDirectories(parts: Omit<LogDirectoriesParts, 'observe'>): { directories: LogDirectories; world: World } {
+  const directories = new LogDirectories({ ...parts, observe: () => new ReplicaProducers() })
+  const disk = stallProofDisk(parts.world.disk, directories.list)
+  return { directories, world: Object.create(parts.world, { disk: { value: disk } }) as World }
+}
+
 /** The parts that look after the log directories. */
-function createDiskParts(shared: Omit<PeriodicTasksParts, 'directories'> & MembershipParts): DiskParts {
-  const { world, counters, membership, replicas } = shared
-  const directories = new LogDirectories({ ...shared, observe: () => new ReplicaProducers() })
+function createDiskParts(shared: PeriodicTasksParts & MembershipParts): DiskParts {
+  const { world, counters, membership, replicas, directories } = shared
   const heartbeatSoon = (): void => membership.heartbeatSoon()
   const appended = (): number => counters.leaderAppends + counters.followerAppends
   const stamps = new DirectoryStamps({ world, appended, stamped: heartbeatSoon }, directories.list)
-  const tasks = new PeriodicTasks({ ...shared, directories })
+  const tasks = new PeriodicTasks(shared)
   const hurryRetention = (): void => tasks.hurryRetention()
   const fullDirectories = new FullDirectories({ world, directories, replicas, hurryRetention, heartbeatSoon })
   return { directories, stamps, tasks, fullDirectories }

@@ -86,10 +86,11 @@ export class Lifecycle {
 
   private opened(previousBrokerEpoch: number): void {
     if (this.stopDone !== null) return this.finish()
-    const { tasks, lags, membership } = this.parts
+    const { tasks, lags, streams, membership } = this.parts
     this.phase = 'starting'
     tasks.startDiskTasks()
     lags.start()
+    streams.start()
     membership.start(previousBrokerEpoch)
   }
 

@@ -1,4 +1,5 @@
 import type { CompactionCounts } from '@millrace/storage'
+import type { Isolation } from './controller-link/broker-failures.ts'
 
 /** Counters since the start of the broker. Bytes are those of record batches. */
 export interface BrokerCounters {
@@ -59,8 +60,8 @@ export function brokerCounters(): BrokerCounters {
 /** One of the broker's log directories. */
 export interface DirectoryStatus {
   readonly path: string
-  /** `full`: no records are appended until there is room. `offline`: the directory failed, and is not used before the next start. */
-  readonly state: 'online' | 'full' | 'offline'
+  /** `full`: no records are appended until there is room. `stalled`: the same until the disk answers again. `offline`: the directory failed, and is not used before the next start. */
+  readonly state: 'online' | 'full' | 'stalled' | 'offline'
   /** The space that the disk has left; null while the directory is offline. */
   readonly freeBytes: number | null
   /** How much must be free so that a full directory takes records again. */
@@ -82,6 +83,7 @@ export interface BrokerStatus {
   /** The active controller's node id, or -1 while there is no session. */
   readonly controllerId: number
   readonly fenced: boolean
+  readonly isolation: Isolation
   /** The last metadata entry that was applied. */
   readonly metadataIndex: number
   /** How often the process was paused. */

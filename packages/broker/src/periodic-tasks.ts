@@ -97,7 +97,7 @@ export class PeriodicTasks {
     const { directories, config } = this.parts
     const usualUs = parseWhole(brokerConfigValue(config.properties, 'log.retention.check.interval.ms')) * 1000
     const intervalUs = (): number =>
-      directories.list.some(({ replicasKnowFull }) => replicasKnowFull)
+      directories.list.some(({ knownObstacle }) => knownObstacle === 'full')
         ? Math.min(usualUs, RETENTION_WHEN_FULL_US)
         : usualUs
     this.every('retention', intervalUs, () => this.applyRetention())

@@ -164,6 +164,23 @@ describe('a consumer that reads from a follower', () => {
     )
   })
 
+  it('is sent to the leader by a replica that is not in sync, also for offsets that the replica lacks', async () => {
+    await using cluster = await Cluster.started('nearby-behind', 2)
+    await cluster.topic('t', [1, 2])
+    const follower = cluster.broker(2).replica('t')
+    const errorsAt = (...offsets: number[]) =>
+      offsets.map((offset) => follower.fetchState(offset, { ...LIMITS, leaderOnly: false }).error)
+    await cluster.broker(1).produce('t', ['a'])
+    // Only the leader knows where the records begin.
+    expect(errorsAt(-1)).toEqual([NOT_LEADER_OR_FOLLOWER])
+    cluster.network.cut('b1', 'b2', 'broken')
+    cluster.controller.force('t', { isr: [1] })
+    await cluster.broker(1).produce('t', ['b', 'c'])
+    await eventually(() => expect(errorsAt(0, 1, 3)).toEqual(Array(3).fill(NOT_LEADER_OR_FOLLOWER)))
+    cluster.network.heal('b1', 'b2')
+    await eventually(() => expect(errorsAt(0, 1, 3)).toEqual([NONE, NONE, NONE]))
+  })
+
   it('gets nothing while the partition has no leader, because the replica may be a new one', async () => {
     await using cluster = await Cluster.started('nearby-orphan', 2)
     await cluster.topic('t', [1, 2])

@@ -2,16 +2,19 @@ import { type Disk, ErrorCode, randomUuid, type Uuid, type World } from '@millra
 import { MemoryLogger, SeededRandom } from '@millrace/host'
 import { Hello } from '@millrace/rpc'
 import {
+  type Ailment,
   createFaultBudget,
   createNetwork,
   createSchedule,
   type DiskCopy,
   drive,
+  type Network,
   type SimSchedule,
   VirtualMachine,
 } from '@millrace/virtual-world'
 import { type Broker, type BrokerConfig, type BrokerStatus, createBroker, type Replica } from '../src/index.ts'
-import { SETTINGS } from './cluster.ts'
+import type { BrokerReplica } from '../src/replicas/replica.ts'
+import { batchOf, SETTINGS } from './cluster.ts'
 import { FakeController } from './fake-controller.ts'
 import { brokerConfig } from './broker-config.ts'
 
@@ -27,6 +30,9 @@ export class VirtualCluster {
   readonly random: SeededRandom
   readonly log = new MemoryLogger()
   readonly controller: FakeController
+  readonly network: Network
+  private readonly controllerLife: ReturnType<SimSchedule['newLife']>
+  private readonly settings: Partial<BrokerConfig>
   private readonly schedule: SimSchedule
   private readonly machines: readonly Machine[]
   private readonly properties: BrokerConfig['properties']
@@ -34,12 +40,20 @@ export class VirtualCluster {
   /** The log directories of brokers that start from now on, besides `/data`. */
   moreLogDirs: BrokerConfig['logDirs'] = []
 
-  constructor(seed: string, brokers: number, properties: BrokerConfig['properties'] = new Map()) {
+  constructor(
+    seed: string,
+    brokers: number,
+    properties: BrokerConfig['properties'] = new Map(),
+    settings: Partial<BrokerConfig> = SETTINGS,
+  ) {
     const random = new SeededRandom(seed)
     const schedule = createSchedule(random.fork('schedule'))
     const network = createNetwork({ schedule, random: random.fork('network') })
     const life = schedule.newLife('c0')
     this.random = random
+    this.network = network
+    this.controllerLife = life
+    this.settings = settings
     this.schedule = schedule
     this.properties = properties
     this.controller = new FakeController({ name: 'c0', network: { peers: (name) => network.peers(name, life) } })
@@ -101,6 +115,45 @@ export class VirtualCluster {
     machine.directoryId = randomUuid(this.random)
   }
 
+  /** Like SIGKILL: its port refuses connections. */
+  killController(): void {
+    this.schedule.end(this.controllerLife)
+  }
+
+  /** Cuts or heals the links between a host and others, in both directions. */
+  links(how: 'cut' | 'heal', host: string, others: readonly string[]): void {
+    for (const other of others) {
+      this.network[how](host, other)
+      this.network[how](other, host)
+    }
+  }
+
+  ail(id: number, ailment: Ailment | null): void {
+    this.machine(id).hardware.storage.ail(ailment)
+  }
+
+  broker(id: number): Broker {
+    const { broker } = this.machine(id)
+    if (broker === null) throw new Error(`broker ${id} does not run`)
+    return broker
+  }
+
+  /** Waits until all brokers serve, then creates a topic and waits for its replicas. */
+  async topic(name: string, assignments: readonly (readonly number[])[]): Promise<void> {
+    await this.until(() => this.running.every((id) => !this.broker(id).status().fenced))
+    this.controller.createTopic(name, assignments)
+    await this.pass(1_000)
+  }
+
+  named(id: number, topic: string, partition = 0): BrokerReplica {
+    return this.broker(id).context.replicas.find(topic, partition) as BrokerReplica
+  }
+
+  /** Appends with acks=all, and passes time until the answer. */
+  produce(id: number, topic: string, partition = 0): Promise<ErrorCode> {
+    return this.answer((answered) => this.named(id, topic, partition).append(batchOf(['a']), -1, answered))
+  }
+
   replica(id: number, topicId: Uuid, partition: number): Replica | ErrorCode {
     const { broker } = this.machine(id)
     return broker?.context.replicas.findById(topicId, partition) ?? ErrorCode.BROKER_NOT_AVAILABLE
@@ -149,7 +202,7 @@ export class VirtualCluster {
       controllers: [{ id: 100, address: { host: 'c0', port: 1 } }],
       logDirs: [{ path: '/data', directoryId }, ...this.moreLogDirs],
       properties: this.properties,
-      ...SETTINGS,
+      ...this.settings,
     })
   }
 }

@@ -106,7 +106,10 @@ export class BrokerSessions implements SessionHandler {
       if (answer === null || !session.isOpen) return
       if (answer.handedOver > 0) {
         const fields = { broker: session.brokerId, leaderships: answer.handedOver }
-        this.parts.world.log.warn(fields, 'a disk of a broker is full: other in-sync replicas now lead its partitions')
+        this.parts.world.log.warn(
+          fields,
+          'a disk of a broker is full or does not answer: other in-sync replicas now lead its partitions',
+        )
       }
       if (answer.shuttingDown && !answer.fenced) session.leavingSince ??= index
       const mayShutDown = answer.fenced && answer.shuttingDown

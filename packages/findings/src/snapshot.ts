@@ -64,6 +64,8 @@ export interface DirectoryState {
   readonly freeBytes: number | null
   /** Why it cannot be used; null if it can. */
   readonly error: string | null
+  /** Its disk does not answer. It is used again when it does. */
+  readonly isStalled?: boolean
 }
 
 export interface TopicState {

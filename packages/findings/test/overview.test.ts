@@ -1,6 +1,8 @@
+import { ErrorCode } from '@millrace/base'
 import { describe, expect, it } from 'vitest'
 import { type ClusterSnapshot, expiring, type Finding, overviewOf, taskFailed } from '../src/index.ts'
 import { judgeBroker } from '../src/judge/brokers.ts'
+import { BrokerTrack } from '../src/watch/broker-track.ts'
 import { gathered, ranked } from '../src/judge/ranking.ts'
 import type { BrokerState } from '../src/snapshot.ts'
 
@@ -83,6 +85,15 @@ describe('the overview', () => {
 describe('a broker', () => {
   it('that does not run is a problem, and nothing else is told of it', () => {
     expect(judgeBroker(broker({ isRunning: false }), null, NOW)).toMatchObject([{ kind: 'broker-down' }])
+  })
+
+  it('with a disk that does not answer is not told to make room or to restart', () => {
+    const track = new BrokerTrack()
+    const error = { code: ErrorCode.REQUEST_TIMED_OUT, message: 'timed out' }
+    track.directoriesAt([{ path: '/d', error, totalBytes: null, usableBytes: null } as never], NOW)
+    expect(judgeBroker(broker({ fullAtMs: null, directories: track.directories }), null, NOW)).toMatchObject([
+      { kind: 'disk-failed', brief: 'a disk does not answer', fix: 'Check the disk and its mount.' },
+    ])
   })
 
   it('with a disk that is full, has failed or has little space is found', () => {

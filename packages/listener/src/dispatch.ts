@@ -29,6 +29,7 @@ export function dispatch(connection: Connection, frame: Uint8Array, services: Se
     throw new DecodeError(`${api.name} version ${apiVersion} is not supported; use ${min} to ${max}`)
   if (decoded.refusal !== null && !hasError(api, apiVersion)) throw decoded.refusal
   const exchange = new Exchange(connection, decoded, frame)
+  if (!services.referrals.admits(exchange)) return connection.close()
   services.clientQuotas?.received(exchange, frame.length)
   connection.add(exchange)
   const isCounted = exchange.usage?.begin() === true

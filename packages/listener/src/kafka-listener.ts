@@ -6,6 +6,8 @@ import { AuditLog } from './access/audit-log.ts'
 import { API_TABLE } from './api-table.ts'
 import type { ListenerSecurity } from './authentication/listener-security.ts'
 import { LeaderResponses } from './cluster/leader-responses.ts'
+import { PausablePort } from './cluster/pausable-port.ts'
+import { Referrals } from './cluster/referrals.ts'
 import { Connection } from './connections/connection.ts'
 import type { ConnectionHost, ConnectionLimits } from './connections/connection-host.ts'
 import type { Exchange } from './connections/exchange.ts'
@@ -56,6 +58,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
   private readonly config: BrokerListenerConfig
   private readonly services: Services
   private readonly security: ListenerSecurity
+  private readonly port: PausablePort
   private readonly connections = new Set<Connection>()
   private listener: Listener | null = null
   private maintenanceTimer: Timer | null = null
@@ -67,6 +70,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
     this.world = world
     this.config = config
     this.security = security
+    this.port = new PausablePort(world, security.streams)
     this.limits = limitsOf(broker)
     this.log = new RateLimitedLog(world.log, world.clock)
     const settings = new EffectiveSettings(broker)
@@ -87,6 +91,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
       watches: new PartitionWatches(world.clock),
       responseBudget: this.responseBudget,
       leaderResponses: new LeaderResponses(broker, config, this.wheel),
+      referrals: new Referrals(broker, this.port),
       metadataRefresh: new MetadataRefresh(broker),
       topicCreation: new TopicCreation(broker, settings, shared.changes),
       ...shared,
@@ -94,7 +99,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
   }
 
   start(done: Done<Address>): void {
-    this.security.streams.listen(
+    this.port.listen(
       this.config.bind,
       (stream) => this.connect(stream),
       (error, listener) => {
@@ -185,6 +190,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
       connection.checkTimeouts(now)
       connection.login?.checkTimeout(now)
     }
+    this.services.referrals.sweep(this.connections)
     this.services.buffers.trim()
     if (this.requestBudget.hasTooManyWaiting) this.closeWaiting(now - LONG_WAIT_US)
     this.closeSilent(this.requestBudget.silent())

@@ -4,6 +4,7 @@ import type { Authorizer } from '@millrace/security'
 import type { AuditLog } from './access/audit-log.ts'
 import type { ChangeObserver } from './changes/change-observer.ts'
 import type { LeaderResponses } from './cluster/leader-responses.ts'
+import type { Referrals } from './cluster/referrals.ts'
 import type { Exchange } from './connections/exchange.ts'
 import type { ResponseBudget } from './connections/response-budget.ts'
 import type { MetadataRefresh } from '@millrace/broker'
@@ -58,6 +59,7 @@ export interface Services extends SharedServices, AccessControl {
   readonly watches: PartitionWatches
   readonly responseBudget: ResponseBudget
   readonly leaderResponses: LeaderResponses
+  readonly referrals: Referrals
   readonly metadataRefresh: MetadataRefresh
   readonly topicCreation: TopicCreation
 }

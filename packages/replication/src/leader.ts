@@ -162,6 +162,14 @@ export class Leader {
     this.reconsider()
   }
 
+  peerLost(peer: number): void {
+    const follower = this.followers.get(peer)
+    if (follower === undefined) return
+    this.peerClosed(peer)
+    follower.leaving = true
+    this.shrink()
+  }
+
   alterReply(requestId: number, result: AlterResult): void {
     const before = this.isr.pending?.joining ?? []
     const effect = this.isr.reply(requestId, result, this.epoch, this.replica.clock.nowUs)

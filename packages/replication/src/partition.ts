@@ -220,6 +220,9 @@ class Partition implements PartitionMachine, PartitionInspection, Replica {
         this.leader?.peerClosed(input.peer)
         if (this.follower?.leader === input.peer) this.follower.peerClosed()
         return
+      case 'peerLost':
+        this.leader?.peerLost(input.peer)
+        return
       case 'alterReply':
         this.leader?.alterReply(input.requestId, input.result)
         return

@@ -209,6 +209,8 @@ export type PartitionInput =
   | { readonly kind: 'fromLeader'; readonly from: number; readonly message: FromLeader }
   | { readonly kind: 'peerOpened'; readonly peer: number }
   | { readonly kind: 'peerClosed'; readonly peer: number }
+  /** The peer has not answered for a session timeout. A leader removes it from the ISR at once; it can join again after a new Follow. */
+  | { readonly kind: 'peerLost'; readonly peer: number }
   | { readonly kind: 'alterReply'; readonly requestId: number; readonly result: AlterResult }
   /** This replica's disk cannot take records, or can again. Meanwhile a follower stays out of the ISR; a leader is replaced by the controller. */
   | { readonly kind: 'unfit'; readonly unfit: boolean }
@@ -251,6 +253,7 @@ export interface EpochHistory {
 
 /** What the node can read between steps. */
 export interface PartitionView {
+  readonly brokerId: number
   readonly role: 'leader' | 'follower' | 'none'
   readonly leaderEpoch: number
   readonly highWatermark: number

@@ -72,7 +72,7 @@ export const Hello = proto('Hello', {
   blank: field(7, bool),
   /** raft: the voters that this node knows; empty if `blank`. */
   voters: repeated(8, HelloVoter),
-  /** raft and broker: the leader and the term that this node knows. */
+  /** raft and broker: the leader and the term that this node knows. Between brokers: the sender's controller, or -1; null from older releases. */
   leaderId: optional(9, sint32),
   term: field(10, sint64),
   /** raft: where other nodes reach this one. Null from releases whose controllers cannot be changed while they run. */

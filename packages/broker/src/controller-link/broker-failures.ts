@@ -27,10 +27,18 @@ export interface BrokerFailuresParts {
 export type Standing = 'alive' | 'suspect' | 'lost'
 
 /**
+ * Whether the cluster goes on without this broker, which has had no controller for a session timeout. `certain`: another broker has a controller, so this
+ * one is fenced. `possible`: the other nodes are silent, so either they have failed or this broker is cut off from them.
+ */
+export type Isolation = 'none' | 'possible' | 'certain'
+
+/**
  * Brokers that may have failed a moment ago. The image names a dead leader until the controller has elected another one. A client that is
  * sent to a dead leader waits for a second or more before it asks again, so answers that would name a suspected broker wait for the election.
  */
 export class BrokerFailures {
+  /** Whether this broker is the one that the others have lost. */
+  isolation: Isolation = 'none'
   private readonly parts: BrokerFailuresParts
   /** When the connection broke, by broker. */
   private readonly suspects = new Map<number, number>()

@@ -100,6 +100,10 @@ export class ControllerSession {
     return this.controllers.find(controllerId)?.address ?? null
   }
 
+  get voters(): readonly KnownController[] {
+    return this.controllers.voters
+  }
+
   /** The active controller's node id, or -1. */
   get controllerId(): number {
     return this.phase === 'active' ? this.target : -1

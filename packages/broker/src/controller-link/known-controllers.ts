@@ -75,6 +75,13 @@ export class KnownControllers {
     return [...byAddress.values()]
   }
 
+  /** The members of the quorum, as far as this broker knows. The configuration may name only some of them. */
+  get voters(): readonly KnownController[] {
+    const { learned, named, config } = this
+    if (learned.length > 0) return learned
+    return named.length > config.controllers.length ? named : config.controllers
+  }
+
   /** Where the controller is to which another one refers. That one has just said where it sees it, and the configuration may be older. */
   find(id: number): KnownController | undefined {
     return [...this.named, ...this.all].find((one) => one.id === id)

@@ -16,6 +16,7 @@ import {
 import { Forwards } from './forwards.ts'
 import { CollectedChanges } from './image-changes.ts'
 import { ImageFeed } from './image-feed.ts'
+import { IsolationWatch } from './isolation.ts'
 import { registeredListeners } from './listener-names.ts'
 import { MissingRecords } from './missing-records.ts'
 import { OutOfRangeCheck } from './out-of-range-check.ts'
@@ -75,6 +76,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
   private readonly forwards: Forwards
   private readonly producerIdRequests: ProducerIdRequests
   private readonly feed: ImageFeed
+  private readonly isolationWatch: IsolationWatch
   private disks: DiskReport | null = null
   private events: MembershipEvents | null = null
   private clusterId: Uuid | null
@@ -112,6 +114,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
         return session.active
       },
     })
+    this.isolationWatch = new IsolationWatch({ world, config, image, session, membership: this })
   }
 
   /** To be called once, before `start`: these parts are built after this one because they need it. */
@@ -124,6 +127,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
   start(previousBrokerEpoch: number): void {
     this.previousBrokerEpoch = previousBrokerEpoch
     this.session.start()
+    this.isolationWatch.start()
   }
 
   /** The replicas are ready: the controller may let this broker lead partitions. */
@@ -145,6 +149,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
   end(): void {
     this.session.end('this broker stops')
     this.forwards.end()
+    this.isolationWatch.end()
   }
 
   /** Whether this broker may serve clients and followers. */
@@ -189,7 +194,8 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
 
   /** The hello of this broker's streams to other brokers; null while it is not registered, and once it stops. */
   replicationHello(): Hello | null {
-    return this.isApplied && this.state !== 'stopped' ? { ...this.hello(), purpose: 'replication' } : null
+    if (!this.isApplied || this.state === 'stopped') return null
+    return { ...this.hello(), purpose: 'replication', leaderId: this.controllerId }
   }
 
   // What the session sends.
@@ -296,6 +302,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
   }
 
   active(): void {
+    this.isolationWatch.heard()
     this.failures.connectionOpened(this.controllerId)
     this.quarantines.resend()
     this.alterRequests.flush()
@@ -315,6 +322,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
   }
 
   heartbeatAnswered(): void {
+    this.isolationWatch.heard()
     this.outOfRangeCheck.recheck()
   }
 

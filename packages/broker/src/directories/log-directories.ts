@@ -43,7 +43,7 @@ export interface LogDirectoriesParts {
 export interface LogDirectoriesEvents {
   /** A directory failed while it was in use. */
   failed(directory: LogDirectory): void
-  /** A directory became full, or has room again. */
+  /** A directory became full or stalled, or takes records again. */
   roomChanged(): void
   /** A disk that did not keep up has caught up. */
   caughtUp(): void
@@ -66,7 +66,10 @@ export class LogDirectories {
     this.partitionLogger = partitionLogger
     const { flushMode, properties } = config
     const roundEnded = (): void => void counters.syncRounds++
-    const roomChanged = (): void => this.events?.roomChanged()
+    const roomChanged = (): void => {
+      for (const directory of this.list) if (directory.stalled) directory.endWaits()
+      this.events?.roomChanged()
+    }
     const reserveBytes = parseWhole(brokerConfigValue(properties, 'log.dir.min.free.bytes'))
     const caughtUp = (): void => this.events?.caughtUp()
     const stallTimeoutMs = config.sessionTimeoutMs
@@ -74,7 +77,7 @@ export class LogDirectories {
     const tuned = { ...flushInterval(properties), ...journalSize(properties) }
     this.list = config.logDirs.map(
       ({ path, directoryId, failure = null }) =>
-        new LogDirectory(openLogDirectory(world, { path, directoryId, ...common, ...tuned }), failure),
+        new LogDirectory(openLogDirectory(world, { path, directoryId, ...common, ...tuned }), failure, world.timers),
     )
   }
 
@@ -146,12 +149,16 @@ export class LogDirectories {
     return claimed
   }
 
-  /** Where to create a log: the directory that the metadata assigns, else the one with the fewest replicas. Null if none is usable. */
+  /** Where to create a log: the directory that the metadata assigns, else the one with the fewest replicas, if possible one that takes records. Null if none is usable. */
   choose(assigned: Uuid | null): LogDirectory | null {
     const { usable } = this
     const fewest = (best: LogDirectory | null, each: LogDirectory): LogDirectory =>
       best === null || each.replicas < best.replicas ? each : best
-    return usable.find(({ directoryId }) => directoryId === assigned) ?? usable.reduce(fewest, null)
+    const writable = usable.filter(({ obstacle }) => obstacle === null)
+    return (
+      usable.find(({ directoryId }) => directoryId === assigned) ??
+      (writable.length > 0 ? writable : usable).reduce(fewest, null)
+    )
   }
 
   /**

@@ -1,4 +1,4 @@
-import { ErrorCode, type IoError, type Uuid } from '@millrace/base'
+import { type Done, ErrorCode, IoError, type Timers, type Uuid } from '@millrace/base'
 import type { LogDirectory as LogStorage, PartitionLog } from '@millrace/storage'
 import type { DirectoryStatus } from '../metrics.ts'
 
@@ -8,6 +8,9 @@ export interface FoundLog {
   readonly log: PartitionLog
 }
 
+/** Why a disk that has not failed takes no records: it has no room, or does not answer. */
+export type Obstacle = 'full' | 'stalled'
+
 /** One of this broker's log directories, and whether it can be used. */
 export class LogDirectory {
   readonly logs: LogStorage
@@ -15,23 +18,52 @@ export class LogDirectory {
   readonly directoryId: Uuid
   /** Why the directory is offline. Stays so until the next start of the broker. */
   failure: IoError | null
-  /** The disk is full, and the replicas of this directory know it. */
-  replicasKnowFull = false
+  /** Why the disk takes no records, as far as the replicas of this directory know. */
+  knownObstacle: Obstacle | null = null
   /** How many replicas have their log here. */
   replicas = 0
   /** The last stop was clean: no log needs recovery. */
   clean = false
+  private readonly timers: Timers
+  /** Each ends a wait for the disk. */
+  private readonly waiting = new Set<() => void>()
 
-  constructor(logs: LogStorage, failure: IoError | null) {
+  constructor(logs: LogStorage, failure: IoError | null, timers: Timers) {
+    this.timers = timers
     this.logs = logs
     this.failure = failure
     this.path = logs.path
     this.directoryId = logs.directoryId
   }
 
-  /** The disk has no room for records now. */
-  get full(): boolean {
-    return this.logs.full
+  get obstacle(): Obstacle | null {
+    return this.logs.stalled ? 'stalled' : this.logs.full ? 'full' : null
+  }
+
+  get stalled(): boolean {
+    return this.logs.stalled
+  }
+
+  /** Wraps the callback of a call to this disk: it gets an error when the disk is stalled, and the late result is dropped. */
+  untilStalled<T>(done: Done<T>): Done<T> {
+    const giveUp = (): void => this.refuse(done)
+    if (this.stalled) giveUp()
+    else this.waiting.add(giveUp)
+    return (error, value) => {
+      if (this.waiting.delete(giveUp)) done(error, value)
+    }
+  }
+
+  /** Fails a call in a later turn, because the disk does not answer. */
+  refuse<T>(done: Done<T>): void {
+    const error = this.failure ?? new IoError('EAGAIN', this.path, 'the disk does not answer')
+    this.timers.after(0, () => done(error, undefined as T))
+  }
+
+  /** To be called when the disk has become stalled. */
+  endWaits(): void {
+    for (const giveUp of this.waiting) giveUp()
+    this.waiting.clear()
   }
 
   /** The disk does not keep up, so produced batches have to wait. */
@@ -44,10 +76,12 @@ export class LogDirectory {
     const { usableBytes: freeBytes, totalBytes, neededBytes, compaction, journalWrites } = logs
     const common = { path, neededBytes, compaction, journalWrites }
     if (this.failure !== null) return { ...common, state: 'offline', freeBytes: null, totalBytes: null }
-    return { ...common, state: logs.full ? 'full' : 'online', freeBytes, totalBytes }
+    return { ...common, state: this.obstacle ?? 'online', freeBytes, totalBytes }
   }
 
+  /** For DescribeLogDirs. */
   get error(): ErrorCode {
-    return this.failure === null ? ErrorCode.NONE : ErrorCode.KAFKA_STORAGE_ERROR
+    if (this.failure !== null) return ErrorCode.KAFKA_STORAGE_ERROR
+    return this.stalled ? ErrorCode.REQUEST_TIMED_OUT : ErrorCode.NONE
   }
 }

@@ -59,6 +59,6 @@ export class CopiedAppends implements CopiedLog {
     const error = replica.leaderError()
     if (error !== ErrorCode.NONE) return error
     if (this.source === null) return ErrorCode.POLICY_VIOLATION
-    return replica.unfit || replica.directory.full ? ErrorCode.KAFKA_STORAGE_ERROR : ErrorCode.NONE
+    return replica.unfit || replica.directory.obstacle !== null ? ErrorCode.KAFKA_STORAGE_ERROR : ErrorCode.NONE
   }
 }

@@ -1,11 +1,19 @@
-import type { IoError, Uuid, World } from '@millrace/base'
+import { ErrorCode, type IoError, type Uuid, type World } from '@millrace/base'
 import type { LogDirectories } from '../directories/log-directories.ts'
 import type { LogDirectory } from '../directories/log-directory.ts'
 import type { BrokerReplica } from './replica.ts'
 import type { ReplicaSlots } from './replica-slots.ts'
 
-/** The controller considers a directory full until it has had room for this long, so that leaderships don't move back and forth. */
+/** The controller considers a directory full until it has taken records for this long, so that leaderships don't move back and forth. */
 const SETTLED_US = 10_000_000
+/** A disk may stall only under load. So the time doubles, up to this, for one that stalls again within this time after its return. */
+const LONGEST_SETTLED_US = 600_000_000
+
+interface Probation {
+  /** Until when the directory is reported. */
+  readonly untilUs: number
+  readonly lengthUs: number
+}
 
 export interface FullDirectoriesParts {
   readonly world: World
@@ -18,14 +26,14 @@ export interface FullDirectoriesParts {
 }
 
 /**
- * Takes replicas out of their ISRs while their disk is full, because they can't append. The controller learns which directories are full,
- * and moves leaderships to replicas that can.
+ * Takes replicas out of their ISRs while their disk is full or stalled, because they can't append. The controller learns of both as full
+ * directories, and moves leaderships to replicas that can.
  */
 export class FullDirectories {
   /** The directories that the controller considers full. */
   reported: readonly Uuid[] = []
   private readonly parts: FullDirectoriesParts
-  private readonly lastFullUs = new Map<LogDirectory, number>()
+  private readonly probations = new Map<LogDirectory, Probation>()
   /** Replicas whose last write failed. They append nothing until the next `check`, so that not every batch is tried. */
   private readonly refused = new Set<BrokerReplica>()
 
@@ -35,7 +43,7 @@ export class FullDirectories {
 
   /** A write failed for lack of disk space, file descriptors or memory. */
   writeRefused(replica: BrokerReplica, error: IoError): void {
-    if (error.code !== 'ENOSPC' && this.refused.size === 0) {
+    if (error.code !== 'ENOSPC' && !replica.directory.stalled && this.refused.size === 0) {
       const { topic, partition } = replica
       const fields = { topic, partition, reason: error.message }
       this.parts.world.log.error(fields, 'cannot append records for lack of resources: trying again in a second')
@@ -44,31 +52,42 @@ export class FullDirectories {
     replica.setUnfit(true)
   }
 
-  /** To be called about every second, and when a directory becomes full or has room again. */
+  /** To be called about every second, and when the obstacle of a directory changes. */
   check(): void {
     const { directories, world } = this.parts
     const now = world.clock.monotonicUs()
     for (const directory of directories.list) {
-      if (directory.full) this.lastFullUs.set(directory, now)
-      if (directory.full !== directory.replicasKnowFull && directory.failure === null) this.informReplicas(directory)
+      if (directory.obstacle !== null) this.prolong(directory, now)
+      if (directory.obstacle !== directory.knownObstacle && directory.failure === null) this.informReplicas(directory)
     }
-    for (const replica of this.refused) if (!replica.directory.full) replica.setUnfit(false)
+    for (const replica of this.refused) if (replica.directory.obstacle === null) replica.setUnfit(false)
     this.refused.clear()
     this.report(now)
   }
 
+  private prolong(directory: LogDirectory, now: number): void {
+    const last = this.probations.get(directory)
+    let lengthUs = SETTLED_US
+    if (last !== undefined && now < last.untilUs) lengthUs = last.lengthUs
+    else if (last !== undefined && directory.stalled && now - last.untilUs < LONGEST_SETTLED_US)
+      lengthUs = Math.min(LONGEST_SETTLED_US, last.lengthUs * 2)
+    this.probations.set(directory, { untilUs: now + lengthUs, lengthUs })
+  }
+
   private informReplicas(directory: LogDirectory): void {
-    const { full } = directory
-    directory.replicasKnowFull = full
-    for (const replica of this.parts.replicas.all()) if (replica.directory === directory) replica.setUnfit(full)
-    if (full) this.parts.hurryRetention()
+    const { obstacle } = directory
+    directory.knownObstacle = obstacle
+    for (const replica of this.parts.replicas.all()) {
+      if (replica.directory !== directory) continue
+      replica.setUnfit(obstacle !== null)
+      if (obstacle === 'stalled') replica.produced.failAll(ErrorCode.KAFKA_STORAGE_ERROR)
+    }
+    if (obstacle === 'full') this.parts.hurryRetention()
   }
 
   private report(now: number): void {
-    const isReported = ({ failure }: LogDirectory, lastUs: number): boolean =>
-      failure === null && now - lastUs < SETTLED_US
-    const full = [...this.lastFullUs]
-      .filter(([directory, lastUs]) => isReported(directory, lastUs))
+    const full = [...this.probations]
+      .filter(([{ failure }, { untilUs }]) => failure === null && now < untilUs)
       .map(([{ directoryId }]) => directoryId)
     if (full.length === this.reported.length && full.every((id) => this.reported.includes(id))) return
     this.reported = full

@@ -42,7 +42,7 @@ export class LeaderAppends {
     if (error !== ErrorCode.NONE) return error
     // Clients repeat their requests after this error, until the copy is promoted.
     if (replica.copied.source !== null) return ErrorCode.NOT_ENOUGH_REPLICAS
-    if (replica.unfit || replica.directory.full) return ErrorCode.KAFKA_STORAGE_ERROR
+    if (replica.unfit || replica.directory.obstacle !== null) return ErrorCode.KAFKA_STORAGE_ERROR
     return acks === -1 && !replica.machine.enoughReplicas ? ErrorCode.NOT_ENOUGH_REPLICAS : ErrorCode.NONE
   }
 

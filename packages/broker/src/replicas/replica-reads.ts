@@ -34,13 +34,13 @@ export class ReplicaReads {
     let diverging: EpochEnd | null = null
     if (!elsewhere && lastFetchedEpoch >= 0) {
       const ending = this.epochEnd(replica, lastFetchedEpoch, -1, limits.leaderOnly)
-      if (offset < logStart) return unreadable(ErrorCode.OFFSET_OUT_OF_RANGE)
+      if (offset < logStart) return below(replica)
       if (ending.endOffset < 0) return this.beyond(replica)
       if (ending.epoch < lastFetchedEpoch || ending.endOffset < offset)
         diverging = { epoch: ending.epoch, endOffset: ending.endOffset }
     }
     const idle = elsewhere || diverging !== null
-    if (!idle && offset < logStart) return unreadable(ErrorCode.OFFSET_OUT_OF_RANGE)
+    if (!idle && offset < logStart) return below(replica)
     if (!idle && offset > log.endOffset) return this.beyond(replica)
     return {
       error,
@@ -68,8 +68,16 @@ export class ReplicaReads {
       else this.readFailed(replica, error)
       done(error, late)
     }
-    const slice = replica.log.read(offset, maxBytes, readableEnd(replica, isolation), answer, memory)
-    if (slice !== null) this.counters.fetchedBytes += slice.bytes
+    const { log, directory } = replica
+    const end = readableEnd(replica, isolation)
+    if (directory.stalled && log.peek(offset, maxBytes, end) === null) {
+      directory.refuse(done)
+      return null
+    }
+    let ended = answer
+    const slice = log.read(offset, maxBytes, end, (error, late) => ended(error, late), memory)
+    if (slice === null) ended = directory.untilStalled(answer)
+    else this.counters.fetchedBytes += slice.bytes
     return slice
   }
 
@@ -97,7 +105,7 @@ export class ReplicaReads {
   ): void {
     const error = readError(replica, currentLeaderEpoch)
     if (error !== ErrorCode.NONE) return void replica.later(() => done(error, null))
-    search((failure, hit) => {
+    const found: Done<TimestampHit | null> = (failure, hit) => {
       // The leadership may have changed during the search.
       const now = failure === null ? readError(replica, currentLeaderEpoch) : ErrorCode.KAFKA_STORAGE_ERROR
       if (failure !== null) this.readFailed(replica, failure)
@@ -105,7 +113,9 @@ export class ReplicaReads {
       if (hit !== null && hit.offset < readableEnd(replica, isolation)) return done(now, hit)
       // A new leader doesn't know yet whether the records above its watermark are committed.
       done(replica.machine.latestKnown ? now : ErrorCode.OFFSET_NOT_AVAILABLE, null)
-    })
+    }
+    if (replica.directory.stalled) replica.directory.refuse(found)
+    else search(replica.directory.untilStalled(found))
   }
 
   epochEnd(replica: BrokerReplica, epoch: number, currentLeaderEpoch: number, leaderOnly = true): EpochAnswer {
@@ -121,6 +131,8 @@ export class ReplicaReads {
   }
 
   private readFailed(replica: BrokerReplica, error: IoError): void {
+    // The stall is in the log already.
+    if (replica.directory.stalled) return
     this.log.error(
       { topic: replica.topic, partition: replica.partition, error },
       'log not readable: fetches of these records fail',
@@ -135,9 +147,21 @@ export function readError(replica: BrokerReplica, currentLeaderEpoch: number, le
   const { leaderEpoch, role } = replica.machine
   if (currentLeaderEpoch !== -1 && currentLeaderEpoch < leaderEpoch) return ErrorCode.FENCED_LEADER_EPOCH
   if (currentLeaderEpoch > leaderEpoch) return ErrorCode.UNKNOWN_LEADER_EPOCH
-  // Without a leader this replica may be a new, empty one, while others have records.
-  const serves = role === 'leader' || (!leaderOnly && replica.image.leader !== -1)
+  const serves = role === 'leader' || (!leaderOnly && followsInSync(replica))
   return serves ? ErrorCode.NONE : ErrorCode.NOT_LEADER_OR_FOLLOWER
+}
+
+/**
+ * Only such a follower serves consumers. Another one may lack committed records, so it would call their offsets out of range, or let consumers wait for
+ * records that it does not get.
+ */
+function followsInSync({ image, machine, unfit }: BrokerReplica): boolean {
+  return image.leader !== -1 && image.isr.includes(machine.brokerId) && !unfit
+}
+
+/** The offset is below the start of this log. Each replica applies retention by itself, so only the leader knows whether the records are gone. */
+function below({ machine }: BrokerReplica): FetchState {
+  return unreadable(machine.role === 'leader' ? ErrorCode.OFFSET_OUT_OF_RANGE : ErrorCode.NOT_LEADER_OR_FOLLOWER)
 }
 
 /**

@@ -242,7 +242,7 @@ export class ReplicaSet implements ReplicaOwner {
     const replica = this.factory.create(image, found, this)
     this.slots.setReplica(slot, replica)
     replica.tick(this.services.world.clock.monotonicUs())
-    if (found.directory.replicasKnowFull) replica.setUnfit(true)
+    if (found.directory.knownObstacle !== null) replica.setUnfit(true)
     this.factory.update(replica, image)
     this.reportIfEmpty(slot)
   }

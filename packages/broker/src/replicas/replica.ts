@@ -77,7 +77,7 @@ export class BrokerReplica implements Replica, LogEvents, GuardedLogOwner {
   settings: TopicSettings
   /** While this is above 0 the replica gets every tick, else only a few: see `ReplicaTicks`. */
   dueTicks = BUSY_TICKS
-  /** The machine knows that nothing can be appended, because the disk is full. */
+  /** The machine knows that nothing can be appended, because the disk is full or stalled. */
   unfit = false
   readonly waits = (done: () => void): boolean => this.produced.waits(done)
   /** The leader whose stream this replica uses, or -1. Set by the streams. */

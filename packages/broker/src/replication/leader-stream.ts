@@ -8,12 +8,14 @@ import type { BrokerReplica } from '../replicas/replica.ts'
 import type { ReplicaSlots } from '../replicas/replica-slots.ts'
 import { SendQueue, type SendThrottle } from './send-queue.ts'
 import { SendSession, type SessionStream } from './send-session.ts'
+import type { SilentFollowers } from './silent-followers.ts'
 
 export interface LeaderStreamParts {
   readonly world: World
   readonly counters: BrokerCounters
   readonly partitionLogger: PartitionLogger
   readonly throttle: SendThrottle
+  readonly silentFollowers: SilentFollowers
   readonly membership: Membership
   readonly replicas: ReplicaSlots
   /** Has the stream flushed at the end of the turn. */
@@ -73,6 +75,7 @@ export class LeaderStream implements PeerHandler, SessionStream {
       return this.close('protocol violation')
     }
     this.parts.counters.followerFrames++
+    this.parts.silentFollowers.heard(this.brokerId)
     for (const { session } of frame.unfollow) this.unfollow(session)
     for (const follow of frame.follow) this.follow(follow)
     for (const { session, durableEnd, logStart } of frame.ack) this.ack(session, durableEnd, logStart)

@@ -10,9 +10,12 @@ import type { ReplicaSlots } from '../replicas/replica-slots.ts'
 import { FollowerStream, type FollowerStreamParts } from './follower-stream.ts'
 import { LeaderStream, type LeaderStreamParts } from './leader-stream.ts'
 import { ReplicationThrottle } from './replication-throttle.ts'
+import { SilentFollowers } from './silent-followers.ts'
+import type { BrokerConfig } from '../types.ts'
 
 export interface ReplicationStreamsParts {
   readonly world: World
+  readonly config: BrokerConfig
   readonly brokerId: number
   readonly counters: BrokerCounters
   readonly partitionLogger: PartitionLogger
@@ -40,6 +43,7 @@ export class ReplicationStreams {
   private readonly leaderParts: LeaderStreamParts
   private readonly leaders = new Map<number, LeaderEntry>()
   private readonly followers = new Map<number, LeaderStream>()
+  private readonly silentFollowers: SilentFollowers
   private pendingToFollowers: LeaderStream[] = []
   private pendingToLeaders: FollowerStream[] = []
   /** Some leader has no followers here any more. */
@@ -49,6 +53,8 @@ export class ReplicationStreams {
     this.parts = parts
     const { world, brokerId, counters, partitionLogger, membership, replicas, schedule } = parts
     const { image } = membership
+    const disconnect = (id: number): void => this.followers.get(id)?.close('the follower acknowledges nothing')
+    this.silentFollowers = new SilentFollowers({ ...parts, disconnect })
     this.followerParts = {
       world,
       membership,
@@ -64,6 +70,7 @@ export class ReplicationStreams {
       partitionLogger,
       membership,
       replicas,
+      silentFollowers: this.silentFollowers,
       throttle: new ReplicationThrottle({ clock: world.clock, image, brokerId }),
       schedule: (stream) => {
         this.pendingToFollowers.push(stream)
@@ -73,6 +80,10 @@ export class ReplicationStreams {
         if (this.followers.get(stream.brokerId) === stream) this.followers.delete(stream.brokerId)
       },
     }
+  }
+
+  start(): void {
+    this.silentFollowers.start()
   }
 
   /** For metrics. */
@@ -154,6 +165,7 @@ export class ReplicationStreams {
   }
 
   end(reason: string): void {
+    this.silentFollowers.end()
     for (const { stream } of this.leaders.values()) stream.end(reason)
     this.leaders.clear()
     for (const stream of this.followers.values()) stream.close(reason)

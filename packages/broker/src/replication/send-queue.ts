@@ -1,6 +1,7 @@
 import type { Clock, Logger, Timer, Timers } from '@millrace/base'
 import type { LogSlice } from '@millrace/storage'
 import { FRAME_BYTES, type OutgoingFrame } from './leader-frame.ts'
+import type { LogDirectory } from '../directories/log-directory.ts'
 import type { BrokerCounters } from '../metrics.ts'
 import type { SendSession } from './send-session.ts'
 
@@ -8,8 +9,15 @@ import type { SendSession } from './send-session.ts'
 export const WINDOW_BYTES = 8 << 20
 /** Replicas that catch up use at most half of the window, so that the others stay in sync. */
 export const CATCH_UP_WINDOW_BYTES = WINDOW_BYTES / 2
+/**
+ * A session whose batches are all acknowledged may send once more while a window is exceeded by less than this factor. So partitions on a disk of the
+ * follower that hangs cannot keep the whole stream for themselves.
+ */
+const RESERVE_FACTOR = 1.5
 /** What a partition may send before the next one does. */
 const SHARE_BYTES = FRAME_BYTES / 4
+/** Reads in progress are limited for each log directory, so that a disk that hangs does not stop the reads of others. */
+const MOST_READS = CATCH_UP_WINDOW_BYTES / SHARE_BYTES
 const READ_RETRY_US = 1_000_000
 /**
  * After a small frame, new batches wait until the follower has acknowledged it, for this time at most. So they share one frame, and many small
@@ -51,6 +59,7 @@ export class SendQueue {
   private catchUps: SendSession[] = []
   /** Throttled sessions: a timer puts them back into the queue. */
   private throttled: SendSession[] = []
+  private readonly reads = new Map<LogDirectory, number>()
   private inFlight = 0
   private catchUpInFlight = 0
   /** When the last frame with recent batches was sent, and how many bytes of them it had. */
@@ -121,9 +130,12 @@ export class SendQueue {
 
   /** Returns whether the frame is full. */
   private fillTails(frame: OutgoingFrame): boolean {
-    while (this.tails.length > 0 && this.inFlight < WINDOW_BYTES) {
-      if (!this.fillTail(this.tails[0] as SendSession, frame)) return true
-      this.tails.shift()
+    const { tails } = this
+    for (let at = 0; at < tails.length && this.inFlight < WINDOW_BYTES * RESERVE_FACTOR;) {
+      const session = tails[at] as SendSession
+      if (!fits(session, this.inFlight, WINDOW_BYTES)) at++
+      else if (this.fillTail(session, frame)) remove(tails, at)
+      else return true
     }
     return false
   }
@@ -149,15 +161,30 @@ export class SendQueue {
   }
 
   private fillCatchUp(frame: OutgoingFrame): void {
-    while (this.catchUps.length > 0 && (!frame.hasBatches || frame.room >= SHARE_BYTES)) {
-      if (this.inFlight >= WINDOW_BYTES || this.catchUpInFlight >= CATCH_UP_WINDOW_BYTES) return
-      const session = this.catchUps.shift() as SendSession
+    const { catchUps } = this
+    for (let at = 0; at < catchUps.length && (!frame.hasBatches || frame.room >= SHARE_BYTES);) {
+      if (this.catchUpInFlight >= CATCH_UP_WINDOW_BYTES * RESERVE_FACTOR) return
+      const session = catchUps[at] as SendSession
+      if (!this.mayCatchUp(session)) {
+        at++
+        continue
+      }
+      remove(catchUps, at)
       if (session.ended || (session.slice === null && this.throttle(session))) continue
       session.queued = false
       const slice = session.slice ?? this.read(session)
       session.slice = null
       if (slice !== null) this.addAppend(session, slice, frame, true)
     }
+  }
+
+  private mayCatchUp(session: SendSession): boolean {
+    if (session.slice === null && this.readsOf(session) >= MOST_READS) return false
+    return fits(session, this.inFlight, WINDOW_BYTES) && fits(session, this.catchUpInFlight, CATCH_UP_WINDOW_BYTES)
+  }
+
+  private readsOf({ replica }: SendSession): number {
+    return this.reads.get(replica.directory) ?? 0
   }
 
   /** Returns whether the session has to wait. Then it is queued again later. */
@@ -179,7 +206,7 @@ export class SendQueue {
 
   /** Returns what the log can read at once. Else returns null, and the session is queued again when the read is done. */
   private read(session: SendSession): LogSlice | null {
-    const { log } = session.replica
+    const { log, directory } = session.replica
     if (session.next >= log.endOffset || session.pausedUntilUs > this.parts.clock.monotonicUs()) return null
     if (session.next < log.logStart) {
       this.parts.belowLog(session)
@@ -189,13 +216,14 @@ export class SendQueue {
     // Checks the CRC: a follower would refuse damaged batches for ever.
     const slice = log.readProven(session.next, SHARE_BYTES, log.endOffset, (error, late) => {
       session.reading = false
-      this.release(SHARE_BYTES, true)
+      this.reads.set(directory, this.readsOf(session) - 1)
+      this.wakeIfWaiting()
       if (session.ended) return
       if (error !== null || late.bytes === 0) this.pause(session, error)
       else this.wasRead(session, late)
     })
     if (slice === null) {
-      this.hold(SHARE_BYTES, true)
+      this.reads.set(directory, this.readsOf(session) + 1)
       return null
     }
     session.reading = false
@@ -207,7 +235,7 @@ export class SendQueue {
   private wasRead(session: SendSession, slice: LogSlice): void {
     session.slice = slice
     session.queued = true
-    this.catchUps.push(session)
+    this.catchUps.unshift(session)
     this.parts.wake()
   }
 
@@ -257,4 +285,13 @@ export class SendQueue {
     this.inFlight -= bytes
     if (catchUp) this.catchUpInFlight -= bytes
   }
+}
+
+function fits(session: SendSession, usedBytes: number, windowBytes: number): boolean {
+  return usedBytes < (session.isIdle ? windowBytes * RESERVE_FACTOR : windowBytes)
+}
+
+function remove(queue: SendSession[], at: number): void {
+  if (at === 0) queue.shift()
+  else queue.splice(at, 1)
 }

@@ -56,6 +56,11 @@ export class SendSession implements FollowerSession {
     this.stream.closeSession(this)
   }
 
+  /** Everything that was sent is acknowledged. */
+  get isIdle(): boolean {
+    return this.head === this.sent.length
+  }
+
   /** Batches up to `endOffset` were sent. */
   record(endOffset: number, bytes: number, catchUp: boolean): void {
     this.sent.push({ endOffset, bytes, catchUp })

@@ -27,6 +27,7 @@ class Partition {
   prompt = true
   /** The first offset that is in the tail cache. */
   cachedFrom = 0
+  directory = '/data'
   readonly topic = 't'
   readonly partition = 0
 
@@ -263,6 +264,36 @@ describe('what a follower gets', () => {
     expect(got).toEqual(upTo(200))
     queue.acked(one, 200)
     expect(queue.inFlightBytes).toBe(0)
+  })
+
+  it.each(['the tail cache', 'disk'])('comes from %s also while another partition keeps the window', (source) => {
+    const { queue, session, drain, time } = sending()
+    const [hanging, healthy] = [new Partition(), new Partition()]
+    hanging.append(10, 1_000_000)
+    queue.add(session(hanging, 1))
+    drain()
+    expect(queue.inFlightBytes).toBeGreaterThanOrEqual(WINDOW_BYTES)
+    healthy.append(2, 200_000)
+    if (source === 'disk') healthy.evict()
+    const other = session(healthy, 2)
+    queue.add(other)
+    expect([...drain().sent]).toEqual([[2, [0]]])
+    queue.acked(other, 1)
+    time.nowUs += 1_000
+    expect([...drain().sent]).toEqual([[2, [1]]])
+  })
+
+  it('is read from one disk while the reads of another one hang', () => {
+    const { queue, session, drain } = sending()
+    const partitions = Array.from({ length: 40 }, () => new Partition())
+    for (const [at, partition] of partitions.entries()) {
+      Object.assign(partition, at < 39 ? { prompt: false } : { directory: '/more' })
+      partition.append(1, 100)
+      partition.evict()
+      queue.add(session(partition, at))
+    }
+    expect([...drain().sent]).toEqual([[39, [0]]])
+    expect(partitions.flatMap(({ late }) => late)).toHaveLength(16)
   })
 
   it('contains records from disk for at most half of the window', () => {

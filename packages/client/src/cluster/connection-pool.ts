@@ -38,7 +38,7 @@ export class ConnectionPool {
       const notBefore = Math.max(known.refusedAt + REFUSED_MS, this.failures.get(key)?.notBefore ?? 0)
       if (known.open || this.options.world.now() < notBefore) return known.ready
     }
-    const opened = new Connection(address, this.options)
+    const opened = new Connection(address, this.options, known)
     this.connections.set(key, opened)
     return opened.ready.then(
       () => {

@@ -77,7 +77,7 @@ export class Connection {
   private readonly frames: FrameAssembler
   private versions: ReadonlyMap<number, VersionRange> = new Map()
   private features: ReadonlyMap<string, number> = new Map()
-  private correlationId = 0
+  private correlationId: number
   private connected = false
   /** Settles when the socket is connected, or closed. */
   private readonly connecting = Promise.withResolvers<void>()
@@ -89,7 +89,9 @@ export class Connection {
   /** Rejects when the connection fails. */
   private readonly broken = Promise.withResolvers<never>()
 
-  constructor(address: Address, options: ConnectionOptions) {
+  /** The correlation ids continue those of `previous`, as in Java and librdkafka. An isolated broker recognises a client that comes back by them. */
+  constructor(address: Address, options: ConnectionOptions, previous?: Connection) {
+    this.correlationId = previous?.correlationId ?? 0
     this.address = address
     this.options = options
     this.frames = new FrameAssembler(options.maxFrameBytes, (frame) => this.receive(frame))

@@ -1,4 +1,4 @@
-import { commandText, sizeText } from '@millrace/base'
+import { commandText, ErrorCode, sizeText } from '@millrace/base'
 import type { BrokerDescription, ConfigEntry, Feature, LogDir, TopicMetadata } from '@millrace/client'
 import { type CheckResult, orOk } from './check-result.ts'
 
@@ -76,7 +76,7 @@ export interface DiskRules {
   readonly leastFreeBytes: ReadonlyMap<number, number>
 }
 
-/** Reports log directories that failed, take no records or are almost full. */
+/** Reports log directories that failed, do not answer, take no records or are almost full. */
 export function checkDisks(
   directories: readonly LogDir[],
   { refusals, leastFreeBytes }: DiskRules = { refusals: [], leastFreeBytes: new Map() },
@@ -85,6 +85,8 @@ export function checkDisks(
   const full = new Set(refusals.map(({ node }) => node))
   const seen = directories.flatMap(({ broker, path, error, usableBytes, totalBytes }): readonly CheckResult[] => {
     const where = `log directory ${path} of broker ${broker}`
+    if (error?.code === ErrorCode.REQUEST_TIMED_OUT)
+      return [disk('problem', `The disk of ${where} does not answer.`, 'Check the disk and its mount.')]
     if (error !== null)
       return [
         disk('problem', `The ${where} cannot be used: ${error.message}`, 'Repair its disk and restart the broker.'),

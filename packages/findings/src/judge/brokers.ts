@@ -30,8 +30,20 @@ export function judgeBroker(broker: BrokerState, growing: Growing | null, nowMs:
   return [...broken, ...filling(broker, growing, nowMs)]
 }
 
-function judgeDirectory(broker: BrokerState, { path, error, freeBytes }: DirectoryState): readonly Finding[] {
+function judgeDirectory(
+  broker: BrokerState,
+  { path, error, freeBytes, isStalled }: DirectoryState,
+): readonly Finding[] {
   const where = `log directory ${path} of broker ${broker.id}`
+  if (isStalled === true)
+    return [
+      {
+        ...about(broker, 'disk-failed'),
+        message: `The disk of ${where} does not answer.`,
+        brief: 'a disk does not answer',
+        fix: 'Check the disk and its mount.',
+      },
+    ]
   if (error !== null)
     return [
       {

@@ -1,3 +1,4 @@
+import { ErrorCode } from '@millrace/base'
 import type { LogDir } from '@millrace/client'
 import type { DirectoryState } from '../snapshot.ts'
 import type { Series } from '../view.ts'
@@ -84,6 +85,7 @@ function toState({ path, error, totalBytes, usableBytes }: LogDir): DirectorySta
     totalBytes,
     freeBytes: usableBytes,
     error: error === null ? null : error.message,
+    ...(error?.code === ErrorCode.REQUEST_TIMED_OUT && { isStalled: true }),
   }
 }
 

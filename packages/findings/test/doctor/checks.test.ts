@@ -1,3 +1,4 @@
+import { ErrorCode } from '@millrace/base'
 import type { BrokerDescription, ConfigEntry, LogDir, TopicMetadata } from '@millrace/client'
 import { describe, expect, it } from 'vitest'
 import { unreachable } from '../../src/doctor/addresses.ts'
@@ -83,6 +84,13 @@ describe('the checks of a cluster', () => {
         message: expect.stringMatching(/^2 topics have only one replica.* They are a, c\.$/) as string,
         fix: 'Add replicas: millrace topic alter a --replication-factor 3',
       },
+    ])
+  })
+
+  it('report a disk that does not answer', () => {
+    const directory = { broker: 1, path: '/d', error: { code: ErrorCode.REQUEST_TIMED_OUT } } as unknown as LogDir
+    expect(checkDisks([directory])).toMatchObject([
+      { severity: 'problem', message: 'The disk of log directory /d of broker 1 does not answer.' },
     ])
   })
 

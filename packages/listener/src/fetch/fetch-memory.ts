@@ -23,6 +23,7 @@ export class FetchMemory implements ReadMemory {
   private usedBytes = 0
   private activeReads = 0
   private released = false
+  private isForfeited = false
 
   constructor(pool: BufferPool) {
     this.pool = pool
@@ -57,6 +58,11 @@ export class FetchMemory implements ReadMemory {
     if (this.released) this.returnBuffers()
   }
 
+  /** A read was given up while the disk may still write to this memory. So none of it is reused: the pool replaces buffers that are not returned. */
+  forfeit(): void {
+    this.isForfeited = true
+  }
+
   /** Drops what was read so far. More may be read afterwards. */
   clear(): void {
     this.returnBuffers()
@@ -80,6 +86,6 @@ export class FetchMemory implements ReadMemory {
     this.buffers = []
     this.loans = []
     for (const giveBack of loans) giveBack()
-    for (const buffer of buffers) this.pool.giveBack(buffer)
+    if (!this.isForfeited) for (const buffer of buffers) this.pool.giveBack(buffer)
   }
 }

@@ -194,6 +194,7 @@ export class PendingFetch extends Deadline implements PartitionFetch {
       const maxBytes = Math.min(partition.remainingBytes, PIECE_BYTES)
       memory.readStarted()
       const later: Done<LogSlice> = (error, slice) => {
+        if (error?.code === 'EAGAIN') memory.forfeit()
         memory.readEnded()
         if (this.state === 'ended') return
         this.parts.guard(() => {
@@ -213,20 +214,20 @@ export class PendingFetch extends Deadline implements PartitionFetch {
     const isFirstPiece = partition.bytes === 0
     // The next fetch starts with this piece and reports its error.
     if (!isFirstPiece && (error !== null || slice.bytes > partition.remainingBytes)) return true
-    if (error === null && partition.skipIfEmpty(slice)) {
+    if (error !== null) {
+      partition.fail(ErrorCode.KAFKA_STORAGE_ERROR)
+      return true
+    }
+    if (partition.skipIfEmpty(slice)) {
       this.skippedBatches = true
       return !partition.hasMore
     }
-    this.addRecords(partition, error, slice)
+    this.addRecords(partition, slice)
     const isFull = partition.remainingBytes < PIECE_BYTES / 2
     return slice.bytes === 0 || partition.bytes === 0 || isFull || !partition.hasMore
   }
 
-  private addRecords(partition: FetchPartition, error: IoError | null, slice: LogSlice): void {
-    if (error !== null) {
-      partition.fail(ErrorCode.KAFKA_STORAGE_ERROR)
-      return
-    }
+  private addRecords(partition: FetchPartition, slice: LogSlice): void {
     if (partition.mayExceedLimit || slice.bytes <= partition.remainingBytes) partition.addRecords(slice)
     else this.oversized ??= { partition, slice }
   }

@@ -62,6 +62,7 @@ export function askCoordinators<R, Result, Response>(
     })
   const ask = (one: CoordinatorRequest<R, Result>, at: number): void => {
     const tooMuch = (): Result => one.failed(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
+    if (services.referrals.refers(exchange)) return complete(at, () => one.failed(ErrorCode.NOT_COORDINATOR))
     if (size.isReached) return complete(at, tooMuch)
     const cancel = services.broker.groups.ask<R>({
       groupId: one.groupId,

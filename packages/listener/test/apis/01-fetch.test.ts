@@ -1,4 +1,5 @@
-import { ErrorCode } from '@millrace/base'
+import type { ReadLimits } from '@millrace/broker'
+import { ErrorCode, IoError } from '@millrace/base'
 import { FetchApi, ProduceApi } from '@millrace/protocol'
 import type { FetchResponse } from '@millrace/protocol'
 import { splitBatches } from '@millrace/records'
@@ -187,6 +188,23 @@ describe('Fetch', () => {
       [0, true],
     ])
     expect(fetch(client, places, { version: 5 })[1]?.errorCode).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  })
+
+  test('does not reuse the memory of a read that was given up, because the disk may still fill it', () => {
+    const { broker, world, connect } = harness()
+    const [replica] = broker.topic('t')
+    const client = connect()
+    client.ask(ProduceApi, 9, produceRequest('t', batch(['v'])))
+    let taken: Uint8Array | undefined
+    Object.assign(replica ?? {}, {
+      read: (_offset: number, { memory }: ReadLimits, done: (error: IoError) => void) => {
+        taken = memory?.take(100)
+        world.timers.after(1000, () => done(new IoError('EAGAIN', '/data', 'the disk does not answer')))
+        return null
+      },
+    })
+    expect(fetch(client, [{ topic: 't' }])[0]?.errorCode).toBe(ErrorCode.KAFKA_STORAGE_ERROR)
+    expect([taken?.length, broker.buffers.borrow()?.buffer === taken?.buffer]).toEqual([100, false])
   })
 
   test('returns a batch above the limits from the next partition when the first returned no records after all', () => {

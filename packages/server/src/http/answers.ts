@@ -17,7 +17,7 @@ import { addControllerMetrics } from './controller-metrics.ts'
 import { groupDetail, groupRebalances, groupSummary, isoTime } from './group-views.ts'
 import type { MigrationView } from '../migration/migration-view.ts'
 import { addTrafficMetrics } from './traffic-metrics.ts'
-import type { Health, HealthReason, Readiness } from './health.ts'
+import { controllerWarnings, type Health, type HealthReason, type Readiness } from './health.ts'
 
 /** What a node tells about itself. It has at least one of the roles. */
 export interface Roles {
@@ -63,11 +63,13 @@ export async function answerTo(roles: Roles, health: Health, path: string): Prom
 }
 
 function readinessOf({ broker, controller, services }: Roles, health: Health): Readiness {
-  if (broker !== null) {
-    const readiness = health.readiness(broker.status(), broker.context.image)
-    return { ...readiness, warnings: [...readiness.warnings, ...services.problems] }
-  }
-  return health.controllerReadiness((controller as Controller).status, (controller as Controller).image)
+  const readiness =
+    broker === null
+      ? health.controllerReadiness((controller as Controller).status, (controller as Controller).image)
+      : health.readiness(broker.status(), broker.context.image)
+  const ofController = controller === null ? [] : controllerWarnings(controller.status)
+  const ofServices = broker === null ? [] : services.problems
+  return { ...readiness, warnings: [...readiness.warnings, ...ofController, ...ofServices] }
 }
 
 const CERTIFICATE_END = gauge(

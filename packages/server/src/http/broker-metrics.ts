@@ -63,6 +63,11 @@ export const METRICS = {
   },
   replicas: gauge('millrace_broker_replicas', ['state'], 'Number of replicas of this broker by state.'),
   leaders: gauge('millrace_broker_leaders', [], 'Number of partitions that this broker leads.'),
+  isolated: gauge(
+    'millrace_broker_isolated',
+    [],
+    '1 while this broker sends clients to other brokers, because it reaches no controller and the cluster may have one; otherwise 0.',
+  ),
   underReplicated: gauge(
     'millrace_broker_under_replicated_partitions',
     [],
@@ -96,7 +101,7 @@ export const METRICS = {
   directoryState: gauge(
     'millrace_broker_directory_state',
     [...DIRECTORY, 'state'],
-    'online, full (no records are written until there is free space) or offline (it failed): 1 for the state of a log directory, 0 for the others.',
+    'online, full (no records are written until there is free space), stalled (its disk does not answer) or offline (it failed): 1 for the state of a log directory, 0 for the others.',
   ),
   directoryFree: gauge('millrace_broker_directory_free_bytes', DIRECTORY, 'Free space on the disk of a log directory.'),
   directoryTotal: gauge('millrace_broker_directory_total_bytes', DIRECTORY, 'The size of the disk of a log directory.'),
@@ -214,7 +219,7 @@ function addTransactions(into: Exposition, broker: Broker, nowMs: number): void 
   into.add(METRICS.transactionalIds, ['2'], used.length - old)
 }
 
-const DIRECTORY_STATES: readonly DirectoryStatus['state'][] = ['online', 'full', 'offline']
+const DIRECTORY_STATES: readonly DirectoryStatus['state'][] = ['online', 'full', 'stalled', 'offline']
 
 function addDirectory(into: Exposition, directory: DirectoryStatus, nowMs: number): void {
   const { path, state, freeBytes, totalBytes, compaction: done } = directory
@@ -265,10 +270,11 @@ function topicSums({ partitions }: GroupLag): ReadonlyMap<string, number> {
 }
 
 function addBroker(into: Exposition, broker: Broker): void {
-  const { partitions, counters } = broker.status()
+  const { partitions, counters, isolation } = broker.status()
   const { leaders, underReplicated, underMinIsr, ...phases } = partitions
   for (const [state, count] of Object.entries(phases)) into.add(METRICS.replicas, [state], count)
   into.add(METRICS.leaders, [], leaders)
+  into.add(METRICS.isolated, [], isolation === 'none' ? 0 : 1)
   into.add(METRICS.underReplicated, [], underReplicated)
   into.add(METRICS.underMinIsr, [], underMinIsr)
   for (const { of, family, scale } of COUNTERS) into.add(family, [], counters[of] * scale)

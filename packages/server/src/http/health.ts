@@ -11,9 +11,11 @@ export interface HealthReason {
     | 'stopping'
     | 'paused'
     | 'fenced'
+    | 'isolated'
     | 'catching-up'
     | 'disk-offline'
     | 'disk-full'
+    | 'disk-stalled'
     | 'schema-registry'
     | 'console'
     | 'migration'
@@ -33,6 +35,29 @@ const NO_CONTROLLER: HealthReason = {
   reason: 'no-controller',
   message:
     'The cluster has no active controller. An election takes about a second; if this stays, start most nodes of controller.quorum.voters.',
+}
+
+const ISOLATED: HealthReason = {
+  reason: 'isolated',
+  message:
+    'The node cannot reach the active controller, although other brokers can, so it sends all clients to them. Check the network between this node and the controllers.',
+}
+
+const MAYBE_ISOLATED: HealthReason = {
+  reason: 'isolated',
+  message:
+    'The node reaches no controller, and other nodes do not answer. It sends clients to other brokers, and serves those that come back. Check the network and the other nodes.',
+}
+
+const METADATA_DISK: HealthReason = {
+  reason: 'disk-stalled',
+  message:
+    'The disk of the metadata log does not answer in time, or is full, so this node is the active controller only if no other one can be. Check the disk and its mount.',
+}
+
+/** What is wrong with the controller role of a node. The other voters do its work, so the node stays ready. */
+export function controllerWarnings({ diskStalled }: Controller['status']): readonly HealthReason[] {
+  return diskStalled ? [METADATA_DISK] : []
 }
 
 const COPYING_METADATA: HealthReason = {
@@ -66,9 +91,10 @@ export class Health {
       ...(missing.copied === 0 ? [] : [copyingRecords(missing.copied)]),
       ...disks.filter(blocks),
     ]
-    const isAlone = status.controllerId === -1 && outOfService?.reason !== 'no-controller'
+    const isAlone = status.controllerId === -1 && outOfService?.reason !== 'no-controller' && outOfService !== ISOLATED
     const warnings = [
       ...(isAlone && status.phase === 'running' ? [NO_CONTROLLER] : []),
+      ...(status.isolation === 'possible' ? [MAYBE_ISOLATED] : []),
       ...disks.filter((disk) => !blocks(disk)),
     ]
     return { ready: reasons.length === 0, reasons, warnings }
@@ -119,7 +145,7 @@ function copyingRecords(replicas: number): HealthReason {
 }
 
 /** Why the node does not serve clients; null if it does. */
-function notServing({ phase, controllerId, fenced, serving }: BrokerStatus): HealthReason | null {
+function notServing({ phase, controllerId, fenced, serving, isolation }: BrokerStatus): HealthReason | null {
   if (phase === 'new' || phase === 'opening')
     return { reason: 'opening-logs', message: 'The node opens and checks its logs.' }
   if (phase === 'draining' || phase === 'stopped')
@@ -127,6 +153,7 @@ function notServing({ phase, controllerId, fenced, serving }: BrokerStatus): Hea
   if (phase === 'starting' && controllerId === -1) return NO_CONTROLLER
   if (phase === 'starting')
     return { reason: 'starting', message: 'The node joins the cluster and creates its replicas.' }
+  if (isolation === 'certain') return ISOLATED
   if (fenced)
     return {
       reason: 'fenced',
@@ -144,6 +171,13 @@ function diskProblem({ path, state, neededBytes }: BrokerStatus['directories'][n
       {
         reason: 'disk-full',
         message: `The disk of log directory ${path} is full, so it takes no records until ${Math.ceil(neededBytes / 2 ** 20)} MiB are free. Make room, or lower retention.ms or retention.bytes.`,
+      },
+    ]
+  if (state === 'stalled')
+    return [
+      {
+        reason: 'disk-stalled',
+        message: `The disk of log directory ${path} does not answer, so it takes no records, and other in-sync replicas lead its partitions. Check the disk and its mount.`,
       },
     ]
   if (state === 'offline')

@@ -1,7 +1,7 @@
 import type { BrokerStatus } from '@millrace/broker'
 import type { ClusterImage, PartitionImage } from '@millrace/metadata'
 import { describe, expect, it } from 'vitest'
-import { Health } from '../../src/http/health.ts'
+import { controllerWarnings, Health } from '../../src/http/health.ts'
 
 const DIRECTORY = { path: '/data', state: 'online', neededBytes: 80 * 2 ** 20 } as BrokerStatus['directories'][number]
 const RUNNING = {
@@ -38,6 +38,8 @@ describe('a node', () => {
     [{ phase: 'starting', fenced: true }, 'starting'],
     [{ fenced: true }, 'fenced'],
     [{ serving: false }, 'paused'],
+    [{ controllerId: -1, isolation: 'certain' }, 'isolated'],
+    [{ directories: [{ ...DIRECTORY, state: 'stalled' }] }, 'disk-stalled'],
     [{ phase: 'draining' }, 'stopping'],
     [{ directories: [{ ...DIRECTORY, state: 'full' }] }, 'disk-full'],
   ] as const)('is not ready with %j: %s', (status, reason) => {
@@ -47,6 +49,17 @@ describe('a node', () => {
   it('stays ready during an election, and says that there is no controller', () => {
     const { ready, warnings } = new Health(1).readiness({ ...RUNNING, controllerId: -1 }, image([1, 2]))
     expect([ready, warnings.map(({ reason }) => reason)]).toEqual([true, ['no-controller']])
+  })
+
+  it('stays ready if it may be the last one, and says that it may be isolated', () => {
+    const status = { ...RUNNING, controllerId: -1, isolation: 'possible' } as const
+    const { ready, warnings } = new Health(1).readiness(status, image([1, 2]))
+    expect([ready, warnings.map(({ reason }) => reason)]).toEqual([true, ['no-controller', 'isolated']])
+  })
+
+  it('warns when the disk of its metadata log hangs', () => {
+    const reasons = (diskStalled: boolean) => controllerWarnings({ diskStalled } as never).map(({ reason }) => reason)
+    expect([reasons(false), reasons(true)]).toEqual([[], ['disk-stalled']])
   })
 
   it('stays ready while one of its disks can be used', () => {

@@ -81,8 +81,8 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
     ],
     [
       'broker/src/replicas/replica-reads.ts',
-      'replica.log.read(offset, maxBytes, readableEnd(replica, isolation), answer, memory)',
-      'replica.log.read(offset, maxBytes, replica.log.endOffset, answer, memory)',
+      'log.read(offset, maxBytes, end, (error, late)',
+      'log.read(offset, maxBytes, log.endOffset, (error, late)',
     ],
   ),
   bug('a new leader takes all of its log for committed', [

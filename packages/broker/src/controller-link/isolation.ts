@@ -1,0 +1,177 @@
+import type { Address, PeerStream, Timer, World } from '@millrace/base'
+import type { ClusterImage } from '@millrace/metadata'
+import { Hello, RpcDecodeError } from '@millrace/rpc'
+import type { Isolation } from './broker-failures.ts'
+import type { KnownController } from './known-controllers.ts'
+import { peerAddressOf } from './listener-names.ts'
+
+const TICKS_PER_SESSION = 18
+/** Other nodes are asked at this interval, and have this long to answer. */
+const TICKS_PER_SURVEY = 4
+
+const EVENTS: Readonly<Record<Isolation, string>> = {
+  none: 'this broker is no longer isolated: serving all clients again',
+  possible:
+    'this broker reaches no controller, and other nodes do not answer: sending clients to other brokers, and serving those that come back; check the network and the other nodes',
+  certain:
+    'this broker cannot reach the active controller, although other brokers can: sending all clients to them; check the network between this node and the controllers',
+}
+
+export interface IsolationWatchParts {
+  readonly world: World
+  readonly config: { readonly nodeId: number; readonly sessionTimeoutMs: number }
+  readonly image: ClusterImage
+  readonly session: { readonly active: boolean; readonly voters: readonly KnownController[] }
+  /** The result is kept in its `failures`. */
+  readonly membership: { hello(): Hello; readonly failures: { isolation: Isolation } }
+}
+
+/** A role of another node: its broker answers for the purpose `requests`, its controller for `broker`. */
+interface Witness {
+  readonly purpose: 'requests' | 'broker'
+  readonly id: number
+  readonly address: Address
+}
+
+/**
+ * Finds out whether a broker without a controller is isolated, or the whole cluster has no controller. It asks the other brokers and the voters. A node
+ * that says that it has no controller, or at whose address nothing listens, is evidence; silence is not.
+ *
+ * Time is counted in ticks, so a late tick, after a pause of this process, counts once.
+ */
+export class IsolationWatch {
+  private readonly parts: IsolationWatchParts
+  private timer: Timer | null = null
+  /** Since the controller last answered. */
+  private silentTicks = 0
+  /** For how long a controller may have been active without hearing from this broker. */
+  private doubtTicks = 0
+  /** Whether witnesses have a controller, by `keyOf`. Silent ones are missing. */
+  private readonly answers = new Map<string, boolean>()
+  private readonly questions = new Map<string, PeerStream>()
+
+  constructor(parts: IsolationWatchParts) {
+    this.parts = parts
+  }
+
+  start(): void {
+    const { world, config } = this.parts
+    this.timer = world.timers.after((config.sessionTimeoutMs * 1000) / TICKS_PER_SESSION, () => {
+      this.start()
+      this.tick()
+    })
+  }
+
+  end(): void {
+    this.timer?.cancel()
+    this.endSurvey()
+  }
+
+  /** The active controller has answered. */
+  heard(): void {
+    this.silentTicks = 0
+    this.doubtTicks = 0
+    this.endSurvey()
+    this.answers.clear()
+    this.set('none')
+  }
+
+  private tick(): void {
+    this.silentTicks++
+    this.doubtTicks++
+    if (this.parts.session.active) return
+    if (this.silentTicks % TICKS_PER_SURVEY === 0) this.survey()
+    if (this.noBrokerHasController || this.noMajorityIsLeft) this.doubtTicks = 0
+    if (this.doubtTicks < TICKS_PER_SESSION) return this.set('none')
+    this.set(this.brokers.some((broker) => this.answerOf(broker) === true) ? 'certain' : 'possible')
+  }
+
+  /** A broker that was fenced before may be silent. One that has no metadata yet does not know the others. */
+  private get noBrokerHasController(): boolean {
+    const { brokers } = this.parts.image
+    const mayHaveOne = (broker: Witness): boolean => this.answerOf(broker) ?? brokers.get(broker.id)?.fenced === false
+    return brokers.size > 0 && !this.brokers.some(mayHaveOne)
+  }
+
+  private get noMajorityIsLeft(): boolean {
+    const { voters } = this
+    return voters.filter((voter) => this.answerOf(voter) !== false).length * 2 <= voters.length
+  }
+
+  private get brokers(): readonly Witness[] {
+    const { image, config } = this.parts
+    return [...image.brokers.keys()].flatMap((id) => {
+      const address = id === config.nodeId ? null : peerAddressOf(image, id)
+      return address === null ? [] : [{ purpose: 'requests', id, address }]
+    })
+  }
+
+  private get voters(): readonly Witness[] {
+    return this.parts.session.voters.map(({ id, address }) => ({ purpose: 'broker', id, address }))
+  }
+
+  private answerOf(witness: Witness): boolean | undefined {
+    return this.answers.get(keyOf(witness))
+  }
+
+  private survey(): void {
+    this.endSurvey()
+    for (const witness of [...this.brokers, ...this.voters]) this.ask(witness)
+  }
+
+  private endSurvey(): void {
+    for (const [key, stream] of this.questions) {
+      this.answers.delete(key)
+      stream.close('no answer')
+    }
+    this.questions.clear()
+  }
+
+  private ask(witness: Witness): void {
+    const { peers } = this.parts.world
+    const { address, purpose } = witness
+    const key = keyOf(witness)
+    if (this.questions.has(key)) return
+    const answered = (hasController: boolean | null): void => {
+      if (hasController === null || this.questions.get(key) !== stream) return
+      this.questions.delete(key)
+      this.answers.set(key, hasController)
+      stream.close('this was only a question')
+    }
+    const stream = peers.open(address, 'control', Hello.encode({ ...this.parts.membership.hello(), purpose }), {
+      opened: (bytes) => answered(namesController(bytes, purpose)),
+      frame: () => {},
+      drained: () => {},
+      closed: (why) => {
+        // A node refuses the stream while it starts or stops.
+        if (why === 'refused') answered(false)
+        else if (this.questions.get(key) === stream)
+          peers.probe(address, (seen) => answered(seen === 'refused' ? false : null))
+      },
+    })
+    this.questions.set(key, stream)
+  }
+
+  private set(isolation: Isolation): void {
+    const { failures } = this.parts.membership
+    if (isolation === failures.isolation) return
+    failures.isolation = isolation
+    this.parts.world.log[isolation === 'none' ? 'info' : 'error']({ isolation }, EVENTS[isolation])
+  }
+}
+
+function keyOf({ purpose, address }: Witness): string {
+  return `${purpose} ${address.host} ${address.port}`
+}
+
+/** Null if the hello does not tell, as that of a broker of an older release. */
+function namesController(bytes: Uint8Array, purpose: Witness['purpose']): boolean | null {
+  try {
+    const { leaderId } = Hello.decode(bytes)
+    if (leaderId === null) return purpose === 'broker' ? false : null
+    return leaderId >= 0
+  } catch (error) {
+    if (!(error instanceof RpcDecodeError)) throw error
+    return null
+  }
+}

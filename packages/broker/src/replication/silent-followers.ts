@@ -1,0 +1,80 @@
+import type { Timer, World } from '@millrace/base'
+import type { BrokerReplica } from '../replicas/replica.ts'
+
+const TICKS_PER_SESSION = 9
+
+export interface SilentFollowersParts {
+  readonly world: World
+  readonly config: { readonly nodeId: number; readonly sessionTimeoutMs: number }
+  readonly replicas: { all(): Iterable<BrokerReplica> }
+  /** Closes the stream of a follower, if it has one. */
+  disconnect(brokerId: number): void
+}
+
+/**
+ * Takes a follower out of all ISRs of this leader when writes have waited for it for a session timeout, and it has sent nothing. The controller does not
+ * fence it if only the link between the two brokers is cut. `replica.lag.time.max.ms` is for followers that answer, but are slow.
+ *
+ * Time is counted in ticks, so a late tick, after a pause of this process, counts once.
+ */
+export class SilentFollowers {
+  private readonly parts: SilentFollowersParts
+  /** For how many ticks writes have waited for a silent follower, by its id. */
+  private ticks = new Map<number, number>()
+  private timer: Timer | null = null
+
+  constructor(parts: SilentFollowersParts) {
+    this.parts = parts
+  }
+
+  start(): void {
+    const { world, config } = this.parts
+    this.timer = world.timers.after((config.sessionTimeoutMs * 1000) / TICKS_PER_SESSION, () => {
+      this.start()
+      this.tick()
+    })
+  }
+
+  end(): void {
+    this.timer?.cancel()
+  }
+
+  heard(brokerId: number): void {
+    this.ticks.delete(brokerId)
+  }
+
+  private tick(): void {
+    const before = this.ticks
+    this.ticks = new Map()
+    for (const follower of this.awaited()) {
+      const ticks = (before.get(follower) ?? 0) + 1
+      if (ticks <= TICKS_PER_SESSION) this.ticks.set(follower, ticks)
+      else this.remove(follower)
+    }
+  }
+
+  /** The in-sync followers that have not acknowledged records which wait for the watermark. */
+  private awaited(): ReadonlySet<number> {
+    const { replicas, config } = this.parts
+    const awaited = new Set<number>()
+    for (const { machine, log, lag } of replicas.all()) {
+      if (lag === 0 || machine.role !== 'leader') continue
+      for (const id of machine.isr) {
+        const durableEnd = machine.followers.find(({ brokerId }) => brokerId === id)?.durableEnd ?? -1
+        if (id !== config.nodeId && durableEnd < log.endOffset) awaited.add(id)
+      }
+    }
+    return awaited
+  }
+
+  private remove(follower: number): void {
+    const { world, config, replicas } = this.parts
+    world.log.warn(
+      { follower },
+      `broker ${follower} has acknowledged nothing for ${config.sessionTimeoutMs} ms: removing it from the ISRs of this leader; check it and the network between the two brokers`,
+    )
+    this.parts.disconnect(follower)
+    for (const replica of replicas.all())
+      if (replica.machine.role === 'leader') replica.step({ kind: 'peerLost', peer: follower })
+  }
+}

@@ -1,0 +1,98 @@
+import { ErrorCode, type IoError } from '@millrace/base'
+import { describe, expect, it } from 'vitest'
+import { bigBatch } from './cluster.ts'
+import { VirtualCluster } from './virtual-cluster.ts'
+
+const { NONE, KAFKA_STORAGE_ERROR, REQUEST_TIMED_OUT } = ErrorCode
+const HANGS = { affects: (path: string) => path.startsWith('/data'), extraUs: Number.POSITIVE_INFINITY }
+const MORE = { path: '/more', directoryId: 'AAAAAAAAAAAAAAAAAAAAAQ' }
+/** Only a stall takes a follower out of the ISR. */
+const SETTINGS = { replicaLagTimeMaxMs: 600_000, controlledShutdownTimeoutMs: 600_000 }
+
+async function started(seed: string, replicas: readonly number[]): Promise<VirtualCluster> {
+  const cluster = new VirtualCluster(seed, replicas.length, new Map(), SETTINGS)
+  await cluster.topic('t', [replicas])
+  expect(await cluster.produce(1, 't')).toBe(NONE)
+  return cluster
+}
+
+async function restart(cluster: VirtualCluster, id: number): Promise<void> {
+  await cluster.stop(id)
+  cluster.start(id)
+  await cluster.pass(2_000)
+}
+
+describe('a broker whose disk hangs', () => {
+  it('hands its leaderships over, and returns later after each relapse', async () => {
+    const cluster = await started('leader', [1, 2])
+    const partition = () => cluster.controller.partition('t')
+    cluster.ail(1, HANGS)
+    expect(await cluster.produce(1, 't')).toBe(KAFKA_STORAGE_ERROR)
+    await cluster.pass(500)
+    expect(partition()).toMatchObject({ leader: 2, isr: [2] })
+    expect(cluster.directories(1)).toMatchObject([{ state: 'stalled' }])
+    expect(cluster.broker(1).context.replicas.directories()).toMatchObject([{ error: REQUEST_TIMED_OUT }])
+    const isTrustedAfter = async (ms: number): Promise<boolean> => {
+      cluster.ail(1, null)
+      await cluster.pass(ms)
+      return cluster.controller.image.brokers.get(1)?.fullDirectories.length === 0
+    }
+    expect([await isTrustedAfter(8_000), await isTrustedAfter(4_000)]).toEqual([false, true])
+    expect(await cluster.until(() => partition().isr.length === 2)).toBe(true)
+    cluster.ail(1, HANGS)
+    expect(await cluster.produce(2, 't')).toBe(NONE)
+    expect([await isTrustedAfter(18_000), await isTrustedAfter(4_000)]).toEqual([false, true])
+  })
+
+  it('keeps a partition that nobody else has, and fails the reads that wait for the disk', async () => {
+    const cluster = await started('alone', [1])
+    await restart(cluster, 1)
+    const replica = cluster.named(1, 't')
+    const limits = { maxBytes: 1 << 20, currentLeaderEpoch: -1, isolation: 0 } as const
+    const read = () => cluster.answer<IoError | null>((answered) => replica.read(0, limits, answered))
+    const search = () => cluster.answer((answered) => replica.offsetForTimestamp(0, limits, answered))
+    cluster.ail(1, HANGS)
+    expect([(await read())?.code, (await read())?.code, await search()]).toEqual([
+      'EAGAIN',
+      'EAGAIN',
+      KAFKA_STORAGE_ERROR,
+    ])
+    cluster.ail(1, null)
+    await cluster.pass(500)
+    expect([await cluster.produce(1, 't'), await search()]).toEqual([NONE, NONE])
+  })
+
+  it('stops in good order', async () => {
+    const cluster = await started('stop', [1, 2])
+    cluster.ail(1, HANGS)
+    await cluster.stop(1)
+    expect(cluster.log.lines.map(({ event }) => event)).toContain('leaderships handed over')
+  })
+
+  it('starts with its other disk', async () => {
+    const cluster = await started('start', [1])
+    cluster.moreLogDirs = [MORE]
+    cluster.kill(1)
+    cluster.ail(1, HANGS)
+    cluster.start(1)
+    expect(await cluster.until(() => cluster.broker(1).status().serving)).toBe(true)
+    expect(cluster.directories(1)).toMatchObject([{ state: 'offline' }, { state: 'online' }])
+  })
+
+  it('goes on following on its other disk, before the stall is noticed', async () => {
+    const cluster = await started('follower', [1, 2])
+    cluster.moreLogDirs = [MORE]
+    await restart(cluster, 2)
+    await cluster.topic('u', [
+      [1, 2],
+      [1, 2],
+    ])
+    const hanging = cluster.named(2, 'u', 0).directory.path === '/data' ? 0 : 1
+    cluster.ail(2, HANGS)
+    for (let at = 0; at < 10; at++) cluster.named(1, 'u', hanging).append(bigBatch(1_000_000), 1, () => {})
+    await cluster.pass(2_000)
+    expect(await cluster.produce(1, 'u', 1 - hanging)).toBe(NONE)
+    expect(cluster.directories(2)).toMatchObject([{ state: 'online' }, { state: 'online' }])
+    expect(cluster.controller.partition('u', 1 - hanging).isr).toEqual([1, 2])
+  })
+})
