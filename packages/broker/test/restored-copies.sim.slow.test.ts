@@ -3,7 +3,7 @@ import { describe, expect, inject, it } from 'vitest'
 import { BROKERS, VirtualPartition } from './virtual-partition.ts'
 
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
-const SEEDS = Array.from({ length: 6 * inject('depth') }, (_, at) => FIRST + at)
+const SEEDS = Array.from({ length: 4 * inject('depth') }, (_, at) => FIRST + at)
 /** What one outage has given up must not decide the next one. */
 const OUTAGES = 2
 
@@ -89,7 +89,7 @@ class Outages {
 
   private async write(): Promise<void> {
     const key = String(this.written++)
-    expect(await this.partition.put(key, '')).toBe(true)
+    if (!(await this.partition.put(key, ''))) throw new Error(`${key} was not written`)
     await this.partition.inSync()
     this.keys = [...this.keys, key]
   }

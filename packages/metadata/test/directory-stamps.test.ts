@@ -67,6 +67,31 @@ describe('a directory with a smaller stamp than the last reported one', () => {
     expect(cluster.partition('t')).toMatchObject({ leader: 2, isr: [2] })
   })
 
+  test('gives up no records either if it is elected after a new stamp and a restart', () => {
+    const cluster = stamped()
+    for (const id of [2, 3]) cluster.fence(id)
+    again(cluster, [first, 49], [second, 49])
+    stamp(cluster, [first, 60], [second, 60])
+    again(cluster, [first, 60], [second, 60])
+    cluster.heartbeat(1)
+    cluster.ask({ kind: 'unregisterBroker', brokerId: 3 })
+    const { leaderEpoch } = cluster.partition('t')
+    expect(cluster.partition('t')).toMatchObject({ leader: 1, lostToEpoch: 0, doubtEpoch: leaderEpoch })
+    cluster.start(2, 3)
+    cluster.propose('t', [1, 2])
+    expect(cluster.partition('t').doubtEpoch).toBe(leaderEpoch)
+    cluster.propose('t', [1, 2, 3])
+    expect(cluster.partition('t').doubtEpoch).toBe(0)
+  })
+
+  test('leaves no doubt about a complete replica that is elected instead', () => {
+    const cluster = stamped()
+    for (const id of [2, 3]) cluster.fence(id)
+    again(cluster, [first, 49], [second, 49])
+    cluster.start(3)
+    expect(cluster.partition('t')).toMatchObject({ leader: 3, doubtEpoch: 0 })
+  })
+
   test('is detected after it was offline, as long as a partition waits for it', () => {
     const cluster = stamped([1])
     cluster.register(1, { directories: [second], ...stamps([second, 51]) })

@@ -66,6 +66,33 @@ describe('a leader that lacks acknowledged records', () => {
     expect(cluster.partition('t')).toMatchObject({ leader: 2 })
   })
 
+  test('loses what it wrote before a restart, too', () => {
+    const cluster = restarted('1', [2, 3, 1], [1])
+    const { leaderEpoch } = cluster.partition('t')
+    cluster.fence(1)
+    cluster.start(1, 2)
+    report(cluster, 2, { nextEpoch: leaderEpoch })
+    expect(report(cluster, 1, { writtenEpoch: leaderEpoch })).toEqual([])
+  })
+
+  test('gives up nothing that was written between an earlier loss and its own election', () => {
+    const cluster = restarted('1', [2, 3, 1], [2])
+    cluster.ask({ kind: 'electLeaders', election: 'unclean', partitions: null })
+    const { leaderEpoch: writtenEpoch } = cluster.partition('t')
+    cluster.fence(2)
+    cluster.start(2, 1, 3)
+    expect(report(cluster, 1, { writtenEpoch })).toMatchObject([{ successor: 1 }])
+    expect(report(cluster, 3, { writtenEpoch: 0 })).toEqual([])
+    expect(report(cluster, 3, { writtenEpoch })).toMatchObject([{ successor: 3 }])
+  })
+
+  test('gives up nothing else if its successor has to wait for a replica that does not come back', () => {
+    const cluster = restarted('2', [2, 3, 1], [1, 2])
+    report(cluster, 2)
+    cluster.ask({ kind: 'unregisterBroker', brokerId: 3 })
+    expect(cluster.partition('t')).toMatchObject({ leader: 2, lostFromEpoch: 2, leaderRecovery: 'recovered' })
+  })
+
   test('stays the leader if an unclean election gave up those records', () => {
     const cluster = restarted('2', [3, 1, 2], [3])
     cluster.ask({ kind: 'electLeaders', election: 'unclean', partitions: [{ topic: 't', partition: 0 }] })

@@ -376,7 +376,12 @@ class Opening {
     }
     const settled = recovered === null ? this.settled : null
     reportForeign(world.log, folder, listing.foreign)
-    this.done(null, { kind: 'log', state, recovered, changes, expected, settled, snapshots: listing.snapshots })
+    const opened = { kind: 'log', state, recovered, changes, expected, settled, snapshots: listing.snapshots } as const
+    if (!listing.hasPurgeMark) return this.done(null, opened)
+    const committed = { epoch: Math.max(epochs.lastEpoch, 0), endOffset: expected.highWatermark }
+    readPurgeMark(world, folder, (error, mark) =>
+      this.done(error, { ...opened, state: { ...state, purgeMark: mark ?? committed } }),
+    )
   }
 
   private failed(error: IoError): void {

@@ -2,7 +2,7 @@ import { type Done, readSmallFile, replaceSmallFile, type World } from '@millrac
 import { encodeEpochs, parseEpochs } from '../directory/checkpoint-text.ts'
 import { PURGE_MARK } from '../disk/file-names.ts'
 import { shared } from '../disk/flow.ts'
-import type { LogState, SegmentedLog } from './partition-log.ts'
+import type { SegmentedLog } from './partition-log.ts'
 import { abandoned } from '../segment/record-reader.ts'
 import type { EpochEnd } from '../types.ts'
 
@@ -57,15 +57,14 @@ export class PurgeMark {
   }
 }
 
-/** Reads the mark of a log that is being opened. In place of a damaged one, all committed records count as purged. */
-export function readPurgeMark(world: World, state: LogState, done: Done<EpochEnd>): void {
-  const path = `${state.folder}/${PURGE_MARK}`
+/** Reads the mark in a log's folder; null if it is damaged. Then all committed records must count as purged. */
+export function readPurgeMark(world: World, folder: string, done: Done<EpochEnd | null>): void {
+  const path = `${folder}/${PURGE_MARK}`
   readSmallFile(world.disk, path, (error, bytes) => {
-    const found = error === null && bytes !== null ? parseEpochs(bytes)?.[0] : undefined
+    if (error !== null) return done(error, null)
+    const found = bytes === null ? undefined : parseEpochs(bytes)?.[0]
     if (found !== undefined) return done(null, { epoch: found.epoch, endOffset: found.startOffset })
-    if (error === null)
-      world.log.warn({ path }, 'checkpoint is damaged and ignored; replicas that are behind are copied anew')
-    const endOffset = Math.max(state.cleanedEnd ?? 0, state.highWatermark)
-    done(error, { epoch: Math.max(state.epochs.lastEpoch, 0), endOffset })
+    world.log.warn({ path }, 'checkpoint is damaged and ignored; replicas that are behind are copied anew')
+    done(null, null)
   })
 }

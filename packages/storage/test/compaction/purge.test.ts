@@ -1,0 +1,105 @@
+import { encodeMarker, isControl } from '@millrace/records'
+import { describe, expect, it } from 'vitest'
+import type { PartitionLog } from '../../src/index.ts'
+import { createLog, type Opened, openDirectory, readAll, Reports } from '../log-fixture.ts'
+import { SimWorld } from '../sim-world.ts'
+import { COMPACTED, compact, keyedBatch, reopen, settle } from './compaction-fixture.ts'
+
+const MARK = '/data/topic-0/purge-checkpoint'
+
+/** A log, and an owner that limits its purges. */
+class Purged extends Reports {
+  readonly opened: Opened = openDirectory(new SimWorld(1), { tailCacheBytes: 0 })
+  readonly log: PartitionLog = createLog(this.opened, { ...COMPACTED, deleteRetentionMs: 0 }).log
+  readonly purges: number[] = []
+  limit = Infinity
+
+  constructor() {
+    super()
+    this.log.attach(this)
+  }
+
+  purgeLimit(): number {
+    return this.limit
+  }
+
+  purged(end: number): void {
+    this.purges.push(end)
+  }
+
+  write(key: string, value: string | null): void {
+    this.log.append([keyedBatch({ at: this.log.endOffset, records: [{ key, value }] })], 0)
+  }
+
+  commit(): void {
+    const marker = { producerId: 7, producerEpoch: 0, coordinatorEpoch: 0, leaderEpoch: 0, timestamp: 0 }
+    this.log.append([encodeMarker({ ...marker, type: 'commit', offset: this.log.endOffset })], 0)
+  }
+
+  /** The first pass gives tombstones their time, the second one removes them. */
+  compactTwice(): void {
+    for (let pass = 0; pass < 2; pass++) {
+      for (let i = 0; i < 20; i++) this.write('other', 'x'.repeat(60))
+      settle(this.opened, this.log)
+      compact(this.opened)
+    }
+  }
+
+  /** The log after a power cut. */
+  reopened(change: () => void = () => {}): PartitionLog {
+    const { world } = this.opened
+    world.kill()
+    world.disk.loseUnsynced()
+    change()
+    return reopen(this.opened, 2).log
+  }
+}
+
+describe('a log is purged', () => {
+  it('up to the last tombstone that was removed, and not by the removal of values', () => {
+    const of = new Purged()
+    of.write('user', 'v')
+    of.write('user', null)
+    of.compactTwice()
+    expect([of.purges, of.log.purgedEnd, of.reopened().purgedEnd]).toEqual([[2], 2, 2])
+  })
+
+  it('only below the limit of its owner, which holds for transaction markers, too', () => {
+    const of = new Purged()
+    of.limit = 1
+    for (let i = 0; i < 3; i++) of.commit()
+    of.write('user', null)
+    of.compactTwice()
+    const markers = readAll(of.opened.world, of.log).filter((batch) => isControl(batch, 0))
+    expect([of.log.purgedEnd, markers.length]).toEqual([1, 2])
+    of.limit = Infinity
+    of.compactTwice()
+    expect(of.purges).toEqual([1, 4])
+  })
+
+  it('as far as the log that it is copied from, but not in epochs of its own', () => {
+    const of = new Purged()
+    const { log, opened } = of
+    opened.world.ask<void>((done) => log.adoptPurge({ epoch: 0, endOffset: 5 }, done))
+    for (let i = 0; i < 3; i++) of.write('k', 'v')
+    log.beginEpoch(1)
+    log.append([keyedBatch({ at: 3, epoch: 1, records: [{ key: 'k', value: 'v' }] })], 0)
+    settle(opened, log)
+    expect([log.purgedEnd, of.reopened().purgedEnd]).toEqual([3, 3])
+  })
+
+  it('as far as it is compacted, if an earlier release has left no mark', () => {
+    const of = new Purged()
+    of.compactTwice()
+    settle(of.opened, of.log)
+    const log = of.reopened(() => of.opened.world.disk.drop(MARK))
+    expect([of.log.purgedEnd, log.purgedEnd > 20]).toEqual([0, true])
+    expect(log.purgedEnd).toBe(log.inspection.cleanedEnd)
+  })
+
+  it('as far as it is committed, if its mark is damaged', () => {
+    const of = new Purged()
+    of.compactTwice()
+    expect(of.reopened(() => of.opened.world.disk.file(MARK).content.fill(120)).purgedEnd).toBe(40)
+  })
+})
