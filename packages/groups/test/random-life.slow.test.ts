@@ -12,7 +12,7 @@ const WEIGHTS: Readonly<Record<Step['kind'], number>> = {
   endTransaction: 8,
   recreate: 3,
   advance: 6,
-  quietDays: 6,
+  quietDays: 2,
   emptyDays: 3,
   jump: 2,
   failOver: 4,
@@ -20,23 +20,43 @@ const WEIGHTS: Readonly<Record<Step['kind'], number>> = {
   lateStart: 1,
 }
 
-const step: fc.Arbitrary<Step> = fc.record({
-  kind: fc.oneof(
-    ...Object.entries(WEIGHTS).map(([kind, weight]) => ({ weight, arbitrary: fc.constant(kind as Step['kind']) })),
-  ),
-  who: fc.integer({ min: 0, max: 11 }),
-  amount: fc.integer({ min: 0, max: 99 }),
-})
+/** Members come and go, and their offsets grow old. */
+const QUIET = {
+  beat: 4,
+  join: 4,
+  leave: 4,
+  commit: 2,
+  commitInTransaction: 1,
+  endTransaction: 1,
+  quietDays: 8,
+  failOver: 1,
+}
 
-test('whatever happens, a group has the last acknowledged offset of each topic id, no partition has two owners, and the log gives the same state', () => {
-  let committed = 0
-  fc.assert(
-    fc.property(fc.array(step, { minLength: 10, maxLength: 120, size: 'max' }), (steps) => {
-      const life = new RandomLife()
-      for (const one of steps) life.do(one)
-      committed += life.committed
-    }),
-    { numRuns: 25 * inject('depth') },
-  )
-  expect(committed).toBeGreaterThan(250 * inject('depth'))
-})
+function step(weights: Partial<typeof WEIGHTS>): fc.Arbitrary<Step> {
+  return fc.record({
+    kind: fc.oneof(
+      ...Object.entries(weights).map(([kind, weight]) => ({ weight, arbitrary: fc.constant(kind as Step['kind']) })),
+    ),
+    who: fc.integer({ min: 0, max: 11 }),
+    amount: fc.integer({ min: 0, max: 99 }),
+  })
+}
+
+test.each([
+  ['whatever happens', WEIGHTS, 250],
+  ['over quiet months', QUIET, 50],
+])(
+  '%s, a group has the last acknowledged offset of each topic id, no partition has two owners, and the log gives the same state',
+  (_, weights, commits) => {
+    let committed = 0
+    fc.assert(
+      fc.property(fc.array(step(weights), { minLength: 10, maxLength: 120, size: 'max' }), (steps) => {
+        const life = new RandomLife()
+        for (const one of steps) life.do(one)
+        committed += life.committed
+      }),
+      { numRuns: 25 * inject('depth') },
+    )
+    expect(committed).toBeGreaterThan(commits * inject('depth'))
+  },
+)
