@@ -4,7 +4,7 @@ import { bug, type PlantedBug, rare } from './bug.ts'
 export const GROUP_BUGS: readonly PlantedBug[] = [
   bug('a new coordinator knows nothing of what its log holds', [
     'broker/src/coordinators/runtime/shard-loader.ts',
-    'replay: (key, value, producerId) => machine.replay(key, value, producerId),',
+    'replay: ({ key, value, headers }, producerId) => machine.replay(key, value, producerId, headers),',
     'replay: () => {},',
   ]),
   bug('a new coordinator reads its log up to the watermark that it knows', [
