@@ -4,7 +4,7 @@ import { bug, type PlantedBug } from './bug.ts'
 export const FETCH_SESSION_BUGS: readonly PlantedBug[] = [
   bug('a fetch is answered with what compaction left without records, though records follow', [
     'listener/src/fetch/pending-fetch.ts',
-    'if (error === null && partition.skipIfEmpty(slice)) {',
+    'if (partition.skipIfEmpty(slice)) {',
     'if (false) {',
   ]),
   bug('a partition with new records is left out of an incremental answer', [
