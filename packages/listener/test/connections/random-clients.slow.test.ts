@@ -140,6 +140,16 @@ function runWithHolds({ world }: GroupHarness, draw: Draw, clients: readonly Cli
   }
 }
 
+/** Whether the request budget becomes empty while the holds last and no new requests come. */
+function emptiesBudget({ world, listener }: GroupHarness, clients: readonly Client[]): boolean {
+  for (let step = 0; step < FAULTY_STEPS; step++) {
+    world.time.pass(STEP_MS)
+    if ((listener as ServingListener).requestBudget.used === 0) return true
+    for (const one of clients) one.step()
+  }
+  return false
+}
+
 /** Ends all holds but the quotas. Returns the members that have joined. */
 function runHealed({ world, groups, listener }: GroupHarness, clients: readonly Client[]): string[] {
   const { requestBudget } = listener as ServingListener
@@ -177,6 +187,7 @@ test.each(SEEDS)(
     )
     const bystander = new Client(of, draw, 'bystander', 'free')
     runWithHolds(of, draw, clients, bystander)
+    expect(emptiesBudget(of, [...clients, bystander])).toBe(true)
     const joined = runHealed(of, [...clients, bystander])
 
     for (const client of [...clients, bystander]) {
