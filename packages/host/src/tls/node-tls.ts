@@ -1,4 +1,3 @@
-import { isDeepStrictEqual } from 'node:util'
 import {
   type ByteStreams,
   type ListenerCertificate,
@@ -37,9 +36,7 @@ export class NodeTls implements Tls {
   }
 
   async streams(settings: TlsSettings): Promise<Pick<ByteStreams, 'listen'>> {
-    // The files may be unusable at this moment, while another port of the listener still has good keys.
-    const shared = this.keysInUse.find((one) => isDeepStrictEqual(one.settings, settings))
-    const keys = shared ?? (await this.open(settings, null))
+    const keys = await this.open(settings, null)
     const { limited: log, maxConnections, limits } = this
     return new SecureStreams({ settings, keys, log, maxConnections, limits })
   }
@@ -63,13 +60,9 @@ export class NodeTls implements Tls {
 
   certificates(): readonly ListenerCertificate[] {
     const ends = new Map<string, number>()
-    for (const { settings, endMs } of this.keysInUse)
-      ends.set(settings.listener, Math.min(endMs, ends.get(settings.listener) ?? Infinity))
+    for (const { settings, endMs, isInUse } of this.keys)
+      if (isInUse) ends.set(settings.listener, Math.min(endMs, ends.get(settings.listener) ?? Infinity))
     return Array.from(ends, ([listener, endMs]) => ({ listener, endMs }))
-  }
-
-  private get keysInUse(): readonly KeyWatch[] {
-    return [...this.keys].filter(({ isInUse }) => isInUse)
   }
 
   private async open(settings: TlsSettings, nodes: NodeCertificates | null): Promise<KeyWatch> {
