@@ -15,10 +15,10 @@ const S = 1_000_000
 
 /** What is added to some of the random plans, and to how many of 100. */
 const OF_RANDOM_PLANS: readonly (readonly [percent: number, Variation])[] = [
-  [0, withDrawnNames],
-  [0, withForeignFiles],
-  [0, withSlowBackups],
-  [0, (plan) => withTopics(plan, { isUnclean: true })],
+  [30, withDrawnNames],
+  [30, withForeignFiles],
+  [50, withSlowBackups],
+  [10, (plan) => withTopics(plan, { isUnclean: true })],
 ]
 
 /** What scenarios change besides the faults. */
