@@ -8,6 +8,7 @@ import { MIGRATION_BUGS } from './migration-bugs.ts'
 import { PRODUCER_BUGS } from './producer-bugs.ts'
 import { RAFT_BUGS } from './raft-bugs.ts'
 import { REPLICATION_BUGS } from './replication-bugs.ts'
+import { RESILIENCE_BUGS } from './resilience-bugs.ts'
 import { STORAGE_BUGS } from './storage-bugs.ts'
 import { TRANSACTION_BUGS } from './transaction-bugs.ts'
 
@@ -24,6 +25,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...TRANSACTION_BUGS,
   ...CLIENT_BUGS,
   ...MIGRATION_BUGS,
+  ...RESILIENCE_BUGS,
 ]
 
 /** Bugs in the access to the machine. The simulator has a machine of its own, so only real nodes can have them. */

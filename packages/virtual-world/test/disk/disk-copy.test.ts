@@ -61,3 +61,16 @@ it('a restored disk has the content of the backup, and counts as damaged', () =>
   expect([read('a'), read('b')]).toEqual(['old', null])
   expect(bench.faultBudget.damagedNodes).toEqual([1])
 })
+
+it('a backup that is made file by file has old and new files', () => {
+  const bench = new Bench('slow backup')
+  const paths = Array.from({ length: 20 }, (_, at) => `/a/file-${at}`)
+  for (const path of paths) write(bench, path, 'old')
+  const backup = bench.storage.copy()
+  for (const path of paths) write(bench, path, 'new')
+  backup?.prolong()
+  bench.schedule.end(bench.life)
+  backup?.restore()
+  bench.restart('power-cut')
+  expect(new Set(paths.map((path) => read(bench, path)))).toEqual(new Set(['old', 'new']))
+})

@@ -47,6 +47,7 @@ export class UnlimitedFaultBudget implements FaultBudget {
 export interface BenchOptions {
   readonly faults?: Partial<DiskFaults>
   readonly capacityBytes?: number
+  readonly ignoresCase?: boolean
 }
 
 /** One machine and the process that runs on it. */
@@ -60,6 +61,7 @@ export class Bench {
     const random = new SeededRandom(seed)
     this.schedule = createSchedule(random.fork('schedule'))
     this.storage = createSimStorage({
+      ignoresCase: options.ignoresCase === true,
       schedule: this.schedule,
       random: random.fork('storage'),
       node: 1,

@@ -1,0 +1,77 @@
+import { bug, type PlantedBug, rare } from './bug.ts'
+
+/** Bugs that show only when a fault lasts, a name is odd, a backup is old, or work is held back. */
+export const RESILIENCE_BUGS: readonly PlantedBug[] = [
+  rare(
+    'lasting-fault',
+    bug('a controller does not notice that its disk hangs', [
+      'controller/src/quorum/disk-watch.ts',
+      'if (!this.stalled && this.#isOverdue) this.#change(true)',
+      '',
+    ]),
+  ),
+  rare(
+    'lasting-fault',
+    bug('compaction waits for an idle journal', [
+      'storage/src/journal/journal.ts',
+      '({ until }) => until <= this.written',
+      '() => this.idle',
+    ]),
+  ),
+  rare(
+    'lasting-fault',
+    bug('a replica that has missed a removed tombstone goes on with its log', [
+      'replication/src/leader.ts',
+      'else if (missedPurge) out.message(',
+      'else if (missedPurge && to < 0) out.message(',
+    ]),
+  ),
+  rare(
+    'odd-names',
+    bug('topics that differ only in case share a folder', [
+      'storage/src/directory/folder-claims.ts',
+      'if (!isUsableFolderName(name) || this.held.has(plain.toLowerCase())) return marked()',
+      'if (this.held.has(plain.toLowerCase())) return done(null, plain)\n    if (!isUsableFolderName(name)) return marked()',
+    ]),
+  ),
+  rare(
+    'odd-names',
+    bug('a partition may take the name of a file of the journal', [
+      'storage/src/disk/file-names.ts',
+      ' && slotOfName(name.toLowerCase()) === null',
+      '',
+    ]),
+  ),
+  rare(
+    'odd-names',
+    bug('a start deletes a folder that it does not know', [
+      'storage/src/directory/log-opening.ts',
+      "this.foreign('it has no partition.metadata')",
+      "this.done(null, { kind: 'unfinished' })",
+    ]),
+  ),
+  rare(
+    'restored-backups',
+    bug('the controller forgets that a replica is an older copy', [
+      'metadata/src/brokers.ts',
+      'return { untrusted: itself, restored: itself }',
+      'return { untrusted: itself }',
+    ]),
+  ),
+  rare(
+    'new-topics',
+    bug('the second batch of a new producer overtakes its refused first one', [
+      'transactions/src/verdict.ts',
+      '(first?.lowestOf(batch) ?? baseSequence)',
+      'baseSequence',
+    ]),
+  ),
+  rare(
+    'held-back',
+    bug('requests that are held back are dropped when their client closes', [
+      'listener/src/connections/connection.ts',
+      "this.state !== 'draining' || this.hasWholeFrame()",
+      "this.state !== 'draining'",
+    ]),
+  ),
+]
