@@ -53,6 +53,8 @@ export class ClusterInvariants implements Invariants {
   private readonly wipes = new Map<number, number>()
   /** The transactions that a coordinator has completed in this event. */
   private readonly completed: EndedTransaction[] = []
+  /** The topics in which an operator has asked for an unclean election. */
+  private readonly forced = new Set<string>()
   private events = 0
 
   constructor(options: InvariantsOptions) {
@@ -71,7 +73,8 @@ export class ClusterInvariants implements Invariants {
     this.rules = {
       fsync,
       counts: zeroCounts(),
-      uncleanElection: (topic) => allowsUncleanElection(this.metadata.image, topic) ?? uncleanElection,
+      uncleanElection: (topic) =>
+        this.forced.has(topic) || (allowsUncleanElection(this.metadata.image, topic) ?? uncleanElection),
       minInsyncReplicas: (topic) => minInsyncReplicas(this.metadata.image, topic),
       limited: (topic) => hasRetention(this.metadata.image, topic),
       brokerEpoch: (id) => this.metadata.image.brokers.get(id)?.epoch,
@@ -362,6 +365,10 @@ export class ClusterInvariants implements Invariants {
 
   denied(denial: Denial): void {
     this.named(denial.topic, denial.partition)?.denials.check(denial)
+  }
+
+  allowUncleanElection(topic: string): void {
+    this.forced.add(topic)
   }
 
   private named(topic: string, partition: number): PartitionModel | null {

@@ -150,10 +150,10 @@ export class PartitionModel {
     this.end = this.committed.end
   }
 
-  /** Unless the topic allows it, no election gives up a committed batch that an intact replica has. */
+  /** Unless the topic allows it, no election gives up a committed batch that an intact replica has. A leader in doubt is replaced when that one reports. */
   private mayLose(at: number): void {
     const { rules, state, committed } = this
-    if (!rules.fsync || rules.uncleanElection(state.topic)) return
+    if (!rules.fsync || rules.uncleanElection(state.topic) || state.doubtEpoch > 0) return
     for (const mirror of this.mirrors.values())
       demand(
         !state.replicas.includes(mirror.node) ||

@@ -63,6 +63,7 @@ export class Simulation implements NodeWatcher {
   private readonly invariants
   private readonly cluster: Cluster
   private readonly workload: Workload
+  private readonly backups: Backups
   private readonly nemesis: Nemesis
   private readonly recovery: Recovery
   private readonly settling: Settling
@@ -125,19 +126,20 @@ export class Simulation implements NodeWatcher {
       seconds: this.seconds,
       isFounded: () => this.isFounded,
     })
+    this.backups = new Backups({
+      schedule,
+      cluster,
+      faultBudget,
+      image: () => this.invariants.image,
+      restored: (node) => this.invariants.diskRestored(node),
+    })
     this.nemesis = new Nemesis({
       plan,
       schedule,
       network,
       cluster,
       faultBudget,
-      backups: new Backups({
-        schedule,
-        cluster,
-        faultBudget,
-        image: () => this.invariants.image,
-        restored: (node) => this.invariants.diskRestored(node),
-      }),
+      backups: this.backups,
       operations: this.operations,
       tell: (text) => this.story.tell('nemesis', text),
     })
@@ -261,10 +263,16 @@ export class Simulation implements NodeWatcher {
     const operator = new Operator({
       nodes: cluster.nodes,
       mayForce: ({ topicId, partition, replicas }) =>
-        this.losses.trustsNone(replicas, this.faultBudget) || this.invariants.isBlank(topicId, partition),
+        this.backups.areTooMany ||
+        this.losses.trustsNone(replicas, this.faultBudget) ||
+        this.invariants.isBlank(topicId, partition),
       elect: (topic, partition) => {
         this.story.tell('operator', `elects any replica as leader of ${topic}-${partition}`)
         this.losses.accept(`${topic}-${partition}`)
+        if (this.backups.areTooMany) {
+          this.losses.allow(`${topic}-${partition}`)
+          this.invariants.allowUncleanElection(topic)
+        }
         workload.elect(topic, partition)
       },
     })

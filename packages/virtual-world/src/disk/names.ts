@@ -256,16 +256,15 @@ export function filesWithin(entry: Entry): FileContent[] {
 }
 
 /**
- * Turns a copy of a folder into one that a program made file by file: a random part of it is as in an earlier copy. If a Raft store has changed meanwhile,
- * its files may not fit together.
+ * Turns a copy of a folder into one that a program made file by file. It listed the folder at the time of an earlier copy, and a random part of the files is
+ * as it was then. If a Raft store has changed meanwhile, its files may not fit together.
  */
 export function mixWithEarlier(later: Folder, earlier: Folder, random: Random): void {
-  for (const name of new Set([...earlier.entries.keys(), ...later.entries.keys()])) {
-    const [old, present] = [earlier.entries.get(name), later.entries.get(name)]
+  for (const name of later.entries.keys()) if (!earlier.entries.has(name)) later.entries.delete(name)
+  for (const [name, old] of earlier.entries) {
+    const present = later.entries.get(name)
     if (old instanceof Folder && present instanceof Folder) mixWithEarlier(present, old, random)
-    else if (random.below(2) === 0) continue
-    else if (old === undefined) later.entries.delete(name)
-    else later.entries.set(name, old)
+    else if (present === undefined || random.below(2) === 0) later.entries.set(name, old)
   }
   later.durable = new Map(later.entries)
   if (later.raft === null || earlier.raft === null || later.raft.version === earlier.raft.version) return
