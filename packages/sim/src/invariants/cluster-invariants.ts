@@ -291,7 +291,11 @@ export class ClusterInvariants implements Invariants {
     watch.steps = replica.steps
     this.followLog(watch)
     const isBehind = watch.leaderEpoch < model.uncleanEpoch || watch.generation !== log.generation
-    if (model.uncleanEpoch >= 0 && isBehind && this.rules.uncleanElection(replica.topic))
+    if (
+      model.uncleanEpoch >= 0 &&
+      isBehind &&
+      (this.rules.uncleanElection(replica.topic) || model.betterCopies.wereMissed)
+    )
       this.options.allowedLoss?.(model.name)
     watch.check()
     const completed = mirror.coordinated?.takeCompleted() ?? []
@@ -398,6 +402,9 @@ export class ClusterInvariants implements Invariants {
 
   quiet(): void {
     for (const model of this.partitions.values())
-      if (!this.topics.isOver(model.state.topicId)) checkQuiet(model, this.rules.limited(model.state.topic))
+      if (!this.topics.isOver(model.state.topicId)) {
+        checkQuiet(model, this.rules.limited(model.state.topic))
+        model.betterCopies.haveWon(this.rules)
+      }
   }
 }

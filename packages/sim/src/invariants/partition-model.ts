@@ -1,5 +1,6 @@
 import { isReassigning, neededInSync, type PartitionImage } from '@millrace/metadata'
 import { BatchList, batchText } from './batch-list.ts'
+import { BetterCopies } from './better-copies.ts'
 import type { EndedTransaction } from './coordinated-transactions.ts'
 import { demand } from './demand.ts'
 import { Denials } from './denials.ts'
@@ -42,6 +43,7 @@ export class PartitionModel {
   readonly watches = new Set<ReplicaWatch>()
   readonly promises: Promises
   readonly denials = new Denials(this)
+  readonly betterCopies = new BetterCopies(this)
   /** The epoch after the last unclean election; -1 if there was none. */
   uncleanEpoch = -1
   private readonly leaderships = new Map<number, Leadership>()
@@ -143,27 +145,11 @@ export class PartitionModel {
   private acceptLoss(survivor: ReplicaMirror | undefined, end: number): void {
     let kept = 0
     if (survivor !== undefined) while (kept < this.committed.length && !this.lost(kept, survivor, end)) kept++
-    if (kept < this.committed.length) this.mayLose(kept)
+    if (kept < this.committed.length) this.betterCopies.missed(kept, this.rules)
     if (kept < this.committed.length && survivor?.damaged === true) this.rules.damageCost(this.name)
     this.committed.keep(kept)
     this.by.length = kept
     this.end = this.committed.end
-  }
-
-  /** Unless the topic allows it, no election gives up a committed batch that an intact replica has. A leader in doubt is replaced when that one reports. */
-  private mayLose(at: number): void {
-    const { rules, state, committed } = this
-    if (!rules.fsync || rules.uncleanElection(state.topic) || state.doubtEpoch > 0) return
-    for (const mirror of this.mirrors.values())
-      demand(
-        !state.replicas.includes(mirror.node) ||
-          !mirror.counts ||
-          mirror.damaged ||
-          mirror.missing(committed, at) !== null,
-        'BetterCopyWins',
-        () =>
-          `${this.name}: the leader lacks ${batchText(committed, at)}, which n${mirror.node} has; ${partitionText(state)}`,
-      )
   }
 
   /** Whether a batch in the middle of the log is damaged. It is not lost, because other replicas still have it. */

@@ -14,7 +14,7 @@ export const LOG_MESSAGES: Readonly<Record<string, RegExp>> = {
   'directory failed': /^log directory \S+ is offline/,
   'writes refused by a full disk': /: new records are refused/,
   'metadata log waited for a full disk':
-    /^the disk of the metadata log is full|^cannot open the metadata log because its disk is full/,
+    /^the disk of the metadata log .{0,3}full|^cannot open the metadata log because its disk is full/,
   'checkpoint damaged': /^checkpoint is damaged/,
   'node joined as a new voter': /^the metadata log lost data/,
   'learner became a voter': /^changing the voters .*add=/,

@@ -7,6 +7,7 @@ import type { SimNode } from '../../src/run/sim-node.ts'
 function leftover(...folders: readonly (readonly [name: string, topicId: string])[]): string | null {
   const storage = {
     folders: () => folders.map(([name]) => name),
+    isEmpty: () => false,
     peek: (path: string, _: number, into: Uint8Array) => {
       const [, topicId] = folders.find(([name]) => path === `/data/${name}/partition.metadata`) ?? []
       return Buffer.from(`version: 0\ntopic_id: ${topicId}`).copy(into)
