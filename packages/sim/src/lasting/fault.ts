@@ -43,6 +43,14 @@ export class LastingFault {
     return node === this.victim && OF_FAILED_CALLS.includes(this.parts.plan.kind)
   }
 
+  /**
+   * Whether two brokers may serve that do not reach each other. No transaction succeeds then that has its coordinator on one and a partition on the other:
+   * the controller does not know of the cut.
+   */
+  get separatesBrokers(): boolean {
+    return this.parts.plan.kind === 'cut-from-one-node' && !this.isOver
+  }
+
   inject(): void {
     const { plan, cluster, draw } = this.parts
     const { id, machine } = this.victim

@@ -112,7 +112,7 @@ export class LastingRun {
   private async round(invariant: string, bootstrap: readonly SimNode[]): Promise<void> {
     const { bench, story } = this.parts
     const sinceUs = bench.schedule.nowUs
-    await this.act(() => this.programs.beginRound(bootstrap))
+    await this.act(() => this.programs.beginRound(bootstrap, { transacts: this.fault?.separatesBrokers !== true }))
     await this.wait(invariant, () => this.programs.missing)
     story.tell('programs', `the round took ${(bench.schedule.nowUs - sinceUs) / S} s`)
   }
