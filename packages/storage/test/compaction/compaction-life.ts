@@ -140,7 +140,25 @@ export class CompactionLife {
     this.stop()
     this.crash()
     this.check()
+    this.compactAfterIdleCrash()
+    this.check()
     this.checkFiles()
+  }
+
+  /** Random steps seldom compact the end of a log that was idle before a crash, before anything reads it. */
+  private compactAfterIdleCrash(): void {
+    this.append()
+    this.settle()
+    this.opened.world.run(61_000_000)
+    this.promised = this.log.durableEnd
+    this.crash()
+    for (let round = 0; round < 3; round++) {
+      this.append()
+      this.end()
+      this.settle()
+    }
+    this.opened.directory.compact(UNLIMITED)
+    this.opened.world.run(20_000_000)
   }
 
   private add(batch: Uint8Array): void {
