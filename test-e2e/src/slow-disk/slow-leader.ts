@@ -1,12 +1,12 @@
 import { closeSync, constants, openSync, readFileSync, rmSync, writeFileSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { Throttle, whyNoThrottle } from '@millrace/chaos'
 import { readBack } from '../cluster/clients/read-back.ts'
 import { Wire } from '../cluster/clients/wire.ts'
 import { compare, KafkaJsWriter, longestGap, progress } from '../cluster/clients/writers.ts'
 import { ClusterView } from '../cluster/cluster-view.ts'
 import { MountedDisk, whyNoDisk } from '../cluster/disk/mounted-disk.ts'
-import { Throttle, whyNoThrottle } from '../cluster/disk/throttle.ts'
 import { median } from '../cluster/members/pauses.ts'
 import { type NodeProcess, ProcessCluster } from '../cluster/process-cluster.ts'
 
