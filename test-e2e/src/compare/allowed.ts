@@ -4,6 +4,8 @@ import {
   hasDroppedAssignor,
   isFirstAnswerOf,
   leavesBeforeJoining,
+  movedDuringWrittenRebalance,
+  movedWithSeveralProtocols,
 } from './earlier.ts'
 import type { Step } from './sequence.ts'
 
@@ -88,6 +90,17 @@ const ALLOWED: readonly Allowed[] = [
     matches: (step, kafka, millrace, earlier) =>
       [...earlier, { ...step, answer: millrace }].some((one, at) => leavesBeforeJoining(one, earlier.slice(0, at))) &&
       rebalancesOnlyInKafka(kafka, millrace, step.action),
+  },
+  {
+    sentence: 'A new coordinator goes on with the rebalance of a classic group that was left, or has static members.',
+    changesState: true,
+    matches: (_step, _kafka, _millrace, earlier) => movedDuringWrittenRebalance(earlier),
+  },
+  {
+    sentence: 'A new coordinator knows all protocols of a classic member, so that its repeated join changes nothing.',
+    changesState: true,
+    matches: ({ action }, kafka, millrace, earlier) =>
+      action === 'join' && rebalancesOnlyInKafka(kafka, millrace, action) && movedWithSeveralProtocols(earlier),
   },
   {
     sentence:

@@ -37,6 +37,26 @@ export function leavesBeforeJoining({ action, chosen, answer }: Answered, earlie
   return last !== undefined && gotOnlyId(last)
 }
 
+/** Whether the coordinator moved after a member had left or a static one had joined, and before the next assignment. */
+export function movedDuringWrittenRebalance(earlier: readonly Answered[]): boolean {
+  let hasStatic = false
+  let isWritten = false
+  for (const { action, chosen, answer } of earlier) {
+    if (action === 'moveCoordinators' && isWritten) return true
+    if (answer.startsWith('{errorCode')) continue
+    hasStatic ||= action === 'join' && chosen['slot'] === 3
+    if (action === 'leave' || (action === 'join' && hasStatic)) isWritten = true
+    else if (action === 'sync' && answer.startsWith('{')) isWritten = false
+  }
+  return false
+}
+
+/** Whether the coordinator moved after a member had joined with several protocols. */
+export function movedWithSeveralProtocols(earlier: readonly Answered[]): boolean {
+  const joined = earlier.findIndex(({ action, chosen }) => action === 'join' && `${chosen['protocols']}`.includes(','))
+  return joined >= 0 && earlier.slice(joined).some(({ action }) => action === 'moveCoordinators')
+}
+
 /** Whether a request of this kind was the first one with this identity of a producer in its answer. */
 export function isFirstAnswerOf(action: RegExp, identity: string, earlier: readonly Answered[]): boolean {
   const first = earlier.find(({ answer }) => answer.includes(identity))
