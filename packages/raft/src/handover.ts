@@ -43,11 +43,16 @@ export function bestSuccessor(node: RaftNode, leadership: Leadership): Progress 
   return ranked[0] ?? null
 }
 
-/** Whether the other voters with working disks are a majority. Otherwise every leader would have to wait for this disk. */
+/**
+ * Whether the other voters with working disks are a majority. Otherwise every leader would have to wait for this disk.
+ * A voter that is behind counts if it waits for data from this disk: the next leader sends it.
+ */
 function othersDoBetter(node: RaftNode, leadership: Leadership): boolean {
   const awaited = Math.min(node.log.durableIndex + 1, node.log.lastIndex)
-  const better = answering(node, leadership).filter(({ stalled, counted }) => !stalled && counted >= awaited)
-  return better.length >= majority(node.membership.voters.length)
+  const well = answering(node, leadership).filter(({ stalled }) => !stalled)
+  const isAhead = ({ counted }: Progress): boolean => counted >= awaited
+  const better = well.filter((peer) => isAhead(peer) || peer.state === 'snapshot' || peer.reading !== 0)
+  return better.some(isAhead) && better.length >= majority(node.membership.voters.length)
 }
 
 function answering(node: RaftNode, leadership: Leadership): readonly Progress[] {

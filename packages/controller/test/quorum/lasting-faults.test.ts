@@ -41,6 +41,21 @@ describe('a disk that stalls', () => {
     expect(sick.quorum.status.diskStalled).toBe(true)
   })
 
+  it('makes the leader hand over if a voter can catch up only from that disk', async () => {
+    const [group, sick, well, away] = (await running(3, 100)) as [Cluster, TestMember, TestMember, TestMember]
+    group.kill(away.id)
+    for (let at = 0; at < 4; at++) {
+      await group.commit(`${at} ${'x'.repeat(200)}`)
+      await group.pause(50)
+    }
+    sick.machine.slowDisk(Infinity)
+    group.propose(sick, 'stuck')
+    group.start(away.id)
+    await group.until(() => group.leader === well, 'another leader', 6000)
+    await group.commit('without it', [well, group.member(away.id)])
+    expect(group.member(away.id).restores).toBe(1)
+  })
+
   it('keeps a follower from being elected and from collecting entries', async () => {
     const [group, leader, sick, ...others] = await running(5)
     sick?.machine.slowDisk(Infinity)
