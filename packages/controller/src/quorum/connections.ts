@@ -152,10 +152,12 @@ export class Connections {
     const hello = this.of(id)?.hello ?? null
     const directoryId = hello?.incarnationId ?? this.#hooks.voterDirectory(id)
     if (directoryId === null) return null
+    const announced = this.announcedBy(id)
     return {
       directoryId,
       processId: hello?.processId ?? null,
-      address: this.announcedBy(id) ?? this.#targets.get(id)?.address ?? null,
+      address: announced ?? this.#targets.get(id)?.address ?? null,
+      aliases: announced === null ? [] : this.#addressesOf(id).filter((one) => !sameAddress(one, announced)),
       isConnected: hello !== null,
     }
   }

@@ -1,6 +1,6 @@
 import { addressText, type Address, type Uuid, type World } from '@millrace/base'
 import type { Hello } from '@millrace/rpc'
-import { ask } from './inquiry.ts'
+import { ask, type Resident } from './inquiry.ts'
 import { NOT_OPEN_YET, sameAddress } from './peer-link.ts'
 
 /** The node that has a node id: the one that is connected with it, or else the voter. */
@@ -9,6 +9,8 @@ export interface Holder {
   /** Null if it is unknown. */
   readonly processId: string | null
   readonly address: Address | null
+  /** Where it may be reached, too: others may not know the name that it has for itself. */
+  readonly aliases?: readonly Address[]
   readonly isConnected: boolean
 }
 
@@ -75,12 +77,27 @@ export class NodeIds {
     const note = (result: Finding['result'], silentSinceUs: number | null = null): void =>
       void this.#findings.set(id, { ...before, result, silentSinceUs, atUs: clock.monotonicUs() })
     note('asking', before.silentSinceUs)
-    ask(this.#world, holder.address as Address, this.#hello(), (resident) => {
+    this.#askEverywhere(hello, holder, (resident) => {
       const sinceUs = before.silentSinceUs ?? clock.monotonicUs()
       if (resident === 'unclear') this.#findings.delete(id)
       else if (resident === 'silent') note(clock.monotonicUs() - sinceUs < SILENCE_US ? 'silent' : 'gone', sinceUs)
-      else note(resident !== null && isHolder(resident, hello, holder) ? 'lives' : 'gone')
+      else note(isHolder(resident, hello, holder) ? 'lives' : 'gone')
     })
+  }
+
+  /** Answers with the holder as soon as it is found, or else with what is at its own address: an alias may belong to anybody by now. */
+  #askEverywhere(hello: Hello, holder: Holder, done: (resident: Resident) => void): void {
+    const addresses = [holder.address as Address, ...(holder.aliases ?? [])]
+    let left = addresses.length
+    let first: Resident = null
+    for (const [at, address] of addresses.entries())
+      ask(this.#world, address, this.#hello(), (resident) => {
+        const isFound = isHolder(resident, hello, holder)
+        if (left === 0) return
+        if (at === 0) first = resident
+        left = isFound ? 0 : left - 1
+        if (left === 0) done(isFound ? resident : first)
+      })
   }
 }
 
@@ -108,7 +125,8 @@ function isSameNode({ incarnationId, processId, address }: Hello, holder: Holder
   return !holder.isConnected && sameAddress(address, holder.address)
 }
 
-function isHolder(resident: Hello, other: Hello, { directoryId, processId }: Holder): boolean {
+function isHolder(resident: Resident, other: Hello, { directoryId, processId }: Holder): boolean {
+  if (resident === null || typeof resident === 'string') return false
   if (resident.nodeId !== other.nodeId || resident.incarnationId !== directoryId) return false
   if (resident.processId === null) return true
   // The one that connects may be there itself: the configuration can have another name for it than it has for itself.

@@ -31,6 +31,20 @@ describe('a second node with a node id that is in use', () => {
     }
   })
 
+  it('is refused also if the first one announces a name that others do not know', async () => {
+    group = new Cluster({ nodes: 3 })
+    group.start()
+    const { config } = group.member(3)
+    Object.assign(config, { address: { ...config.address, host: 'own-name' } })
+    await group.commit('before')
+    const voters = directories()
+    const twin = group.startTwin(3, 9100)
+    await group.pause(12_000)
+    expect(directories()).toEqual(voters)
+    expect(twin.applied).toEqual([])
+    expect(conflicts(true)[0]).toContain('uses it, too')
+  })
+
   it('is refused also while there is no cluster yet', async () => {
     group = new Cluster({ nodes: 3 })
     group.start(1, 2)
