@@ -33,6 +33,11 @@ export class Membership {
     return this.#newest.index
   }
 
+  /** Whether the newest set is not known to be committed, and follows one with a single voter. */
+  get followsSoleVoter(): boolean {
+    return this.#sets.at(-2)?.voters.length === 1
+  }
+
   has(voter: VoterId): boolean {
     return includesVoter(this.voters, voter)
   }

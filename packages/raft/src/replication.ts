@@ -61,6 +61,8 @@ function replicateTo(node: RaftNode, leadership: Leadership, progress: Progress)
 
 function wantsEntries(node: RaftNode, progress: Progress): boolean {
   if (progress.state === 'snapshot' || progress.reading !== 0 || progress.next > node.log.lastIndex) return false
+  // A sole voter writes a change of the voters before it sends it. So if it lacks a change that a peer has, it has lost data.
+  if (node.membership.followsSoleVoter && node.membership.index > node.log.durableIndex) return false
   return progress.state === 'probe' ? !progress.probed : progress.inflight.length < node.config.maxInflightAppends
 }
 

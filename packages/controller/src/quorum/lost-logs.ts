@@ -21,7 +21,7 @@ export function conflictEvent(directory: string): string {
 export function divergedError(directory: string): MillraceError {
   const message =
     'This node has led the controller quorum alone with an old metadata log, as after the restore of a backup, while the cluster has other voters.'
-  const fix = `Move ${directory} away and start this node while the other controllers run. Changes that it made alone are not in their metadata.`
+  const fix = `Move ${directory} away and start this node while the other controllers run. If they are no majority without it, as with two voters, first restore that folder from the backup again. Changes that it made alone are not in their metadata.`
   return new MillraceError('STORE_DAMAGED', message, { fix })
 }
 

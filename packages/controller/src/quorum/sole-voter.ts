@@ -83,14 +83,15 @@ export class SoleVoter {
   }
 
   /**
-   * This log has never had another voter, and the peer's has a later set. One added voter proves nothing: this node may have sent that
-   * entry and crashed before it was on its own disk. A second change is made only when the first is committed.
+   * This log has never had another voter, and the peer's has a later set. A crash cannot explain that: a sole voter sends such an entry only
+   * when it is on its own disk. Of two voters only the second one is believed, because a new identity may still name the one that it replaces.
    */
-  #provesGrowth({ voters }: Hello): boolean {
+  #provesGrowth(hello: Hello): boolean {
+    const { voters } = hello
     const { identity, raft } = this.#parts
     if (identity.formation?.voters.length !== 1 || raft.addresses.length > 0) return false
     const others = voters.filter(({ id }) => id !== raft.self.id).length
-    return others > 1 || (others === 1 && voters.length === 1)
+    return others > 1 || (others === 1 && (voters.length === 1 || includesVoter(voters, identityOf(hello))))
   }
 
   #step(): void {

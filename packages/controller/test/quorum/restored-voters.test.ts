@@ -56,6 +56,54 @@ describe('the first controller of a cluster that has grown', () => {
   })
 })
 
+describe('the first of two controllers', () => {
+  async function alone(): Promise<{ group: Cluster; backup: DiskCopy }> {
+    const group = new Cluster({ nodes: 2, configured: () => [1] })
+    group.start(1, 2)
+    await group.commit('alone')
+    await group.pause(100)
+    return { group, backup: group.machine(1).storage.copy() as DiskCopy }
+  }
+
+  it('stops if it has led alone with a backup, before the other one gives up what they have committed', async () => {
+    const { group, backup } = await alone()
+    const again = group.machine(1).storage.copy() as DiskCopy
+    expect(await group.add(2)).toBe('done')
+    await group.commit('grown')
+    for (const id of [1, 2]) group.kill(id)
+    backup.restore()
+    group.start(1)
+    await group.commit('astray')
+    group.start(2)
+    await group.pause(3000)
+    expect(group.member(2).applied).not.toContain('astray')
+    expect(String(group.member(1).fatal?.cause)).toContain('has led the controller quorum alone')
+    group.kill(1)
+    again.restore()
+    group.start(1)
+    await group.commit('after')
+    for (const { applied } of group.members.values()) expect(applied).toEqual(['alone', 'grown', 'after'])
+  })
+
+  it('goes on if it lost power while it added the other one', async () => {
+    const { group, backup } = await alone()
+    const { machine, quorum } = group.member(1)
+    machine.slowDisk(Infinity)
+    const voter = { id: 2, directoryId: group.machine(2).directoryId }
+    machine.call(() => quorum.changeVoters({ kind: 'add', voter, timeoutMs: 10_000, untilCommitted: true }, () => {}))
+    await group.pause(1000)
+    expect(quorum.status.voters).toHaveLength(2)
+    for (const id of [1, 2]) group.kill(id)
+    machine.slowDisk(0)
+    backup.restore()
+    group.start(1)
+    await group.commit('again')
+    group.start(2)
+    await group.commit('after')
+    expect(group.member(1).fatal).toBeNull()
+  })
+})
+
 it('the last voter of a cluster that has shrunk leads again beside a former voter that missed its removal', async () => {
   const group = new Cluster({ nodes: 3 })
   group.start()
