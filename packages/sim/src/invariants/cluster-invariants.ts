@@ -289,7 +289,7 @@ export class ClusterInvariants implements Invariants {
     const { replica, mirror, model } = watch
     const { log, machine } = replica
     watch.steps = replica.steps
-    this.followLog(watch)
+    watch.followLog()
     const isBehind = watch.leaderEpoch < model.uncleanEpoch || watch.generation !== log.generation
     if (
       model.uncleanEpoch >= 0 &&
@@ -314,23 +314,6 @@ export class ClusterInvariants implements Invariants {
     watch.generation = log.generation
     model.denials.ran(watch, this.options.nowUs?.() ?? 0)
     if (mirror.list.length > watch.checked) model.wrote(watch)
-  }
-
-  private followLog(watch: ReplicaWatch): void {
-    const { replica, mirror, model } = watch
-    const { state, wiped } = mirror
-    const how = mirror.next(replica.log)
-    const before = mirror.follow(replica.log)
-    const isElsewhere = mirror.directoryId !== replica.directory.directoryId
-    mirror.state = 'live'
-    mirror.directoryId = replica.directory.directoryId
-    demand(mirror.problem === null || mirror.damaged, 'LogIsWhole', () => `${watch.name}: ${mirror.problem ?? ''}`)
-    if (before === null) return
-    // A replica that was quarantined, or has lost its data, starts with a new log.
-    const anew = how === 'recovered' || (how === 'opened' && (wiped || state === 'doubt' || state === 'lost'))
-    // After the failure of a directory the broker creates the log in another one, without the old records.
-    const made = how === 'opened' && isElsewhere ? 'elsewhere' : how
-    model.reread(watch, before, anew || made === 'on' || made === 'recovered' ? 'anew' : made)
   }
 
   // Committed metadata.

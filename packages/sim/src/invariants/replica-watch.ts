@@ -41,6 +41,24 @@ export class ReplicaWatch {
     return confirmedIsr.length >= minInsyncReplicas
   }
 
+  /** Reads what has changed in the log. */
+  followLog(): void {
+    const { replica, mirror, model } = this
+    const { state, wiped } = mirror
+    const how = mirror.next(replica.log)
+    const before = mirror.follow(replica.log)
+    const isElsewhere = mirror.directoryId !== replica.directory.directoryId
+    mirror.state = 'live'
+    mirror.directoryId = replica.directory.directoryId
+    demand(mirror.problem === null || mirror.damaged, 'LogIsWhole', () => `${this.name}: ${mirror.problem ?? ''}`)
+    if (before === null) return
+    // A replica that was quarantined, or has lost its data, starts with a new log.
+    const anew = how === 'recovered' || (how === 'opened' && (wiped || state === 'doubt' || state === 'lost'))
+    // After the failure of a directory the broker creates the log in another one, without the old records.
+    const made = how === 'opened' && isElsewhere ? 'elsewhere' : how
+    model.reread(this, before, anew || made === 'on' || made === 'recovered' ? 'anew' : made)
+  }
+
   /** Checks that need only this replica. */
   check(): void {
     const { name, mirror, replica } = this

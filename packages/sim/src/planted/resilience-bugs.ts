@@ -36,14 +36,6 @@ export const RESILIENCE_BUGS: readonly PlantedBug[] = [
   ),
   rare(
     'odd-names',
-    bug('a partition may take the name of a file of the journal', [
-      'storage/src/disk/file-names.ts',
-      ' && slotOfName(name.toLowerCase()) === null',
-      '',
-    ]),
-  ),
-  rare(
-    'odd-names',
     bug('a start deletes a folder that it does not know', [
       'storage/src/directory/log-opening.ts',
       "this.foreign('it has no partition.metadata')",

@@ -1,5 +1,5 @@
 import { readFileSync, writeFileSync } from 'node:fs'
-import { tellLasting } from '../lasting/plan.ts'
+import { tellLasting } from './lasting-plan.ts'
 import { tellAct } from './act.ts'
 import { drawPlan, type Plan } from './plan.ts'
 import type { RunReport } from './report.ts'

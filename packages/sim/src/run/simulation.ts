@@ -1,11 +1,4 @@
-import {
-  checkHistory,
-  checkLives,
-  checkTransactions,
-  type Operation,
-  type TopicLife,
-  Violation,
-} from '@millrace/history'
+import { type Operation, Violation } from '@millrace/history'
 import { SeededRandom } from '@millrace/host'
 import type { World } from '@millrace/base'
 import { inspectNode, type Node, type NodeConfig } from '@millrace/server'
@@ -19,12 +12,12 @@ import {
 } from '@millrace/virtual-world'
 import { ClusterIds } from '../invariants/cluster-ids.ts'
 import { createInvariants, type Invariants } from '../invariants/invariants.ts'
-import { LastingRun } from '../lasting/lasting-run.ts'
+import { LastingRun } from './lasting-run.ts'
 import type { Workload } from '../workload/types.ts'
 import { type UserLoadParts, UserWorkload } from '../user/user-workload.ts'
 import { COMPACTED_TOPIC } from '../workload/compacted/compacted-topic.ts'
 import { createWorkload } from '../workload/workload.ts'
-import { AcceptedLosses, withoutAcceptedLoss } from './accepted-loss.ts'
+import { AcceptedLosses } from './accepted-loss.ts'
 import { hostOf, isOfOperator } from './act.ts'
 import { Backups } from './backups.ts'
 import { Cluster } from './cluster.ts'
@@ -37,7 +30,7 @@ import { newMachine } from './machines.ts'
 import { Operations } from './operations.ts'
 import { leastInSync, type Plan, shapeOf } from './plan.ts'
 import { Recovery } from './recovery.ts'
-import { withoutDamage } from './found-damage.ts'
+import { checkAnswers } from './answers.ts'
 import { countOperations, type RunReport } from './report.ts'
 import { asViolation, forbiddenEnd, stackOf, tellEnd } from './ends.ts'
 import { type NodeEnd, type NodeWatcher, SimNode } from './sim-node.ts'
@@ -192,17 +185,8 @@ export class Simulation implements NodeWatcher {
         FOLDERS_GO_US,
       )
     await this.judge.until('final-reads-come-to-an-end', (done) => this.workload.readAll(done))
-    const told = withoutAcceptedLoss(this.workload.history, this.losses.byPartition)
-    const [first] = checkHistory(withoutDamage(told, this.nemesis.done.has('damage')))
-    if (first !== undefined) throw first
-    const { ledger } = this.workload
-    if (!this.isWhole) return
-    if (ledger !== null) checkTransactions(ledger)
-    const { recurring } = this.workload
-    if (recurring === null) return
-    const isRecurring = ({ name }: TopicLife): boolean => recurring.names.includes(name)
-    const [contradiction] = checkLives(recurring.history, this.invariants.topicLives.filter(isRecurring))
-    if (contradiction !== undefined) throw contradiction
+    const isDamaged = this.nemesis.done.has('damage')
+    checkAnswers(this.workload, { losses: this.losses.byPartition, isDamaged, lives: this.invariants.topicLives })
   }
 
   /** Runs the lasting fault of the plan, if it has one. No operator helps meanwhile. */

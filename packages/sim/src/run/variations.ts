@@ -1,6 +1,6 @@
 import { Draw } from '@millrace/base'
 import { SeededRandom } from '@millrace/host'
-import { withLastingFault } from '../lasting/plan.ts'
+import { withLastingFault } from './lasting-plan.ts'
 import { CALM_DISK, CALM_NETWORK } from './calm.ts'
 import { withForeignFiles } from './foreign-files.ts'
 import { withDrawnNames } from './names.ts'

@@ -26,7 +26,7 @@ export function heldBackWork(seed: number): (cluster: SimulatedCluster) => Promi
 /** A producer with acks=0 closes its connection while its compressed batches still wait for each other. */
 async function closeAfterSending(cluster: SimulatedCluster, draw: Draw): Promise<void> {
   const process = cluster.startProcess('sender')
-  const count = draw.pick([50, 500])
+  const count = draw.pick([20, 60])
   const compression = draw.pick<Codec>(['gzip', 'snappy', 'lz4', 'zstd'])
   await process.run(async () => {
     const client = process.client()
@@ -34,10 +34,11 @@ async function closeAfterSending(cluster: SimulatedCluster, draw: Draw): Promise
       acks: 0,
       idempotent: false,
       compression,
-      batchBytes: draw.pick([4_000, 30_000]),
+      batchBytes: 200_000,
     })
-    const value = (): string => Array.from({ length: 30 }, () => process.random()).join()
-    await Promise.all(Array.from({ length: count }, () => producer.send({ topic: 'unanswered', value: value() })))
+    // Only large batches are decompressed beside the event loop.
+    const value = 'x'.repeat(draw.pick([1_000, 50_000, 50_000]))
+    await Promise.all(Array.from({ length: count }, () => producer.send({ topic: 'unanswered', value })))
     await client.close()
   })
   await cluster.sleep(3_000)

@@ -1,7 +1,7 @@
 import { Draw } from '@millrace/base'
 import { SeededRandom } from '@millrace/host'
-import { CALM_DISK, CALM_NETWORK } from '../run/calm.ts'
-import type { Plan } from '../run/plan.ts'
+import { CALM_DISK, CALM_NETWORK } from './calm.ts'
+import type { Plan } from './plan.ts'
 
 /** Faults of a whole node. They hit the active controller, or a broker that is not. */
 const OF_NODE = [

@@ -1,9 +1,9 @@
 import type { ReplicaInspection } from '@millrace/broker'
 import { nameOf } from '@millrace/history'
 import { inspectNode } from '@millrace/server'
-import type { SimNode } from '../run/sim-node.ts'
+import type { SimNode } from './sim-node.ts'
 import { COMPACTED_TOPIC } from '../workload/compacted/compacted-topic.ts'
-import { EXPIRING_TOPIC } from './programs.ts'
+import { EXPIRING_TOPIC } from './lasting-programs.ts'
 
 /**
  * Notes where the logs of these nodes end now. The returned function says which node has not yet deleted, compacted or put into a snapshot what it had

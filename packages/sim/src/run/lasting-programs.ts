@@ -1,12 +1,12 @@
 import { type Client, type Producer, text } from '@millrace/client'
 import { type Operation, Violation } from '@millrace/history'
 import { SimClock } from '@millrace/virtual-world'
-import type { SimNode } from '../run/sim-node.ts'
-import type { Story } from '../run/story.ts'
+import type { SimNode } from './sim-node.ts'
+import type { Story } from './story.ts'
 import { COMPACTED_TOPIC } from '../workload/compacted/compacted-topic.ts'
 import { ClientProcess } from '../workload/programs/client-process.ts'
 import type { Bench, Workload } from '../workload/types.ts'
-import { ORDERS } from './plan.ts'
+import { ORDERS } from './lasting-plan.ts'
 
 /** A topic whose records are deleted after a second. */
 export const EXPIRING_TOPIC = 'expiring'

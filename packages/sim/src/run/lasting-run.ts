@@ -1,15 +1,15 @@
 import { Draw } from '@millrace/base'
 import type { Network } from '@millrace/virtual-world'
-import type { Cluster } from '../run/cluster.ts'
-import { activeController, unsettled } from '../run/convergence.ts'
-import type { Judge } from '../run/judge.ts'
-import type { SimNode } from '../run/sim-node.ts'
-import type { Story } from '../run/story.ts'
+import type { Cluster } from './cluster.ts'
+import { activeController, unsettled } from './convergence.ts'
+import type { Judge } from './judge.ts'
+import type { SimNode } from './sim-node.ts'
+import type { Story } from './story.ts'
 import type { Bench, Workload } from '../workload/types.ts'
-import { LastingFault } from './fault.ts'
+import { LastingFault } from './lasting-fault.ts'
 import { watchHousekeeping } from './housekeeping.ts'
-import { type LastingPlan, ORDERS, tellLasting } from './plan.ts'
-import { LastingPrograms, STEADY_MS } from './programs.ts'
+import { type LastingPlan, ORDERS, tellLasting } from './lasting-plan.ts'
+import { LastingPrograms, STEADY_MS } from './lasting-programs.ts'
 
 const S = 1_000_000
 /** The limit for each step. It is six times the longest timeout of the nodes. */

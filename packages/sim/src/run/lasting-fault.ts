@@ -1,9 +1,9 @@
 import { assert, type Draw } from '@millrace/base'
 import type { Ailment, Network } from '@millrace/virtual-world'
-import type { Cluster } from '../run/cluster.ts'
-import type { Judge } from '../run/judge.ts'
-import type { SimNode } from '../run/sim-node.ts'
-import { type LastingKind, type LastingPlan, ORDERS } from './plan.ts'
+import type { Cluster } from './cluster.ts'
+import type { Judge } from './judge.ts'
+import type { SimNode } from './sim-node.ts'
+import { type LastingKind, type LastingPlan, ORDERS } from './lasting-plan.ts'
 
 const S = 1_000_000
 const FOR_EVER_US = 86_400 * S
