@@ -1,4 +1,4 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, type Random } from '@millrace/base'
 import type { FetchRequest, FetchResponse } from '@millrace/protocol'
 import { endpointsOf } from '../cluster/endpoints.ts'
 import type { ClientEndpoint } from '../cluster/endpoints.ts'
@@ -7,7 +7,7 @@ import { type Access } from '../access/access.ts'
 import type { Exchange } from '../connections/exchange.ts'
 import { contextOf, type FetchContents, type FetchContext } from '../fetch/fetch-context.ts'
 import { FetchMemory } from '../fetch/fetch-memory.ts'
-import type { FetchOptions } from '../fetch/fetch-partition.ts'
+import type { FetchOptions, FetchPartition } from '../fetch/fetch-partition.ts'
 import { CURRENT_LEADER_SINCE, encodeFetchResponse, TOPIC_IDS_SINCE } from '../fetch/fetch-response.ts'
 import type { CurrentLeader, FetchedPartition, FetchedTopic } from '../fetch/fetch-response.ts'
 import { PendingFetch } from '../fetch/pending-fetch.ts'
@@ -55,7 +55,10 @@ function startFetch(exchange: Exchange<FetchResponse>, request: FetchRequest, se
       Number(services.settings.broker('fetch.max.bytes')),
       exchange.usage?.maxFetchBytes ?? Infinity,
     ),
-    partitions: context.partitions,
+    partitions:
+      exchange.usage?.hasReservation === true
+        ? shuffled(context.partitions, services.broker.world.random)
+        : context.partitions,
     memory,
     done: () => {
       exchange.startUs = Math.max(exchange.startUs, pending.waitedUntilUs)
@@ -79,6 +82,20 @@ function startFetch(exchange: Exchange<FetchResponse>, request: FetchRequest, se
     },
   })
   pending.start()
+}
+
+/**
+ * The order in which a throttled consumer's partitions are read. Sessions and librdkafka begin each fetch with the next
+ * partition, and at the quota every other fetch is withheld, so in their order the same ones would always get nothing.
+ */
+function shuffled(partitions: readonly FetchPartition[], random: Random): FetchPartition[] {
+  const order: FetchPartition[] = []
+  for (const partition of partitions) {
+    const at = random.below(order.length + 1)
+    order.push(order[at] ?? partition)
+    order[at] = partition
+  }
+  return order
 }
 
 /** A client that has used more than its quotas allow gets nothing, and has to wait (KIP-219). */

@@ -43,6 +43,11 @@ export class ClientUsage {
     return use(this.parts.produce, bytes, this.nowMs)
   }
 
+  /** Whether records were withheld from the client, and it has not got them yet. */
+  get hasReservation(): boolean {
+    return this.reserved !== null
+  }
+
   /** The largest response to a fetch, unless a single batch is larger. */
   get maxFetchBytes(): number {
     const { fetch } = this.parts

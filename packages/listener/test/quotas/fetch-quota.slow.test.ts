@@ -98,3 +98,38 @@ describe('consumers that share a quota', () => {
     expect(total).toBeGreaterThan(0.5 * ALLOWED)
   })
 })
+
+describe('a consumer at its quota gets records of all partitions with a backlog', () => {
+  const TOPICS = ['a', 'b']
+
+  /** How often each topic has had records after the burst was used up. `requestOf` gets the number of the fetch, and the session. */
+  function served(requestOf: (at: number, sessionId: number) => ReturnType<typeof fetchRequest>): number[] {
+    const of = harness()
+    const client = of.connect()
+    for (const topic of TOPICS) {
+      of.broker.topic(topic)
+      fill(client, topic, 15, 9000)
+    }
+    of.broker.image.limit({ user: null }, { consumer_byte_rate: RATE })
+    const topics: string[] = []
+    for (let at = 0, sessionId = 0; at < 100; at++) {
+      const response = client.ask(FetchApi, 11, requestOf(at, sessionId))
+      sessionId = response.sessionId
+      for (const { topic, partitions } of response.responses)
+        if (at >= 10 && (partitions[0]?.records?.length ?? 0) > 0) topics.push(topic)
+      if (response.throttleTimeMs > 0) of.world.time.pass(response.throttleTimeMs + 10)
+    }
+    return TOPICS.map((topic) => topics.filter((one) => one === topic).length)
+  }
+
+  it('in a session', () => {
+    const places = TOPICS.map((topic) => ({ topic }))
+    const counts = served((at, sessionId) => fetchRequest(at === 0 ? places : [], { sessionId, sessionEpoch: at }))
+    expect(Math.min(...counts)).toBeGreaterThan(10)
+  })
+
+  it('if each request begins with the next partition, as those of librdkafka do', () => {
+    const counts = served((at) => fetchRequest(TOPICS.map((_, place) => ({ topic: TOPICS[(at + place) % 2] ?? '' }))))
+    expect(Math.min(...counts)).toBeGreaterThan(10)
+  })
+})
