@@ -138,7 +138,9 @@ export class Connection implements ByteHandler, BudgetWaiter {
   /** Closes the stream and logs the reason. The requests that have arrived whole are still carried out. */
   disconnectWithWarning(kind: string, reason: string): void {
     this.warn(kind, reason)
-    this.disconnect()
+    if (this.state !== 'open') return
+    this.stream.close()
+    this.closed('closed by this side')
   }
 
   /** Closes the connection and logs the reason. */
@@ -173,8 +175,8 @@ export class Connection implements ByteHandler, BudgetWaiter {
     // A client that waits for the node is not idle.
     if (pending.isBlocked ? this.progress.isMade(this.stream) : this.paused || !pending.isEmpty)
       this.lastActiveUs = nowUs
-    // Not logged: clients leave idle connections behind all the time.
-    if (idleTimeoutMs >= 0 && nowUs - this.lastActiveUs > idleTimeoutMs * 1000) this.disconnect()
+    // Not logged: clients leave idle connections behind all the time. Requests this old could overwrite newer ones.
+    if (idleTimeoutMs >= 0 && nowUs - this.lastActiveUs > idleTimeoutMs * 1000) this.close()
   }
 
   /** Reserves the place of the response. Call it before the handler, which may respond at once. */
@@ -325,12 +327,6 @@ export class Connection implements ByteHandler, BudgetWaiter {
   /** Reasons of the same kind are logged once in ten seconds. */
   private warn(kind: string, reason: string): void {
     this.host.log.warn(kind, { remote: this.remote, reason }, 'closed a client connection')
-  }
-
-  private disconnect(): void {
-    if (this.state !== 'open') return
-    this.stream.close()
-    this.closed('closed by this side')
   }
 
   private endIfDrained(): void {

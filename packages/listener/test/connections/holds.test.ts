@@ -97,6 +97,18 @@ describe('the whole requests of a client that has left are carried out in order'
   })
 })
 
+test('the requests of a client that is closed as idle are dropped, because it has long since sent newer ones', () => {
+  const { world, client, connect, written, budget } = node({ config: { idleConnectionMs: 600_000 } })
+  client.end.stalled = true
+  client.send(FetchApi, 11, fetchRequest([{ topic: 't' }], { maxWaitMs: 0 }))
+  world.time.turn()
+  client.end.handler?.data(client.frame(ProduceApi, 9, produceRequest('t', batch(['old']))))
+  world.time.pass(30_000)
+  for (const at of [0, 1]) connect().ask(ProduceApi, 9, produceRequest('t', batch(['v'], { timestamps: [NOW + at] })))
+  world.time.pass(600_000)
+  expect([client.end.closedByServer, written(), budget.waitingBytes]).toEqual([true, [0, 1], 0])
+})
+
 describe('a throttled client', () => {
   test('is not idle, and its next request starts after five minutes at most', () => {
     const { world, broker, client, written } = node({ config: { idleConnectionMs: 10_000 } })
