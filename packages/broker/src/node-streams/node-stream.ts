@@ -42,6 +42,8 @@ export class NodeStream implements ByteStream {
   private taken = 0
   private isPaused = false
   private isFull = false
+  /** The other side has closed. The stream ends when all that has arrived is delivered. */
+  private hasPeerLeft = false
   private isOver = false
 
   constructor({ remote, certificateSubject, timers, handler }: NodeStreamParts) {
@@ -53,12 +55,12 @@ export class NodeStream implements ByteStream {
       opened: () => this.handler?.opened(),
       frame: (bytes) => this.receive(bytes),
       drained: () => {},
-      closed: (why, detail) => this.end(why === 'remote' ? 'closed by the other side' : reasonOf(why, detail)),
+      closed: (why, detail) => (why === 'remote' ? this.peerLeft() : this.end(reasonOf(why, detail))),
     }
   }
 
   write(parts: readonly Uint8Array[], written?: () => void): boolean {
-    if (this.isOver || parts.length === 0) {
+    if (this.isOver || this.hasPeerLeft || parts.length === 0) {
       if (written !== undefined) this.timers.endOfTurn(written)
       return !this.isOver && !this.isFull
     }
@@ -138,7 +140,7 @@ export class NodeStream implements ByteStream {
   private deliver(): void {
     while (!this.isPaused && !this.isOver) {
       const data = this.arrived.shift()
-      if (data === undefined) return
+      if (data === undefined) return this.hasPeerLeft ? this.end(PEER_LEFT) : undefined
       this.arrivedBytes -= data.length
       this.taken += data.length
       if (this.taken >= NOTICE_BYTES) this.sendFrame(NOTHING)
@@ -146,18 +148,32 @@ export class NodeStream implements ByteStream {
     }
   }
 
+  private peerLeft(): void {
+    if (this.arrived.length === 0) return this.end(PEER_LEFT)
+    this.hasPeerLeft = true
+    this.frames = null
+    // The handler may have paused the stream until its writes are sent.
+    this.dropUnsent()
+    if (!this.isFull) return
+    this.isFull = false
+    this.handler?.drained()
+  }
+
   private end(why: string): void {
     if (this.isOver) return
     this.isOver = true
-    const { unsent } = this
-    this.unsent = []
     this.arrived = []
-    for (const { written } of unsent) if (written !== undefined) this.timers.endOfTurn(written)
+    this.dropUnsent()
     this.handler?.closed(why)
+  }
+
+  private dropUnsent(): void {
+    for (const { written } of this.unsent.splice(0)) if (written !== undefined) this.timers.endOfTurn(written)
   }
 }
 
 const CLOSED = 'closed by this side'
+const PEER_LEFT = 'closed by the other side'
 const NOTHING = new Uint8Array(0)
 
 function decoded(frame: Uint8Array): KafkaBytes | null {

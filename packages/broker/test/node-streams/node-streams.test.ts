@@ -131,6 +131,21 @@ test('both ends learn once that a connection is closed, and what was not sent co
   expect(opener.stream?.write([new Uint8Array(1)])).toBe(false)
 })
 
+test('a paused side gets what was sent before the other side closed, and its own writes wait for nobody', async () => {
+  const { opener, accepted } = await pair()
+  await opener.until(() => opener.events.length > 0)
+  for (const { stream } of [opener, accepted]) stream?.pause()
+  expect(accepted.stream?.write([new Uint8Array(2 * WINDOW_BYTES)])).toBe(false)
+  opener.stream?.write([new Uint8Array(100)])
+  opener.stream?.close()
+  await accepted.until(() => accepted.events.length > 1)
+  expect([accepted.length, accepted.events]).toStrictEqual([0, ['opened', 'drained']])
+  await new Promise<void>((resolve) => expect(accepted.stream?.write([new Uint8Array(1)], resolve)).toBe(true))
+  accepted.stream?.resume()
+  await accepted.until(() => accepted.events.length > 2)
+  expect([accepted.length, accepted.events.at(-1)]).toStrictEqual([100, 'closed by the other side'])
+})
+
 test('the end of the listener closes its connections', async () => {
   const { opener, listener } = await pair()
   await opener.until(() => opener.events.length > 0)
