@@ -12,6 +12,8 @@ export class FolderClaims {
   private readonly path: string
   /** The paths of the folders in use, by their lower case. Earlier releases created some that differ only in case. */
   private readonly held = new Map<string, Set<string>>()
+  /** The folders of failed creations that are not removed yet, by the names of their logs. They stay held. */
+  private readonly abandoned = new Map<string, string>()
 
   constructor(world: World, path: string) {
     this.world = world
@@ -30,9 +32,25 @@ export class FolderClaims {
     if (same?.delete(folder) === true && same.size === 0) this.held.delete(key)
   }
 
+  /** Removes the folder of a failed creation. If that fails, the next claim for this log does it: a start could prefer this folder to the new one. */
+  abandon(name: string, folder: string, done: Done<void>): void {
+    this.abandoned.set(name, folder)
+    this.world.disk.remove(folder, (error) => {
+      if (error !== null && error.code !== 'ENOENT') return done(error)
+      this.abandoned.delete(name)
+      this.release(folder)
+      done(null)
+    })
+  }
+
   /** Makes an empty folder, and holds it. The value is its path. */
   claim(topic: string, partition: number, done: Done<string>): void {
     const name = folderName(topic, partition)
+    const left = this.abandoned.get(name)
+    if (left !== undefined)
+      return this.abandon(name, left, (error) =>
+        error === null ? this.claim(topic, partition, done) : done(error, left),
+      )
     const marked = (): void => {
       const folder = `${this.path}/${markedFolderName(topic, partition, randomHex(this.world))}`
       this.take(folder, (error) =>

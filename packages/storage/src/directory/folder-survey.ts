@@ -1,5 +1,7 @@
 import { type DirEntry, type Disk, type Done, readSmallFile, topicNameProblem } from '@millrace/base'
 import {
+  folderName,
+  isDated,
   isDeletedFolder,
   isDirectoryEntry,
   type NamedPartition,
@@ -13,7 +15,7 @@ import type { Checkpoints } from './checkpoints.ts'
 export interface Survey {
   /**
    * The folders that may hold logs, in the order in which they are opened. A folder loses against one of an earlier round that has the same partition or
-   * topic id. Marked folders come first, because something else had their plain name. Then come those that the checkpoints know.
+   * topic id. Those that the checkpoints know come before the others. In both groups marked folders come first, because something else had their plain name.
    */
   readonly rounds: readonly (readonly string[])[]
   /** The folders of deleted logs. */
@@ -22,17 +24,30 @@ export interface Survey {
 }
 
 export function survey(entries: readonly DirEntry[], checkpoints: Checkpoints): Survey {
-  const [marked, known, unknown, deleted, foreign] = [[], [], [], [], []] as [Names, Names, Names, Names, Names]
+  const [known, unknown, deleted, foreign] = [[], [], [], []] as [Names, Names, Names, Names]
   for (const { name, kind } of entries) {
     const isFolder = kind === 'directory'
+    const marked = isFolder ? partitionOfMarkedFolder(name) : null
+    const isPlain = isFolder && partitionOfFolder(name) !== null
     if (isFolder && isDeletedFolder(name)) deleted.push(name)
-    else if (isFolder && partitionOfMarkedFolder(name) !== null) marked.push(name)
-    else if (isFolder && partitionOfFolder(name) !== null) (isMentioned(checkpoints, name) ? known : unknown).push(name)
+    else if (marked !== null) {
+      // A shortened name may be that of any log.
+      const isKnown = marked.isShortened || isMentioned(checkpoints, folderName(marked.topic, marked.partition))
+      if (isKnown) known.push(name)
+      else unknown.push(name)
+    } else if (isPlain && isMentioned(checkpoints, name)) known.push(name)
+    else if (isPlain && !isDated(name)) unknown.push(name)
     else if (!isDirectoryEntry(name)) foreign.push(name)
   }
+  return { rounds: [known, unknown].flatMap(roundsOf), deleted, foreign }
+}
+
+/** Marked folders before plain ones. Those that may have the same partition are in different rounds. */
+function roundsOf(folders: Names): Names[] {
+  const marked = folders.filter((name) => name.includes('+'))
   const alike = [...Map.groupBy(marked, (name) => name.slice(0, name.indexOf('+'))).values()]
   const rivals = alike.flatMap((names) => names.slice(1).map((name) => [name]))
-  return { rounds: [alike.flatMap((names) => names.slice(0, 1)), ...rivals, known, unknown], deleted, foreign }
+  return [alike.flatMap((names) => names.slice(0, 1)), ...rivals, folders.filter((name) => !name.includes('+'))]
 }
 
 type Names = string[]

@@ -1,6 +1,12 @@
 import { replaceSmallFile, type Done } from '@millrace/base'
 import type { BatchObserver, CreateLog } from '../types.ts'
-import { PARTITION_METADATA, partitionOfMarkedFolder, segmentFileName, TOPIC_NAME } from '../disk/file-names.ts'
+import {
+  folderName,
+  PARTITION_METADATA,
+  partitionOfMarkedFolder,
+  segmentFileName,
+  TOPIC_NAME,
+} from '../disk/file-names.ts'
 import { attempted, inOrder, type Step } from '../disk/flow.ts'
 import { Segment } from '../segment/segment.ts'
 import { journalKey } from '../journal/format.ts'
@@ -56,7 +62,7 @@ function fillFolder(
   request: CreateLog & { readonly folder: string },
   done: Done<SegmentedLog>,
 ): void {
-  const { topic, topicId, startOffset, folder } = request
+  const { topic, topicId, partition, startOffset, folder } = request
   const { files, world } = services
   const isShortened = partitionOfMarkedFolder(folder.slice(services.path.length + 1))?.isShortened === true
   const segment = Segment.empty(folder, startOffset, world.clock.wallMs())
@@ -78,10 +84,7 @@ function fillFolder(
     if (error === null) return done(null, newLog(services, request, segment))
     files.close(segment)
     // Nobody may try again. A folder without its metadata would stay until the next start. If it can't be removed, that start moves it aside.
-    world.disk.remove(folder, () => {
-      claims.release(folder)
-      done(error, NO_LOG)
-    })
+    claims.abandon(folderName(topic, partition), folder, () => done(error, NO_LOG))
   })
 }
 

@@ -36,7 +36,7 @@ export interface OpeningRequest {
   /** The last shutdown was clean: segments are read only if the folder contradicts the checkpoints. */
   readonly clean: boolean
   readonly known: (topicId: Uuid, partition: number) => boolean
-  /** The topic of the logs with this id that are open already. */
+  /** The topic of the logs with this id that are open already, and in the checkpoints. */
   readonly topicOf: (topicId: Uuid) => string | undefined
   /** What the log was when it was last on disk completely; null if that is unknown, or after a clean stop. */
   readonly settled: SettledLog | null

@@ -12,7 +12,7 @@ import { ProducerSnapshots } from '../log/producer-snapshots.ts'
 import type { LogServices } from '../log/services.ts'
 import { type Checkpoints, type DirectoryCheckpoints } from './checkpoints.ts'
 import type { ExpectedLog } from './expected-log.ts'
-import { readPartitionOf, survey } from './folder-survey.ts'
+import { isMentioned, readPartitionOf, survey } from './folder-survey.ts'
 import { replayChanges } from './journal-replay.ts'
 import type { LogFolders } from './log-folders.ts'
 import { type OpenedFolder, openFolder } from './log-opening.ts'
@@ -49,7 +49,7 @@ export class DirectoryOpening {
   }
   private journal: FoundJournal | null = null
   private readonly logs: SegmentedLog[] = []
-  /** The names of the topics of the logs in earlier rounds, by their ids. */
+  /** The names of the topics of the logs in earlier rounds, by their ids. Only logs in the checkpoints count: others may be copies. */
   private readonly topics = new Map<Uuid, string>()
   private readonly damaged: DamagedLog[] = []
   private readonly torn: TornLog[] = []
@@ -153,7 +153,8 @@ export class DirectoryOpening {
           ended(failed)
         })
       const openRound = (names: readonly string[], ended: Done<void>): void => {
-        for (const { topicId, topic } of this.logs) this.topics.set(topicId, topic)
+        for (const { topicId, topic, name } of this.logs)
+          if (isMentioned(this.found, name)) this.topics.set(topicId, topic)
         eachLimited(names, PARALLEL_FOLDERS, open, ended)
       }
       eachLimited(rounds, 1, openRound, (failed) => {

@@ -121,7 +121,12 @@ export function folderName(topic: string, partition: number): string {
 
 /** Whether a new log may have a folder with this name, also on a file system that ignores case. No other name of ours ends in a dash and a number. */
 export function isUsableFolderName(name: string): boolean {
-  return name.length <= MAX_NAME_BYTES && slotOfName(name.toLowerCase()) === null
+  return name.length <= MAX_NAME_BYTES && !isDated(name) && slotOfName(name.toLowerCase()) === null
+}
+
+/** Whether a name ends like `backup-20261226`. No cluster can run a topic with that many partitions. */
+export function isDated(name: string): boolean {
+  return /-\d{8,}$/.test(name)
 }
 
 export interface NamedPartition {

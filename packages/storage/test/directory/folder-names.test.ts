@@ -9,6 +9,10 @@ import { SimWorld, TestRandom } from '../sim-world.ts'
 const OPTIONS = { journalFileBytes: 8192, tailCacheBytes: 0 }
 const NOTE = Buffer.from('kept by the operator')
 
+function folderOf(log: PartitionLog): string {
+  return log.inspection.segments[0]!.logPath.replace(/\/[^/]+$/, '')
+}
+
 /** A directory through several processes, with what its logs should hold. */
 class Directory {
   opened: Opened
@@ -100,7 +104,7 @@ describe('the folder of a log', () => {
   it('of a topic "journal" that an earlier release has made is used, and the journal avoids its name', () => {
     const one = new Directory()
     const [log] = one.create(['journal', 1])
-    const folder = log!.inspection.segments[0]!.logPath.replace(/\/[^/]+$/, '')
+    const folder = folderOf(log!)
     one.restart('stop', () => {
       one.copy(folder, '/data/journal-1')
       one.disk.drop(folder)
@@ -111,13 +115,27 @@ describe('the folder of a log', () => {
   })
 })
 
+describe('a creation that fails and cannot remove its folder', () => {
+  it.each([1, 2, 3, 4])('leaves nothing that a start prefers to the log of the next attempt, seed %i', (seed) => {
+    const one = new Directory(seed)
+    one.disk.fault = (call, path) =>
+      call === 'remove' || (call === 'syncDir' && path === '/data') ? 'EMFILE' : undefined
+    for (let attempt = 0; attempt < 2; attempt++) expect(() => one.create(['journal', 5])).toThrow('EMFILE')
+    one.disk.fault = () => undefined
+    one.create(['journal', 5])
+    one.restart('stop')
+    expect(one.mentions('')).toBe(0)
+  })
+})
+
 describe('a start', () => {
   it.each(['stop', 'crash'] as const)('after a %s leaves copies of a log alone, and names them once', (how) => {
     const one = new Directory()
     const [log] = one.create(['orders', 0])
     one.opened.world.run(20_000_000)
     one.write(log!, 2)
-    const copies = ['orders-0.bak', 'orders-copy-0', 'backup-20261226', 'saved-1/orders-0', 'orders-0.to-delete']
+    const dated = ['backup-20261226', 'orders-20261226']
+    const copies = ['orders-0.bak', 'orders-copy-0', ...dated, 'saved-1/orders-0', 'orders-0.to-delete']
     const state = (): unknown =>
       copies.map((name) => one.filesIn(`/data/${name}`).map((path) => [path, one.disk.file(path).content.join()]))
     let before: unknown
@@ -127,6 +145,42 @@ describe('a start', () => {
     })
     expect(state()).toEqual(before)
     expect(copies.map((name) => one.mentions(name.split('/')[0]!))).toEqual(copies.map(() => 1))
+  })
+
+  it('does not touch a copy that is named after a date, also if the original is gone', () => {
+    const one = new Directory()
+    const [log] = one.create(['orders', 0])
+    one.restart('stop', () => one.copy(folderOf(log!), '/data/backup-20261226'))
+    one.delete(one.logs[0]!)
+    one.disk.fault = (_, path) => (path.includes('backup') ? 'EACCES' : undefined)
+    one.restart('crash')
+    expect(one.mentions('backup')).toBe(1)
+  })
+
+  // Before the first checkpoint nothing says which of the two is the copy.
+  it.each([
+    { age: 0, opened: 4 },
+    { age: 20_000_000, opened: 3 },
+  ])('opens the new logs of a topic whose marked folder was copied after $age us', ({ age, opened }) => {
+    const one = new Directory()
+    one.create(['orders', 0])
+    const [log] = one.create(['Orders', 0])
+    one.opened.world.run(age)
+    const request = {
+      topic: 'Orders',
+      topicId: log!.topicId,
+      partition: 1,
+      config: SMALL,
+      startOffset: 0,
+      events: new Reports(),
+    }
+    const other = one.opened.world.ask<PartitionLog>((done) => one.opened.directory.create(request, done))
+    one.write(other, 2)
+    one.opened.world.kill()
+    one.copy(folderOf(log!), folderOf(log!).replace('Orders', 'saved-Orders'))
+    const { logs } = openDirectory(new SimWorld(2, one.disk), OPTIONS).found
+    expect(logs.filter(({ topic }) => topic === 'Orders')).toHaveLength(2)
+    expect(logs).toHaveLength(opened)
   })
 
   it('names nothing in a directory that has only its own files', () => {

@@ -70,3 +70,11 @@ it('the last copy serves the batches before the part that cannot be read', () =>
   expect([0, 1, 2, 3, 4].map((from) => readLog(world, log, from).nextOffset)).toEqual([1, 2, 3, 4, 5])
   expect(() => readLog(world, log, 5)).toThrow('shorter than expected')
 })
+
+it('the last copy is quarantined if the first append after a start cannot read the last segment', () => {
+  const { world, log, reports } = reopened()
+  log.attach(Object.assign(reports, { isLastCopy: () => true }))
+  world.disk.fault = (call, path) => (call === 'read' && path.endsWith('.log') ? 'EIO' : undefined)
+  expect(() => log.append([batchAt({ at: 100 })], T0)).toThrow('EIO')
+  expect(reports).toMatchObject({ rot: expect.stringContaining('cannot be read'), error: null })
+})
