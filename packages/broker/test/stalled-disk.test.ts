@@ -79,6 +79,16 @@ describe('a broker whose disk hangs', () => {
     expect(cluster.directories(1)).toMatchObject([{ state: 'offline' }, { state: 'online' }])
   })
 
+  it.each(['directory-stamp', 'broker-epoch'])('starts if the hang begins at its file %s', async (file) => {
+    const cluster = await started(file, [1])
+    cluster.moreLogDirs = [MORE]
+    await cluster.stop(1)
+    cluster.ail(1, { ...HANGS, affects: (path) => path.startsWith(`/data/${file}`) })
+    cluster.start(1)
+    expect(await cluster.until(() => cluster.broker(1).status().serving)).toBe(true)
+    expect(cluster.directories(1)).toMatchObject([{ state: 'stalled' }, { state: 'online' }])
+  })
+
   it('goes on following on its other disk, before the stall is noticed', async () => {
     const cluster = await started('follower', [1, 2])
     cluster.moreLogDirs = [MORE]

@@ -1,6 +1,12 @@
 import { type DirEntry, type Done, parentOf, readSmallFile, type Uuid } from '@millrace/base'
 import type { DamagedLog, LogDirectoryOptions, OpenedLogs, TornLog } from '../types.ts'
-import { CLEAN_SHUTDOWN, folderName, LOG_SIZES, type NamedPartition } from '../disk/file-names.ts'
+import {
+  CLEAN_SHUTDOWN,
+  folderName,
+  LOG_SIZES,
+  type NamedPartition,
+  partitionOfMarkedFolder,
+} from '../disk/file-names.ts'
 import { eachLimited, inOrder, type Step } from '../disk/flow.ts'
 import { reportForeign } from '../disk/foreign-files.ts'
 import type { LogChanges } from '../journal/changes.ts'
@@ -183,6 +189,9 @@ export class DirectoryOpening {
     this.directory.untilRoom(read)((error) => {
       if (error !== null) return done(error)
       if (!folders.has(folderName(named.topic, named.partition))) return this.openAs(entry, named, done)
+      // A power cut can bring back the folder of a deleted log. If it stayed, a later start could prefer it to a new one.
+      if (partitionOfMarkedFolder(entry) !== null)
+        return folders.putAside({ ...named, folder: `${path}/${entry}` }, done)
       reportForeign(world.log, path, [entry], 'another folder has the log of this partition')
       done(null)
     })

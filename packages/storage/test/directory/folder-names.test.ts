@@ -183,6 +183,15 @@ describe('a start', () => {
     expect(logs).toHaveLength(opened)
   })
 
+  it('moves a second marked folder of a partition aside, so that it cannot displace a later log', () => {
+    const one = new Directory()
+    const [log] = one.create(['journal', 5])
+    one.restart('stop', () => one.copy(folderOf(log!), '/data/journal-5+ffffffffffffffff'))
+    one.delete(one.logs[0]!)
+    one.restart('stop')
+    expect(one.filesIn('/data/stray').filter((path) => path.endsWith('.log'))).toHaveLength(1)
+  })
+
   it('names nothing in a directory that has only its own files', () => {
     const one = new Directory()
     one.write(one.create(['orders', 0], ['journal', 0])[0]!, 40)
