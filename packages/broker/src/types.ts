@@ -134,9 +134,10 @@ export interface Replica {
    * Appends one valid batch at the end of this turn, together with others of the partition. The batch may be changed and kept. acks=1 is
    * answered after the write, acks=all (-1) when the watermark passes the batch, and acks=0 only after an error. A batch that an idempotent
    * producer repeats is not written again and gets the same answer; one with a gap in the sequence numbers is refused. The answer is given
-   * once, and never during this call.
+   * once, and never during this call. `isSerial`: the client has only one batch of the partition in flight.
    */
-  append(batch: Uint8Array, acks: 0 | 1 | -1, answer: AppendAnswer): void
+  // oxlint-disable-next-line max-params -- a batch, what the client wants, and how it sends.
+  append(batch: Uint8Array, acks: 0 | 1 | -1, answer: AppendAnswer, isSerial?: boolean): void
   /**
    * Whether appended batches wait in memory because the disk does not keep up. Then `done` is called when they were written or refused. A
    * client with acks=0 gets no answers that could slow it down, so nothing more should be read from it until then.

@@ -27,9 +27,9 @@ export interface AppendedBatch extends ProducerBatch {
 
 /**
  * Batches of a coordinator have no sequence numbers. Those of a `transaction` begin with 0 in each transaction, because its producer has a new epoch
- * each time (KIP-890).
+ * each time (KIP-890). A `serial` client sends a batch only after the answer to the one before.
  */
-export type BatchOrigin = 'client' | 'transaction' | 'coordinator'
+export type BatchOrigin = 'client' | 'serial' | 'transaction' | 'coordinator'
 
 /** A marker that a coordinator wants to write. */
 export interface MarkerBatch {

@@ -76,7 +76,7 @@ export function checkNewProducer(
       ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
       `sequence ${baseSequence} of producer ${producerId}: its batch with sequence ${lowest} must be written first`,
     )
-  if (baseSequence === lowest || first?.mayContinue(producerId) === true) return ACCEPTED
+  if (baseSequence === lowest || origin === 'serial' || first?.mayContinue(producerId) === true) return ACCEPTED
   // All clients retry after this error, and know that the batch was not written.
   return refused(
     ErrorCode.NOT_ENOUGH_REPLICAS,

@@ -131,8 +131,9 @@ export class BrokerReplica implements Replica, LogEvents, GuardedLogOwner {
 
   // Requests of clients.
 
-  append(batch: Uint8Array, acks: 0 | 1 | -1, answer: AppendAnswer): void {
-    this.produced.append(batch, acks, answer)
+  // oxlint-disable-next-line max-params -- a batch, what the client wants, and how it sends.
+  append(batch: Uint8Array, acks: 0 | 1 | -1, answer: AppendAnswer, isSerial = false): void {
+    this.produced.append(batch, acks, answer, isSerial ? 'serial' : 'client')
   }
 
   fetchState(offset: number, limits: ReadLimits): FetchState {

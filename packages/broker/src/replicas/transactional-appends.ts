@@ -44,7 +44,8 @@ export class TransactionalAppends implements ReplicaTransactions, CoordinatedTra
     // A copy refuses the batch. It must not become part of the transaction, whose marker it would refuse, too.
     if (this.replica.copied.source !== null) return this.appends.append(batch, acks, answer)
     const producer = { producerId: producerId(batch, 0), producerEpoch: producerEpoch(batch, 0) }
-    const origin = transaction.raisesEpoch ? 'transaction' : 'client'
+    const client = transaction.isSerial === true ? 'serial' : 'client'
+    const origin = transaction.raisesEpoch ? 'transaction' : client
     this.confirm(producer, transaction, (error) => {
       if (error === ErrorCode.NONE) return this.appends.append(batch, acks, answer, origin)
       this.replica.producers.refused(batch)

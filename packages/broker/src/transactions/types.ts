@@ -45,6 +45,8 @@ export interface ProducedTransaction {
   readonly transactionalId: string
   /** Produce since version 12: the leader adds the partition to the transaction, and the epoch rises with each transaction (KIP-890). */
   readonly raisesEpoch: boolean
+  /** The client has only one batch of the partition in flight. */
+  readonly isSerial?: boolean
 }
 
 /** The part of a partition's transactions that a coordinator uses, whose records can belong to them. */

@@ -1,6 +1,6 @@
 import { ErrorCode, errorName, type Uuid, isInternalTopic, topicNameProblem } from '@millrace/base'
 import type { ProduceRequest, ProduceResponse } from '@millrace/protocol'
-import { isTransactional } from '@millrace/records'
+import { isTransactional, leaderEpoch } from '@millrace/records'
 import type { AppendAnswer, Replica } from '@millrace/broker'
 import { endpointsOf } from '../cluster/endpoints.ts'
 import { Operation } from '@millrace/security'
@@ -16,6 +16,8 @@ import { Deadline } from '../timing-wheel.ts'
 const ADMIN_CLIENT = '__admin_client'
 /** The first version that knows KAFKA_STORAGE_ERROR. */
 const STORAGE_ERROR_SINCE = 4
+/** The last version that kafkajs knows. */
+const KAFKAJS_VERSION = 7
 /** The first version that tells clients the current leader (KIP-951). */
 const CURRENT_LEADER_SINCE = 10
 /** The first version that knows TRANSACTION_ABORTABLE. */
@@ -37,6 +39,14 @@ const PARTITION_BYTES = 256
  */
 export function produce(exchange: Exchange<ProduceResponse>, request: ProduceRequest, services: Services): void {
   new PendingProduce(exchange, request, services).start()
+}
+
+/**
+ * kafkajs has one request in flight for each broker, and must not be asked for a needless retry: it chooses other partitions then, and loses or doubles records.
+ * librdkafka names its software, and Java sends -1 as the leader epoch.
+ */
+function isOfKafkajs({ version, connection }: Exchange<ProduceResponse>, batch: Uint8Array): boolean {
+  return version === KAFKAJS_VERSION && !connection.namesSoftware && leaderEpoch(batch, 0) === 0
 }
 
 /** A topic of the request. The next `count` partitions belong to it. */
@@ -199,15 +209,17 @@ class PendingProduce extends Deadline {
   private appendTo(replica: Replica, batch: Uint8Array, answer: AppendAnswer): void {
     const { transactionalId } = this
     const acks = this.acks as 0 | 1 | -1
+    const isSerial = isOfKafkajs(this.exchange, batch)
     if (transactionalId === null || !isTransactional(batch, 0)) {
-      replica.append(batch, acks, answer)
+      replica.append(batch, acks, answer, isSerial)
       // Then only a failure has an answer.
       if (acks === 0) this.countDown()
       return
     }
     const raisesEpoch = this.exchange.version >= RAISES_EPOCH_SINCE
+    const transaction = { transactionalId, raisesEpoch, ...(isSerial && { isSerial }) }
     // The batch may wait for the coordinator of the transaction, and the request must not end before it.
-    replica.transactions.append(batch, acks === 0 ? 1 : acks, answer, { transactionalId, raisesEpoch })
+    replica.transactions.append(batch, acks === 0 ? 1 : acks, answer, transaction)
   }
 
   /** The log calls this in a loop over several clients, so an error here must not reach it. */

@@ -20,6 +20,7 @@ export function apiVersions(
   services: Services,
 ): void {
   const hasFeatures = exchange.version >= FEATURES_SINCE
+  exchange.connection.namesSoftware ||= hasFeatures
   const isValid = !hasFeatures || hasValidNames(request)
   const features = hasFeatures && isValid ? FEATURES : []
   exchange.respond({

@@ -34,6 +34,8 @@ export class Connection implements ByteHandler, BudgetWaiter {
   caller: Caller
   /** Null on a listener without SASL. */
   login: Login | null = null
+  /** The client has sent the name of its software (KIP-511). */
+  namesSoftware = false
   /** What the client uses of its quotas; null while there are none. */
   usage: ClientUsage | null = null
   /** What the client has read and written; null before its first request. */
