@@ -91,7 +91,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
       watches: new PartitionWatches(world.clock),
       responseBudget: this.responseBudget,
       leaderResponses: new LeaderResponses(broker, config, this.wheel),
-      referrals: new Referrals(broker, this.port),
+      referrals: new Referrals(broker, config.name, this.port),
       metadataRefresh: new MetadataRefresh(broker),
       topicCreation: new TopicCreation(broker, settings, shared.changes),
       ...shared,

@@ -1,12 +1,19 @@
-import type { BrokerContext } from '@millrace/broker'
+import { type BrokerContext, type BrokerFailures, NODE_LISTENER } from '@millrace/broker'
 import {
   ApiVersionsApi,
+  DescribeClusterApi,
+  DescribeConfigsApi,
+  DescribeLogDirsApi,
+  DescribeQuorumApi,
   HeartbeatApi,
   JoinGroupApi,
+  ListGroupsApi,
   MetadataApi,
   OffsetCommitApi,
   OffsetFetchApi,
   ProduceApi,
+  SaslAuthenticateApi,
+  SaslHandshakeApi,
   SyncGroupApi,
 } from '@millrace/protocol'
 import type { Connection } from '../connections/connection.ts'
@@ -29,6 +36,14 @@ const RETURNED_ID = 8
 const OF_MEMBERS: ReadonlySet<number> = new Set(
   [HeartbeatApi, JoinGroupApi, SyncGroupApi, OffsetCommitApi, OffsetFetchApi].map(({ key }) => key),
 )
+/** A client needs these before it can learn the other brokers. */
+const OF_LOGINS: ReadonlySet<number> = new Set(
+  [ApiVersionsApi, SaslHandshakeApi, SaslAuthenticateApi].map(({ key }) => key),
+)
+/** With these an operator finds out what is wrong. They keep no producer or consumer here. */
+const OF_OPERATORS: ReadonlySet<number> = new Set(
+  [DescribeClusterApi, DescribeConfigsApi, DescribeLogDirsApi, DescribeQuorumApi, ListGroupsApi].map(({ key }) => key),
+)
 
 /** The clients with one address and client id. */
 interface Visitor {
@@ -44,8 +59,11 @@ interface Visitor {
 
 interface Visit {
   readonly visitor: Visitor
-  /** The correlation id of the ApiVersions request with which the connection began; null if it began with another request. */
-  readonly firstId: number | null
+  /**
+   * The correlation id of the ApiVersions request with which the connection began; null if it began with another request. A member keeps its
+   * connection when it is sent away, so it begins anew with each request.
+   */
+  firstId: number | null
   hasMetadata: boolean
   isServed: boolean
 }
@@ -63,23 +81,33 @@ export class Referrals {
   private readonly visitors = new Map<string, Visitor>()
   private visits = new WeakMap<Connection, Visit>()
   private readonly port: Pick<PausablePort, 'pause'>
+  private readonly listener: string
   private wasIsolated = false
 
-  constructor(broker: Pick<BrokerContext, 'world' | 'config' | 'failures'>, port: Pick<PausablePort, 'pause'>) {
+  constructor(broker: Referrals['broker'], listener: string, port: Pick<PausablePort, 'pause'>) {
     this.broker = broker
+    this.listener = listener
     this.port = port
+  }
+
+  /** Clients inside of nodes use the links between nodes, so they cannot reach the brokers that do not answer this one. */
+  private get isolation(): BrokerFailures['isolation'] {
+    const { isolation } = this.broker.failures
+    return isolation === 'possible' && this.listener === NODE_LISTENER ? 'none' : isolation
   }
 
   /** False if the connection is to be closed instead of serving this request. */
   admits(exchange: Exchange): boolean {
-    if (this.broker.failures.isolation === 'none') return true
+    if (this.isolation === 'none') return true
     const visit = this.visitOf(exchange)
     const { key } = exchange.api
-    if (key === ApiVersionsApi.key) return true
+    if (OF_LOGINS.has(key) || (this.isolation === 'possible' && OF_OPERATORS.has(key))) return true
     if (key === MetadataApi.key && !visit.hasMetadata) return (visit.hasMetadata = true)
-    if (!this.serves(visit) && !OF_MEMBERS.has(key)) this.countAttempt(visit)
+    // Members repeat their other requests without looking for the coordinator again.
+    if (!this.serves(visit) && (key === JoinGroupApi.key || !OF_MEMBERS.has(key))) this.countAttempt(visit)
     visit.isServed = this.serves(visit)
     if (visit.isServed) return true
+    if (OF_MEMBERS.has(key) && visit.firstId !== null) visit.firstId = exchange.correlationId
     // With acks=0 kafkajs takes no notice of a closed connection, only of a refused one.
     if (key === ProduceApi.key && visit.firstId === null && visit.visitor.attempts > 1) this.port.pause()
     return OF_MEMBERS.has(key)
@@ -87,12 +115,12 @@ export class Referrals {
 
   /** Whether a request that was admitted is to be answered with NOT_COORDINATOR. */
   refers({ connection }: Exchange): boolean {
-    return this.broker.failures.isolation !== 'none' && this.visits.get(connection)?.isServed !== true
+    return this.isolation !== 'none' && this.visits.get(connection)?.isServed !== true
   }
 
   /** Closes the connections that are no longer served: their clients may wait for a response and send nothing more. To be called every second. */
   sweep(connections: Iterable<Connection>): void {
-    const isIsolated = this.broker.failures.isolation !== 'none'
+    const isIsolated = this.isolation !== 'none'
     const begins = isIsolated && !this.wasIsolated
     this.wasIsolated = isIsolated
     if (!isIsolated) return this.forgetAll()
@@ -114,7 +142,7 @@ export class Referrals {
   }
 
   private serves(visit: Visit): boolean {
-    return this.broker.failures.isolation === 'possible' && this.nowUs < visit.visitor.servedUntilUs && !isNew(visit)
+    return this.isolation === 'possible' && this.nowUs < visit.visitor.servedUntilUs && !isNew(visit)
   }
 
   private countAttempt(visit: Visit): void {
@@ -123,7 +151,7 @@ export class Referrals {
     visitor.seenUs = nowUs
     if (nowUs < visitor.servedUntilUs || nowUs - visitor.attemptUs < ATTEMPT_US) return
     visitor.attemptUs = nowUs
-    if (++visitor.attempts <= ATTEMPTS || isNew(visit) || this.broker.failures.isolation === 'certain') return
+    if (++visitor.attempts <= ATTEMPTS || isNew(visit) || this.isolation === 'certain') return
     visitor.attempts = 0
     visitor.servedUntilUs = nowUs + visitor.nextTerm * this.broker.config.sessionTimeoutMs * 1000
     visitor.nextTerm = Math.min(LONGEST_TERM, visitor.nextTerm * TERM_GROWTH)

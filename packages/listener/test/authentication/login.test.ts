@@ -3,6 +3,7 @@ import { ErrorCode } from '@millrace/base'
 import {
   ApiVersionsApi,
   ListGroupsApi,
+  MetadataApi,
   SaslAuthenticateApi,
   type SaslAuthenticateResponse,
   SaslHandshakeApi,
@@ -143,6 +144,16 @@ test('PLAIN accepts the right password, and serves every request afterwards', ()
   expect(handshake(client, 'PLAIN')).toBe(0)
   expect(authenticate(client, '\0alice\0alice-secret')).toMatchObject({ errorCode: 0, sessionLifetimeMs: 10_000 })
   expect(client.ask(ListGroupsApi, 5, GROUPS).errorCode).toBe(0)
+})
+
+test('a client logs in at an isolated broker, and learns the other brokers', () => {
+  const { broker, world, connect } = secured()
+  broker.failures.isolation = 'certain'
+  world.time.pass(1_000)
+  const client = connect()
+  expect([handshake(client, 'PLAIN'), authenticate(client, '\0alice\0alice-secret').errorCode]).toEqual([0, 0])
+  const operations = { includeClusterAuthorizedOperations: false, includeTopicAuthorizedOperations: false }
+  expect(client.ask(MetadataApi, 9, { topics: [], allowAutoTopicCreation: false, ...operations }).brokers).toBeDefined()
 })
 
 test('a client of SCRAM and the node prove to each other that they know the password', () => {

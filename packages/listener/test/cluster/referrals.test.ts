@@ -1,5 +1,14 @@
 import { ErrorCode } from '@millrace/base'
-import { ApiVersionsApi, encodeRequest, FetchApi, HeartbeatApi, MetadataApi, ProduceApi } from '@millrace/protocol'
+import {
+  ApiVersionsApi,
+  DescribeLogDirsApi,
+  encodeRequest,
+  FetchApi,
+  HeartbeatApi,
+  JoinGroupApi,
+  MetadataApi,
+  ProduceApi,
+} from '@millrace/protocol'
 import { describe, expect, test, vi } from 'vitest'
 import { batch, fetchRequest, harness, produceRequest } from '../harness.ts'
 
@@ -10,8 +19,11 @@ const ALL_TOPICS = {
   includeTopicAuthorizedOperations: false,
 }
 
-function isolated(isolation: 'possible' | 'certain') {
-  const parts = harness({ config: { sessionTimeoutMs: 9_000 } })
+const HEARTBEAT = { groupId: 'g', generationId: 1, memberId: 'm', groupInstanceId: null }
+const SOFTWARE = { clientSoftwareName: '', clientSoftwareVersion: '' }
+
+function isolated(isolation: 'possible' | 'certain', isForNodes = false) {
+  const parts = harness({ isForNodes, config: { sessionTimeoutMs: 9_000 } })
   const { broker, world } = parts
   broker.topic('t')
   const before = parts.connect()
@@ -22,9 +34,8 @@ function isolated(isolation: 'possible' | 'certain') {
   const visit = (clientId = 'test', firstId?: number) => {
     const client = parts.connect()
     client.clientId = clientId
-    const software = { clientSoftwareName: '', clientSoftwareVersion: '' }
     if (firstId !== undefined)
-      client.end.send(Buffer.concat(encodeRequest(ApiVersionsApi, 0, firstId, clientId, software)))
+      client.end.send(Buffer.concat(encodeRequest(ApiVersionsApi, 0, firstId, clientId, SOFTWARE)))
     client.send(ProduceApi, 7, produceRequest('t', batch(['a']), { acks: 1 }))
     world.time.turn()
     return client.end
@@ -56,8 +67,7 @@ describe('an isolated broker', () => {
     const { broker, connect } = isolated('possible')
     const ask = vi.fn(() => () => {})
     broker.groups = { ...broker.groups, ask }
-    const request = { groupId: 'g', generationId: 1, memberId: 'm', groupInstanceId: null }
-    expect(connect().ask(HeartbeatApi, 3, request).errorCode).toBe(ErrorCode.NOT_COORDINATOR)
+    expect(connect().ask(HeartbeatApi, 3, HEARTBEAT).errorCode).toBe(ErrorCode.NOT_COORDINATOR)
     expect(ask).not.toHaveBeenCalled()
   })
 
@@ -93,6 +103,44 @@ describe('a broker that may be isolated', () => {
   test('tells new processes from one that comes back by their correlation ids', () => {
     const { served } = isolated('possible')
     expect(served([1, 4, 1, 4, 1, 4, 7, 10, 1])).toEqual([...Array(7).fill(false), true, false])
+  })
+
+  test('serves a member that keeps asking on one connection', () => {
+    const { broker, connect, served } = isolated('possible')
+    const ask = vi.fn(() => () => {})
+    broker.groups = { ...broker.groups, ask }
+    expect(served([1, 4, 7, 10])).toEqual([false, false, false, true])
+    const member = connect()
+    member.ask(ApiVersionsApi, 0, SOFTWARE)
+    expect(member.ask(HeartbeatApi, 3, HEARTBEAT).errorCode).toBe(ErrorCode.NOT_COORDINATOR)
+    for (let beats = 0; beats < 10; beats++) member.send(HeartbeatApi, 3, HEARTBEAT)
+    member.receive()
+    expect(ask).toHaveBeenCalled()
+  })
+
+  test('serves a member that keeps joining, because other brokers name this one as its coordinator', () => {
+    const { broker, world, connect } = isolated('possible')
+    const ask = vi.fn(() => () => {})
+    broker.groups = { ...broker.groups, ask }
+    const member = connect()
+    const timeouts = { sessionTimeoutMs: 10_000, rebalanceTimeoutMs: 10_000 }
+    const join = { ...HEARTBEAT, ...timeouts, protocolType: 'consumer', protocols: [], reason: null }
+    const asked = visits(4).map(() => {
+      member.send(JoinGroupApi, 5, join)
+      world.time.pass(1_000)
+      return ask.mock.calls.length
+    })
+    expect(asked).toEqual([0, 0, 0, 1])
+  })
+
+  test('describes itself to an operator', () => {
+    const client = isolated('possible').connect()
+    expect(client.ask(DescribeLogDirsApi, 2, { topics: null }).results).toBeDefined()
+  })
+
+  test('serves the clients inside of nodes, which reach no more brokers than it does', () => {
+    expect(isolated('possible', true).served(visits(1))).toEqual([true])
+    expect(isolated('certain', true).served(visits(1))).toEqual([false])
   })
 
   test('sends a client away again after a while, and later each time', () => {
