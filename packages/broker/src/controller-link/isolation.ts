@@ -46,6 +46,8 @@ export class IsolationWatch {
   private silentTicks = 0
   /** For how long a controller may have been active without hearing from this broker. */
   private doubtTicks = 0
+  /** For how long another broker has had a controller. After a session timeout this one is fenced, whatever becomes of the others. */
+  private excludedTicks = 0
   /** Whether witnesses have a controller, by `keyOf`. Silent ones are missing. */
   private readonly answers = new Map<string, boolean>()
   private readonly questions = new Map<string, PeerStream>()
@@ -71,6 +73,7 @@ export class IsolationWatch {
   heard(): void {
     this.silentTicks = 0
     this.doubtTicks = 0
+    this.excludedTicks = 0
     this.endSurvey()
     this.answers.clear()
     this.set('none')
@@ -80,10 +83,13 @@ export class IsolationWatch {
     this.silentTicks++
     this.doubtTicks++
     if (this.parts.session.active) return
+    if (this.excludedTicks >= TICKS_PER_SESSION) return this.set('certain')
     if (this.silentTicks % TICKS_PER_SURVEY === 0) this.survey()
     if (this.noBrokerHasController || this.noMajorityIsLeft) this.doubtTicks = 0
+    const isExcluded = this.brokers.some((broker) => this.answerOf(broker) === true)
+    this.excludedTicks = isExcluded ? this.excludedTicks + 1 : 0
     if (this.doubtTicks < TICKS_PER_SESSION) return this.set('none')
-    this.set(this.brokers.some((broker) => this.answerOf(broker) === true) ? 'certain' : 'possible')
+    this.set(isExcluded ? 'certain' : 'possible')
   }
 
   /** A broker that was fenced before may be silent. One that has no metadata yet does not know the others. */

@@ -26,6 +26,17 @@ describe('a broker without a controller', () => {
     expect(await cluster.until(() => isolations(cluster)[0] === 'none')).toBe(true)
   })
 
+  it('stays isolated when the others lose their controller after they have replaced it', async () => {
+    const cluster = await started('replaced')
+    cluster.links('cut', 'b1', ['c0'])
+    await cluster.pass(20_000)
+    cluster.links('cut', 'c0', ['b2', 'b3'])
+    await cluster.pass(20_000)
+    expect(isolations(cluster)).toEqual(['certain', 'none', 'none'])
+    cluster.links('heal', 'c0', ['b1', 'b2', 'b3'])
+    expect(await cluster.until(() => isolations(cluster)[0] === 'none')).toBe(true)
+  })
+
   it.each<[string, (cluster: VirtualCluster) => void]>([
     ['the other brokers have none either', (cluster) => cluster.links('cut', 'c0', ['b1', 'b2', 'b3'])],
     [
