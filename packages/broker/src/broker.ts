@@ -286,7 +286,8 @@ function createDiskParts(shared: PeriodicTasksParts & MembershipParts): DiskPart
   const stamps = new DirectoryStamps({ world, appended, stamped: heartbeatSoon }, directories.list)
   const tasks = new PeriodicTasks(shared)
   const hurryRetention = (): void => tasks.hurryRetention()
-  const fullDirectories = new FullDirectories({ world, directories, replicas, hurryRetention, heartbeatSoon })
+  const { image } = membership
+  const fullDirectories = new FullDirectories({ world, image, directories, replicas, hurryRetention, heartbeatSoon })
   return { directories, stamps, tasks, fullDirectories }
 }
 

@@ -44,6 +44,34 @@ describe('a broker whose disk hangs', () => {
     expect([await isTrustedAfter(18_000), await isTrustedAfter(4_000)]).toEqual([false, true])
   })
 
+  it('returns without the longer wait if a partition has too few replicas in sync without it', async () => {
+    const cluster = await started('needed', [1, 2])
+    cluster.controller.createTopic('both', [[1, 2]], { 'min.insync.replicas': '2' })
+    await cluster.pass(1_000)
+    for (let stalls = 0; stalls < 3; stalls++) {
+      cluster.ail(2, HANGS)
+      expect(await cluster.produce(1, 't')).toBe(NONE)
+      await cluster.until(() => cluster.directories(2)[0]?.state === 'stalled')
+      await cluster.pass(500)
+      cluster.ail(2, null)
+      await cluster.pass(17_000)
+      expect(await cluster.produce(1, 'both')).toBe(NONE)
+    }
+  })
+
+  it('creates a topic on its other disk while the folder of a deleted one with that name hangs', async () => {
+    const cluster = await started('again', [1])
+    cluster.moreLogDirs = [MORE]
+    await restart(cluster, 1)
+    cluster.ail(1, HANGS)
+    await cluster.topic('u', [[1], [1]])
+    expect(await cluster.until(() => cluster.directories(1)[0]?.state === 'stalled')).toBe(true)
+    cluster.controller.deleteTopic('u')
+    await cluster.pass(500)
+    await cluster.topic('u', [[1], [1]])
+    expect([0, 1].map((partition) => cluster.named(1, 'u', partition).directory?.path)).toEqual(['/more', '/more'])
+  })
+
   it('keeps a partition that nobody else has, and fails the reads that wait for the disk', async () => {
     const cluster = await started('alone', [1])
     await restart(cluster, 1)

@@ -176,7 +176,7 @@ export class LogDirectories {
       ({ log, directory: at }) =>
         log.partition === request.partition && log.topic === request.topic && at === directory,
     )
-    this.folders.run(folderOf(request), (ended) =>
+    this.folders.run(pathOf(directory, request), (ended) =>
       this.attempt(
         { directory, folder: folderOf(request), wanted },
         (answer: Done<PartitionLog>) => directory.logs.create({ ...request, events: NO_EVENTS }, answer),
@@ -209,7 +209,7 @@ export class LogDirectories {
 
   /** Uses a repaired log from now on. A new topic with the same name waits for it. */
   acceptRepair({ directory, log }: FoundLog, done: () => void): void {
-    this.folders.run(folderOf(log), (ended) =>
+    this.folders.run(pathOf(directory, log), (ended) =>
       log.acceptRepair((error) => {
         if (error !== null) this.fail(directory, error)
         done()
@@ -233,7 +233,7 @@ export class LogDirectories {
   }
 
   private moveAside({ directory, log }: FoundLog, wanted: () => boolean, done: (moved: boolean) => void): void {
-    this.folders.run(folderOf(log), (ended) =>
+    this.folders.run(pathOf(directory, log), (ended) =>
       this.attempt(
         { directory, folder: folderOf(log), wanted },
         (answer: Done<boolean>) => directory.logs.moveAside(log, (error) => answer(error, true)),
@@ -343,6 +343,11 @@ function journalSize(properties: ReadonlyMap<string, string>): { journalFileByte
   return set === undefined ? {} : { journalFileBytes: parseWhole(set) }
 }
 
-function folderOf({ topic, partition }: { readonly topic: string; readonly partition: number }): string {
+function folderOf({ topic, partition }: Pick<CreateLog, 'topic' | 'partition'>): string {
   return `${topic}-${partition}`
+}
+
+/** Tasks wait only for those in the same directory, because the disk of another one may hang. */
+function pathOf({ path }: LogDirectory, log: Pick<CreateLog, 'topic' | 'partition'>): string {
+  return `${path}/${folderOf(log)}`
 }

@@ -1,4 +1,5 @@
 import { ErrorCode, type IoError, type Uuid, type World } from '@millrace/base'
+import { type ClusterImage, minInsyncReplicas, neededInSync } from '@millrace/metadata'
 import type { LogDirectories } from '../directories/log-directories.ts'
 import type { LogDirectory } from '../directories/log-directory.ts'
 import type { BrokerReplica } from './replica.ts'
@@ -19,6 +20,7 @@ export interface FullDirectoriesParts {
   readonly world: World
   readonly directories: LogDirectories
   readonly replicas: ReplicaSlots
+  readonly image: ClusterImage
   /** Applies retention now, which may make room. */
   hurryRetention(): void
   /** Reports the full directories to the controller. */
@@ -58,6 +60,7 @@ export class FullDirectories {
     const now = world.clock.monotonicUs()
     for (const directory of directories.list) {
       if (directory.obstacle !== null) this.prolong(directory, now)
+      else this.shortenIfNeeded(directory, now)
       if (directory.obstacle !== directory.knownObstacle && directory.failure === null) this.informReplicas(directory)
     }
     for (const replica of this.refused) if (replica.directory.obstacle === null) replica.setUnfit(false)
@@ -72,6 +75,20 @@ export class FullDirectories {
     else if (last !== undefined && directory.stalled && now - last.untilUs < LONGEST_SETTLED_US)
       lengthUs = Math.min(LONGEST_SETTLED_US, last.lengthUs * 2)
     this.probations.set(directory, { untilUs: now + lengthUs, lengthUs })
+  }
+
+  /** The time beyond `SETTLED_US` is not spent while a partition refuses writes for lack of a replica in this directory. */
+  private shortenIfNeeded(directory: LogDirectory, now: number): void {
+    const { untilUs = 0, lengthUs = 0 } = this.probations.get(directory) ?? {}
+    if (now >= untilUs || now < untilUs - lengthUs + SETTLED_US) return
+    for (const replica of this.parts.replicas.all())
+      if (replica.directory === directory && this.isNeeded(replica))
+        return void this.probations.set(directory, { untilUs: now, lengthUs })
+  }
+
+  private isNeeded({ image, machine }: BrokerReplica): boolean {
+    if (image.leader === -1 || image.isr.includes(machine.brokerId)) return false
+    return image.isr.length < neededInSync(image, minInsyncReplicas(this.parts.image, image.topic))
   }
 
   private informReplicas(directory: LogDirectory): void {
