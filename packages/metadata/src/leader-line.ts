@@ -23,13 +23,12 @@ type Line = Pick<
   'lineEpoch' | 'lostFromEpoch' | 'lostToEpoch' | 'keptEpochs' | 'doubtEpoch'
 >
 
-/** The epochs by which replicas tell whose records count when their logs differ; -1 or null for those that stay. */
+/** The epochs by which replicas tell whose records count when their logs differ, as a `partitionChange` has them. */
 export function lineAfter(partition: PartitionImage, succession: Succession): Line {
   const { leader, leaderEpoch, source } = succession
-  const doubtEpoch = doubtAfter(partition, succession)
   return {
     lineEpoch: leader === -1 || source === 'isr' ? -1 : leaderEpoch,
-    doubtEpoch: doubtEpoch === partition.doubtEpoch ? -1 : doubtEpoch,
+    doubtEpoch: doubtAfter(partition, succession),
     ...lossAfter(partition, succession),
   }
 }
@@ -48,16 +47,18 @@ function lossAfter(
   { source, leaderEpoch, lostFromEpoch: from }: Succession,
 ): Omit<Line, 'lineEpoch' | 'doubtEpoch'> {
   if (source === 'unclean') return { lostFromEpoch: 0, lostToEpoch: leaderEpoch, keptEpochs: [] }
-  if (from === null || source === 'isr') return { lostFromEpoch: -1, lostToEpoch: -1, keptEpochs: null }
-  if (lostToEpoch === 0) return { lostFromEpoch: from, lostToEpoch: leaderEpoch, keptEpochs: null }
+  if (from === null || source === 'isr') return { lostFromEpoch: -1, lostToEpoch: -1, keptEpochs }
+  if (lostToEpoch === 0) return { lostFromEpoch: from, lostToEpoch: leaderEpoch, keptEpochs: [] }
   const kept = [...keptEpochs, { from: lostToEpoch, to: from }]
     .map((range): EpochRange => ({ from: range.from, to: Math.min(range.to, from) }))
     .filter((range) => range.from < range.to)
   return { lostFromEpoch: Math.min(lostFromEpoch, from), lostToEpoch: leaderEpoch, keptEpochs: kept.slice(-MOST_KEPT) }
 }
 
-/** Whether an election has given up the records of this leader epoch. */
-export function isLost({ lostFromEpoch, lostToEpoch, keptEpochs }: PartitionImage, epoch: number): boolean {
+/** Whether an election has given up the records of this leader epoch. An empty log knows none: -1. */
+export function isLost(partition: PartitionImage, epoch: number): boolean {
+  const { lostFromEpoch, lostToEpoch, keptEpochs, leaderRecovery } = partition
+  if (epoch === -1) return leaderRecovery === 'recovering'
   return (
     epoch >= lostFromEpoch && epoch < lostToEpoch && !keptEpochs.some(({ from, to }) => epoch >= from && epoch < to)
   )

@@ -27,8 +27,9 @@ export function replaceLeaders(
     if (partition === null || replaced.has(partition) || !isOutdated(partition, report, brokerId)) continue
     // A broker that cannot lead yet repeats its report.
     if (!decider.eligible(brokerId, partition.directories[partition.replicas.indexOf(brokerId)] as string)) continue
-    // The outdated copy may have led before its present line, if its broker has restarted.
-    const firstEpoch = Math.min(partition.lineEpoch, report.nextEpoch ?? Infinity)
+    // The outdated copy may have led before its present line, if its broker has restarted. An empty log cannot tell since when.
+    const nextEpoch = report.writtenEpoch === -1 ? null : report.nextEpoch
+    const firstEpoch = Math.min(partition.lineEpoch, nextEpoch ?? Infinity)
     const lostFromEpoch = Math.max(firstEpoch, report.writtenEpoch + 1)
     const record = decider.change(partition, withoutLeader(partition, { successor: brokerId, lostFromEpoch }))
     if (record === null) continue

@@ -50,6 +50,8 @@ export interface OutdatedLeader {
 export interface Rules {
   /** The broker is not fenced, not shutting down, and has this directory online. */
   eligible(broker: number, directory: Uuid): boolean
+  /** The directory was restored from an older copy, and has no new stamp yet. */
+  outdated(broker: number, directory: Uuid): boolean
   /** The disk of this directory has room. */
   hasRoom(broker: number, directory: Uuid): boolean
   /** The directory of a replica that was in `directory`: the same one, or another one if it no longer exists. */
@@ -93,7 +95,7 @@ export function changeOf(partition: PartitionImage, requested: RequestedChange, 
   const anew = moved || unclean || partition.replicas.some((broker) => !next.replicas.includes(broker))
   const leaderEpoch = partition.leaderEpoch + (anew ? 1 : 0)
   const line = lineAfter(partition, { ...successionOf(partition, requested, outcome), leaderEpoch, allInSync })
-  const isSame = !moved && !recovery && line.doubtEpoch === -1
+  const isSame = !moved && !recovery && line.doubtEpoch === partition.doubtEpoch
   if (isSame && Object.values(changed).every((list) => list === null)) return null
   return {
     name: 'partitionChange',
@@ -219,7 +221,7 @@ function withoutCleanLeader(
       ? withRoom(oldestFirst(partition).filter((one) => alive(one) && !untrusted.has(one)))[0]
       : undefined
   // The records that an older copy lacks are not given up as long as other replicas may have them, see `replaceLeaders`.
-  const isOlderCopy = last !== undefined && (last === successor || partition.doubtEpoch > 0)
+  const isOlderCopy = last !== undefined && (last === successor || isInDoubt(partition, last, rules))
   const newLeader =
     last ??
     any ??
@@ -236,6 +238,11 @@ function withoutCleanLeader(
     leader: newLeader,
     fallback: unwritten ? null : isOlderCopy ? 'doubt' : 'unclean',
   }
+}
+
+/** Controllers of earlier releases record no doubt, only the outdated directory. */
+function isInDoubt({ doubtEpoch, directories, replicas }: PartitionImage, broker: number, rules: Rules): boolean {
+  return doubtEpoch > 0 || rules.outdated(broker, directories[replicas.indexOf(broker)] as Uuid)
 }
 
 /** The replicas that an unclean election tries first, up to and including `broker`. */

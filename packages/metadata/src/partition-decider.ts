@@ -74,6 +74,7 @@ export class PartitionDecider {
     const clusterWide = this.settings('broker', '')
     const rules: Rules = {
       eligible: (id, directory) => this.eligible(id, directory),
+      outdated: (id, directory) => this.broker(id)?.outdated.includes(directory) ?? false,
       hasRoom: (id, directory) => this.hasRoom(id, directory),
       currentDirectory: (id, directory, partition) => this.currentDirectory(id, directory, partition),
       minIsr: minIsrOf(own, clusterWide),

@@ -75,8 +75,9 @@ export const PartitionChangeRecord = record({
     lineEpoch: tagged(7, 0, int32, -1),
     lostFromEpoch: tagged(8, 0, int32, -1),
     lostToEpoch: tagged(9, 0, int32, -1),
-    keptEpochs: tagged(10, 0, nullableArray(epochRange), null),
-    doubtEpoch: tagged(11, 0, int32, -1),
+    /** Every change repeats these two, so a controller of an earlier release, which cannot keep them right, ends them. */
+    keptEpochs: tagged(10, 0, array(epochRange), []),
+    doubtEpoch: tagged(11, 0, int32, 0),
   },
 })
 

@@ -259,8 +259,8 @@ export class ImageState implements FollowedImage {
       lineEpoch: value.lineEpoch === -1 ? old.lineEpoch : value.lineEpoch,
       lostFromEpoch: value.lostFromEpoch === -1 ? old.lostFromEpoch : value.lostFromEpoch,
       lostToEpoch: value.lostToEpoch === -1 ? old.lostToEpoch : value.lostToEpoch,
-      keptEpochs: value.keptEpochs ?? old.keptEpochs,
-      doubtEpoch: value.doubtEpoch >= 0 ? value.doubtEpoch : old.doubtEpoch,
+      keptEpochs: value.keptEpochs,
+      doubtEpoch: value.doubtEpoch,
     }
     this.changes?.partition(old.topicId, old.partition)
   }

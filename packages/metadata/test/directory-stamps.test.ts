@@ -1,8 +1,9 @@
 import { ErrorCode } from '@millrace/base'
 import type { Uuid } from '@millrace/base'
 import { describe, expect, test } from 'vitest'
-import type { RegisterBroker } from '../src/index.ts'
+import type { RecordValue, RegisterBroker } from '../src/index.ts'
 import { directory, Harness } from './harness.ts'
+import { UNCHANGED } from './unchanged.ts'
 
 const [first, second] = [directory(1), directory(1, 1)]
 
@@ -99,6 +100,43 @@ describe('a directory with a smaller stamp than the last reported one', () => {
     expect(cluster.partition('t', 0)).toMatchObject({ leader: -1, directories: [first] })
     again(cluster, [first, 49], [second, 51])
     expect(outdated(cluster)).toEqual([first])
+  })
+})
+
+describe('after a change by a controller of an earlier release', () => {
+  const change = (cluster: Harness, more: Partial<RecordValue<'partitionChange'>>): void => {
+    const { topicId, leader, leaderEpoch, partitionEpoch } = cluster.partition('t')
+    const same = { ...UNCHANGED, topicId, partition: 0, leader, leaderEpoch, leaderRecovery: 0 }
+    cluster.commit([{ name: 'partitionChange', value: { ...same, partitionEpoch: partitionEpoch + 1, ...more } }])
+  }
+  /** The last leader is an older copy, and the partition waits for broker 3. */
+  const waiting = (): Harness => {
+    const cluster = stamped()
+    for (const id of [2, 3]) cluster.fence(id)
+    again(cluster, [first, 49], [second, 49])
+    return cluster
+  }
+
+  test('a complete replica that it has elected is not in doubt', () => {
+    const cluster = waiting()
+    const leaderEpoch = cluster.partition('t').leaderEpoch + 1
+    change(cluster, { leader: 3, leaderEpoch, lineEpoch: leaderEpoch, isr: [3], elr: [], lastKnownElr: [] })
+    expect(cluster.partition('t').doubtEpoch).toBe(0)
+  })
+
+  test('its unclean election has no exceptions', () => {
+    const cluster = stamped()
+    change(cluster, { leaderEpoch: 5, lostFromEpoch: 0, lostToEpoch: 5, keptEpochs: [{ from: 2, to: 4 }] })
+    change(cluster, { leaderEpoch: 6, lostFromEpoch: 0, lostToEpoch: 6, leaderRecovery: 1 })
+    expect(cluster.partition('t').keptEpochs).toEqual([])
+  })
+
+  test('nothing is given up for an older copy that registered with it', () => {
+    const cluster = waiting()
+    change(cluster, { elr: [] })
+    cluster.heartbeat(1)
+    const { leaderEpoch } = cluster.partition('t')
+    expect(cluster.partition('t')).toMatchObject({ leader: 1, lostToEpoch: 0, doubtEpoch: leaderEpoch })
   })
 })
 

@@ -102,6 +102,19 @@ describe('a leader that lacks acknowledged records', () => {
     expect(cluster.partition('t').leader).toBe(3)
   })
 
+  test('stays the leader after an unclean election if the follower is empty and knows no epoch', () => {
+    const cluster = restarted('2', [3, 1, 2], [3])
+    cluster.ask({ kind: 'electLeaders', election: 'unclean', partitions: null })
+    cluster.start(2)
+    expect(report(cluster, 2, { writtenEpoch: -1 })).toEqual([])
+  })
+
+  test('loses only its own records to a follower that is empty and knows no epoch', () => {
+    const cluster = restarted('1', [2, 3, 1], [1, 2, 3])
+    expect(report(cluster, 2, { writtenEpoch: -1, nextEpoch: 0 })).toMatchObject([{ successor: 2 }])
+    expect(report(cluster, 3, { writtenEpoch: 0 })).toMatchObject([{ successor: 3 }])
+  })
+
   test('is not replaced because of records since `lineEpoch`, unless the follower is in the ISR or ELR', () => {
     const cluster = restarted('1', [], [])
     cluster.propose('t', [1, 2])

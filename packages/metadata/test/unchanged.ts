@@ -10,6 +10,6 @@ export const UNCHANGED = {
   lineEpoch: -1,
   lostFromEpoch: -1,
   lostToEpoch: -1,
-  keptEpochs: null,
-  doubtEpoch: -1,
+  keptEpochs: [],
+  doubtEpoch: 0,
 }

@@ -118,12 +118,23 @@ export class Follower {
   }
 
   private accepted(message: FromLeader & { readonly kind: 'accepted' }): void {
+    if (this.beginsTooLate(message.logStart)) return this.copyAnew(message.logStart)
     this.phase = 'accepted'
     this.replica.out.adoptPurge = message.purgedEnd ?? null
     // After an unclean election the new leader decides which records are committed.
     if (this.state.uncleanlyElected) this.replica.log.lowerHighWatermark(message.highWatermark)
     this.applyLeaderOffsets(message.highWatermark, message.logStart)
     this.ack()
+  }
+
+  /**
+   * An empty log has no epoch that could diverge. But a leader that lacked records may have written others at the offsets that have expired
+   * here. A replica that may be elected, or proposed for the ISR, has been compared with that leader before.
+   */
+  private beginsTooLate(leadersStart: number): boolean {
+    const { uncleanlyElected, doubtEpoch = 0 } = this.state
+    if (!(uncleanlyElected || doubtEpoch > 0) || this.mayBeElected || this.acknowledged !== -1) return false
+    return this.lastEpoch === -1 && this.replica.log.logStart > leadersStart
   }
 
   /** Truncates the log by leader epochs, never to the high watermark (KIP-101). */
@@ -182,9 +193,10 @@ export class Follower {
     return false
   }
 
-  /** Whether an election has given up the records of this leader epoch. */
+  /** Whether an election has given up the records of this leader epoch. An empty log knows none: -1. */
   private isLost(epoch: number): boolean {
-    const { lostEpochs, keptEpochs = [] } = this.state
+    const { lostEpochs, keptEpochs = [], uncleanlyElected } = this.state
+    if (epoch === -1) return uncleanlyElected
     const has = ({ from, to }: EpochRange): boolean => epoch >= from && epoch < to
     return has(lostEpochs) && !keptEpochs.some(has)
   }
@@ -198,8 +210,8 @@ export class Follower {
   }
 
   /**
-   * This log is a prefix of the leader's, which was purged beyond its end. A replica that may be elected must not become empty, so it leaves
-   * ISR and ELR first. It is behind only if it is an older copy that nobody has recognised.
+   * A replica that may be elected must not become empty, so it leaves ISR and ELR first. It has missed a purge only if it is an older copy
+   * that nobody has recognised.
    */
   private copyAnew(from: number): void {
     const { log, out } = this.replica

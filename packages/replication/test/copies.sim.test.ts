@@ -244,3 +244,28 @@ describe('a follower of an older copy', () => {
     expect(pair.verdict).toBe('quarantined')
   })
 })
+
+describe('a follower whose records have all expired', () => {
+  const unclean = { uncleanlyElected: true, lineEpoch: 9, lostEpochs: { from: 0, to: 9 } }
+  const emptyAt = (offset: number): ModelLog => {
+    const log = new ModelLog()
+    log.restart(offset)
+    return log
+  }
+
+  it.each([
+    ['an uncleanly elected leader that is behind it', unclean, 5],
+    ['an uncleanly elected leader that has passed it', unclean, 2],
+    ['an older copy that has passed it', { doubtEpoch: 7, lineEpoch: 7 }, 2],
+  ])('copies the whole log of %s', (_, state, offset) => {
+    const pair = new Pair([logOf([1, 7, 7]), emptyAt(offset)], state)
+    pair.exchange(Infinity)
+    expect([pair.verdict, pair.follower.log.records]).toEqual([null, pair.leader.log.records])
+  })
+
+  it('keeps its end while it may be elected', () => {
+    const pair = new Pair([logOf([1, 7, 7]), emptyAt(3)], { ...unclean, isr: [1, 2] })
+    pair.exchange(0)
+    expect([pair.verdict, pair.restarts]).toEqual([null, 0])
+  })
+})

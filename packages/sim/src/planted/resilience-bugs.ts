@@ -44,11 +44,15 @@ export const RESILIENCE_BUGS: readonly PlantedBug[] = [
   ),
   rare(
     'restored-backups',
-    bug('the controller forgets that a replica is an older copy', [
-      'metadata/src/brokers.ts',
-      'return { untrusted: itself, restored: itself }',
-      'return { untrusted: itself }',
-    ]),
+    bug(
+      'the controller forgets that a replica is an older copy',
+      ['metadata/src/brokers.ts', 'return { untrusted: itself, restored: itself }', 'return { untrusted: itself }'],
+      [
+        'metadata/src/partition-decider.ts',
+        '?.outdated.includes(directory)',
+        '?.outdated.slice(0, 0).includes(directory)',
+      ],
+    ),
   ),
   rare(
     'new-topics',
