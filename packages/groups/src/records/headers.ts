@@ -9,6 +9,10 @@ const UNREAD_MS = 'unread.ms'
 /** One header for each protocol of a member that has several: its position in the record, a space, and the name. */
 const PROTOCOL = 'protocol'
 
+// Every runtime has them, but the types of a pure package do not.
+declare const TextEncoder: new () => { encode(text: string): Uint8Array }
+declare const TextDecoder: new () => { decode(bytes: Uint8Array): string }
+
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 

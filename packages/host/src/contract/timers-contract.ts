@@ -47,9 +47,15 @@ const DELAYS: Readonly<Record<string, (host: TimersHost) => Promise<void>>> = {
     await until(() => ran === delays.length, 'all timers')
     assert.deepEqual(early, [])
   },
-  'timers run in the order in which they are due': async ({ timers, until }) => {
+  'timers run in the order in which they are due': async ({ clock, timers, until }) => {
     const order: number[] = []
-    for (const delayUs of [30_000, 10_000, 20_000]) timers.after(delayUs, () => void order.push(delayUs))
+    for (let isSet = false; !isSet;) {
+      const sinceUs = clock.monotonicUs()
+      const set = [30_000, 10_000, 20_000].map((delayUs) => timers.after(delayUs, () => void order.push(delayUs)))
+      // A process that is interrupted between two calls makes the timers due in another order.
+      isSet = clock.monotonicUs() - sinceUs < 5_000
+      if (!isSet) for (const timer of set) timer.cancel()
+    }
     await until(() => order.length === 3, 'all timers')
     assert.deepEqual(order, [10_000, 20_000, 30_000])
   },
