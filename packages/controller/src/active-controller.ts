@@ -12,7 +12,7 @@ import type { Committed } from './committed.ts'
 import { LeaderlessWatch } from './leaderless-watch.ts'
 import { Liveness } from './liveness.ts'
 import type { LivenessConfig } from './liveness.ts'
-import { Proposals } from './proposals.ts'
+import { Proposals, type Rejected } from './proposals.ts'
 import type { Quorum } from './quorum/types.ts'
 
 export interface ActiveParts {
@@ -25,7 +25,7 @@ export interface ActiveParts {
   readonly term: number
   readonly previousLeader: number | null
   /** The quorum refused an entry, so this node must stop deciding in this term. */
-  readonly rejected: () => void
+  readonly rejected: Rejected
 }
 
 /** How many preferred leaders are elected at a time; the others follow soon. */

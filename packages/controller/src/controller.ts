@@ -209,7 +209,7 @@ class ControllerNode implements Controller, QuorumListener {
       clusterId,
       term,
       previousLeader: this.previousLeader,
-      rejected: () => this.rejected(term),
+      rejected: (proposedIndex) => this.rejected(term, proposedIndex),
     })
     this.previousLeader = null
     this.activeController.start()
@@ -240,9 +240,9 @@ class ControllerNode implements Controller, QuorumListener {
 
   /**
    * The quorum refused an entry. Usually this node is no longer the leader, and learns it next. If it still is, it discards its decisions
-   * and starts again from the committed metadata when none of its entries is waiting any more.
+   * and starts again from the committed metadata when that includes all of its entries.
    */
-  private rejected(term: number): void {
+  private rejected(term: number, proposedIndex: number): void {
     this.resign(null)
     this.world.timers.after(RETRY_US, () => {
       if (
@@ -252,9 +252,7 @@ class ControllerNode implements Controller, QuorumListener {
         this.leadershipState.term !== term
       )
         return
-      const { voters, commitIndex } = this.quorum.status
-      const end = voters.find(({ id }) => id === this.config.quorum.nodeId)?.logEnd ?? 0
-      if (commitIndex + 1 < end) this.rejected(term)
+      if (this.state.index < proposedIndex) this.rejected(term, proposedIndex)
       else this.becomeActive(term)
     })
   }

@@ -12,8 +12,8 @@ export type ResponseCallback<R> = (response: R | null, index: number) => void
 /** The index of a null response when nothing was written, so that the request can be sent again. */
 export const NOT_CARRIED_OUT = -1
 
-/** Called when the quorum refuses an entry although this node was the leader. */
-export type Rejected = () => void
+/** Called when the quorum refuses an entry although this node was the leader. `proposedIndex` is that of the last accepted one. */
+export type Rejected = (proposedIndex: number) => void
 
 /** The decisions of one turn are split into several entries above this size. */
 const ENTRY_BYTES = 1024 * 1024
@@ -166,7 +166,7 @@ export class Proposals {
     this.discard()
     if (at === null) {
       this.end()
-      this.rejected()
+      this.rejected(this.lastIndex)
       return null
     }
     this.lastIndex = at.index

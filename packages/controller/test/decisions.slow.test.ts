@@ -448,6 +448,26 @@ describe('a controller that loses leadership', () => {
     expect(broker.forward(CreateTopicsApi, 7, creation('refused')).response?.topics[0]?.errorCode).toBe(0)
   })
 
+  test('decides again after a refused entry only when it has applied its earlier ones', () => {
+    const { cluster, brokers } = Cluster.led([1])
+    const [broker] = brokers as [FakeBroker]
+    const { quorum } = cluster
+    quorum.delayMs = null
+    broker.forward(CreateTopicsApi, 7, creation('written'))
+    quorum.accepts = false
+    broker.forward(CreateTopicsApi, 7, creation('refused'))
+    quorum.accepts = true
+    // Raft commits an entry before the end of the turn in which it is applied.
+    quorum.commitIndex = quorum.index
+    cluster.time.pass(200)
+    quorum.commit()
+    quorum.delayMs = 1
+    cluster.time.pass(200)
+    broker.join().heartbeat()
+    const { response } = broker.forward(CreateTopicsApi, 7, creation('written'))
+    expect(response?.topics[0]?.errorCode).toBe(ErrorCode.TOPIC_ALREADY_EXISTS)
+  })
+
   test('stops its timers and streams when it is stopped', () => {
     const { cluster, brokers } = Cluster.led([1])
     let stopped = false
