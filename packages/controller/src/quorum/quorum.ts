@@ -254,7 +254,9 @@ class QuorumNode implements Quorum {
     // A node without a cluster has no snapshots, but others may ask who it is.
     const other = clusterMismatch(this.#host, hello)
     if (other !== null) return { refused: other }
-    const handler = new SnapshotServe(this.#world.disk, this.#files, stream, this.#world.log)
+    const handler = new SnapshotServe(this.#world, this.#files, stream, (point, reason) =>
+      this.#member?.driver.replaceSnapshot(point, reason),
+    )
     return { hello: Hello.encode({ ...this.#hello(), purpose: 'snapshot' }), handler }
   }
 

@@ -28,7 +28,7 @@ import { Confirmations } from './confirmations.ts'
 import { DiskWatch } from './disk-watch.ts'
 import { conflictEvent } from './lost-logs.ts'
 import type { MemberStore } from './member-store.ts'
-import type { SnapshotFiles } from './snapshot-files.ts'
+import type { SnapshotFiles, SnapshotPoint } from './snapshot-files.ts'
 import { voterSetOf, type Snapshot } from './snapshot-format.ts'
 import type { SnapshotSource } from './snapshot-fetch.ts'
 import { Ticker } from './ticker.ts'
@@ -216,6 +216,15 @@ export class RaftDriver {
     this.#applier.restored(snapshot)
     this.#parts.listener.restore(content, index, term)
     this.step({ kind: 'snapshotInstalled', index, term, voterSet: voterSetOf(snapshot) })
+  }
+
+  /** A snapshot is damaged. Raft offers only the newest one, and in a quiet cluster the next one may be months away. */
+  replaceSnapshot(point: SnapshotPoint, reason: string): void {
+    const { files, world } = this.#parts
+    if (this.#stopped || this.#saving || files.newest?.index !== point.index) return
+    const fields = { snapshot: files.pathOf(point), reason }
+    world.log.warn(fields, 'a metadata snapshot that another controller needs is damaged: a new one is written')
+    this.#takeSnapshot()
   }
 
   #schedule(): void {

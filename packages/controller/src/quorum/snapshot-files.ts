@@ -82,9 +82,10 @@ export class SnapshotFiles {
       nameOf(snapshot),
       encodeSnapshot(snapshot),
     )((error) => {
-      if (error !== null) return done(error)
-      this.#hold(snapshot, 2)
-      done(null)
+      if (error === null) this.#hold(snapshot, 2)
+      // The next snapshot has another name, so this file would keep its space until the next start.
+      else removeQuietly(this.#disk, `${this.pathOf(snapshot)}.tmp`)
+      done(error)
     })
   }
 

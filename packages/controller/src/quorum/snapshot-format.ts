@@ -51,6 +51,31 @@ export function encodeSnapshot({ content, addresses, ...rest }: Snapshot): reado
   return [head, content, tail]
 }
 
+/** Checks a snapshot file that is read in pieces, from its beginning. */
+export class SnapshotCheck {
+  readonly #stored = Buffer.alloc(CHECKSUM_BYTES)
+  readonly #end: number
+  #computed = 0
+  #position = 0
+
+  constructor(fileBytes: number) {
+    this.#end = fileBytes - CHECKSUM_BYTES
+  }
+
+  /** Whether the pieces were the whole file, and its checksum is right. */
+  get isIntact(): boolean {
+    const isWhole = this.#end >= FIXED_BYTES && this.#position === this.#end + CHECKSUM_BYTES
+    return isWhole && this.#computed === this.#stored.readUInt32BE()
+  }
+
+  add(piece: Uint8Array): void {
+    const checked = piece.subarray(0, Math.max(0, this.#end - this.#position))
+    if (checked.length > 0) this.#computed = crc32(checked, this.#computed)
+    this.#stored.set(piece.subarray(checked.length), Math.max(0, this.#position - this.#end))
+    this.#position += piece.length
+  }
+}
+
 export function decodeSnapshot(file: Uint8Array): SnapshotReading {
   if (file.length < FIXED_BYTES + CHECKSUM_BYTES) return { kind: 'damaged', reason: 'it is too short' }
   const view = new DataView(file.buffer, file.byteOffset, file.byteLength)

@@ -1,8 +1,21 @@
-import type { Disk, File, Logger, PeerHandler, PeerStream } from '@millrace/base'
+import {
+  type Disk,
+  type File,
+  type IoError,
+  isShortage,
+  type Logger,
+  type PeerHandler,
+  type PeerStream,
+  type World,
+} from '@millrace/base'
 import { RpcDecodeError, SnapshotFrame } from '@millrace/rpc'
 import type { SnapshotFiles, SnapshotPoint } from './snapshot-files.ts'
+import { SnapshotCheck } from './snapshot-format.ts'
 
 const CHUNK_BYTES = 256 * 1024
+
+/** Called when a snapshot cannot be read, or its content is wrong. */
+export type SnapshotDamaged = (point: SnapshotPoint, reason: string) => void
 
 /** Sends a snapshot to one node, in chunks from the requested position, as fast as the connection takes them. */
 export class SnapshotServe implements PeerHandler {
@@ -10,16 +23,25 @@ export class SnapshotServe implements PeerHandler {
   readonly #files: SnapshotFiles
   readonly #stream: PeerStream
   readonly #log: Logger
+  readonly #damaged: SnapshotDamaged
   #sending: { readonly point: SnapshotPoint; readonly file: File; position: number } | null = null
+  /** Null if a fetch continues. One that ends with a damaged file starts again from the beginning. */
+  #check: SnapshotCheck | null = null
   #waitsForDrain = false
   #reading = false
   #closed = false
 
-  constructor(disk: Disk, files: SnapshotFiles, stream: PeerStream, log: Logger) {
+  constructor(
+    { disk, log }: Pick<World, 'disk' | 'log'>,
+    files: SnapshotFiles,
+    stream: PeerStream,
+    damaged: SnapshotDamaged,
+  ) {
     this.#disk = disk
     this.#files = files
     this.#stream = stream
     this.#log = log
+    this.#damaged = damaged
   }
 
   opened(): void {}
@@ -57,8 +79,9 @@ export class SnapshotServe implements PeerHandler {
       this.#reading = false
       if (error !== null) {
         this.#stream.send(SnapshotFrame.encode({ kind: 'gone', index, term }))
-        return
+        return this.#failed(point, error)
       }
+      this.#check = position === 0 ? new SnapshotCheck(file.size) : null
       this.#sending = { point: { index, term }, file, position: Math.min(position, file.size) }
       if (this.#closed) this.#finish()
       else this.#sendNext()
@@ -79,6 +102,7 @@ export class SnapshotServe implements PeerHandler {
           'cannot read a metadata snapshot for another controller',
         )
         this.#stream.close('cannot read the snapshot')
+        this.#failed(sending.point, error)
       }
       if (this.#closed || error !== null) return this.#finish()
       this.#send(data.subarray(0, count))
@@ -92,8 +116,14 @@ export class SnapshotServe implements PeerHandler {
     sending.position += data.length
     const frame = SnapshotFrame.encode({ kind: 'chunk', ...point, position, totalBytes: file.size, data })
     this.#waitsForDrain = !this.#stream.send(frame)
-    if (sending.position >= file.size || data.length === 0) this.#finish()
-    else this.#sendNext()
+    this.#check?.add(data)
+    if (sending.position < file.size && data.length > 0) return this.#sendNext()
+    this.#finish()
+    if (this.#check?.isIntact === false) this.#damaged(point, 'its checksum is wrong')
+  }
+
+  #failed(point: SnapshotPoint, error: IoError): void {
+    if (!isShortage(error)) this.#damaged(point, error.message)
   }
 
   #finish(): void {

@@ -411,6 +411,35 @@ describe('snapshots', () => {
     expect(await snapshots(three, 1)).toContain(`${newest}.damaged`)
   })
 
+  it.each<[string, (of: Cluster, id: number, path: string) => void]>([
+    ['has a wrong byte', flip],
+    ['is empty', (of, id, path) => write(of, id, path, new Uint8Array(0))],
+    ['was moved away', (of, id, path) => of.withDisk(id, (disk) => disk.renameNow(path, '/quorum/elsewhere'))],
+    ['cannot be read', (of, id, path) => of.machine(id).storage.spoil(path, 'unreadable')],
+  ])('are written again by a running leader if the one that a node needs %s', async (_, damage) => {
+    const two = new Cluster({ nodes: 2, snapshotMaxBytes: 100, configured: () => [1] })
+    two.start(1)
+    for (const text of ['a', 'b', 'c']) {
+      await two.commit(text.repeat(200))
+      await two.pause(100)
+    }
+    damage(two, 1, `/quorum/${(await snapshots(two, 1)).at(-1)}`)
+    two.start(2)
+    await two.until(() => two.member(2).applied.length === 3, 'the metadata at the new node', 3000)
+    expect(two.log.lines.filter(({ event }) => event.includes('a new one is written'))).toHaveLength(1)
+  })
+
+  it('leave no file if they cannot be written', async () => {
+    const one = new Cluster({ nodes: 1, snapshotMaxBytes: 100 })
+    one.start()
+    await one.leads()
+    one.machine(1).storage.ail({ affects: (path) => path.includes('snapshot-'), extraUs: 0, fails: 'sync' })
+    await one.commit('x'.repeat(200))
+    await one.until(() => one.log.lines.some(({ event }) => event.includes('cannot write a snapshot')), 'the failure')
+    await one.pause(100)
+    expect((await one.files(1, '/quorum')).filter((name) => name.endsWith('.tmp'))).toEqual([])
+  })
+
   it('are fetched again, with a new identity, if all are damaged', async () => {
     const three = new Cluster({ nodes: 3, snapshotMaxBytes: 2000 })
     three.start()
