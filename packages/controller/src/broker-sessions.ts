@@ -190,7 +190,19 @@ export class BrokerSessions implements SessionHandler {
     liveness.reconnected(session.brokerId)
     if (this.reportedLost.delete(session.brokerId)) this.sendLostBrokers(this.byBroker.values())
     else if (liveness.lost.size > 0) this.sendLostBrokers([session])
+    this.reportIfAhead(frame)
     session.feed.start(frame.appliedIndex)
+  }
+
+  /** The image of a broker never goes back, so it would skip the entries whose indexes are used again. */
+  private reportIfAhead({ brokerId, appliedIndex }: Register): void {
+    const { quorum, world } = this.parts
+    const { commitIndex } = quorum.status
+    if (appliedIndex <= commitIndex) return
+    world.log.error(
+      { broker: brokerId, appliedIndex, commitIndex },
+      `broker ${brokerId} has metadata that the controllers lack, as after the restore of a backup, and cannot follow theirs: restart all brokers`,
+    )
   }
 
   /**

@@ -36,6 +36,8 @@ describe('the metadata sent to a broker', () => {
     const ahead = cluster.broker(3).join({ appliedIndex: 999_999 })
     expect(ahead.all('snapshot').length).toBe(1)
     expect(ahead.image.index).toBe(ahead.epoch)
+    const errors = cluster.log.lines.filter(({ event }) => event.includes('metadata that the controllers lack'))
+    expect(errors.map(({ fields }) => fields['broker'])).toEqual([3])
   })
 
   test('is a snapshot after the controller itself was restored from one', () => {
