@@ -106,7 +106,7 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
   /** Sends a request about a group or transactional id. Returns a function that drops the request; its outcome is then ignored. */
   ask<R>(id: string, question: ShardRequest<Request, R>): () => void {
     // Scheduled calls come first. For example, offsets of a deleted topic must be removed before a new topic with the same name gets some.
-    if (this.scheduled.length > 0 && this.canWrite) this.timer.runNow()
+    this.runScheduled()
     if (this.phase === 'loading' && question.waitsForLoading === true)
       return this.early.add({ send: () => this.ask(id, question), failed: (error) => question.failed(error) })
     const { current, requests } = this
@@ -137,6 +137,8 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
 
   /** Ends the transaction of a client whose records are here. `done` is called when the marker is committed. */
   endTransaction(marker: TransactionMarker, done: (error: ErrorCode) => void): void {
+    // A request that has waited for the loading may belong to this transaction. Behind the marker it would open one that nobody ends.
+    this.runScheduled()
     const { current, replica } = this
     if (current === null) return done(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     const refusal = replica.transactions.refusalOfEnd(marker)
@@ -157,6 +159,10 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
     this.phase = 'ended'
     this.discard(ErrorCode.NOT_COORDINATOR, null)
     this.early.failAll(ErrorCode.NOT_COORDINATOR)
+  }
+
+  private runScheduled(): void {
+    if (this.scheduled.length > 0 && this.canWrite) this.timer.runNow()
   }
 
   private loaded(machine: Machine): void {

@@ -53,6 +53,20 @@ describe('when this broker becomes leader, the shard', () => {
     expect(late).toEqual([2])
   })
 
+  test('takes a request that has waited before a marker, which may end its transaction', () => {
+    const fixture = new CounterFixture()
+    fixture.replica.refusal = ErrorCode.NOT_ENOUGH_REPLICAS
+    fixture.coordinator.replicaChanged(fixture.replica)
+    fixture.send('add', 'a', { waitsForLoading: true })
+    fixture.world.time.pass(10)
+    fixture.replica.refusal = ErrorCode.NONE
+    const marker = { producerId: 7, producerEpoch: 0, coordinatorEpoch: 0, raisedEpoch: false, commit: false }
+    const atMarker: unknown[] = []
+    fixture.replica.transactions.end = () => void atMarker.push(fixture.machines[0]?.values.get('a'))
+    fixture.coordinator.shardAt(0)?.endTransaction(marker, () => {})
+    expect(atMarker).toEqual([1])
+  })
+
   test('does not use records before they are committed', () => {
     const fixture = new CounterFixture()
     appendOld(fixture.replica, ['a', '1'])
