@@ -3,6 +3,7 @@ import { ErrorCode } from '@millrace/base'
 import { mirrorSourceText } from '@millrace/settings'
 import { describe, expect, it } from 'vitest'
 import type { BrokerReplica } from '../src/replicas/replica.ts'
+import { ReplicaProducers } from '../src/replicas/replica-producers.ts'
 import { batchOf, Cluster, eventually, type TestBroker } from './cluster.ts'
 
 const { NONE, NOT_ENOUGH_REPLICAS, NOT_LEADER_OR_FOLLOWER, OUT_OF_ORDER_SEQUENCE_NUMBER } = ErrorCode
@@ -68,4 +69,11 @@ it('a producer that has expired goes on at once, and after a restart with its re
   await broker.stop()
   await broker.start()
   await eventually(async () => expect(await send(broker, [1])).toEqual([NONE]))
+})
+
+it('a second batch does not overtake the first in a replica that was copied from the middle of the log', () => {
+  const producers = new ReplicaProducers()
+  producers.load(null, 100)
+  const second = batchOf(['b'], undefined, { producerId: 7, producerEpoch: 0, baseSequence: 1 })
+  expect(producers.check(second, 'client')).toMatchObject({ error: NOT_ENOUGH_REPLICAS })
 })

@@ -2,6 +2,8 @@ import type { ProducerBatch } from './batch.ts'
 
 /** Far more than the producers that begin in one partition at the same time. */
 const MAX_PRODUCERS = 10_000
+/** Producers that have expired before these are asked for one retry. */
+const MAX_EXPIRED = 100
 
 /**
  * What a replica has been sent by producers that its log does not know: the lowest sequence number of each. A producer retries its oldest batch first, so this
@@ -9,13 +11,8 @@ const MAX_PRODUCERS = 10_000
  */
 export class FirstBatches {
   private readonly lowest = new Map<number, { readonly epoch: number; readonly sequence: number }>()
-  /** The highest id that the replica may have known and forgotten. */
-  private forgottenId: number
-
-  /** The producers were read from a log that begins at `startOffset`. Any producer may have written below it. */
-  constructor(startOffset = 0) {
-    this.forgottenId = startOffset > 0 ? Infinity : -1
-  }
+  /** The last producers that have expired, oldest first. The order of ids says nothing about their age, because each broker has its own block. */
+  private readonly forgotten = new Set<number>()
 
   /** The lowest sequence number that the producer has sent in the epoch of this batch; Infinity when there is none. */
   lowestOf({ producerId, producerEpoch }: ProducerBatch): number {
@@ -23,9 +20,9 @@ export class FirstBatches {
     return known?.epoch === producerEpoch ? known.sequence : Infinity
   }
 
-  /** Whether the producer may begin above 0 at its first attempt: it may have been forgotten, or there is no room to recognize its retry. */
+  /** Whether the producer may begin above 0 at its first attempt: it has expired, or there is no room to recognize its retry. */
   mayContinue(producerId: number): boolean {
-    return producerId <= this.forgottenId || this.lowest.size >= MAX_PRODUCERS
+    return this.forgotten.has(producerId) || this.lowest.size >= MAX_PRODUCERS
   }
 
   /** A batch of an unknown producer has arrived, whether it is written or not. */
@@ -42,7 +39,12 @@ export class FirstBatches {
 
   /** The replica has forgotten the producer. */
   expired(producerId: number): void {
-    this.forgottenId = Math.max(this.forgottenId, producerId)
+    const { forgotten } = this
+    forgotten.add(producerId)
+    for (const oldest of forgotten) {
+      if (forgotten.size <= MAX_EXPIRED) break
+      forgotten.delete(oldest)
+    }
   }
 
   /** Drops the producers that never retried. One that still does is asked for one more attempt. */

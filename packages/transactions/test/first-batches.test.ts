@@ -9,11 +9,15 @@ type Fate = 'refused' | 'not written' | 'checked'
 
 class Leader {
   readonly states = new ProducerStates()
-  readonly first: FirstBatches
+  readonly first = new FirstBatches()
   readonly written: number[] = []
 
-  constructor(startOffset = 0) {
-    this.first = new FirstBatches(startOffset)
+  /** The producers write, and then expire in this order. */
+  forget(...producerIds: readonly number[]): void {
+    for (const producerId of producerIds) {
+      this.states.appended(batch({ producerId, baseSequence: 0 }), 0)
+      this.states.expire(2000, 1000, this.first)
+    }
   }
 
   send(baseSequence: number, fate: Fate = 'checked', producerId = 7): ErrorCode {
@@ -38,6 +42,7 @@ test('whichever batches are refused, a producer with five in flight writes all i
   fc.assert(
     fc.property(fc.constantFrom(0, 1, 500), fc.nat(5), fates, (start, unseen, faults) => {
       const leader = new Leader()
+      leader.forget(6, 1000)
       const all = [0, 1, 2, 3, 4].map((at) => start + at)
       for (let round = 0; round < faults.length + 3; round++) {
         const open = all.filter((sequence) => !leader.written.includes(sequence))
@@ -53,11 +58,19 @@ test('whichever batches are refused, a producer with five in flight writes all i
   )
 })
 
-test('in a log that was read without its beginning a producer continues at once, but not before a batch of it that was refused', () => {
-  const leader = new Leader(100)
+test('a producer that has expired continues at once, but not before a batch of it that was refused', () => {
+  const leader = new Leader()
+  leader.forget(7, 8)
   expect(leader.send(500)).toBe(ErrorCode.NONE)
   leader.send(0, 'refused', 8)
   expect(leader.send(1, 'checked', 8)).toBe(ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER)
+})
+
+test('only the last 100 producers that have expired are remembered, and the others retry once', () => {
+  const leader = new Leader()
+  leader.forget(...Array.from({ length: 101 }, (_, at) => 7 + at))
+  expect([leader.send(500), leader.send(500)]).toEqual([ErrorCode.NOT_ENOUGH_REPLICAS, ErrorCode.NONE])
+  expect(leader.send(500, 'checked', 8)).toBe(ErrorCode.NONE)
 })
 
 test('a producer is not asked to retry when there is no room to recognize the retry', () => {

@@ -143,7 +143,7 @@ export class ReplicaProducers implements BatchObserver {
 
   load(snapshot: Uint8Array | null, endOffset: number): boolean {
     this.states = new ProducerStates(endOffset)
-    this.first = new FirstBatches(snapshot === null ? endOffset : 0)
+    this.first = new FirstBatches()
     this.undecided.clear()
     this.loadedAt = snapshot === null ? -1 : endOffset
     if (snapshot === null) return true
