@@ -61,6 +61,8 @@ export class PendingFetch extends Deadline implements PartitionFetch {
   private oversized: { partition: FetchPartition; slice: LogSlice } | null = null
   /** Whether batches without records were skipped since the last `refresh`. */
   private skippedBatches = false
+  /** Whether a read has failed since the shares of the response were given out. */
+  private hasFailedRead = false
 
   constructor(services: Services, parts: PendingFetchParts) {
     super()
@@ -160,6 +162,7 @@ export class PendingFetch extends Deadline implements PartitionFetch {
   private read(): void {
     const { responseBudget } = this.services
     this.state = 'reading'
+    this.hasFailedRead = false
     const maxBytes = responseBudget.allowance(Math.max(0, this.parts.maxBytes))
     this.remainingBytes = Math.min(maxBytes, this.parts.memory.allowance)
     this.chargedBytes = Math.min(this.remainingBytes, this.availableBytes)
@@ -216,6 +219,7 @@ export class PendingFetch extends Deadline implements PartitionFetch {
     if (!isFirstPiece && (error !== null || slice.bytes > partition.remainingBytes)) return true
     if (error !== null) {
       partition.fail(ErrorCode.KAFKA_STORAGE_ERROR)
+      this.hasFailedRead = true
       return true
     }
     if (partition.skipIfEmpty(slice)) {
@@ -237,9 +241,9 @@ export class PendingFetch extends Deadline implements PartitionFetch {
     this.releaseBudget()
     const { partitions, version } = this.parts
     const { oversized } = this
-    const foundNothing = partitions.every(({ bytes, error }) => bytes === 0 && error === ErrorCode.NONE)
+    const foundNothing = partitions.every(({ bytes }) => bytes === 0)
     if (foundNothing && oversized !== null) oversized.partition.addRecords(oversized.slice)
-    else if (foundNothing && this.skippedBatches && this.continueBehindSkipped()) return
+    else if (foundNothing && (this.continueBehindFailed() || this.continueBehindSkipped())) return
     this.state = 'ended'
     for (const partition of partitions) {
       partition.addSkippedBatch()
@@ -249,10 +253,26 @@ export class PendingFetch extends Deadline implements PartitionFetch {
   }
 
   /**
+   * Gives the shares of unreadable partitions to the others, which would otherwise get nothing for as long as those come
+   * first. Returns false if there is nothing more to read.
+   */
+  private continueBehindFailed(): boolean {
+    if (!this.hasFailedRead) return false
+    const others = this.parts.partitions.filter(({ error }) => error === ErrorCode.NONE)
+    for (const partition of others) partition.refresh()
+    if (others.every(({ availableBytes }) => availableBytes === 0)) return false
+    this.firstBatchGiven = false
+    this.parts.memory.clear()
+    this.read()
+    return true
+  }
+
+  /**
    * All batches so far had no records: reads on, or waits for more. Returns false when the response must be sent
    * without records.
    */
   private continueBehindSkipped(): boolean {
+    if (!this.skippedBatches || this.parts.partitions.some(({ error }) => error !== ErrorCode.NONE)) return false
     this.skippedBatches = false
     this.firstBatchGiven = false
     this.parts.memory.clear()

@@ -190,6 +190,25 @@ describe('Fetch', () => {
     expect(fetch(client, places, { version: 5 })[1]?.errorCode).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
   })
 
+  test.each([
+    ['its batch is above its limit', 100, 50_000],
+    ['they had the whole response as their share', 10_000, 1000],
+  ])('returns the records of a partition behind unreadable ones although %s', (_, partitionBytes, maxBytes) => {
+    const { broker, connect } = harness()
+    const client = connect()
+    const places = ['a', 'b', 'healthy'].map((topic) => {
+      for (const replica of broker.topic(topic)) replica.readErrors = topic === 'healthy' ? 0 : Infinity
+      fill(client, topic, 1, 5000)
+      return { topic, maxBytes: partitionBytes }
+    })
+    const partitions = fetch(client, places, { maxBytes })
+    expect(partitions.map(({ errorCode, records }) => [errorCode, (records?.length ?? 0) > 0])).toEqual([
+      [ErrorCode.KAFKA_STORAGE_ERROR, false],
+      [ErrorCode.KAFKA_STORAGE_ERROR, false],
+      [ErrorCode.NONE, true],
+    ])
+  })
+
   test('does not reuse the memory of a read that was given up, because the disk may still fill it', () => {
     const { broker, world, connect } = harness()
     const [replica] = broker.topic('t')
