@@ -37,7 +37,7 @@ export function forwardToController<Request, Response>(
     if (hasTooManyItems(request)) return exchange.respond(errorResponse(request, TOO_MANY_ITEMS, exchange.version))
     const { api, version, clientId, body, connection } = exchange
     const principal = principalText(connection.caller.principal)
-    const timeoutMs = Math.min(MAX_TIMEOUT_MS, Math.max(1, timeoutOf(request)))
+    const timeoutMs = Math.min(MAX_TIMEOUT_MS, timeoutOf(request))
     const forwarded = { apiKey: api.key, apiVersion: version, clientId: clientId ?? '', principal, body, timeoutMs }
     broker.controller.forward(forwarded, (error, response) =>
       connection.guard(() => {
@@ -68,8 +68,10 @@ function firstInt32({ buffer, byteOffset }: Uint8Array): number {
   return new DataView(buffer, byteOffset).getInt32(0)
 }
 
+/** A request with a timeout of 0 waits for the decision, too: librdkafka takes its REQUEST_TIMED_OUT for success, and would hide a refusal. */
 function timeoutOf(request: unknown): number {
-  return (request as { readonly timeoutMs?: number }).timeoutMs ?? DEFAULT_TIMEOUT_MS
+  const { timeoutMs = 0 } = request as { readonly timeoutMs?: number }
+  return timeoutMs > 0 ? timeoutMs : DEFAULT_TIMEOUT_MS
 }
 
 function forwardingError(error: ErrorCode): ForwardingError {

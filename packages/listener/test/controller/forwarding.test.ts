@@ -152,6 +152,12 @@ describe('a forwarded request', () => {
     },
   )
 
+  test.each([0, -1])('with a timeout of %i waits for the decision, which may be a refusal', (timeoutMs) => {
+    const { broker, connect } = harness()
+    connect().ask(DeleteTopicsApi, 5, { topics: [], topicNames: ['t'], timeoutMs })
+    expect(broker.controller.requests).toMatchObject([{ timeoutMs: 30_000 }])
+  })
+
   test('does not include bytes that follow the request in its frame', () => {
     const { broker, connect } = harness()
     const client = connect()
