@@ -49,23 +49,21 @@ export function describeConfigs(
   const { broker, responseBudget } = services
   const { clock, timers } = broker.world
   const describer = new Describer(request, services)
-  // Each resource once: its description is a thousand times larger than its name in the request.
-  const resources = new Map(request.resources.map((one) => [`${one.resourceType}/${one.resourceName}`, one]))
+  const resources = withoutRepeats(request)
   const deadlineUs = clock.monotonicUs() + MEMORY_TIMEOUT_US
   exchange.releaseRequest()
   const answer = (): void => {
     const results: ResourceResponse[] = []
     const size = new AnswerSize(responseBudget)
-    const take = ({ configurationKeys, ...one }: DescribeConfigsRequest['resources'][number]): void => {
-      const keys = configurationKeys === null || configurationKeys.length === 0 ? null : new Set(configurationKeys)
-      const result = size.isReached ? null : describer.describe({ ...one, keys })
+    const take = (one: Resource): void => {
+      const result = size.isReached ? null : describer.describe(one)
       results.push(result !== null && size.hasRoomFor(result) ? result : withoutRoom(one, size))
     }
     const done = (): void => {
       if (size.isReached && size.isReduced && clock.monotonicUs() < deadlineUs) timers.after(RETRY_US, again)
       else exchange.respond({ throttleTimeMs: 0, results })
     }
-    inTurns(exchange, { items: [...resources.values()], take, done }, broker.world)
+    inTurns(exchange, { items: resources, take, done }, broker.world)
   }
   const again = (): void => {
     if (exchange.finished) return
@@ -73,6 +71,15 @@ export function describeConfigs(
     else exchange.connection.guard(answer)
   }
   answer()
+}
+
+/** Each resource once, with all keys that are asked for: its description is a thousand times larger than its name in the request. */
+function withoutRepeats({ resources }: DescribeConfigsRequest): readonly Resource[] {
+  return Array.from(Map.groupBy(resources, (one) => `${one.resourceType}/${one.resourceName}`).values(), (entries) => {
+    const { resourceType, resourceName } = entries[0] as NamedResource
+    const lists = entries.map(({ configurationKeys }) => configurationKeys ?? [])
+    return { resourceType, resourceName, keys: lists.some(({ length }) => length === 0) ? null : new Set(lists.flat()) }
+  })
 }
 
 /**

@@ -35,6 +35,19 @@ describe('DescribeConfigs', () => {
     expect(entry(result, 'retention.ms')).toMatchObject({ value: '604800000', configSource: 5, isSensitive: false })
   })
 
+  test('returns all settings that are asked for when a resource is named several times', () => {
+    const { broker, connect } = harness()
+    broker.topic('t')
+    const namesFor = (...lists: (string[] | null)[]): string[] => {
+      const resources = lists.map((configurationKeys) => ({ resourceType: 2, resourceName: 't', configurationKeys }))
+      const request = { resources, includeSynonyms: false, includeDocumentation: false }
+      const { results } = connect().ask(DescribeConfigsApi, 2, request)
+      return results.flatMap(({ configs }) => configs.map(({ name }) => name)).toSorted()
+    }
+    expect(namesFor(['retention.ms'], ['segment.ms'])).toEqual(['retention.ms', 'segment.ms'])
+    expect(namesFor(null, ['segment.ms'])).toEqual(KAFKA_SETTINGS.toSorted())
+  })
+
   test('returns the source of a value, and its synonyms in order of precedence', () => {
     const { broker, connect } = harness({ properties: { 'log.retention.hours': '2', 'log.segment.bytes': '2097152' } })
     broker.topic('t')
