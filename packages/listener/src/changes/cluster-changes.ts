@@ -53,9 +53,9 @@ export const featureChanges: Describe<UpdateFeaturesRequest, UpdateFeaturesRespo
   const levelOf = (feature: string): ReadonlyMap<string, string> =>
     new Map([['level', String(image.features.get(feature) ?? 0)]])
   const before = featureUpdates.map(({ feature }) => ({ feature, level: levelOf(feature) }))
-  return () =>
+  return ({ errorCode }) =>
     before.flatMap(({ feature: name, level }): Change[] => {
-      const settings = differences(level, levelOf(name))
+      const settings = errorCode === ErrorCode.NONE ? differences(level, levelOf(name)) : []
       return settings.length === 0 ? [] : [{ type: 'feature', name, action: 'alter', settings }]
     })
 }

@@ -1,4 +1,4 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, plainAddress } from '@millrace/base'
 import type {
   AlterClientQuotasRequest,
   AlterClientQuotasResponse,
@@ -82,12 +82,16 @@ function wordOf(numbers: Readonly<Record<string, number>>, number: number): stri
 
 export const quotaChanges: Describe<AlterClientQuotasRequest, AlterClientQuotasResponse> = ({ entries }, { image }) => {
   const limitsOf = (entity: readonly QuotaEntityPart[]): ReadonlyMap<string, string> => {
-    const limits = image.quotas.get(quotaKey(quotaEntityOf(entity)))?.limits ?? []
+    const given = quotaEntityOf(entity)
+    // The controller stores a new address in this notation.
+    const plain = typeof given.ip === 'string' ? { ip: plainAddress(given.ip) } : given
+    const limits = (image.quotas.get(quotaKey(given)) ?? image.quotas.get(quotaKey(plain)))?.limits ?? []
     return new Map(Array.from(limits, ([name, value]) => [name, String(value)]))
   }
   const before = entries.map(({ entity }) => ({ entity, limits: limitsOf(entity) }))
-  return () =>
-    before.flatMap(({ entity, limits }): Change[] => {
+  return ({ entries: results }) =>
+    before.flatMap(({ entity, limits }, at): Change[] => {
+      if (results[at]?.errorCode !== ErrorCode.NONE) return []
       const after = limitsOf(entity)
       const settings = differences(limits, after)
       const name = entity.map((one) => `${one.entityType}=${one.entityName ?? '<default>'}`).join(',')

@@ -1,6 +1,7 @@
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import type { GroupView } from '@millrace/groups'
 import {
+  AlterClientQuotasApi,
   CreateTopicsApi,
   DeleteAclsApi,
   DeleteGroupsApi,
@@ -10,8 +11,9 @@ import {
   ListPartitionReassignmentsApi,
   OffsetCommitApi,
   ProduceApi,
+  UpdateFeaturesApi,
 } from '@millrace/protocol'
-import { type Acl, aclOf } from '@millrace/security'
+import { type Acl, aclOf, quotaKey } from '@millrace/security'
 import { expect, test } from 'vitest'
 import { groupHarness, OK } from '../fake-groups.ts'
 import { batch, type Harness, harness, produceRequest } from '../harness.ts'
@@ -97,6 +99,40 @@ test('nothing is told of a request that timed out and was not carried out', () =
   const topic = { name: 't', numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] }
   client.ask(CreateTopicsApi, 7, { topics: [topic], timeoutMs: 1, validateOnly: false })
   of.world.time.pass(100)
+  expect(told).toStrictEqual([])
+})
+
+function setQuota({ broker }: Harness, ip: string): void {
+  const quota = { entity: { ip }, limits: new Map([['connection_creation_rate', 5] as const]) }
+  broker.image.quotas = new Map([[quotaKey({ ip }), quota]])
+}
+
+function askForQuota(of: Harness, entityName: string): void {
+  const ops = [{ key: 'connection_creation_rate', value: 5, remove: false }]
+  const entries = [{ entity: [{ entityType: 'ip', entityName }], ops }]
+  of.connect().ask(AlterClientQuotasApi, 1, { entries, validateOnly: false })
+  of.world.time.pass(100)
+}
+
+test('a quota is known to be set although the request writes the address in another notation', () => {
+  const { told, changed } = recorder()
+  const of = harness({ changed })
+  answerLate(of, () => setQuota(of, '2001:db8::1'))
+  askForQuota(of, '2001:db8:0:0:0:0:0:1')
+  expect(told).toMatchObject([{ type: 'quota', action: 'create' }])
+})
+
+test('a refused request has changed nothing, whoever changes the quota or the feature meanwhile', () => {
+  const { told, changed } = recorder()
+  const of = harness({ changed })
+  of.broker.controller.answer = ({ apiKey }) => {
+    if (apiKey === AlterClientQuotasApi.key) setQuota(of, '10.0.0.1')
+    else of.broker.image.features.set('a', 1)
+    return { error: ErrorCode.NOT_CONTROLLER, body: null }
+  }
+  askForQuota(of, '10.0.0.1')
+  const featureUpdates = [{ feature: 'a', maxVersionLevel: 1, allowDowngrade: false, upgradeType: 1 }]
+  of.connect().ask(UpdateFeaturesApi, 1, { featureUpdates, timeoutMs: 1000, validateOnly: false })
   expect(told).toStrictEqual([])
 })
 
