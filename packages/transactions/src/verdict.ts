@@ -48,7 +48,9 @@ export function checkKnownProducer(
       ErrorCode.INVALID_PRODUCER_EPOCH,
       `the batch has epoch ${batch.producerEpoch}, but producer ${batch.producerId} has epoch ${epoch}`,
     )
-  if (numbered && batch.baseSequence !== expected(rows, row, batch)) return outOfOrder(rows, row, batch)
+  // A marker does not say where its producer is. The earlier batches may have expired, and a serial one cannot overtake any.
+  const mayContinue = origin === 'serial' && batch.producerEpoch === epoch && rows.count(row) === 0
+  if (numbered && !mayContinue && batch.baseSequence !== expected(rows, row, batch)) return outOfOrder(rows, row, batch)
   if (!batch.control && !batch.transactional && rows.double(row, TXN_START_OFFSET) >= 0)
     return refused(
       ErrorCode.INVALID_TXN_STATE,

@@ -80,3 +80,10 @@ test('a producer is not asked to retry when there is no room to recognize the re
   leader.first.clear()
   expect(leader.send(500, 'checked', 8)).toBe(ErrorCode.NOT_ENOUGH_REPLICAS)
 })
+
+test('a serial producer continues in a partition that knows only a marker of it', () => {
+  const states = new ProducerStates()
+  states.appended(batch({ baseSequence: -1, transactional: true, control: true }))
+  const check = (baseSequence: number) => states.check(batch({ baseSequence, transactional: true }), 'serial').outcome
+  expect([check(500), check(500), check(502), check(501)]).toEqual(['accepted', 'staged', 'refused', 'accepted'])
+})
