@@ -1,4 +1,6 @@
-import { bytes, field, int32, proto, type TypeOf, uint64 } from './proto-message.ts'
+import { bytes, field, int32, proto, repeated, string, type TypeOf, uint64 } from './proto-message.ts'
+
+const NamedTopic = proto('NamedTopic', { name: field(1, string), id: field(2, string) })
 
 /** Broker → broker (`Hello.purpose` is `requests`): a request of Kafka's protocol, without its header. */
 export const BrokerRequest = proto('BrokerRequest', {
@@ -6,6 +8,8 @@ export const BrokerRequest = proto('BrokerRequest', {
   apiKey: field(2, int32),
   apiVersion: field(3, int32),
   body: field(4, bytes),
+  /** The topics that the body names, as the sender knows them. A broker that has another topic of such a name cannot answer. */
+  topics: repeated(5, NamedTopic),
 })
 export type BrokerRequest = TypeOf<typeof BrokerRequest>
 

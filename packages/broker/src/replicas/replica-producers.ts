@@ -83,6 +83,11 @@ export class ReplicaProducers implements BatchObserver {
     return this.states.isInTransaction(producer)
   }
 
+  /** Whether the log has an open transaction of the producer, in any epoch. */
+  hasOpenTransaction(producer: number): boolean {
+    return (this.states.producer(producer)?.txnStartOffset ?? -1) >= 0
+  }
+
   /** Batches that `check` accepted and that are not in the log will not be written. */
   abandoned(): void {
     this.states.dropStaged()

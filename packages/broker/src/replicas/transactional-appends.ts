@@ -76,7 +76,10 @@ export class TransactionalAppends implements ReplicaTransactions, CoordinatedTra
   }
 
   end(marker: TransactionMarker, done: (error: ErrorCode) => void): void {
-    const { services } = this
+    const { services, replica } = this
+    // A copy takes no marker and needs none: the transaction has written to a deleted topic of this name.
+    if (replica.copied.source !== null && !replica.producers.hasOpenTransaction(marker.producerId))
+      return done(replica.leaderError())
     const error = this.refusalOfEnd(marker)
     if (error !== ErrorCode.NONE) return services.answers.fail((code) => done(code), error)
     for (const confirmation of this.confirmations.values())

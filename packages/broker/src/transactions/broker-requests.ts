@@ -53,8 +53,18 @@ export class BrokerRequests {
     )
   }
 
-  /** Calls `done` once, in a later turn: with null if there is no response within ten seconds, or none is possible. */
-  send<Q, R>(brokerId: number, api: Api<Q, R>, request: Q, done: (response: R | null) => void): void {
+  /**
+   * Calls `done` once, in a later turn: with null if there is no response within ten seconds, or none is possible. `topics` are the names in the request:
+   * it is not served while the two brokers mean different topics by one of them.
+   */
+  // oxlint-disable-next-line max-params -- the receiver, the request with its API and topics, and the callback.
+  send<Q, R>(
+    brokerId: number,
+    api: Api<Q, R>,
+    request: Q,
+    done: (response: R | null) => void,
+    topics: readonly string[] = [],
+  ): void {
     const [, version] = api.versions
     const body = encodeToBytes(api.request, version, request)
     const finish = (answer: Uint8Array | null): void =>
@@ -74,7 +84,21 @@ export class BrokerRequests {
       },
     })
     if (connection === null) this.serveOwn(api.key, version, body, (answer) => this.finish(open, requestId, answer))
-    else connection.stream.send(BrokerRequest.encode({ requestId, apiKey: api.key, apiVersion: version, body }))
+    else
+      connection.stream.send(
+        BrokerRequest.encode({ requestId, apiKey: api.key, apiVersion: version, body, topics: this.identify(topics) }),
+      )
+  }
+
+  private identify(names: readonly string[]): BrokerRequest['topics'] {
+    return [...new Set(names)].flatMap((name) => {
+      const id = this.idOf(name)
+      return id === null ? [] : [{ name, id }]
+    })
+  }
+
+  private idOf(topic: string): string | null {
+    return this.membership.image.topicByName(topic)?.id ?? null
   }
 
   private decoded<Q, R>(api: Api<Q, R>, version: number, body: Uint8Array): R | null {
@@ -96,12 +120,13 @@ export class BrokerRequests {
       opened: () => {},
       frame: (bytes) => {
         try {
-          const { requestId, apiKey, apiVersion, body } = BrokerRequest.decode(bytes)
+          const { requestId, apiKey, apiVersion, body, topics } = BrokerRequest.decode(bytes)
           const respond = (answer: Uint8Array): void => {
             if (isOpen) stream.send(BrokerResponse.encode({ requestId, body: answer }))
           }
           const serve = this.handlers.get(apiKey)
-          if (serve === undefined) respond(NOTHING)
+          const isOfOtherTopic = topics.some(({ name, id }) => (this.idOf(name) ?? id) !== id)
+          if (serve === undefined || isOfOtherTopic) respond(NOTHING)
           else serve(apiVersion, body, respond)
         } catch (error) {
           if (!(error instanceof RpcDecodeError || error instanceof DecodeError)) throw error

@@ -83,9 +83,10 @@ export class MarkerWriter {
     }
     for (const [leader, markers] of byLeader) {
       const request = { markers: markers.map(({ marker }) => marker) }
-      this.requests.send(leader, WriteTxnMarkersApi, request, (response) =>
-        markers.forEach(({ ending }, at) => this.answered(ending, response?.markers[at] ?? null)),
-      )
+      const topics = request.markers.flatMap((marker) => marker.topics.map(({ name }) => name))
+      const answered = (response: WriteTxnMarkersResponse | null): void =>
+        markers.forEach(({ ending }, at) => this.answered(ending, response?.markers[at] ?? null))
+      this.requests.send(leader, WriteTxnMarkersApi, request, answered, topics)
     }
   }
 

@@ -58,9 +58,10 @@ export class PartitionQuestions {
   /** Each transaction has a request of its own, because the answer may have to wait for the end of the one before. */
   private sendTo(coordinator: number, transaction: Transaction, answer: (results: TopicResults) => void): void {
     const request = { ...NO_SINGLE_TRANSACTION, transactions: [transaction] }
-    this.requests.send(coordinator, AddPartitionsToTxnApi, request, (response) =>
-      answer(response?.resultsByTransaction[0]?.topicResults ?? []),
-    )
+    const topics = transaction.topics.map(({ name }) => name)
+    const answered = (response: AddPartitionsToTxnResponse | null): void =>
+      answer(response?.resultsByTransaction[0]?.topicResults ?? [])
+    this.requests.send(coordinator, AddPartitionsToTxnApi, request, answered, topics)
   }
 }
 
