@@ -439,6 +439,7 @@ describe('the port for nodes', () => {
         controllers: [],
         processId: null,
         user: null,
+        votersAt: null,
       })
       expect(await call(purpose === 'replication' ? 'Replication' : 'Control', [message(hello)])).toBe(
         FAILED_PRECONDITION,

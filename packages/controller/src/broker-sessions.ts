@@ -6,6 +6,7 @@ import type { Admin } from './admin/admin.ts'
 import { BrokerSession, refusal } from './broker-session.ts'
 import type { SessionHandler } from './broker-session.ts'
 import type { Committed } from './committed.ts'
+import { hasUnknownEntry } from './feed.ts'
 import type { Liveness } from './liveness.ts'
 import type { Proposals } from './proposals.ts'
 import type { Quorum } from './quorum/types.ts'
@@ -80,7 +81,8 @@ export class BrokerSessions implements SessionHandler {
   }
 
   register(session: BrokerSession, frame: Register): void {
-    const { proposals, liveness, machine, world } = this.parts
+    const { proposals, liveness, machine, world, quorum, committed } = this.parts
+    if (hasUnknownEntry(frame, quorum, committed.history)) return this.refuseDiverged(session, frame)
     const old = machine.image.brokers.get(frame.brokerId)
     const previousIsLive = old !== undefined && liveness.mayBeAlive(old, peerEndpointOf(frame.listeners))
     proposals.submit(
@@ -190,19 +192,20 @@ export class BrokerSessions implements SessionHandler {
     liveness.reconnected(session.brokerId)
     if (this.reportedLost.delete(session.brokerId)) this.sendLostBrokers(this.byBroker.values())
     else if (liveness.lost.size > 0) this.sendLostBrokers([session])
-    this.reportIfAhead(frame)
     session.feed.start(frame.appliedIndex)
   }
 
-  /** The image of a broker never goes back, so it would skip the entries whose indexes are used again. */
-  private reportIfAhead({ brokerId, appliedIndex }: Register): void {
-    const { quorum, world } = this.parts
-    const { commitIndex } = quorum.status
-    if (appliedIndex <= commitIndex) return
-    world.log.error(
-      { broker: brokerId, appliedIndex, commitIndex },
-      `broker ${brokerId} has metadata that the controllers lack, as after the restore of a backup, and cannot follow theirs: restart all brokers`,
-    )
+  /** The image of a running broker cannot go back: leader epochs would fall. So it is not registered, and stops. */
+  private refuseDiverged(session: BrokerSession, { brokerId, appliedIndex }: Register): void {
+    const { proposals, world } = this.parts
+    proposals.confirm((leads) => {
+      if (!leads || !session.isOpen) return
+      const message = `broker ${brokerId} has metadata that the controllers lack, as after the restore of a backup, and must be restarted`
+      world.log.error({ broker: brokerId, appliedIndex }, message)
+      session.send(refusal(ErrorCode.INCONSISTENT_CLUSTER_ID, message))
+      session.close(message)
+      this.remove(session)
+    })
   }
 
   /**

@@ -289,6 +289,7 @@ class ControllerNode implements Controller, QuorumListener {
       controllers: flatAddresses(quorum.presentControllers),
       processId: null,
       user: null,
+      votersAt: null,
     })
   }
 }

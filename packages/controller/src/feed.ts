@@ -1,6 +1,9 @@
+import { crc32 } from 'node:zlib'
 import type { PeerStream, Timer, Timers } from '@millrace/base'
-import { ControllerFrame } from '@millrace/rpc'
+import { ControllerFrame, type Register } from '@millrace/rpc'
 import type { Committed } from './committed.ts'
+import type { History } from './history.ts'
+import type { Quorum } from './quorum/types.ts'
 
 /** The limits for one message, and for what may wait in a connection. Heartbeats use the same connection and must not wait long. */
 const FRAME_BYTES = 128 * 1024
@@ -37,7 +40,7 @@ export class Feed {
 
   /** The broker has the state at `appliedIndex`; if that is negative, it has none. */
   start(appliedIndex: number): void {
-    // An index above the committed one can only be of another cluster's metadata.
+    // The snapshot of another controller may end at a later entry without records.
     const known = appliedIndex >= 0 && appliedIndex <= this.committed.index
     this.sent = known ? appliedIndex : -1
     this.pump()
@@ -98,4 +101,22 @@ export class Feed {
     this.sentCommitted = this.committed.index
     return entries.length > 0
   }
+}
+
+/**
+ * Whether a broker has applied an entry that this leader has not committed. A leader that was replaced may only be behind. If a majority
+ * confirms the leadership afterwards, the controllers have lost that entry, and may have used its index again, even in the same term.
+ */
+export function hasUnknownEntry(frame: Register, quorum: Quorum, history: History): boolean {
+  const { appliedIndex, appliedTerm, appliedChecksum } = frame
+  const { commitIndex, term } = quorum.status
+  if (appliedIndex < 0) return false
+  // Not the index of the image: a snapshot of another controller may end at a later entry without records.
+  if (appliedIndex > commitIndex) return true
+  if (appliedTerm === null) return false
+  const entry = history.at(appliedIndex)
+  const ownTerm = entry?.term ?? quorum.raft?.termAt(appliedIndex) ?? null
+  if (ownTerm === null ? appliedTerm > term : appliedTerm !== ownTerm) return true
+  if (appliedChecksum === null || !history.continues(appliedIndex - 1)) return false
+  return entry === null || crc32(entry.payload) !== appliedChecksum
 }

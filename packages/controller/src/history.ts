@@ -39,6 +39,12 @@ export class History {
     return index >= this.base
   }
 
+  /** The entry at `index`; null if the history does not have it. */
+  at(index: number): CommittedEntry | null {
+    const [entry] = this.after(index - 1, 0)
+    return entry?.index === index ? entry : null
+  }
+
   /** The entries after `index`, up to `maxBytes` but at least one if there is any. */
   after(index: number, maxBytes: number): readonly CommittedEntry[] {
     const found: CommittedEntry[] = []

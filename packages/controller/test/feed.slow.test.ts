@@ -29,15 +29,10 @@ describe('the metadata sent to a broker', () => {
     expect(one.image.topicByName('t')).not.toBeNull()
   })
 
-  test('is a snapshot if the broker has no metadata, or is ahead of the committed entries', () => {
+  test('is a snapshot if the broker has no metadata', () => {
     const { cluster, brokers } = Cluster.led([1])
     brokers[0]?.createTopic('t', [[1]])
     expect(cluster.broker(2).join().image.topicByName('t')).not.toBeNull()
-    const ahead = cluster.broker(3).join({ appliedIndex: 999_999 })
-    expect(ahead.all('snapshot').length).toBe(1)
-    expect(ahead.image.index).toBe(ahead.epoch)
-    const errors = cluster.log.lines.filter(({ event }) => event.includes('metadata that the controllers lack'))
-    expect(errors.map(({ fields }) => fields['broker'])).toEqual([3])
   })
 
   test('is a snapshot after the controller itself was restored from one', () => {

@@ -59,6 +59,8 @@ export abstract class SimpleBroker {
       damaged: [],
       stamps: [],
       appliedIndex: this.image.index === 0 ? -1 : this.image.index,
+      appliedTerm: null,
+      appliedChecksum: null,
       version: 1,
       ...more,
     })

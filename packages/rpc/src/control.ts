@@ -77,6 +77,10 @@ export const Register = proto('Register', {
    * older copy.
    */
   stamps: repeated(13, DirectoryStamp),
+  /** The term of the entry at `appliedIndex`. Null from older releases. */
+  appliedTerm: optional(14, sint64),
+  /** The CRC-32 of its payload. Null from older releases, and if the broker has it from a snapshot. */
+  appliedChecksum: optional(15, uint32),
 })
 export type Register = TypeOf<typeof Register>
 

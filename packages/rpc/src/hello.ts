@@ -37,6 +37,9 @@ export type Purpose = TypeOf<typeof Purpose>
 
 export const HelloVoter = proto('HelloVoter', { id: field(1, int32), directoryId: field(2, string) })
 
+/** An entry of the metadata log. */
+export const HelloPosition = proto('HelloPosition', { index: field(1, sint64), term: field(2, sint64) })
+
 /** Where other nodes reach a controller. */
 export const ControllerAddress = proto('ControllerAddress', {
   id: field(1, int32),
@@ -83,5 +86,7 @@ export const Hello = proto('Hello', {
   processId: optional(13, string),
   /** kafkaUser: for whom the node opens the connection. */
   user: optional(14, HelloUser),
+  /** raft: an entry of the log at which `voters` are in effect. Null from older releases, and if `blank`. */
+  votersAt: optional(15, HelloPosition),
 })
 export type Hello = TypeOf<typeof Hello>

@@ -17,6 +17,7 @@ export function helloOf(fields: Partial<Hello>): Hello {
     controllers: [],
     processId: null,
     user: null,
+    votersAt: null,
     ...fields,
   }
 }

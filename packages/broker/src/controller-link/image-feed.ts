@@ -1,6 +1,7 @@
+import { crc32 } from 'node:zlib'
 import { gathered, type Logger } from '@millrace/base'
 import { type FollowedImage, MetadataDecodeError } from '@millrace/metadata'
-import type { ControllerFrame } from '@millrace/rpc'
+import type { ControllerFrame, Register } from '@millrace/rpc'
 import { CollectedChanges } from './image-changes.ts'
 
 type MetadataFrame = Extract<ControllerFrame, { kind: 'records' | 'snapshot' }>
@@ -15,12 +16,21 @@ export class ImageFeed {
   private chunks: Uint8Array[] = []
   private chunkBytes = 0
   private chunkIndex = -1
+  /** Of the last entry in the image. */
+  private term: number | null = null
+  private checksum: number | null = null
   /** An entry could not be applied: the image needs a snapshot. */
   broken = false
 
   constructor(image: FollowedImage, log: Logger) {
     this.image = image
     this.log = log
+  }
+
+  /** Where the controller shall continue, and how it can tell that its log has the same entry there. */
+  get position(): Pick<Register, 'appliedIndex' | 'appliedTerm' | 'appliedChecksum'> {
+    if (this.broken || this.image.index === 0) return { appliedIndex: -1, appliedTerm: null, appliedChecksum: null }
+    return { appliedIndex: this.image.index, appliedTerm: this.term, appliedChecksum: this.checksum }
   }
 
   /** Drops the chunks of an incomplete snapshot, because the stream they came on has ended. */
@@ -47,16 +57,18 @@ export class ImageFeed {
 
   private records(frame: Extract<MetadataFrame, { kind: 'records' }>): CollectedChanges | null {
     let changes: CollectedChanges | null = null
-    for (const { index, payload } of frame.entries) {
+    for (const { index, term, payload } of frame.entries) {
       // After a reconnect the controller may repeat entries.
       if (index <= this.image.index) continue
       changes ??= new CollectedChanges()
       changes.add(this.image.apply(index, payload))
+      this.term = term
+      this.checksum = crc32(payload)
     }
     return changes
   }
 
-  private snapshot({ index, data, last }: Extract<MetadataFrame, { kind: 'snapshot' }>): CollectedChanges | null {
+  private snapshot({ index, term, data, last }: Extract<MetadataFrame, { kind: 'snapshot' }>): CollectedChanges | null {
     if (index !== this.chunkIndex) this.restart()
     this.chunkIndex = index
     this.chunkBytes += data.length
@@ -70,6 +82,8 @@ export class ImageFeed {
     if (index < this.image.index && !this.broken) return null
     const changes = new CollectedChanges()
     changes.add(this.image.load(index, whole))
+    this.term = term
+    this.checksum = null
     this.broken = false
     this.log.info({ index, bytes: whole.length }, 'metadata snapshot loaded')
     return changes

@@ -1,4 +1,4 @@
-import { type Address, ErrorCode, errorName, MillraceError, type Uuid, type World } from '@millrace/base'
+import { type Address, ErrorCode, errorName, type MillraceError, type Uuid, type World } from '@millrace/base'
 import { createImage, type FollowedImage, type OfflineDirectory } from '@millrace/metadata'
 import { PROTOCOL_VERSION } from '@millrace/rpc'
 import type { BrokerFrame, DamagedPartition, DirectoryStamp, Heartbeat, Hello, Register, TypeOf } from '@millrace/rpc'
@@ -23,6 +23,7 @@ import { OutOfRangeCheck } from './out-of-range-check.ts'
 import { PauseDetector } from './pause-detector.ts'
 import { ProducerIdRequests } from './producer-id-requests.ts'
 import { QuarantineReports } from './quarantine-reports.ts'
+import { Divergence, refusedError, wrongClusterError } from './registration-errors.ts'
 
 /** The controller learns within this time what was applied: a controlled shutdown of another broker may wait for it. */
 const APPLIED_NOTICE_US = 50_000
@@ -87,12 +88,14 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
   /** The controller knows the damage that recovery found. */
   private damageReported = false
   private noticePending = false
+  private readonly divergence: Divergence
 
   constructor({ world, config, counters, partitionLogger, schedule }: MembershipParts) {
     this.world = world
     this.config = config
     this.clusterId = config.clusterId
     this.feed = new ImageFeed(this.image, world.log)
+    this.divergence = new Divergence(world, config.sessionTimeoutMs)
     const session = new ControllerSession(world, config, this)
     this.session = session
     const sendFrame = (frame: BrokerFrame): boolean => session.send(frame)
@@ -217,6 +220,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
       controllers: [],
       processId: null,
       user: null,
+      votersAt: null,
     }
   }
 
@@ -236,7 +240,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
       flushMode: config.flushMode,
       previousBrokerEpoch: this.previousBrokerEpoch,
       damaged: this.damageReported ? [] : (disks?.damaged ?? []),
-      appliedIndex: feed.broken || this.image.index === 0 ? -1 : this.image.index,
+      ...feed.position,
       version: PROTOCOL_VERSION,
       stamps: disks?.stamps() ?? [],
     }
@@ -272,7 +276,8 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
 
   registered({ brokerEpoch, clusterId }: ControllerFrameOf<'registered'>): string | null {
     if (this.clusterId !== null && clusterId !== this.clusterId) {
-      this.wrongCluster(this.clusterId, clusterId)
+      this.world.log.error({ own: this.clusterId, other: clusterId }, 'the controllers belong to another cluster')
+      this.events?.registrationFailed(wrongClusterError(this.clusterId, clusterId))
       return 'another cluster'
     }
     if (this.clusterId === null) {
@@ -287,21 +292,14 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
     return null
   }
 
-  private wrongCluster(own: Uuid, other: Uuid): void {
-    this.world.log.error({ own, other }, 'the controllers belong to another cluster')
-    const fix = 'Name the controllers of its own cluster in controller.quorum.voters, or empty the folders of log.dirs.'
-    const text = `This node belongs to cluster ${own}, the controllers to ${other}.`
-    this.events?.registrationFailed(new MillraceError('DIRECTORY_FOREIGN', text, { fix }))
-  }
-
   registrationRefused({ error, message, retriable }: ControllerFrameOf<'registrationRefused'>): void {
     this.world.log.error({ error: errorName(error), retriable }, `registration refused: ${message}`)
-    if (retriable) return
-    const text = `The controller refuses this broker: ${message} (${errorName(error)}).`
-    this.events?.registrationFailed(new MillraceError('REQUEST_REFUSED', text))
+    if (error === ErrorCode.INCONSISTENT_CLUSTER_ID) this.divergence.refused()
+    else if (!retriable) this.events?.registrationFailed(refusedError(error, message))
   }
 
   active(): void {
+    this.divergence.accepted()
     this.isolationWatch.heard()
     this.failures.connectionOpened(this.controllerId)
     this.quarantines.resend()

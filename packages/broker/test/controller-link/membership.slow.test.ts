@@ -33,7 +33,8 @@ class Member implements MembershipEvents {
   constructor(network: DirectNetwork, controllers: readonly string[], clusterId: string | null = null) {
     const { log, clock } = this
     this.process = mortalWorld(memoryWorld({ name: 'b1', network, log, clock }))
-    const { world } = this.process
+    const fatal = (_code: string, cause: unknown): never => void this.events.push(String(cause)) as never
+    const world = { ...this.process.world, fatal }
     const config = brokerConfig(1, {
       clusterId,
       clusterIdLearned: (id) => void this.learned.push(id),
@@ -291,6 +292,20 @@ describe('a broker and its controller', () => {
     await eventually(() => expect(events[0]).toMatch('a broker 1 is alive (DUPLICATE_BROKER_REGISTRATION)'))
     controller.refuse = null
     await eventually(() => expect(membership.applied).toBe(true))
+  })
+
+  it('part for good if the controller has lacked metadata of the broker for a session timeout', async () => {
+    const network = new DirectNetwork()
+    const controller = new FakeController({ name: 'c0', network })
+    const { membership, clock, events } = member(network, ['c0'])
+    await eventually(() => expect(membership.fenced).toBe(false))
+    controller.refuse = { error: ErrorCode.INCONSISTENT_CLUSTER_ID, message: 'restored', retriable: false }
+    controller.dropAll()
+    await eventually(() => {
+      clock.jump(SETTINGS.sessionTimeoutMs)
+      expect(events[0]).toMatch('has metadata that the controllers lack')
+    })
+    expect(controller.received.findLast((frame) => frame.kind === 'register')?.appliedTerm).toBe(controller.term)
   })
 
   it('register again if the controller has another epoch for the broker', async () => {

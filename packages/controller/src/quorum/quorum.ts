@@ -25,6 +25,7 @@ import { ReplicaTimes } from './replica-times.ts'
 import { SnapshotFetch } from './snapshot-fetch.ts'
 import { SnapshotFiles } from './snapshot-files.ts'
 import { SnapshotServe } from './snapshot-serve.ts'
+import { votersPosition } from './sole-voter.ts'
 import type { ChangeOutcome, Quorum, QuorumConfig, QuorumListener, QuorumStatus, VoterRequest } from './types.ts'
 import { flatAddresses, formationEntry } from './voters-codec.ts'
 
@@ -215,6 +216,7 @@ class QuorumNode implements Quorum {
       controllers: flatAddresses(this.presentControllers),
       processId: this.#processId,
       user: null,
+      votersAt: this.#member === null ? null : votersPosition(this.#member.driver.view),
     }
   }
 

@@ -1,5 +1,5 @@
 import type { Timer, VoterId, World } from '@millrace/base'
-import { includesVoter, type RaftView, type VoterAddress } from '@millrace/raft'
+import { includesVoter, type LogPosition, type RaftView, type VoterAddress } from '@millrace/raft'
 import type { Hello, RaftFrame } from '@millrace/rpc'
 import type { Connections } from './connections.ts'
 import { LISTENING_STEP_US, LISTENING_STEPS } from './founding.ts'
@@ -83,14 +83,16 @@ export class SoleVoter {
   }
 
   /**
-   * This log has never had another voter, and the peer's has a later set. A crash cannot explain that: a sole voter sends such an entry only
-   * when it is on its own disk. Of two voters only the second one is believed, because a new identity may still name the one that it replaces.
+   * The peer's log has a later set with other voters. A crash cannot explain that: a sole voter sends such an entry only when it is on its
+   * own disk. Without a later position, as from an older release, the set is known to be later only if this log has never had another voter.
+   * Then of two voters only the second one is believed, because a new identity may still name the one that it replaces.
    */
   #provesGrowth(hello: Hello): boolean {
-    const { voters } = hello
+    const { voters, votersAt } = hello
     const { identity, raft } = this.#parts
-    if (identity.formation?.voters.length !== 1 || raft.addresses.length > 0) return false
     const others = voters.filter(({ id }) => id !== raft.self.id).length
+    if (others > 0 && votersAt !== null && isLater(votersAt, votersPosition(raft))) return true
+    if (identity.formation?.voters.length !== 1 || raft.addresses.length > 0) return false
     return others > 1 || (others === 1 && (voters.length === 1 || includesVoter(voters, identityOf(hello))))
   }
 
@@ -104,4 +106,15 @@ export class SoleVoter {
     for (const [id] of open) connections.of(id)?.send({ kind: 'preVote', term: term + 1, lastIndex, lastTerm })
     this.#listen()
   }
+}
+
+/** The entry with the newest voter set, or the snapshot that has replaced it. */
+export function votersPosition(raft: RaftView): LogPosition {
+  const term = raft.termAt(raft.votersIndex)
+  return term === null ? { index: raft.snapshotIndex, term: raft.snapshotTerm } : { index: raft.votersIndex, term }
+}
+
+/** The term comes first: a former leader may have a set at a high index that was never committed. */
+function isLater(one: LogPosition, other: LogPosition): boolean {
+  return one.term === other.term ? one.index > other.index : one.term > other.term
 }

@@ -120,6 +120,43 @@ it('the last voter of a cluster that has shrunk leads again beside a former vote
   await group.commit('after')
 })
 
+describe('the last voter of a cluster that has shrunk and grown again', () => {
+  async function restored(): Promise<Cluster> {
+    const group = new Cluster({ nodes: 3, configured: () => [1] })
+    group.start()
+    await group.commit('alone')
+    expect(await group.add(2)).toBe('done')
+    const voter = { id: 2, directoryId: group.machine(2).directoryId }
+    expect(await group.change({ kind: 'remove', voter, timeoutMs: 10_000 })).toBe('done')
+    await group.pause(100)
+    const backup = group.machine(1).storage.copy() as DiskCopy
+    expect([await group.add(2), await group.add(3)]).toEqual(['done', 'done'])
+    await group.commit('grown')
+    group.kill(1)
+    await group.commit('without it')
+    backup.restore()
+    return group
+  }
+
+  it('does not lead with a backup of when it was alone, and gets what it lacks', async () => {
+    const group = await restored()
+    group.start(1)
+    await group.commit('after')
+    expect(group.member(1).applied).toEqual(ALL)
+  })
+
+  it('stops if it has led alone with such a backup', async () => {
+    const group = await restored()
+    group.connect(1, [2, 3], false)
+    group.start(1)
+    await group.until(() => group.propose(group.member(1), 'astray') !== null, 'a second leader')
+    await group.pause(100)
+    group.connect(1, [2, 3], true)
+    await group.until(() => group.member(1).fatal !== null, 'its end')
+    expect(String(group.member(1).fatal?.cause)).toContain('has led the controller quorum alone')
+  })
+})
+
 it('a voter keeps what it has committed, and says so, if restored voters elect a leader that lacks it', async () => {
   const group = new Cluster({ nodes: 3 })
   group.start()
