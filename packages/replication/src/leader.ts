@@ -89,8 +89,10 @@ export class Leader {
     follower.durableEnd = -1
     const { from: to, session, endOffset, lastEpoch } = input
     const parts = divergence(log, input.endOffset, input.lastEpoch)
-    // Its records would stay for ever if their tombstones or transaction markers are among those that are gone.
-    const missedPurge = endOffset > log.logStart && endOffset < log.purgedEnd && !follower.isFreshCopy
+    // Its records would stay for ever if their tombstones or transaction markers are among those that are gone. So would an open
+    // transaction, even if all its records lie before the start of this log.
+    const hasHistory = endOffset > Math.min(log.logStart, input.logStart)
+    const missedPurge = hasHistory && endOffset < log.purgedEnd && !follower.isFreshCopy
     if (parts !== null) out.message({ kind: 'diverging', to, session, ...parts, nextEpoch: log.epochAfter(lastEpoch) })
     else if (missedPurge) out.message({ kind: 'refused', to, session, code: 'outOfRange', restartAt: log.logStart })
     else this.accept(follower, input)

@@ -191,6 +191,16 @@ describe('a follower of a compacted log', () => {
     expect([pair.restarts, pair.follower.log.endOffset]).toEqual([0, 3])
   })
 
+  it('begins anew if it ends where the leader begins, because the marker of its open transaction may be gone', () => {
+    const log = new CompactedLog()
+    log.append(['+a', '+b', '-b'].map((value) => ({ epoch: 1, value })))
+    log.purge(Infinity)
+    log.advanceLogStart(1)
+    const pair = new Pair([log, logOf([1])])
+    pair.exchange(Infinity)
+    expect([pair.restarts, pair.follower.log.endOffset]).toEqual([1, 3])
+  })
+
   it('does not empty its log while it may be elected', () => {
     const log = new CompactedLog()
     log.append(['+a', '-a'].map((value) => ({ epoch: 1, value })))
