@@ -74,6 +74,8 @@ export class FakeImage implements ClusterImage {
         lostToEpoch: 0,
         keptEpochs: [],
         doubtEpoch: 0,
+        uncompared: [],
+        rebuilding: [],
         ...change,
       })),
     }

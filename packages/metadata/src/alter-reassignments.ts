@@ -5,6 +5,7 @@ import { Refused, succeeded } from './outcome.ts'
 import { type Assignment, assigned, isReassigning, originOf, settled, targetOf, towards } from './reassignment.ts'
 import type { MetadataRecord, RecordValue } from './records.ts'
 import type { ResponseOf, RequestOf, Decision, Reassignment, ReassignmentResult } from './requests.ts'
+import { mayBeBestCopy } from './partition-change.ts'
 import { PartitionDecider } from './partition-decider.ts'
 import type { ImageState } from './state.ts'
 
@@ -80,6 +81,7 @@ function checkTarget(state: ImageState, target: readonly number[]): void {
 
 function reassign(decider: PartitionDecider, partition: PartitionImage, assignment: Assignment): MetadataRecord | null {
   checkDropped(partition, assignment)
+  checkCompared(decider, partition, assignment)
   const record = decider.change(partition, { assignment })
   const change = record?.value as RecordValue<'partitionChange'> | undefined
   if (change?.leader === -1 && partition.leader !== -1)
@@ -98,6 +100,18 @@ function checkDropped(partition: PartitionImage, assignment: Assignment): void {
   throw new Refused(
     ErrorCode.INVALID_REPLICA_ASSIGNMENT,
     `this would remove the replica of broker ${lost.join(' or ')}, which may be the only one with all records: wait until another replica is in sync`,
+  )
+}
+
+/** Replicas that an earlier reassignment has added are removed at once, so the request cannot wait for them. */
+function checkCompared(decider: PartitionDecider, partition: PartitionImage, { replicas }: Assignment): void {
+  const best = partition.replicas.find(
+    (broker) => !replicas.includes(broker) && mayBeBestCopy(partition, broker, decider),
+  )
+  if (best === undefined) return
+  throw new Refused(
+    ErrorCode.INVALID_REPLICA_ASSIGNMENT,
+    `this would remove the replica of broker ${best}, which may have records that the leader lacks since a restore: wait until it is in sync, or unregister that broker`,
   )
 }
 

@@ -280,7 +280,7 @@ export function unregisterBroker(
       response: { error: ErrorCode.BROKER_ID_NOT_REGISTERED, message: `broker ${brokerId} is not registered` },
     }
   const itself = new Set([brokerId])
-  const gone = { ...broker, fenced: true, directories: [] }
+  const gone = { ...broker, fenced: true, directories: [], offlineDirectories: [] }
   const decider = new PartitionDecider(state, config.properties, { broker: gone })
   const records: MetadataRecord[] = [
     ...decider.changes(state.partitionsOf(brokerId), () => ({ untrusted: itself })),

@@ -41,6 +41,10 @@ export interface PartitionImage {
    * replicas are in sync. It is the next epoch while such a copy waits for its election.
    */
   readonly doubtEpoch: number
+  /** While the partition is in doubt: the replicas that may have more than the leader, because they have not been in sync with it yet. */
+  readonly uncompared: readonly number[]
+  /** The replicas that were restored from older copies or lost their directory, and have not been in sync since. */
+  readonly rebuilding: readonly number[]
 }
 
 /** The leader epochs from `from` up to, but not including, `to`. */

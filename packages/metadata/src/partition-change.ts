@@ -1,4 +1,5 @@
 import type { Uuid } from '@millrace/base'
+import { copiesAfter } from './copies.ts'
 import { type PartitionImage, UNASSIGNED } from './image.ts'
 import { lineAfter, type Succession } from './leader-line.ts'
 import { assigned, type Assignment, isReassigning, neededInSync, originOf, settled, targetOf } from './reassignment.ts'
@@ -52,6 +53,8 @@ export interface Rules {
   eligible(broker: number, directory: Uuid): boolean
   /** The directory was restored from an older copy, and has no new stamp yet. */
   outdated(broker: number, directory: Uuid): boolean
+  /** The broker is registered and still has this directory, online or not. */
+  hasDirectory(broker: number, directory: Uuid): boolean
   /** The disk of this directory has room. */
   hasRoom(broker: number, directory: Uuid): boolean
   /** The directory of a replica that was in `directory`: the same one, or another one if it no longer exists. */
@@ -95,7 +98,14 @@ export function changeOf(partition: PartitionImage, requested: RequestedChange, 
   const anew = moved || unclean || partition.replicas.some((broker) => !next.replicas.includes(broker))
   const leaderEpoch = partition.leaderEpoch + (anew ? 1 : 0)
   const line = lineAfter(partition, { ...successionOf(partition, requested, outcome), leaderEpoch, allInSync })
-  const isSame = !moved && !recovery && line.doubtEpoch === partition.doubtEpoch
+  const copies = copiesAfter(next, {
+    ...outcome,
+    older: [...(requested.restored ?? NONE), ...(requested.outdated === undefined ? [] : [partition.leader])],
+    beginsDoubt: outcome.fallback === 'doubt',
+    isInDoubt: line.doubtEpoch > 0,
+  })
+  const isSameCopies = unlessSame(copies.rebuilding, partition.rebuilding) === null
+  const isSame = !moved && !recovery && line.doubtEpoch === partition.doubtEpoch && isSameCopies
   if (isSame && Object.values(changed).every((list) => list === null)) return null
   return {
     name: 'partitionChange',
@@ -108,6 +118,7 @@ export function changeOf(partition: PartitionImage, requested: RequestedChange, 
       leaderRecovery: recovering ? 1 : 0,
       ...changed,
       ...line,
+      ...copies,
     },
   }
 }
@@ -129,7 +140,7 @@ function successionOf(
 
 /**
  * Makes the requested change, and ends the reassignment if its whole target is in sync now. It does not end with the election of a leader
- * that is not known to be complete, because the other replicas may have records that it lacks.
+ * that is not known to be complete, because the other replicas may have records that it lacks, nor while it would remove such a replica.
  */
 function applyChange(
   partition: PartitionImage,
@@ -141,9 +152,17 @@ function applyChange(
   const target = targetOf(next)
   if (!isReassigning(next) || outcome.fallback !== null || !target.every((broker) => outcome.isr.includes(broker)))
     return { next, outcome }
+  if (next.removingReplicas.some((broker) => !outcome.isr.includes(broker) && mayBeBestCopy(next, broker, rules)))
+    return { next, outcome }
   const moved = assigned(next, settled(target))
   const isr = outcome.isr.filter((broker) => target.includes(broker))
   return { next: moved, outcome: decide(moved, { ...requested, isr }, rules) }
+}
+
+/** Whether this replica of a partition in doubt may have acknowledged records that the leader lacks. */
+export function mayBeBestCopy(partition: PartitionImage, broker: number, rules: Pick<Rules, 'hasDirectory'>): boolean {
+  const directory = partition.directories[partition.replicas.indexOf(broker)] as Uuid
+  return partition.uncompared.includes(broker) && rules.hasDirectory(broker, directory)
 }
 
 function decide(partition: PartitionImage, requested: RequestedChange, rules: Rules): NextState {
@@ -251,9 +270,15 @@ export function triedUntil(partition: PartitionImage, broker: number): ReadonlyS
   return new Set(order.slice(0, order.indexOf(broker) + 1))
 }
 
-/** The replicas, those that are being added last, because they have the fewest records. */
+/** The replicas, those with the most records first: those that are being rebuilt come late, and those that are being added last. */
 function oldestFirst(partition: PartitionImage): readonly number[] {
-  return [...originOf(partition), ...partition.addingReplicas]
+  const origin = originOf(partition)
+  const isRebuilding = (broker: number): boolean => partition.rebuilding.includes(broker)
+  return [
+    ...origin.filter((broker) => !isRebuilding(broker)),
+    ...origin.filter(isRebuilding),
+    ...partition.addingReplicas,
+  ]
 }
 
 /**

@@ -59,6 +59,12 @@ export class PartitionDecider {
     return this.broker(id)?.fullDirectories.includes(directory) !== true
   }
 
+  /** Whether the broker is registered and still has this directory, online or not. */
+  hasDirectory(id: number, directory: Uuid): boolean {
+    const broker = this.broker(id)
+    return broker !== undefined && (broker.directories.includes(directory) || isOffline(broker, directory))
+  }
+
   private currentDirectory(id: number, directory: Uuid, partition: number): Uuid {
     const broker = this.broker(id)
     if (broker === undefined || broker.directories.length === 0 || broker.directories.includes(directory))
@@ -75,6 +81,7 @@ export class PartitionDecider {
     const rules: Rules = {
       eligible: (id, directory) => this.eligible(id, directory),
       outdated: (id, directory) => this.broker(id)?.outdated.includes(directory) ?? false,
+      hasDirectory: (id, directory) => this.hasDirectory(id, directory),
       hasRoom: (id, directory) => this.hasRoom(id, directory),
       currentDirectory: (id, directory, partition) => this.currentDirectory(id, directory, partition),
       minIsr: minIsrOf(own, clusterWide),

@@ -49,6 +49,8 @@ export const PartitionRecord = record({
     lostToEpoch: tagged(6, 0, int32, 0),
     keptEpochs: tagged(7, 0, array(epochRange), []),
     doubtEpoch: tagged(8, 0, int32, 0),
+    uncompared: tagged(9, 0, array(int32), []),
+    rebuilding: tagged(10, 0, array(int32), []),
   },
 })
 
@@ -75,9 +77,11 @@ export const PartitionChangeRecord = record({
     lineEpoch: tagged(7, 0, int32, -1),
     lostFromEpoch: tagged(8, 0, int32, -1),
     lostToEpoch: tagged(9, 0, int32, -1),
-    /** Every change repeats these two, so a controller of an earlier release, which cannot keep them right, ends them. */
+    /** Every change repeats these four, so a controller of an earlier release, which cannot keep them right, ends them. */
     keptEpochs: tagged(10, 0, array(epochRange), []),
     doubtEpoch: tagged(11, 0, int32, 0),
+    uncompared: tagged(12, 0, array(int32), []),
+    rebuilding: tagged(13, 0, array(int32), []),
   },
 })
 

@@ -261,6 +261,8 @@ export class ImageState implements FollowedImage {
       lostToEpoch: value.lostToEpoch === -1 ? old.lostToEpoch : value.lostToEpoch,
       keptEpochs: value.keptEpochs,
       doubtEpoch: value.doubtEpoch,
+      uncompared: value.uncompared,
+      rebuilding: value.rebuilding,
     }
     this.changes?.partition(old.topicId, old.partition)
   }

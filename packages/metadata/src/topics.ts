@@ -178,6 +178,8 @@ export function newPartitions(
       lostToEpoch: 0,
       keptEpochs: [],
       doubtEpoch: 0,
+      uncompared: [],
+      rebuilding: [],
     })
   })
 }

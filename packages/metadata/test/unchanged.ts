@@ -12,4 +12,6 @@ export const UNCHANGED = {
   lostToEpoch: -1,
   keptEpochs: [],
   doubtEpoch: 0,
+  uncompared: [],
+  rebuilding: [],
 }

@@ -394,6 +394,8 @@ export class FakeCluster {
           lostToEpoch: 0,
           keptEpochs: [],
           doubtEpoch: 0,
+          uncompared: [],
+          rebuilding: [],
         },
       },
       ...config,

@@ -13,7 +13,15 @@ function partition(topicId: Uuid): MetadataRecord {
   const replicas = { replicas: [1], directories: [OLD], isr: [1], elr: [], lastKnownElr: [] }
   const moves = { addingReplicas: [], removingReplicas: [] }
   const epochs = { leader: 1, leaderEpoch: 0, partitionEpoch: 0, leaderRecovery: 0 }
-  const line = { lineEpoch: 0, lostFromEpoch: 0, lostToEpoch: 0, keptEpochs: [], doubtEpoch: 0 }
+  const line = {
+    lineEpoch: 0,
+    lostFromEpoch: 0,
+    lostToEpoch: 0,
+    keptEpochs: [],
+    doubtEpoch: 0,
+    uncompared: [],
+    rebuilding: [],
+  }
   return { name: 'partition', value: { topicId, partition: 0, ...replicas, ...moves, ...epochs, ...line } }
 }
 
