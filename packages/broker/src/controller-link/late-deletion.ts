@@ -31,7 +31,10 @@ export class LateDeletion {
     }
     const all = [...topics, ...topicNames.map((name) => ({ name, topicId: ZERO_UUID }))]
     const body = encodeToBytes(DeleteTopicsApi.request, VERSION, {
-      topics: all.map((topic) => (topic.name === null ? null : byId(topic.name)) ?? topic),
+      // The controller refuses a topic that has both a name and an id.
+      topics: all.map(
+        (topic) => (topic.name === null || topic.topicId !== ZERO_UUID ? null : byId(topic.name)) ?? topic,
+      ),
       topicNames: [],
       timeoutMs,
     })

@@ -435,6 +435,22 @@ describe('a forwarded request', () => {
     expect([...controller.image.topics.keys()]).toEqual([id])
   })
 
+  it('deletes nothing late for a request that gives both a name and an id', async () => {
+    const { controller, made } = await withTopics()
+    controller.onForward = (frame) => carriedOut(controller, frame)
+    controller.notLeader = { leaderId: -1, term: 1 }
+    controller.dropAll()
+    await eventually(() => expect(made.membership.connected).toBe(false))
+    const ids = [...controller.image.topics.keys()]
+    const topics = [{ name: 'once', topicId: controller.image.topicByName('again')?.id ?? ZERO_UUID }]
+    const body = encodeToBytes(DeleteTopicsApi.request, 6, { topics, topicNames: [], timeoutMs: 30_000 })
+    const answer = made.send({ apiKey: DeleteTopicsApi.key, apiVersion: 6, body, timeoutMs: 30_000 })
+    controller.notLeader = null
+    const { responses } = decode(DeleteTopicsApi.response, 6, (await answer)[1] ?? new Uint8Array())
+    expect(responses.map(({ errorCode }) => errorCode)).toEqual([ErrorCode.INVALID_REQUEST])
+    expect([...controller.image.topics.keys()]).toEqual(ids)
+  })
+
   it.each([
     [4, ''],
     [5, 'User:alice'],
