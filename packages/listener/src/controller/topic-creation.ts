@@ -1,5 +1,5 @@
-import { ErrorCode, isInternalTopic } from '@millrace/base'
-import { CreateTopicsApi } from '@millrace/protocol'
+import { ErrorCode, errorName, isInternalTopic, RateLimitedLog } from '@millrace/base'
+import { CreateTopicsApi, type CreateTopicsResponse } from '@millrace/protocol'
 import { decode, encodeToBytes } from '@millrace/schema'
 import { principalText } from '@millrace/security'
 import type { BrokerContext } from '@millrace/broker'
@@ -21,12 +21,14 @@ export class TopicCreation {
   private readonly broker: BrokerContext
   private readonly settings: EffectiveSettings
   private readonly changes: ChangeObserver | null
+  private readonly log: RateLimitedLog
   private readonly inProgress = new Set<string>()
 
   constructor(broker: BrokerContext, settings: EffectiveSettings, changes: ChangeObserver | null) {
     this.broker = broker
     this.changes = changes
     this.settings = settings
+    this.log = new RateLimitedLog(broker.world.log, broker.world.clock)
   }
 
   get enabled(): boolean {
@@ -74,9 +76,19 @@ export class TopicCreation {
     }
     this.broker.controller.forward(request, (_error, body) => {
       for (const name of created) this.inProgress.delete(name)
-      if (body === null || this.changes === null) return
+      if (body === null) return
       const response = decode(CreateTopicsApi.response, CREATE_TOPICS_VERSION, body)
-      this.changes.report(exchange, createTopicsChanges({ topics: [] }, this.broker)(response))
+      this.logRefusals(response, clientId)
+      this.changes?.report(exchange, createTopicsChanges({ topics: [] }, this.broker)(response))
     })
+  }
+
+  /** The client does not learn the reason: it gets LEADER_NOT_AVAILABLE, and asks again. */
+  private logRefusals({ topics }: CreateTopicsResponse, clientId: string | null): void {
+    for (const { name, errorCode, errorMessage } of topics) {
+      if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS) continue
+      const fields = { topic: name, clientId, error: errorName(errorCode), reason: errorMessage }
+      this.log.warn(fields.error, fields, 'cannot create a topic that a client asked for')
+    }
   }
 }

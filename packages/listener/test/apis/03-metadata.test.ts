@@ -1,7 +1,7 @@
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import { CreateTopicsApi, MetadataApi, OPERATIONS_NOT_ASKED } from '@millrace/protocol'
 import type { MetadataRequest, MetadataResponse } from '@millrace/protocol'
-import { decode } from '@millrace/schema'
+import { decode, encodeToBytes } from '@millrace/schema'
 import { describe, expect, test } from 'vitest'
 import { harness } from '../harness.ts'
 import type { TestClient } from '../harness.ts'
@@ -182,6 +182,27 @@ describe('Metadata of a topic that does not exist', () => {
     expect(broker.controller.requests).toHaveLength(3)
     broker.topic('new')
     expect(codes(ask(client, 9, ['new'], create))).toEqual([['new', 0]])
+  })
+
+  test.each([
+    [ErrorCode.POLICY_VIOLATION, [{ topic: 'new', error: 'POLICY_VIOLATION', reason: 'the reason' }]],
+    [ErrorCode.TOPIC_ALREADY_EXISTS, []],
+    [ErrorCode.NONE, []],
+  ])('logs why the controller refuses the topic, once for many attempts (error %i)', (errorCode, logged) => {
+    const { world, broker, connect } = harness()
+    const result = { name: 'new', topicId: ZERO_UUID, errorCode, errorMessage: 'the reason', topicConfigErrorCode: 0 }
+    const topics = [{ ...result, numPartitions: -1, replicationFactor: -1, configs: null }]
+    broker.controller.answer = ({ apiVersion }) => ({
+      error: ErrorCode.NONE,
+      body: encodeToBytes(CreateTopicsApi.response, apiVersion, { throttleTimeMs: 0, topics }),
+    })
+    const client = connect()
+    for (let i = 0; i < 3; i++) {
+      ask(client, 9, ['new'], { allowAutoTopicCreation: true })
+      world.time.pass(100)
+    }
+    expect(broker.controller.requests).toHaveLength(3)
+    expect(world.log.lines.map(({ fields }) => fields)).toMatchObject(logged)
   })
 
   test('creates the topic while a broker that gets a replica is stopped', () => {
