@@ -188,7 +188,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
     const now = this.world.clock.monotonicUs()
     for (const connection of this.connections) {
       connection.checkTimeouts(now)
-      connection.login?.checkTimeout(now)
+      connection.login?.checkTimeout()
     }
     this.services.referrals.sweep(this.connections)
     this.services.buffers.trim()

@@ -55,7 +55,8 @@ export class Connection implements ByteHandler, BudgetWaiter {
   private frameBytes = 0
   /** As much of it as is charged as waiting, because the connection is held for reasons of its own. */
   private waitingFrameBytes = 0
-  private frameStartUs = 0
+  /** For how many checks, which are seconds, the next header has been incomplete. A node that stands still makes none. */
+  private headerChecks = 0
   private paused = false
   private advanceScheduled = false
   private drainingChecks = 0
@@ -110,7 +111,7 @@ export class Connection implements ByteHandler, BudgetWaiter {
   data(chunk: Uint8Array): void {
     if (this.state !== 'open') return
     this.arrivedUs = this.host.world.clock.monotonicUs()
-    if (!this.frames.hasPartialFrame) this.frameStartUs = this.arrivedUs
+    if (!this.frames.hasPartialFrame) this.headerChecks = 0
     this.frames.push(chunk)
     this.startRequests()
     this.frames.copyRemaining()
@@ -169,7 +170,7 @@ export class Connection implements ByteHandler, BudgetWaiter {
       return this.closeWithWarning('draining', reason)
     }
     const lacksHeader = !this.paused && frames.hasPartialFrame && frames.arrivedBytes < HEADER_BYTES
-    if (lacksHeader && nowUs - this.frameStartUs > headerTimeoutMs * 1000)
+    if (lacksHeader && ++this.headerChecks * 1000 > headerTimeoutMs)
       return this.closeWithWarning(
         'header-timeout',
         `the header of a request did not arrive within ${headerTimeoutMs} ms`,
@@ -282,7 +283,8 @@ export class Connection implements ByteHandler, BudgetWaiter {
       if (nowUs - startUs > TURN_US) return this.holds.yieldTurn()
       const frame = this.frames.next()
       if (frame === null) return
-      this.lastActiveUs = this.frameStartUs = nowUs
+      this.lastActiveUs = nowUs
+      this.headerChecks = 0
       this.host.accept(this, frame)
       // It waits for others, and is charged as such from the end of the turn.
       if (this.pending.unfinishedLast?.isWorking === false) this.advanceSoon()
@@ -309,7 +311,8 @@ export class Connection implements ByteHandler, BudgetWaiter {
     if (paused === this.paused) return
     this.paused = paused
     if (paused) return this.stream.pause()
-    this.frameStartUs = this.lastActiveUs = this.host.world.clock.monotonicUs()
+    this.headerChecks = 0
+    this.lastActiveUs = this.host.world.clock.monotonicUs()
     this.stream.resume()
   }
 

@@ -13,8 +13,8 @@ import type { RefusedLogins } from '../authentication/refused-logins.ts'
 import { NO_ANSWER, type SaslExchange, type SaslStep } from '../authentication/sasl-exchange.ts'
 import type { Mechanism } from '../authentication/settings.ts'
 
-/** A client that has not logged in after this time is disconnected. */
-const TIMEOUT_US = 30_000_000
+/** A client that has not logged in after so many checks is disconnected. They are seconds, except while the node stands still. */
+const MOST_CHECKS = 30
 
 const KERBEROS = 'Kerberos is not supported: clients can use SCRAM-SHA-512 or OAUTHBEARER instead'
 
@@ -35,7 +35,7 @@ export interface LoginHost {
 export class Login {
   private readonly connection: Connection
   private readonly host: LoginHost
-  private readonly startUs: number
+  private checks = 0
   /** Null before the handshake, and after the login. */
   private exchange: SaslExchange | null = null
   private mechanism = ''
@@ -49,7 +49,6 @@ export class Login {
   constructor(connection: Connection, host: LoginHost) {
     this.connection = connection
     this.host = host
-    this.startUs = host.world.clock.monotonicUs()
     connection.maxRequestBytes = host.authenticator.settings.maxRequestBytes
   }
 
@@ -68,9 +67,10 @@ export class Login {
     return this.close('login-expired', 'its login has expired, and it did not log in again')
   }
 
-  checkTimeout(nowUs: number): void {
-    if (this.isLoggedIn || this.isRefused || nowUs - this.startUs <= TIMEOUT_US) return
-    this.close('login-missing', `it did not log in within ${TIMEOUT_US / 1_000_000} seconds`)
+  /** Called every second. */
+  checkTimeout(): void {
+    if (this.isLoggedIn || this.isRefused || ++this.checks <= MOST_CHECKS) return
+    this.close('login-missing', `it did not log in within ${MOST_CHECKS} seconds`)
   }
 
   /** The connection is closed. */

@@ -127,6 +127,16 @@ describe('a client that has not logged in', () => {
     expect(idle.end.closedByServer).toBe(true)
   })
 
+  test('can go on with its login after the node has stood still for a minute', () => {
+    const { world, connect } = secured()
+    const client = connect()
+    expect(handshake(client, 'PLAIN')).toBe(0)
+    world.time.sleep(60_000)
+    world.time.pass(1)
+    expect(client.end.closedByServer).toBe(false)
+    expect(authenticate(client, '\0alice\0alice-secret').errorCode).toBe(0)
+  })
+
   test('learns the mechanisms of the listener when it asks for Kerberos', () => {
     const { world, connect } = secured()
     const client = connect()

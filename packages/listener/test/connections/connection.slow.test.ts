@@ -80,6 +80,19 @@ describe('a connection is closed for', () => {
 })
 
 describe('a connection', () => {
+  test('stays open when the node stands still for a minute in the middle of a request header', () => {
+    const { world, connect } = harness()
+    const client = connect()
+    const frame = client.frame(ApiVersionsApi, 3, ASK_VERSIONS)
+    client.end.send(frame.subarray(0, 6))
+    world.time.sleep(60_000)
+    // Timers run before sockets are read.
+    world.time.pass(1)
+    expect(client.end.closedByServer).toBe(false)
+    client.end.send(frame.subarray(6))
+    expect(client.receive()).toHaveLength(1)
+  })
+
   test('is closed without a log line when it is idle, and stays open while it sends requests', () => {
     const { world, connect } = harness({ config: { idleConnectionMs: 60_000 } })
     const idle = connect()
