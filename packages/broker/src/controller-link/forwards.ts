@@ -36,6 +36,7 @@ export interface ForwardsParts {
 const MOST_PENDING = 10_000
 /** What fits into one frame between nodes. Real admin requests are much smaller. */
 const MOST_BYTES = 8 << 20
+const REFRESH_RETRY_US = 100_000
 
 /**
  * Forwards admin requests to the active controller. A request that could not be sent yet waits for the next controller until it times
@@ -79,16 +80,19 @@ export class Forwards {
       if (pending.topics.isEmpty) this.send(pending)
       else areNamed = true
     }
-    if (areNamed) this.metadata.refresh(() => this.sendNamed())
+    if (areNamed) this.sendNamed()
   }
 
-  /** Sends the late requests that name topics, now that this broker knows whether these are still the same. */
+  /** Sends the late requests that name topics, once this broker knows whether these are still the same. Asks until they time out. */
   private sendNamed(): void {
-    for (const pending of this.pending.values()) {
-      if (pending.sent || !pending.isLate) continue
-      if (pending.topics.areReplaced(this.parts.image)) this.finish(pending, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, null)
-      else this.send(pending)
-    }
+    this.metadata.refresh((isCurrent) => {
+      const late = [...this.pending.values()].filter(({ sent, isLate, topics }) => !sent && isLate && !topics.isEmpty)
+      if (late.length === 0) return
+      if (!isCurrent) return void this.parts.timers.after(REFRESH_RETRY_US, () => this.sendNamed())
+      for (const pending of late)
+        if (!pending.topics.areReplaced(this.parts.image)) this.send(pending)
+        else this.finish(pending, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, null)
+    })
   }
 
   /** The session ended. */
