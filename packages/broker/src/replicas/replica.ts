@@ -243,7 +243,7 @@ export class BrokerReplica implements Replica, LogEvents, GuardedLogOwner {
     closeStaleSessions(this)
     const epoch = this.machine.role === 'leader' ? this.machine.leaderEpoch : -1
     if (epoch !== this.knownEpoch) this.leadershipChanged(epoch)
-    else if (this.machine.leaderEpoch !== before) this.touch()
+    else if (this.machine.leaderEpoch !== before || !this.logStartWaiters.empty) this.touch()
   }
 
   durable(end: number, generation: number): void {
