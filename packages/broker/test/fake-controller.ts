@@ -45,6 +45,8 @@ export class FakeController {
   readonly received: BrokerFrame[] = []
   /** Answers nothing while true. */
   mute = false
+  /** Sends no entries while true, as if their connection were slow. They come with the next decision. */
+  holdsMetadata = false
   /** Ignores reports of quarantined replicas. */
   deaf = false
   /** Refuses registrations with this error. */
@@ -290,7 +292,7 @@ export class FakeController {
     const entries = this.entries
       .filter(({ index }) => index > session.sent)
       .map((entry) => ({ ...entry, term: this.term }))
-    if (entries.length === 0) return
+    if (entries.length === 0 || this.holdsMetadata) return
     session.sent = this.index
     this.send(session, { kind: 'records', entries, committedIndex: this.index, lost: null })
   }

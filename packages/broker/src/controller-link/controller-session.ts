@@ -22,6 +22,7 @@ export interface ControllerSessionConfig extends KnownControllersConfig {
 
 /** The broker's side of the session: what it sends, and how it reacts. */
 export interface ControllerSessionHandler {
+  readonly image: { readonly index: number }
   hello(): Hello
   register(): Register
   heartbeat(): Heartbeat
@@ -55,7 +56,7 @@ const REGISTER_TIMEOUT_US = 5_000_000
  * broke are lost, and have to be sent again.
  */
 export class ControllerSession {
-  /** When the last heartbeat was sent that the controller has answered, by the monotonic clock. */
+  /** When the last heartbeat was sent that the controller has answered while this broker had all its metadata, by the monotonic clock. */
   confirmedUs = Number.NEGATIVE_INFINITY
   private readonly world: World
   private readonly config: ControllerSessionConfig
@@ -83,7 +84,7 @@ export class ControllerSession {
   private silentHeartbeats = 0
   /** The process was paused, and the controller has not confirmed the broker epoch since. */
   private pausePending = false
-  /** The heartbeat whose answer confirms it, counted from 1; -1 for the registration, 0 before either was sent. */
+  /** The heartbeat whose answer confirms it, counted from 1; 0 before it was sent. */
   private confirmingHeartbeat = 0
 
   constructor(world: World, config: ControllerSessionConfig, handler: ControllerSessionHandler) {
@@ -169,9 +170,7 @@ export class ControllerSession {
       Hello.encode(this.handler.hello()),
       this.streamHandler(connection),
     )
-    const confirms = this.pausePending
     this.stream.send(BrokerFrame.encode({ kind: 'register', ...this.handler.register() }))
-    this.confirmingHeartbeat = confirms ? -1 : 0
     this.waitFor(doubled(HELLO_TIMEOUT_US, this.failures))
   }
 
@@ -269,7 +268,6 @@ export class ControllerSession {
       { controller: this.target, term: frame.term, brokerEpoch: frame.brokerEpoch },
       'registered with controller',
     )
-    if (this.pausePending && this.confirmingHeartbeat === -1) this.epochConfirmed()
     this.handler.active()
     this.sendHeartbeat()
   }
@@ -291,15 +289,17 @@ export class ControllerSession {
     }
     // Not already after the registration: the metadata that follows it may be unreadable, and lead to the next attempt.
     this.backoff.reset()
-    const answered = this.sent - this.unansweredUs.length
-    if (this.pausePending && this.confirmingHeartbeat > 0 && answered >= this.confirmingHeartbeat) this.epochConfirmed()
-    if (sentUs !== undefined) this.confirmedUs = sentUs
+    // The answer may overtake a long backlog of metadata, in which other brokers lead the partitions of this one.
+    if (sentUs !== undefined && this.handler.image.index >= frame.committedIndex) this.confirmed(sentUs)
     this.controllers.learn(frame.controllers)
     this.handler.heartbeatAnswered()
     if (frame.mayShutDown) this.handler.mayShutDown()
   }
 
-  private epochConfirmed(): void {
+  private confirmed(sentUs: number): void {
+    this.confirmedUs = sentUs
+    const answered = this.sent - this.unansweredUs.length
+    if (this.confirmingHeartbeat === 0 || answered < this.confirmingHeartbeat) return
     this.pausePending = false
     this.confirmingHeartbeat = 0
     this.handler.epochConfirmed()
@@ -312,7 +312,7 @@ export class ControllerSession {
     this.heartbeatTimer = this.world.timers.after(this.handler.heartbeatMs() * 1000, () => this.heartbeatDue())
     this.sent++
     this.unansweredUs.push(this.world.clock.monotonicUs())
-    if (this.pausePending && this.confirmingHeartbeat <= 0) this.confirmingHeartbeat = this.sent
+    if (this.pausePending && this.confirmingHeartbeat === 0) this.confirmingHeartbeat = this.sent
     this.send({ kind: 'heartbeat', ...this.handler.heartbeat() })
   }
 

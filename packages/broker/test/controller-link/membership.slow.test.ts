@@ -349,6 +349,29 @@ describe('a broker that was paused', () => {
     expect(paused.pause()).toBe(false)
     await eventually(() => expect(membership.serving()).toBe(true))
   })
+
+  it('neither serves nor calls offsets out of range while metadata of the controller is still on its way', async () => {
+    const network = new DirectNetwork()
+    const controller = new FakeController({ name: 'c0', network })
+    const paused = member(network, ['c0'])
+    const { membership } = paused
+    await eventually(() => expect(membership.fenced).toBe(false))
+    controller.holdsMetadata = true
+    controller.notLeader = { leaderId: -1, term: 1 }
+    controller.dropAll()
+    controller.createTopic('t', [[1]])
+    await eventually(() => expect(membership.controllerId).toBe(-1))
+    expect(paused.pause()).toBe(false)
+    const heartbeats = (): number => controller.received.filter(({ kind }) => kind === 'heartbeat').length
+    const before = heartbeats()
+    controller.notLeader = null
+    await eventually(() => expect(heartbeats()).toBeGreaterThan(before + 2))
+    expect(membership.outOfRangeCheck.errorFor({ touch: () => {} })).not.toBe(ErrorCode.OFFSET_OUT_OF_RANGE)
+    expect(membership.serving()).toBe(false)
+    controller.holdsMetadata = false
+    controller.createTopic('u', [[1]])
+    await eventually(() => expect(membership.serving()).toBe(true))
+  })
 })
 
 describe('a forwarded request', () => {
