@@ -220,7 +220,7 @@ export type Codec = 'none' | 'gzip' | 'snappy' | 'lz4' | 'zstd'
 
 /** Computations that can run on other threads. */
 export interface Compute {
-  /** Decompresses bytes. Fails with `IoError` EIO if they are invalid or would expand to more than `limit` bytes. */
+  /** Decompresses bytes. Fails with `IoError` EIO if they are invalid or would expand to more than `limit` bytes, and with ENOMEM for lack of memory. */
   inflate(codec: Codec, bytes: Uint8Array, limit: number, done: Done<Uint8Array>): void
   /** Compresses bytes, which must not change until `done` is called. */
   compress(codec: Codec, bytes: Uint8Array, done: Done<Uint8Array>): void

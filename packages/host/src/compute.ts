@@ -62,5 +62,18 @@ export function inflateNow(codec: Codec, bytes: Uint8Array, limit: number, done:
 }
 
 function failed(codec: Codec, cause: unknown): IoError {
-  return new IoError('EIO', codec, cause instanceof Error ? cause.message : String(cause), cause)
+  const message = cause instanceof Error ? cause.message : String(cause)
+  return new IoError(lacksMemory(cause) ? 'ENOMEM' : 'EIO', codec, message, cause)
+}
+
+const NO_MEMORY: ReadonlySet<unknown> = new Set([
+  'Z_MEM_ERROR',
+  'ZSTD_error_memory_allocation',
+  'ERR_MEMORY_ALLOCATION_FAILED',
+])
+
+function lacksMemory(error: unknown): boolean {
+  if (!(error instanceof Error)) return false
+  const { code, message, cause } = error as NodeJS.ErrnoException
+  return NO_MEMORY.has(code) || message === 'Array buffer allocation failed' || lacksMemory(cause)
 }

@@ -1,6 +1,6 @@
 import { compress } from '@millrace/records'
-import { expect, test } from 'vitest'
-import { computeContract, NodeCompute, untilReal } from '../src/index.ts'
+import { expect, test, vi } from 'vitest'
+import { computeContract, inflateNow, NodeCompute, untilReal } from '../src/index.ts'
 import { holdTo } from './contracts.ts'
 
 const compute = new NodeCompute()
@@ -22,3 +22,18 @@ test.each(['gzip', 'zstd'] as const)(
     expect(await Promise.all(inflated)).toEqual(sizes.map((size, at) => (at % 5 === 0 ? -1 : size)))
   },
 )
+
+test('a lack of memory does not count as invalid data', () => {
+  const bytes = compress('snappy', new Uint8Array(1000))
+  const codes: unknown[] = []
+  vi.stubGlobal('Uint8Array', function allocate() {
+    throw new RangeError('Array buffer allocation failed')
+  })
+  try {
+    inflateNow('snappy', bytes, 10_000, (error) => codes.push(error?.code))
+  } finally {
+    vi.unstubAllGlobals()
+  }
+  inflateNow('snappy', bytes.subarray(0, 10), 10_000, (error) => codes.push(error?.code))
+  expect(codes).toEqual(['ENOMEM', 'EIO'])
+})

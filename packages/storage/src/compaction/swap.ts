@@ -3,6 +3,7 @@ import { lastOffset, maxTimestamp, nextOffset } from '@millrace/records'
 import { CLEANED_FILE, DELETED_FILE, swapMarkName } from '../disk/file-names.ts'
 import type { FileRemover } from '../disk/file-remover.ts'
 import { eachLimited, inOrder } from '../disk/flow.ts'
+import { DiskStalled } from '../disk/watched-disk.ts'
 import { walkBatches, type WalkEnd } from '../segment/batch-walk.ts'
 import type { FolderListing } from '../segment/folder-listing.ts'
 import { Segment } from '../segment/segment.ts'
@@ -47,7 +48,9 @@ export function swapIn(swap: Swap, done: Done<boolean>): void {
     folder,
     name,
     new TextEncoder().encode(`${fresh.size}\n`),
-  )((error) => {
+  )((unmarked) => {
+    // The exchange cannot stop halfway, and a stalled disk would refuse its renames.
+    const error = unmarked ?? (log.services.stalled ? new DiskStalled(folder) : null)
     const given = error !== null || !swap.alive()
     if (given) return giveUp(swap, (failed) => done(error ?? failed, false))
     const settled: Done<void> = (failed) => {

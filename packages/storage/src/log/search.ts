@@ -91,7 +91,7 @@ export class LogSearch {
       const took: Done<number> = (error, max) => {
         if (segment.removed && !this.log.closed) return next(0, -1)
         if (error !== null) return done(error, -1)
-        next(at + 1, Math.max(known, max))
+        next(this.after(segment), Math.max(known, max))
       }
       if (exact && segment.baseOffset < this.log.logStart) this.visibleMax(segment, took)
       else this.segmentMax(segment, took)

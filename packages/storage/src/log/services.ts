@@ -26,6 +26,8 @@ export interface LogServices {
   /** Appends that are in the journal and not in the segment files yet; null without a journal. */
   readonly delayedLogs: DelayedLogs | null
   readonly remover: FileRemover
+  /** Whether synchronous calls are refused, because the disk hangs. */
+  readonly stalled: boolean
   /** The disk error that took the directory offline; null while it works. */
   readonly failed: IoError | null
   /** Takes the directory offline after a disk error, and reports it to all its logs once. */

@@ -1,4 +1,4 @@
-import { type Done, type File, IoError, type World } from '@millrace/base'
+import { type Done, type File, IoError, isShortage, type World } from '@millrace/base'
 import { BATCH_HEADER_BYTES, batchBytes, codec, crcMatches, recordsSection } from '@millrace/records'
 import type { PacedTurns } from '../disk/paced-turns.ts'
 import { headerProblem } from './batch-walk.ts'
@@ -126,9 +126,11 @@ class BatchReading {
     const section = recordsSection(batch, 0)
     if (packing === null || packing === 'none')
       return this.work(visitor.records(batch, packing === null ? null : section))
-    world.compute.inflate(packing, section, INFLATE_LIMIT_BYTES, (error, inflated) =>
-      this.resume(visitor.records(batch, error === null ? inflated : null)),
-    )
+    world.compute.inflate(packing, section, INFLATE_LIMIT_BYTES, (error, inflated) => {
+      // A lack of memory says nothing about the batch. If it counted as invalid, its keys would never be indexed.
+      if (error !== null && isShortage(error)) this.done(error)
+      else this.resume(visitor.records(batch, error === null ? inflated : null))
+    })
     return false
   }
 
