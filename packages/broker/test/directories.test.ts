@@ -52,6 +52,43 @@ describe('the log of a broker', () => {
   })
 })
 
+describe('the only replica of a partition', () => {
+  /** Writes a record, stops the broker, and copies the folder to its second directory. */
+  async function copied(cluster: Cluster) {
+    const broker = cluster.broker(1)
+    const logDirs = [
+      { path: '/data', directoryId: broker.directoryId },
+      { path: '/more', directoryId: SECOND },
+    ]
+    await broker.start({ logDirs })
+    await cluster.topic('t', [1])
+    await eventually(async () => expect((await broker.produce('t', ['kept'], -1)).error).toBe(ErrorCode.NONE))
+    await broker.stop()
+    await copyFolder(broker.disk, '/data/t-0', '/more/t-0')
+    return { broker, start: (forbidden: string | null = null) => broker.start({ logDirs }, { forbidden }) }
+  }
+
+  it('does not begin empty if its folder was moved to another directory and cannot be read there', async () => {
+    await using cluster = new Cluster('moved', 1)
+    const { broker, start } = await copied(cluster)
+    await promised<void>((done) => broker.disk.remove('/data/t-0', done))
+    await start('/more/t-0')
+    await broker.stop()
+    const entries = await promised<readonly DirEntry[]>((done) => broker.disk.list('/data', done))
+    expect(entries.map(({ name }) => name)).not.toContain('t-0')
+    await start()
+    await eventually(async () => expect(await broker.read('t')).toEqual(['kept']))
+  })
+
+  it('is served although a copy in another directory is quarantined', async () => {
+    await using cluster = new Cluster('spoiled copy', 1)
+    const { broker, start } = await copied(cluster)
+    await promised(replaceSmallFile(broker.disk, '/more/t-0', 'quarantined', Buffer.from('bit rot')))
+    await start()
+    await eventually(async () => expect(await broker.read('t')).toEqual(['kept']))
+  })
+})
+
 describe('a broker with two directories', () => {
   it('creates logs where the controller expects them, also for topics that were created while it was fenced', async () => {
     await using cluster = new Cluster('fenced', 2)

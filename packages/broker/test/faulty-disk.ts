@@ -1,4 +1,4 @@
-import type { Disk, File, IoError } from '@millrace/base'
+import { type Disk, type File, IoError } from '@millrace/base'
 
 /** The faults of a disk, which a test can set. */
 export interface Faults {
@@ -8,6 +8,8 @@ export interface Faults {
   under: string
   /** The error of every attempt to create a folder. */
   mkdir: IoError | null
+  /** A folder that cannot be listed for lack of rights. */
+  forbidden: string | null
   /** While this is set, syncs and durable writes under `under` wait. */
   held: (() => void)[] | null
   /** While this is set, repaired logs wait before they are used. */
@@ -15,7 +17,7 @@ export interface Faults {
 }
 
 export function noFaults(): Faults {
-  return { append: null, under: '/', mkdir: null, held: null, repairs: null }
+  return { append: null, under: '/', mkdir: null, forbidden: null, held: null, repairs: null }
 }
 
 /** `inner` with some methods replaced. */
@@ -51,6 +53,10 @@ export function faultyDisk(inner: Disk, faults: Faults): Disk {
       if (mkdir !== null) setTimeout(() => done(mkdir), 1)
       else inner.mkdir(path, done)
     },
+    list: (path, done) =>
+      inner.list(path, (error, entries) =>
+        done(path === faults.forbidden ? new IoError('EACCES', path, 'permission denied') : error, entries),
+      ),
     remove: (path, done) => {
       if (faults.repairs !== null && path.endsWith('/quarantined')) faults.repairs.push(() => inner.remove(path, done))
       else inner.remove(path, done)

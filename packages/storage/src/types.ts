@@ -268,6 +268,8 @@ export interface OpenedLogs {
   readonly damaged: readonly DamagedLog[]
   /** Partitions that lost an incomplete write at their end. No acknowledged record is missing. */
   readonly torn: readonly TornLog[]
+  /** `<topic>-<partition>` of unknown folders that cannot be read. They may have been moved here from another directory. */
+  readonly unreadable?: readonly string[]
 }
 
 export interface DamagedLog {

@@ -56,6 +56,8 @@ export class LogDirectories {
   private readonly world: World
   private readonly partitionLogger: PartitionLogger
   private readonly unclaimed = new UnclaimedLogs()
+  /** The directories with a folder that cannot be read, by `<topic>-<partition>`. */
+  private readonly unreadable = new Map<string, string>()
   private readonly folders = new FolderQueues()
   private events: LogDirectoriesEvents | null = null
   private stopped = false
@@ -89,6 +91,7 @@ export class LogDirectories {
   /** Recovers all directories in parallel. One that cannot be opened is offline; `done` gets an error if all are. */
   open(done: Done<void>): void {
     const { usable } = this
+    const damaged: DamagedLog[] = []
     let left = usable.length
     if (left === 0) return void this.world.timers.after(0, () => done(this.list[0]?.failure ?? null))
     for (const directory of usable)
@@ -98,11 +101,15 @@ export class LogDirectories {
           this.logOffline(directory, error)
         } else {
           directory.clean = opened.clean
-          this.damaged.push(...opened.damaged)
+          damaged.push(...opened.damaged)
           for (const log of opened.logs) this.unclaimed.add({ directory, log })
+          for (const name of opened.unreadable ?? []) this.unreadable.set(name, directory.path)
           this.logOpened(directory, opened.logs.length)
         }
         if (--left > 0) return
+        // Only the metadata tells a quarantined log from a quarantined copy. A replica that claims such a log reports it then.
+        const isDecided = (log: DamagedLog): boolean => !this.unclaimed.isQuarantinedBesideAnother(log)
+        this.damaged.push(...damaged.filter(isDecided))
         done(this.usable.length > 0 ? null : (this.list[0]?.failure ?? null))
       })
   }
@@ -147,6 +154,11 @@ export class LogDirectories {
       this.partitionLogger.warn({ topic, partition }, event)
     }
     return claimed
+  }
+
+  /** The directory in which a folder with the name of this partition could not be read at the start; null if there is none. */
+  unreadableIn(image: PartitionImage): string | null {
+    return this.unreadable.get(folderOf(image)) ?? null
   }
 
   /** Where to create a log: the directory that the metadata assigns, else the one with the fewest replicas, if possible one that takes records. Null if none is usable. */

@@ -1,5 +1,6 @@
 import type { Uuid } from '@millrace/base'
 import type { PartitionImage } from '@millrace/metadata'
+import type { DamagedLog } from '@millrace/storage'
 import type { FoundLog } from './log-directory.ts'
 
 /** Logs that were found on disk at the start, until a partition claims them. */
@@ -13,6 +14,12 @@ export class UnclaimedLogs {
     const others = this.logs.get(key)
     if (others === undefined) this.logs.set(key, [found])
     else others.push(found)
+  }
+
+  /** Whether the damage is that of a quarantined log, and the partition has another log that is not quarantined. */
+  isQuarantinedBesideAnother({ topicId, partition, reason }: DamagedLog): boolean {
+    const reasons = (this.logs.get(keyOf(topicId, partition)) ?? []).map(({ log }) => log.quarantined)
+    return reasons.includes(reason) && reasons.includes(null)
   }
 
   /** Removes and returns the log of a partition, that in the directory `assigned` if there are several. `others` remain unclaimed. */

@@ -178,14 +178,25 @@ export class ReplicaSet implements ReplicaOwner {
     const { image } = slot
     const directory = assignedDirectory(image, this.nodeId)
     const isUnassigned = directory === UNASSIGNED
+    const hiddenIn = this.started ? null : this.directories.unreadableIn(image)
     // The log is in a directory that is offline or was removed. The replica waits for the directory, or for the assignment of another one.
     if (directory !== null && !isUnassigned && !this.directories.has(directory)) slot.phase = 'offline'
-    else if (this.lacksLog(image)) this.enterQuarantine(slot, { reason: NO_FOLDER, blank: this.allDirectoriesOnline })
+    else if (this.lacksLog(image))
+      this.enterQuarantine(slot, { reason: NO_FOLDER, blank: this.allDirectoriesOnline && hiddenIn === null })
+    else if (hiddenIn !== null && image.replicas.length === 1) this.leaveOffline(slot, hiddenIn)
     else if (!isUnassigned) this.create(slot)
     else {
       slot.phase = 'quarantined'
       this.tryReplace(slot)
     }
+  }
+
+  /** The only log of the partition may be in a folder that can't be read. An empty one would displace it. */
+  private leaveOffline(slot: ReplicaSlot, directory: string): void {
+    const { topic, partition } = slot.image
+    slot.phase = 'offline'
+    const event = `replica is offline: its folder in ${directory} cannot be read; fix its permissions or move it away, and restart the node`
+    this.services.partitionLogger.error({ topic, partition }, event)
   }
 
   /**

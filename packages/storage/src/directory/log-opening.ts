@@ -63,7 +63,7 @@ export type OpenedFolder =
   /** It has a log that cannot be used. */
   | { readonly kind: 'stray'; readonly reason: string }
   /** Nothing proves that this node has made the folder. */
-  | { readonly kind: 'foreign'; readonly reason: string }
+  | { readonly kind: 'foreign'; readonly reason: string; readonly isUnreadable?: true }
 
 /** Opens the log in one folder. Fails only on disk errors. */
 export function openFolder(request: OpeningRequest, done: Done<OpenedFolder>): void {
@@ -91,7 +91,8 @@ class Opening {
     const { disk } = this.request.world
     disk.list(this.folder, (error, entries) => {
       // After a clean stop the checkpoints know all logs.
-      if (error?.code === 'EACCES' && this.request.clean && !this.isMentioned) return this.foreign('it cannot be read')
+      if (error?.code === 'EACCES' && this.request.clean && !this.isMentioned)
+        return this.done(null, { kind: 'foreign', reason: 'it cannot be read', isUnreadable: true })
       if (error !== null) return this.failed(error)
       this.listing = readListing(this.folder, entries)
       if (this.isSettled()) return this.openSettled()

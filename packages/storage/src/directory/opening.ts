@@ -59,6 +59,7 @@ export class DirectoryOpening {
   private readonly topics = new Map<Uuid, string>()
   private readonly damaged: DamagedLog[] = []
   private readonly torn: TornLog[] = []
+  private readonly unreadable: string[] = []
 
   constructor(directory: OpeningDirectory, options: LogDirectoryOptions, store: DirectoryCheckpoints) {
     this.directory = directory
@@ -81,7 +82,13 @@ export class DirectoryOpening {
       ],
       (error) => {
         for (const log of this.logs) log.settledEnd = log.endOffset
-        done(error, { logs: this.logs, clean: this.clean, damaged: this.damaged, torn: this.torn })
+        done(error, {
+          logs: this.logs,
+          clean: this.clean,
+          damaged: this.damaged,
+          torn: this.torn,
+          unreadable: this.unreadable,
+        })
       },
     )
   }
@@ -220,6 +227,7 @@ export class DirectoryOpening {
       if (opened.kind === 'log') return this.adopt(opened, done)
       if (opened.kind === 'unfinished') return world.disk.remove(folder, done)
       if (opened.kind === 'foreign') {
+        if (opened.isUnreadable === true) this.unreadable.push(name)
         reportForeign(world.log, options.path, [entry], opened.reason)
         return done(null)
       }
