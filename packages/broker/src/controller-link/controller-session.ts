@@ -251,6 +251,10 @@ export class ControllerSession {
   private registered(frame: ControllerFrameOf<'registered'>): void {
     if (this.phase !== 'registering') return
     if (frame.term < this.highestTerm) {
+      this.log.warn(
+        { controller: this.target, term: frame.term, highestTerm: this.highestTerm },
+        'controller has an old term: looking for another one. If the controllers were restored from backups, restart this broker',
+      )
       this.disconnect('an old term')
       return this.retry()
     }

@@ -8,14 +8,17 @@ const MAX_INFLIGHT_APPENDS = 16
 const MAX_UNCOMMITTED_BYTES = 64 * 1024 * 1024
 /** After the connection to the leader broke, a voter starts a pre-vote within this time. */
 const BROKEN_MS = 50
+/** An election timeout lasts at least this many heartbeats. Otherwise a leader would step down between two of them. */
+const MIN_HEARTBEATS = 3
 
 export function raftConfig(parts: RaftDriverParts, tickMs: number): RaftConfig {
   const { config, world } = parts
   const random = world.random.fork('raft')
+  const heartbeatTicks = Math.max(1, Math.round(config.heartbeatMs / tickMs))
   return {
     self: parts.self,
-    electionTicks: Math.max(2, Math.round(config.electionTimeoutMs / tickMs)),
-    heartbeatTicks: Math.max(1, Math.round(config.heartbeatMs / tickMs)),
+    electionTicks: Math.max(MIN_HEARTBEATS * heartbeatTicks, Math.round(config.electionTimeoutMs / tickMs)),
+    heartbeatTicks,
     brokenTicks: Math.floor(BROKEN_MS / tickMs),
     maxBytesPerAppend: MAX_APPEND_BYTES,
     maxInflightAppends: MAX_INFLIGHT_APPENDS,

@@ -21,6 +21,7 @@ const decoder = new TextDecoder()
 
 export interface ClusterOptions {
   readonly nodes: number
+  readonly electionTimeoutMs?: number
   readonly snapshotMaxBytes?: number
   /** The nodes that controller.quorum.voters lists; all by default. */
   readonly configured?: (node: number) => readonly number[]
@@ -209,7 +210,7 @@ export class Cluster extends VirtualCourse {
       known: this.#options.known?.(id) ?? [],
       directory: '/quorum',
       clusterId: machine.clusterId,
-      electionTimeoutMs: 300,
+      electionTimeoutMs: this.#options.electionTimeoutMs ?? 300,
       heartbeatMs: 40,
       snapshotMaxBytes: this.#options.snapshotMaxBytes ?? 1_000_000,
     }

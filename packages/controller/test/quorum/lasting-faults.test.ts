@@ -153,3 +153,12 @@ describe('links that stay cut', () => {
     expect(leaders.map(({ id, leadership }) => [id, leadership.term])).toEqual([[leader.id, term]])
   })
 })
+
+it('an election timeout below the interval of heartbeats leaves a leader in office', async () => {
+  const group = new Cluster({ nodes: 3, electionTimeoutMs: 1 })
+  group.start()
+  await group.commit('before')
+  const { term } = group.member(1).quorum.status
+  await group.pause(3000)
+  expect(group.member(1).quorum.status.term).toBe(term)
+})
