@@ -2,7 +2,7 @@ import { type Done, IoError, type Timer, type World } from '@millrace/base'
 
 const TICKS_PER_TIMEOUT = 18
 /** The most calls of one directory in flight, by kind. A disk that hangs keeps a thread of the process for each of them. */
-const MOST_AT_ONCE = { urgent: Number.POSITIVE_INFINITY, awaited: 6, background: 3 }
+const MOST_AT_ONCE = { urgent: Number.POSITIVE_INFINITY, awaited: 6, closing: 6, background: 3 }
 /** Background calls may take this many timeouts while the disk answers other calls. */
 const BACKGROUND_TIMEOUTS = 10
 /** A sync may take one more timeout for each this many bytes that it has to write. */
@@ -12,7 +12,10 @@ const LEAST_PATIENCE_US = 8_000_000
 
 /** A call to the disk. */
 export interface DiskCall<T> {
-  /** Clients wait for `awaited` calls. `urgent` ones are never queued, so their callers must make one at a time. */
+  /**
+   * Clients wait for `awaited` calls. `urgent` ones are never queued, so their callers must make one at a time. Files are closed without waiting for
+   * the result, so on a slow disk `closing` calls pile up, and must not hold up the others.
+   */
   readonly kind: keyof typeof MOST_AT_ONCE
   readonly path: string
   /** What a sync has to write. */
@@ -49,8 +52,13 @@ export class StallWatch {
   private readonly options: StallWatchOptions
   private readonly tickUs: number
   private readonly running = new Set<Pending>()
-  private readonly counts = { urgent: 0, awaited: 0, background: 0 }
-  private readonly queues = { urgent: new Set<Pending>(), awaited: new Set<Pending>(), background: new Set<Pending>() }
+  private readonly counts = { urgent: 0, awaited: 0, closing: 0, background: 0 }
+  private readonly queues = {
+    urgent: new Set<Pending>(),
+    awaited: new Set<Pending>(),
+    closing: new Set<Pending>(),
+    background: new Set<Pending>(),
+  }
   private timer: Timer | null = null
   private ticks = 0
   private answeredTick = 0

@@ -126,7 +126,7 @@ class WatchedFile implements File {
   close(done: Done<void>): void {
     const earlier = this.closing
     const close = (): void =>
-      this.watch.run({ kind: 'awaited', path: this.path, run: (ended) => this.file.close(ended) }, done)
+      this.watch.run({ kind: 'closing', path: this.path, run: (ended) => this.file.close(ended) }, done)
     if (this.calls === 0) return close()
     this.closing = () => {
       earlier?.()

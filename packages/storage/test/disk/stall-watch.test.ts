@@ -116,6 +116,15 @@ describe('a directory', () => {
     expect(answers).toBe(50)
   })
 
+  it('does not let a read wait for the closing of other files', () => {
+    const { world, directory } = watched()
+    const open = () => directory.disk.openNow('/data/journal-life', 'read')
+    let closed = 0
+    for (let at = 0; at < 200; at++) open().close(() => closed++)
+    world.ask<number>((done) => open().read(0, new Uint8Array(1), done))
+    expect(closed).toBeLessThan(50)
+  })
+
   it.each(['open', 'sync', 'read'])('gives up its opening if a call of %s hangs, and does not go on later', (call) => {
     const { world: before } = watched({ flushMode: 'pagecache' })
     before.kill()
