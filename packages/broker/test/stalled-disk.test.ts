@@ -90,6 +90,18 @@ describe('a broker whose disk hangs', () => {
     expect([await cluster.produce(1, 't'), await search()]).toEqual([NONE, NONE])
   })
 
+  it('fails the batches that wait for the disk, so that their requests hold no memory', async () => {
+    const cluster = await started('staged', [1])
+    const replica = cluster.named(1, 't')
+    cluster.ail(1, HANGS)
+    for (let at = 0; at < 34; at++) replica.append(bigBatch(1_000_000), 0, () => {})
+    await cluster.pass(100)
+    const answer = cluster.produce(1, 't')
+    let isReleased = false
+    expect(replica.waits(() => (isReleased = true))).toBe(true)
+    expect([await answer, isReleased]).toEqual([KAFKA_STORAGE_ERROR, true])
+  })
+
   it('stops in good order', async () => {
     const cluster = await started('stop', [1, 2])
     cluster.ail(1, HANGS)
