@@ -109,6 +109,8 @@ export interface DirEntry {
 export interface File {
   readonly path: string
   readonly size: number
+  /** Asks the system for the size, if `size` does not show what other programs have done to the file. Throws `IoError`. */
+  sizeNow?(): number
   /** Appends all parts to the page cache, or throws `IoError` and changes nothing. */
   appendNow(parts: readonly Uint8Array[]): void
   /**

@@ -69,6 +69,15 @@ describe('NodeDisk', () => {
     },
   )
 
+  test('tells the size of a file that another program has shortened', async () => {
+    const folder = temporaryFolder()
+    const file = await open(new NodeDisk(), join(folder.path, 'a'), 'create')
+    file.appendNow([Buffer.from('abc')])
+    fs.truncateSync(file.path, 1)
+    expect([file.size, file.sizeNow?.()]).toEqual([3, 1])
+    folder.remove()
+  })
+
   test('refuses more writes if it cannot undo a failed append', async () => {
     const folder = temporaryFolder()
     const failing = (): never => {

@@ -1,4 +1,12 @@
-import type { close, ftruncateSync, read, readSync, writev, writevSync } from 'node:fs'
+import {
+  type close,
+  fstatSync,
+  type ftruncateSync,
+  type read,
+  type readSync,
+  type writev,
+  type writevSync,
+} from 'node:fs'
 import { setImmediate } from 'node:timers'
 import { IoError } from '@millrace/base'
 import type { Done, File, OpenHow } from '@millrace/base'
@@ -41,6 +49,15 @@ export class NodeFile implements File {
 
   get size(): number {
     return this.length
+  }
+
+  sizeNow(): number {
+    if (this.closing !== null) throw closedError(this.path)
+    try {
+      return fstatSync(this.fd).size
+    } catch (cause) {
+      throw ioError(this.path, cause)
+    }
   }
 
   appendNow(parts: readonly Uint8Array[]): void {

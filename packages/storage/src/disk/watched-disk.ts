@@ -94,6 +94,11 @@ class WatchedFile implements File {
     return this.file.size
   }
 
+  sizeNow(): number {
+    checkAnswers(this.watch, this.path)
+    return this.file.sizeNow?.() ?? this.size
+  }
+
   appendNow(parts: readonly Uint8Array[]): void {
     checkAnswers(this.watch, this.path)
     this.file.appendNow(parts)

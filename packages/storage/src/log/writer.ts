@@ -2,7 +2,7 @@ import { assert, type File, IoError } from '@millrace/base'
 import { baseOffset, leaderEpoch, maxTimestamp, nextOffset } from '@millrace/records'
 import { attempted } from '../disk/flow.ts'
 import { Segment } from '../segment/segment.ts'
-import { LogDamage } from '../segment/segment-file.ts'
+import { LogDamage, Unreadable } from '../segment/segment-file.ts'
 import type { Chunk } from '../segment/tail-cache.ts'
 import { type AppendRun, type Incoming, planRuns, shouldRoll } from './append-plan.ts'
 import { DelayedAppends, type DelayedLog } from './delayed-appends.ts'
@@ -89,7 +89,7 @@ export class LogWriter implements DelayedLog {
   writeOut(): void {
     const { delayed, log } = this
     if (delayed.bytes === 0) return
-    log.services.files.now(log.active).appendNow(delayed.parts)
+    this.activeFile().appendNow(delayed.parts)
     this.forget()
     log.sync.wrote(log.active)
   }
@@ -166,9 +166,23 @@ export class LogWriter implements DelayedLog {
     })
   }
 
+  /**
+   * The file for an append. If another program has shortened it, the append hides that from readers, so the damage is reported here: in a later
+   * turn, because the owner may close the log. Throws `IoError`.
+   */
+  private activeFile(): File {
+    const { log } = this
+    const { active, services } = log
+    const file = services.files.now(active)
+    const size = file.sizeNow?.() ?? file.size
+    if (size < active.size - active.delayedBytes)
+      services.world.timers.after(0, () => log.damaged(new Unreadable(active.logPath, size, null)))
+    return file
+  }
+
   private appendHere(batches: readonly Uint8Array[], nowMs: number): void {
-    const { active, services } = this.log
-    services.files.now(active).appendNow(this.delayed.bytes === 0 ? batches : [...this.delayed.parts, ...batches])
+    const { active } = this.log
+    this.activeFile().appendNow(this.delayed.bytes === 0 ? batches : [...this.delayed.parts, ...batches])
     this.forget()
     this.count(active, batches, nowMs)
   }
@@ -195,7 +209,7 @@ export class LogWriter implements DelayedLog {
     try {
       for (const run of runs) fresh.push(this.makeSegment(run.baseOffset, nowMs))
       if (here.batches.length > 0) {
-        written = services.files.now(active)
+        written = this.activeFile()
         written.appendNow(here.batches)
         // This also keeps the file open, so that the append can be undone when no other file can be opened.
         this.log.sync.wrote(active)

@@ -63,6 +63,19 @@ describe.each(Object.entries(FAULTS))('a segment that %s', (_, spoil) => {
   })
 })
 
+it.each([
+  ['at once', true],
+  ['later', false],
+])('an append that is written %s finds that the last segment was shortened', (_, atOnce) => {
+  const opened = openDirectory(new SimWorld(1))
+  const { log, reports } = createLog(opened)
+  log.append([batchAt({ at: 0 })], T0, true)
+  opened.world.disk.file(FILE).resize(70)
+  log.append([batchAt({ at: 1 })], T0, atOnce)
+  opened.world.run(60_000_000)
+  expect(reports).toMatchObject({ rot: expect.stringContaining('shorter than expected, from byte 70'), error: null })
+})
+
 it('the last copy serves the batches before the part that cannot be read', () => {
   const { world, log, reports } = reopened()
   log.attach(Object.assign(reports, { isLastCopy: () => true }))

@@ -41,6 +41,10 @@ export class SimFile implements File {
     return this.length
   }
 
+  sizeNow(): number {
+    return this.content.size
+  }
+
   appendNow(parts: readonly Uint8Array[]): void {
     this.checkWritable()
     let total = 0
