@@ -20,6 +20,8 @@ interface Ending {
   readonly missing: Map<string, Set<number>>
   /** The requests of this round without a response. */
   open: number
+  /** A request got no response. The reason may be any of its markers, so each transaction repeats its own alone. */
+  isAlone: boolean
 }
 
 type Marker = WriteTxnMarkersRequest['markers'][number]
@@ -27,6 +29,10 @@ type Marker = WriteTxnMarkersRequest['markers'][number]
 interface MarkedTopic {
   readonly name: string
   readonly partitionIndexes: number[]
+}
+interface SentMarker {
+  readonly ending: Ending
+  readonly marker: Marker
 }
 type MarkerResult = WriteTxnMarkersResponse['markers'][number]
 
@@ -58,7 +64,7 @@ export class MarkerWriter {
     const known = this.endings.get(key)?.wanted
     if (known?.coordinatorEpoch === wanted.coordinatorEpoch && known.isWanted()) return
     const missing = new Map(wanted.partitions.map(({ topic, partitions }) => [topic, new Set(partitions)]))
-    const ending = { wanted, missing, open: 0 }
+    const ending = { wanted, missing, open: 0, isAlone: false }
     this.endings.set(key, ending)
     this.beginRound(ending)
   }
@@ -71,23 +77,26 @@ export class MarkerWriter {
   private send(): void {
     const { due } = this
     this.due = []
-    const byLeader = new Map<number, { readonly ending: Ending; readonly marker: Marker }[]>()
+    const byLeader = new Map<number, SentMarker[]>()
     for (const ending of due) {
       for (const [leader, marker] of this.markersOf(ending)) {
         const ofLeader = byLeader.get(leader)
-        if (ofLeader === undefined) byLeader.set(leader, [{ ending, marker }])
+        if (ending.isAlone) this.sendTo(leader, [{ ending, marker }])
+        else if (ofLeader === undefined) byLeader.set(leader, [{ ending, marker }])
         else ofLeader.push({ ending, marker })
         ending.open++
       }
       if (ending.open === 0) this.checkUnknown(ending, () => this.endRound(ending))
     }
-    for (const [leader, markers] of byLeader) {
-      const request = { markers: markers.map(({ marker }) => marker) }
-      const topics = request.markers.flatMap((marker) => marker.topics.map(({ name }) => name))
-      const answered = (response: WriteTxnMarkersResponse | null): void =>
-        markers.forEach(({ ending }, at) => this.answered(ending, response?.markers[at] ?? null))
-      this.requests.send(leader, WriteTxnMarkersApi, request, answered, topics)
-    }
+    for (const [leader, markers] of byLeader) this.sendTo(leader, markers)
+  }
+
+  private sendTo(leader: number, markers: readonly SentMarker[]): void {
+    const request = { markers: markers.map(({ marker }) => marker) }
+    const topics = request.markers.flatMap((marker) => marker.topics.map(({ name }) => name))
+    const answered = (response: WriteTxnMarkersResponse | null): void =>
+      markers.forEach(({ ending }, at) => this.answered(ending, response?.markers[at] ?? null))
+    this.requests.send(leader, WriteTxnMarkersApi, request, answered, topics)
   }
 
   /** One marker for each leader, with its partitions. */
@@ -129,6 +138,7 @@ export class MarkerWriter {
   }
 
   private answered(ending: Ending, result: MarkerResult | null): void {
+    if (result === null) ending.isAlone = true
     for (const { name, partitions } of result?.topics ?? [])
       for (const { partitionIndex, errorCode } of partitions) {
         // With a lower epoch than the partition's, the transaction has ended there.
