@@ -60,6 +60,7 @@ function madeHistory(draw: Draw, { seconds, rate, faults, loses }: Load): Operat
   const history: Operation[] = []
   const logs = Array.from({ length: PARTITIONS }, (): Operation['values'] => [])
   const positions = [0, 1, 2].map(() => logs.map(() => 0))
+  let sent = 0
   for (let at = 0; at < seconds * rate; at++) {
     const invokedUs = Math.round((at * S) / rate)
     const stands = faults.some(
@@ -76,7 +77,7 @@ function madeHistory(draw: Draw, { seconds, rate, faults, loses }: Load): Operat
       if (kind === 'send') history.push({ ...common, client: `w1/${partition}`, kind, outcome, values, acks: -1 })
     } else if (kind === 'send') {
       const value = { value: `w1/${partition}:${at}`, offset: log.length }
-      if (!loses || draw.between(1, 2_000) > 1) log.push(value)
+      if (!loses || ++sent % 2_000 !== 300) log.push(value)
       history.push({ ...common, client: `w1/${partition}`, kind, outcome: 'ok', values: [value], acks: -1 })
     } else if (kind === 'committed')
       history.push({

@@ -155,9 +155,10 @@ describe('a member of a work group', () => {
     const loading = { throttleTimeMs: 0, errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, members: [] }
     cluster.script(LeaveGroupApi, () => loading, ALWAYS)
     cluster.coordinateGroups()
+    const closed = group.close()
+    await expect.poll(() => cluster.count(LeaveGroupApi)).toBeGreaterThan(0)
     cluster.time.hurry()
-    await within(1_000, group.close())
-    expect(cluster.count(LeaveGroupApi)).toBeGreaterThan(0)
+    await within(1_000, closed)
     expect(parts).toEqual([])
   })
 

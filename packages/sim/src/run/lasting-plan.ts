@@ -74,6 +74,8 @@ export function withLastingFault(plan: Plan): Plan {
     'log.cleaner.backoff.ms': '2000',
     'metadata.log.max.record.bytes.between.snapshots': '1000',
     'leader.imbalance.check.interval.seconds': '3',
+    // A rebalance takes some writes of the coordinator, whose disk may crawl.
+    'group.consumer.session.timeout.ms': '5000',
     'offsets.topic.num.partitions': '3',
     'transaction.state.log.num.partitions': '3',
     'transaction.state.log.replication.factor': '3',

@@ -16,7 +16,7 @@ const CLIENT = { requestTimeoutMs: 4_000 }
 const PRODUCER = { ...CLIENT, deliveryTimeoutMs: 10_000 }
 const PAUSE_MS = 1_000
 /** A new program gives up after this time, and starts again. */
-const ATTEMPT_MS = 15_000
+const ATTEMPT_MS = 30_000
 /** The time between two records of the steady load. */
 export const STEADY_MS = 100
 const DELETED_KEY = 'deleted'
@@ -209,7 +209,7 @@ export class LastingPrograms {
   }
 
   private async join(client: Client): Promise<void> {
-    const consumer = client.consumer({ group: 'readers', topics: [ORDERS.name], sessionTimeoutMs: 4_000 })
+    const consumer = client.consumer({ group: 'readers', topics: [ORDERS.name], sessionTimeoutMs: 5_000 })
     for await (const _ of consumer) return consumer.commit()
   }
 
