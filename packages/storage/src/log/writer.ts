@@ -338,7 +338,7 @@ export class LogWriter implements DelayedLog {
    */
   completeIndex(segment: Segment): void {
     const { index, awake } = segment
-    const isIncomplete = segment === this.log.active ? index.hasRemoved : awake && index.isOutdated
+    const isIncomplete = segment === this.log.active ? index.hasRemoved || index.lacksTimes : awake && index.isOutdated
     if (isIncomplete) this.writeIndex(segment)
   }
 

@@ -1,4 +1,5 @@
 import type { Disk } from '@millrace/base'
+import { attempted } from '../disk/flow.ts'
 import { IndexFile } from './index-file.ts'
 import {
   type IndexTable,
@@ -46,6 +47,8 @@ export class SegmentIndex {
   offsetOfMax = 0
   /** Increases when entries move between memory and files. Results of earlier reads of the files are then invalid. */
   version = 0
+  /** The last write reached only the offset index. A start would read on from its last entry, and miss the timestamps before it. */
+  lacksTimes = false
   private bytesSince = 0
   private lastTime = -1
   private lastTimeOffset = 0
@@ -144,8 +147,12 @@ export class SegmentIndex {
   /** Writes the entries in memory to the files. Returns whether that created one. Throws `IoError`, and then the entries stay in memory. */
   spill(disk: Disk): boolean {
     this.version++
-    const made = this.offsets.spill(disk)
-    return this.times.spill(disk) || made
+    let made = this.offsets.spill(disk)
+    const refused = attempted(() => (made = this.times.spill(disk) || made))
+    // A full disk leaves the file missing or with an invalid size, so that a start rebuilds it.
+    this.lacksTimes = refused !== null && refused.code !== 'ENOSPC'
+    if (refused !== null) throw refused
+    return made
   }
 
   /** Replaces the entries in the files by rebuilt ones. */

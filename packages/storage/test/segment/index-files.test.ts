@@ -100,6 +100,22 @@ describe('the index files of a segment', () => {
     expect(hit?.offset).toBe(0)
   })
 
+  it('give the largest timestamp after a stop that could open only one of them at first', () => {
+    let opened = openDirectory(new SimWorld(1))
+    createLog(opened, CONFIG)
+    for (let life = 0; life < 3; life++) {
+      let refusals = life === 2 ? 1 : 0
+      opened.world.disk.fault = (_, path) => (path.endsWith('.timeindex') && refusals-- > 0 ? 'EMFILE' : undefined)
+      opened = reopened(opened, () => undefined)
+      const log = opened.found.logs[0] as PartitionLog
+      log.configure(CONFIG)
+      for (let at = life * 10; at < life * 10 + 10; at++)
+        log.append([batchAt({ at, bytes: 400, timestamp: at === 13 ? T0 + 100 : T0 + at })], T0)
+    }
+    const hit = opened.world.ask<TimestampHit | null>((done) => opened.found.logs[0]?.maxTimestamp(done))
+    expect(hit?.offset).toBe(13)
+  })
+
   it('are not created again by a sync if their segment was removed', () => {
     for (let delay = 0; delay < 9000; delay += 150) {
       const opened = openDirectory(new SimWorld(1), { flushMode: 'pagecache' })
