@@ -120,6 +120,8 @@ export class DirectoryCheckpoints {
         this.file(LOG_STARTS, logStarts),
         // Recovery does not read batches below the recovery point, so write the epochs of that part first.
         (ended) => eachLimited(epochs, PARALLEL_FILES, (one, written) => this.writeEpochs(one, written), ended),
+        // Without its mark and its recovery point, a start would take the damage of a log for a torn tail.
+        (ended) => writeDueMarks(logs, ended),
         this.file(RECOVERY_POINTS, recoveryPoints),
         this.file(HIGH_WATERMARKS, highWatermarks),
         this.file(CLEANED_ENDS, cleanedEnds),
@@ -171,6 +173,17 @@ export class DirectoryCheckpoints {
       done(log.closed ? null : error)
     })
   }
+}
+
+function writeDueMarks(logs: readonly SegmentedLog[], done: Done<void>): void {
+  const due = logs.filter(({ quarantineMark }) => quarantineMark?.isDue === true)
+  const write = (log: SegmentedLog, ended: Done<void>): void => {
+    // The folder of a closed log may belong to another one by now.
+    if (log.closed) ended(null)
+    else log.quarantineMark?.write((error) => ended(log.closed ? null : error))
+  }
+  if (due.length === 0) done(null)
+  else eachLimited(due, 1, write, done)
 }
 
 function isSame(before: ReadonlyMap<string, number> | undefined, offsets: ReadonlyMap<string, number>): boolean {

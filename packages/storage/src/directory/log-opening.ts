@@ -353,7 +353,7 @@ class Opening {
     const { topic, partition, world } = this.request
     const { baseOffset } = segments[0] as Segment
     const quarantined = recovered?.quarantined ?? null
-    if (quarantined !== null && (this.repaired || !listing.quarantined)) markQuarantined(world, folder, quarantined)
+    const isUnmarked = quarantined !== null && (this.repaired || !listing.quarantined)
     // The replay adds the journal's records later, and the bounds are computed again then.
     const changes = quarantined === null ? expected.changes : null
     const { logStart, highWatermark } =
@@ -373,6 +373,7 @@ class Opening {
       highWatermark: quarantined === null ? highWatermark : expected.highWatermark,
       cleanedEnd: expected.cleanedEnd,
       quarantined,
+      quarantineMark: isUnmarked ? markQuarantined(world, folder, quarantined) : null,
       repaired: this.repaired && quarantined === null,
     }
     const settled = recovered === null ? this.settled : null

@@ -275,14 +275,14 @@ export class DirectoryOpening {
 
   /** Checks, after the replay, that the log has everything that the checkpoints say it had. */
   private checkCompleteness(log: SegmentedLog, expected: ExpectedLog): void {
-    if (log.quarantined !== null) return
     const { endOffset, logStart: first } = log
     const due = this.wasSynced ? expected.highWatermark : expected.recoveryPoint
     const { logStart, highWatermark } = expected.boundsWithin(first, endOffset)
     log.logStart = logStart
-    log.highWatermark = highWatermark
     if (endOffset < Math.max(due, expected.recoveryPoint))
       log.quarantine(`the log and the journal end at offset ${endOffset}, but had been synced up to offset ${due}`)
+    // The checkpoint of a quarantined log tells a repair which offsets were in use.
+    log.highWatermark = log.quarantined === null ? highWatermark : expected.highWatermark
   }
 
   private report(log: SegmentedLog, detail: string, found: { lostBytes: number; expected: ExpectedLog }): void {

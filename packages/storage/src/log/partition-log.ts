@@ -24,7 +24,7 @@ import type { LogEndCheck } from './end-check.ts'
 import type { EpochHistory } from './epoch-history.ts'
 import type { ProducerSnapshots } from './producer-snapshots.ts'
 import { PurgeMark } from './purge-mark.ts'
-import { lastCopyWarning, markQuarantined } from './quarantine.ts'
+import { lastCopyWarning, markQuarantined, type QuarantineMark } from './quarantine.ts'
 import { LogReads } from './reads.ts'
 import { LogRetention } from './retention.ts'
 import { LogSearch } from './search.ts'
@@ -49,6 +49,7 @@ export interface LogState {
   readonly cleanedEnd?: number
   readonly purgeMark?: EpochEnd
   readonly quarantined: string | null
+  readonly quarantineMark?: QuarantineMark | null
   readonly repaired?: boolean
 }
 
@@ -93,6 +94,8 @@ export class SegmentedLog implements PartitionLog {
   sizeBytes: number
   highWatermark: number
   quarantined: string | null
+  /** Null unless this process has found the damage. */
+  quarantineMark: QuarantineMark | null
   repaired: boolean
   /** `retention.bytes` was lowered while the disk was full, to make room. */
   mustShrink = false
@@ -123,6 +126,7 @@ export class SegmentedLog implements PartitionLog {
     this.highWatermark = state.highWatermark
     this.cleanedEnd = state.cleanedEnd ?? 0
     this.quarantined = state.quarantined
+    this.quarantineMark = state.quarantineMark ?? null
     this.repaired = state.repaired ?? false
     this.config = config
     this.sizeBytes = state.segments.reduce((sum, segment) => sum + segment.size, 0)
@@ -309,7 +313,7 @@ export class SegmentedLog implements PartitionLog {
     if (this.quarantined !== null || this.closed) return
     this.quarantined = reason
     this.services.world.log.error({ path: this.folder, reason }, `log quarantined: ${reason}`)
-    markQuarantined(this.services.world, this.folder, reason)
+    this.quarantineMark = markQuarantined(this.services.world, this.folder, reason)
     this.events.quarantined?.(reason)
   }
 

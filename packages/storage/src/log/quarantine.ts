@@ -1,19 +1,35 @@
-import { replaceSmallFile, type World } from '@millrace/base'
+import { type Done, isShortage, replaceSmallFile, type World } from '@millrace/base'
 import { QUARANTINED } from '../disk/file-names.ts'
 
 /** What the file of a repaired log says in place of the damage. Earlier versions take it for a reason, and do not use the log. */
 export const REPAIRED = 'the log was repaired, and lacks what could not be read'
 
+/** The file that tells the next start about the damage of a log. */
+export interface QuarantineMark {
+  /** A resource was missing for the last write. The next checkpoint repeats it. */
+  isDue: boolean
+  write(done: Done<void>): void
+}
+
 /** Marks the log's folder as quarantined, so that the next start knows about the damage without reading the log. */
-export function markQuarantined(world: World, folder: string, reason: string): void {
-  const write = replaceSmallFile(world.disk, folder, QUARANTINED, new TextEncoder().encode(reason))
-  write((error) => {
+export function markQuarantined(world: World, folder: string, reason: string): QuarantineMark {
+  const replace = replaceSmallFile(world.disk, folder, QUARANTINED, new TextEncoder().encode(reason))
+  const mark: QuarantineMark = {
+    isDue: false,
+    write: (done) =>
+      replace((error) => {
+        mark.isDue = error !== null && isShortage(error)
+        done(error)
+      }),
+  }
+  mark.write((error) => {
     if (error !== null)
       world.log.warn(
         { path: folder, error },
         'cannot mark the damaged log as quarantined; the next start has to find the damage again',
       )
   })
+  return mark
 }
 
 /** How often the log of the node repeats that the last copy of some records cannot be read. */
