@@ -49,6 +49,8 @@ export class FakeController {
   holdsMetadata = false
   /** Ignores reports of quarantined replicas. */
   deaf = false
+  /** Begins no leader epoch for a quarantined follower, like earlier releases. */
+  keepsAcks = false
   /** Refuses registrations with this error. */
   refuse: { error: number; message: string; retriable: boolean } | null = null
   /** Answers registrations with the name of another controller. */
@@ -198,7 +200,8 @@ export class FakeController {
       case 'quarantined': {
         if (this.deaf) return
         const { brokerId, brokerEpoch } = session
-        this.decide({ kind: 'quarantine', brokerId, brokerEpoch, partitions: frame.partitions })
+        const partitions = frame.partitions.map((one) => (this.keepsAcks ? { ...one, revokesAcks: false } : one))
+        this.decide({ kind: 'quarantine', brokerId, brokerEpoch, partitions })
         return
       }
       case 'allocateProducerIds': {

@@ -515,7 +515,9 @@ describe('a quarantined replica', () => {
     const [one] = brokers as [FakeBroker]
     one.createTopic('t', [[1, 2]])
     const { topicId } = cluster.partition('t')
-    const partitions = [{ topicId, partition: 0, reason: 'rot', partitionEpoch: 0, blank: false, hasNotLed: false }]
+    const partitions = [
+      { topicId, partition: 0, reason: 'rot', partitionEpoch: 0, blank: false, hasNotLed: false, revokesAcks: false },
+    ]
     one.send({ kind: 'quarantined', brokerEpoch: one.epoch, partitions })
     cluster.time.pass(20)
     expect(cluster.partition('t')).toMatchObject({ leader: 2, isr: [2], leaderEpoch: 1 })

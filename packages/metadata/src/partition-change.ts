@@ -34,6 +34,8 @@ export interface RequestedChange {
   readonly blank?: ReadonlySet<number>
   /** Those of the untrusted brokers whose replicas were restored from older copies. */
   readonly restored?: ReadonlySet<number>
+  /** A new leader epoch begins even if the leader stays, so that no earlier acknowledgement or proposal counts. */
+  readonly revokesAcks?: boolean
   /** The leader is replaced because it lacks acknowledged records. */
   readonly outdated?: OutdatedLeader
   /** `preferred`: the first replica leads if it is in sync. `unclean`: any replica on an active broker may lead. */
@@ -95,7 +97,8 @@ export function changeOf(partition: PartitionImage, requested: RequestedChange, 
   const recovery = recovering !== (partition.leaderRecovery === 'recovering')
   // An unclean election begins a new leader epoch even if the leader stays, because its log may have been truncated. So does the removal of
   // a replica: if that replica is added again with an empty log, its old acknowledgements must not count.
-  const anew = moved || unclean || partition.replicas.some((broker) => !next.replicas.includes(broker))
+  const revokesAcks = requested.revokesAcks === true
+  const anew = moved || unclean || revokesAcks || partition.replicas.some((broker) => !next.replicas.includes(broker))
   const leaderEpoch = partition.leaderEpoch + (anew ? 1 : 0)
   const line = lineAfter(partition, { ...successionOf(partition, requested, outcome), leaderEpoch, allInSync })
   const copies = copiesAfter(next, {
@@ -105,7 +108,7 @@ export function changeOf(partition: PartitionImage, requested: RequestedChange, 
     isInDoubt: line.doubtEpoch > 0,
   })
   const isSameCopies = unlessSame(copies.rebuilding, partition.rebuilding) === null
-  const isSame = !moved && !recovery && line.doubtEpoch === partition.doubtEpoch && isSameCopies
+  const isSame = !moved && !revokesAcks && !recovery && line.doubtEpoch === partition.doubtEpoch && isSameCopies
   if (isSame && Object.values(changed).every((list) => list === null)) return null
   return {
     name: 'partitionChange',

@@ -102,12 +102,14 @@ export function quarantine(
   const online = state.brokers.get(brokerId)?.directories ?? []
   const blank = new Map<PartitionImage, boolean>()
   const chosenUncleanly = new Set<PartitionImage>()
+  const revoked = new Set<PartitionImage>()
   for (const report of partitions) {
     const found = state.partition(report.topicId, report.partition)
     if (!found?.replicas.includes(brokerId) || found.partitionEpoch !== report.partitionEpoch) continue
     // The content of a directory that is not online is unknown.
     blank.set(found, report.blank && online.includes(found.directories[found.replicas.indexOf(brokerId)] as string))
     if (report.hasNotLed && found.leader === brokerId && isElectedUncleanly(found)) chosenUncleanly.add(found)
+    if (report.revokesAcks === true && found.leader !== -1) revoked.add(found)
   }
   const decider = new PartitionDecider(state, config.properties)
   const records = decider.changes(blank.keys(), (partition) => {
@@ -117,6 +119,7 @@ export function quarantine(
       isr,
       untrusted,
       damaged: untrusted,
+      revokesAcks: revoked.has(partition),
       ...(blank.get(partition) === true && { blank: itself }),
       ...(chosenUncleanly.has(partition) && { election: 'unclean' as const }),
     }

@@ -90,6 +90,8 @@ export interface QuarantineReport extends ReplicaName {
   readonly blank: boolean
   /** The replica was in quarantine before the present leader epoch began, so it has not led in it. */
   readonly hasNotLed: boolean
+  /** The replica may have acknowledged records in the present leader epoch, and asks for a new one, in which these do not count. */
+  readonly revokesAcks?: boolean
 }
 
 /** Acknowledged records, at offsets [from, to), that a follower has and the leader of `leaderEpoch` lacks. */

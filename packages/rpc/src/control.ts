@@ -46,6 +46,8 @@ export const QuarantinedPartition = proto('QuarantinedPartition', {
   blank: field(5, bool),
   /** The replica was in quarantine before the present leader epoch began, so it has not led in it. */
   hasNotLed: field(6, bool),
+  /** The replica may have acknowledged records in the present leader epoch, and asks for a new one, in which these do not count. */
+  revokesAcks: field(7, bool),
 })
 export type QuarantinedPartition = TypeOf<typeof QuarantinedPartition>
 

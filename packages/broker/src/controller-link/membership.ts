@@ -18,6 +18,7 @@ import { CollectedChanges } from './image-changes.ts'
 import { ImageFeed } from './image-feed.ts'
 import { IsolationWatch } from './isolation.ts'
 import { registeredListeners } from './listener-names.ts'
+import { MetadataRefresh } from './metadata-refresh.ts'
 import { MissingRecords } from './missing-records.ts'
 import { OutOfRangeCheck } from './out-of-range-check.ts'
 import { PauseDetector } from './pause-detector.ts'
@@ -105,7 +106,8 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
     this.forwards = new Forwards({ timers, sendFrame, image, brokerId: config.nodeId })
     this.producerIdRequests = new ProducerIdRequests({ timers, sendFrame, brokerEpoch })
     this.alterRequests = new AlterRequests({ counters, sendFrame, schedule, brokerEpoch })
-    this.quarantines = new QuarantineReports({ sendFrame, brokerEpoch })
+    const metadata = new MetadataRefresh({ controller: this, config })
+    this.quarantines = new QuarantineReports({ timers, metadata, sendFrame, brokerEpoch })
     this.missingRecords = new MissingRecords(image, partitionLogger, () => session.heartbeatSoon())
     this.outOfRangeCheck = new OutOfRangeCheck(clock, session)
     this.pauseDetector = new PauseDetector(clock, log, config.sessionTimeoutMs, () => session.paused())

@@ -1,7 +1,12 @@
-import type { Uuid } from '@millrace/base'
+import type { Timers, Uuid } from '@millrace/base'
 import type { BrokerFrame, QuarantinedPartition } from '@millrace/rpc'
+import type { MetadataRefresh } from './metadata-refresh.ts'
+
+const CHECK_US = 1_000_000
 
 export interface QuarantineReportsParts {
+  readonly timers: Timers
+  readonly metadata: MetadataRefresh
   brokerEpoch(): number
   /** False while there is no active session. */
   sendFrame(frame: BrokerFrame): boolean
@@ -22,6 +27,18 @@ export class QuarantineReports {
     if (this.reports.get(key)?.partitionEpoch === report.partitionEpoch) return
     this.reports.set(key, report)
     this.send([report])
+  }
+
+  /** Calls `ignored` if `isWaiting` still holds when this broker has all that the controller decided after the reports so far. */
+  ifIgnored(isWaiting: () => boolean, ignored: () => void): void {
+    const { timers, metadata } = this.parts
+    timers.after(CHECK_US, () => {
+      if (!isWaiting()) return
+      metadata.refresh((isCurrent) => {
+        if (!isCurrent) this.ifIgnored(isWaiting, ignored)
+        else if (isWaiting()) ignored()
+      })
+    })
   }
 
   /** The replica is in neither ISR nor ELR any more, or no longer exists. */

@@ -261,11 +261,11 @@ export class ReplicaSet implements ReplicaOwner {
   // Failures.
 
   /** Takes a replica with a damaged log out of service until the controller has removed it from ISR and ELR. */
-  quarantine(replica: BrokerReplica, reason: string): void {
+  quarantine(replica: BrokerReplica, reason: string, hasAcked = false): void {
     const slot = this.slotOf(replica)
     if (slot === null) return
     this.endReplica(slot, ErrorCode.KAFKA_STORAGE_ERROR)
-    this.enterQuarantine(slot, { reason, blank: false })
+    this.enterQuarantine(slot, { reason, blank: false, hasAcked })
   }
 
   /** The machine waits for a truncation that failed because the disk is full. A new machine asks for it again. */
@@ -312,7 +312,7 @@ export class ReplicaSet implements ReplicaOwner {
       this.reportQuarantine(image, { reason: EMPTY, blank: true })
   }
 
-  private enterQuarantine(slot: ReplicaSlot, quarantine: Pick<Quarantine, 'reason' | 'blank'>): void {
+  private enterQuarantine(slot: ReplicaSlot, quarantine: Omit<Quarantine, 'leaderEpoch'>): void {
     const { topic, partition, leaderEpoch } = slot.image
     const { reason, blank } = quarantine
     slot.phase = 'quarantined'
@@ -336,6 +336,8 @@ export class ReplicaSet implements ReplicaOwner {
         return this.acceptRepair(slot, slot.found)
       return this.reportQuarantine(slot.image, slot.quarantine, slot.quarantine.leaderEpoch)
     }
+    if (slot.quarantine?.hasAcked === true && slot.quarantine.leaderEpoch === slot.image.leaderEpoch)
+      return this.awaitLeaderEpoch(slot, slot.quarantine)
     if (slot.found === null) slot.quarantine = null
     this.quarantineDone(slot.image)
     if (leader === -1 || (leader === this.nodeId && slot.found !== null)) return
@@ -344,6 +346,18 @@ export class ReplicaSet implements ReplicaOwner {
     this.services.world.timers.after(KEPT_AFTER_UNCLEAN_ELECTION_US, () => {
       const isSame = slot.phase === 'quarantined' && slot.image.leaderEpoch === leaderEpoch
       if (isSame && !this.ended && !slot.removed) this.replace(slot)
+    })
+  }
+
+  /** A proposal may still add the replica to the ISR, until the controller begins a new leader epoch. Those of earlier releases do not. */
+  private awaitLeaderEpoch(slot: ReplicaSlot, quarantine: Quarantine): void {
+    const { image } = slot
+    const isWaiting = (): boolean =>
+      slot.image === image && slot.phase === 'quarantined' && !slot.removed && !this.ended
+    this.reportQuarantine(image, quarantine)
+    this.services.membership.quarantines.ifIgnored(isWaiting, () => {
+      slot.quarantine = { ...quarantine, hasAcked: false }
+      this.tryReplace(slot)
     })
   }
 
@@ -364,11 +378,12 @@ export class ReplicaSet implements ReplicaOwner {
 
   private reportQuarantine(
     { topicId, partition, partitionEpoch, leaderEpoch }: PartitionImage,
-    { reason, blank }: Pick<Quarantine, 'reason' | 'blank'>,
+    { reason, blank, hasAcked = false }: Omit<Quarantine, 'leaderEpoch'>,
     since = leaderEpoch,
   ): void {
     const hasNotLed = leaderEpoch > since
-    this.services.membership.quarantines.report({ topicId, partition, partitionEpoch, reason, blank, hasNotLed })
+    const report = { topicId, partition, partitionEpoch, reason, blank, hasNotLed, revokesAcks: hasAcked && !hasNotLed }
+    this.services.membership.quarantines.report(report)
   }
 
   private quarantineDone({ topicId, partition }: PartitionImage): void {

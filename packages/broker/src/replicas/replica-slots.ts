@@ -19,6 +19,8 @@ export interface Quarantine {
   readonly reason: string
   /** There is no log, and as far as the disks show there never was one. */
   readonly blank: boolean
+  /** The leader of the epoch in which it began may still propose the replica for the ISR, because of earlier acknowledgements. */
+  readonly hasAcked?: boolean
   /** The leader epoch in which it began. */
   readonly leaderEpoch: number
 }

@@ -36,8 +36,8 @@ const BUSY_TICKS = 30
 
 /** Takes replicas out of service that can't go on with their log. */
 export interface ReplicaOwner {
-  /** The log is damaged. */
-  quarantine(replica: BrokerReplica, reason: string): void
+  /** The log is damaged. `hasAcked`: its leader may take it for intact. */
+  quarantine(replica: BrokerReplica, reason: string, hasAcked?: boolean): void
   /** The log could not be truncated because the disk is full. */
   restartLater(replica: BrokerReplica): void
 }
@@ -272,7 +272,7 @@ export class BrokerReplica implements Replica, LogEvents, GuardedLogOwner {
   readonly isLastCopy = (): boolean => this.image.isr.every((id) => id === this.services.brokerId)
 
   quarantined(reason: string): void {
-    if (this.ended === ErrorCode.NONE) this.owner.quarantine(this, reason)
+    if (this.ended === ErrorCode.NONE) this.owner.quarantine(this, reason, this.machine.role === 'follower')
   }
 
   fromLeader(from: number, message: FromLeader): void {

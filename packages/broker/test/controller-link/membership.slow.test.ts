@@ -551,6 +551,7 @@ describe('a quarantined replica', () => {
       partitionEpoch: 0,
       blank: false,
       hasNotLed: false,
+      revokesAcks: false,
     })
     await eventually(() => expect(controller.partition('t').isr).toEqual([]))
     controller.dropAll()
@@ -567,7 +568,7 @@ describe('a quarantined replica', () => {
     const { membership } = member(network, ['c0'])
     await eventually(() => expect(membership.fenced).toBe(false))
     const topicId = controller.createTopic('t', [[1]])
-    const report = { topicId, partition: 0, reason: 'rot', blank: false, hasNotLed: false }
+    const report = { topicId, partition: 0, reason: 'rot', blank: false, hasNotLed: false, revokesAcks: false }
     for (const partitionEpoch of [7, 7, 0]) membership.quarantines.report({ ...report, partitionEpoch })
     await eventually(() => expect(controller.partition('t').isr).toEqual([]))
     expect(controller.received.filter(({ kind }) => kind === 'quarantined').length).toBe(2)
