@@ -89,6 +89,45 @@ describe('the only replica of a partition', () => {
   })
 })
 
+describe('a replica with a folder in another directory', () => {
+  /** Writes a record to two replicas, stops both brokers, and copies the folder of the last leader to its second directory. */
+  async function copied(cluster: Cluster) {
+    const broker = cluster.broker(1)
+    const logDirs = [
+      { path: '/data', directoryId: broker.directoryId },
+      { path: '/more', directoryId: SECOND },
+    ]
+    await Promise.all([broker.start({ logDirs }), cluster.broker(2).start()])
+    await cluster.topic('t', [1, 2])
+    await eventually(async () => expect((await broker.produce('t', ['kept'], -1)).error).toBe(ErrorCode.NONE))
+    await cluster.broker(2).stop()
+    await broker.stop()
+    await copyFolder(broker.disk, '/data/t-0', '/more/t-0')
+    return { broker, start: (forbidden: string | null = null) => broker.start({ logDirs }, { forbidden }) }
+  }
+
+  it('gets no empty log while that folder cannot be read and the partition has no leader', async () => {
+    await using cluster = new Cluster('hidden', 2)
+    const { broker, start } = await copied(cluster)
+    await promised<void>((done) => broker.disk.remove('/data/t-0', done))
+    for (let starts = 0; starts < 2; starts++) {
+      await start('/more/t-0')
+      await broker.stop()
+    }
+    const entries = await promised<readonly DirEntry[]>((done) => broker.disk.list('/data', done))
+    expect(entries.map(({ name }) => name)).not.toContain('t-0')
+  })
+
+  it('does not lead if its own log is quarantined', async () => {
+    await using cluster = new Cluster('spoiled original', 2)
+    const { broker, start } = await copied(cluster)
+    await promised(replaceSmallFile(broker.disk, '/data/t-0', 'quarantined', Buffer.from('bit rot')))
+    await start()
+    expect(cluster.controller.partition('t')).toMatchObject({ leader: -1, isr: [], lastKnownElr: [] })
+    expect(cluster.controller.partition('t').elr).not.toContain(1)
+  })
+})
+
 describe('a broker with two directories', () => {
   it('creates logs where the controller expects them, also for topics that were created while it was fenced', async () => {
     await using cluster = new Cluster('fenced', 2)

@@ -184,7 +184,8 @@ export class ReplicaSet implements ReplicaOwner {
     else if (this.lacksLog(image))
       this.enterQuarantine(slot, { reason: NO_FOLDER, blank: this.allDirectoriesOnline && hiddenIn === null })
     else if (hiddenIn !== null && image.replicas.length === 1) this.leaveOffline(slot, hiddenIn)
-    else if (!isUnassigned) this.create(slot)
+    // An empty log would displace the folder that can't be read, and count as blank. So it waits for a leader to copy from.
+    else if (!isUnassigned && hiddenIn === null) this.create(slot)
     else {
       slot.phase = 'quarantined'
       this.tryReplace(slot)
