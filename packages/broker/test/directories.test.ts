@@ -230,7 +230,7 @@ describe('a broker with two directories', () => {
     expect(cluster.controller.image.brokers.get(1)?.directories).toEqual([broker.directoryId])
   })
 
-  it('reports a replica whose folder was moved to the directory that fails', async () => {
+  it('reports a replica whose folder was moved to the directory that fails, and again if that came too late', async () => {
     await using cluster = new Cluster('dir-moved', 2)
     const broker = cluster.broker(1)
     const logDirs = [
@@ -247,8 +247,14 @@ describe('a broker with two directories', () => {
     expect(broker.running.context.replicas.directories().map(({ replicas }) => replicas.length)).toEqual([0, 1])
     cluster.controller.decide({ kind: 'electLeaders', election: 'preferred', partitions: null })
     await eventually(async () => expect((await broker.produce('t', ['y'])).error).toBe(ErrorCode.NONE))
+    const { controller } = cluster
+    controller.holdsMetadata = true
+    controller.force('t', {})
     broker.faults.append = new IoError('EIO', '/more', 'the disk is gone')
     expect((await broker.produce('t', ['z'], 1)).error).toBe(ErrorCode.KAFKA_STORAGE_ERROR)
+    await eventually(() => expect(controller.received.map(({ kind }) => kind)).toContain('quarantined'))
+    controller.holdsMetadata = false
+    controller.force('t', {})
     await eventually(() => expect(cluster.controller.partition('t')).toMatchObject({ leader: 2, isr: [2] }))
   })
 

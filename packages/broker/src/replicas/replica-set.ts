@@ -116,6 +116,7 @@ export class ReplicaSet implements ReplicaOwner {
     if (isrShrank && image.isr.includes(this.nodeId)) this.stamps.raise()
     slot.image = image
     if (slot.phase === 'offline' && !isReliedOn(image, this.nodeId)) this.quarantineDone(image)
+    else if (slot.phase === 'offline' && slot.found !== null) this.reportMisplaced(image, slot.found.directory)
     if (slot.phase === 'quarantined') this.tryReplace(slot)
     else if (slot.replica !== null) {
       this.factory.update(slot.replica, image)
