@@ -128,6 +128,11 @@ export class LogDirectories {
     return this.list.filter(({ failure }) => failure !== null)
   }
 
+  /** Else a log that seems to be missing may be in a directory that can't be read. */
+  get areAllOnline(): boolean {
+    return this.offline.length === 0
+  }
+
   /** Whether this broker can use the directory with this id. */
   has(directoryId: Uuid): boolean {
     return this.usable.some((directory) => directory.directoryId === directoryId)

@@ -8,6 +8,7 @@ import type { BrokerConfig } from '../types.ts'
 import { assignedDirectory, futureDirectory, hasAcceptedLoss, isReliedOn } from './partition-state.ts'
 import type { BrokerReplica, ReplicaOwner } from './replica.ts'
 import { ReplicaFactory } from './replica-factory.ts'
+import { ReplicaReports } from './replica-reports.ts'
 import type { ReplicaServices } from './replica-services.ts'
 import type { Quarantine, ReplicaSlot, ReplicaSlots } from './replica-slots.ts'
 
@@ -29,8 +30,6 @@ const KEPT_AFTER_UNCLEAN_ELECTION_US = 2_000_000
 
 // These reasons are sent to the controller and appear in its log.
 const NO_FOLDER = 'its log directory does not contain it'
-const DIRECTORY_FAILED = 'its log directory failed'
-const EMPTY = 'its log is empty, and the partition has no leader'
 const REPAIRED = 'its log was repaired, and other replicas may have the records that it lacks'
 
 /** Creates, replaces and removes the replicas of this broker, as the committed metadata says. */
@@ -41,6 +40,7 @@ export class ReplicaSet implements ReplicaOwner {
   private readonly stamps: DirectoryStamps
   private readonly services: ReplicaServices
   private readonly factory: ReplicaFactory
+  private readonly reports: ReplicaReports
   /** How many logs are being created. */
   private creating = 0
   private started = false
@@ -53,6 +53,7 @@ export class ReplicaSet implements ReplicaOwner {
     this.stamps = stamps
     this.services = services
     this.factory = new ReplicaFactory(config, services)
+    this.reports = new ReplicaReports(config.nodeId, directories, services.membership.quarantines)
   }
 
   /** Some logs are still being created. */
@@ -115,12 +116,12 @@ export class ReplicaSet implements ReplicaOwner {
     const isrShrank = slot.image.isr.some((id) => !image.isr.includes(id))
     if (isrShrank && image.isr.includes(this.nodeId)) this.stamps.raise()
     slot.image = image
-    if (slot.phase === 'offline' && !isReliedOn(image, this.nodeId)) this.quarantineDone(image)
-    else if (slot.phase === 'offline' && slot.found !== null) this.reportMisplaced(image, slot.found.directory)
+    if (slot.phase === 'offline' && !isReliedOn(image, this.nodeId)) this.reports.done(image)
+    else if (slot.phase === 'offline' && slot.found !== null) this.reports.misplaced(image, slot.found.directory)
     if (slot.phase === 'quarantined') this.tryReplace(slot)
     else if (slot.replica !== null) {
       this.factory.update(slot.replica, image)
-      this.reportIfEmpty(slot)
+      this.reports.ifEmpty(slot)
     } else if (slot.phase === 'serving' && slot.found !== null) this.serve(slot, slot.found)
   }
 
@@ -183,7 +184,7 @@ export class ReplicaSet implements ReplicaOwner {
     // The log is in a directory that is offline or was removed. The replica waits for the directory, or for the assignment of another one.
     if (directory !== null && !isUnassigned && !this.directories.has(directory)) slot.phase = 'offline'
     else if (this.lacksLog(image))
-      this.enterQuarantine(slot, { reason: NO_FOLDER, blank: this.allDirectoriesOnline && hiddenIn === null })
+      this.enterQuarantine(slot, { reason: NO_FOLDER, blank: this.directories.areAllOnline && hiddenIn === null })
     else if (hiddenIn !== null && image.replicas.length === 1) this.leaveOffline(slot, hiddenIn)
     // An empty log would displace the folder that can't be read, and count as blank. So it waits for a leader to copy from.
     else if (!isUnassigned && hiddenIn === null) this.create(slot)
@@ -208,11 +209,6 @@ export class ReplicaSet implements ReplicaOwner {
    */
   private lacksLog(image: PartitionImage): boolean {
     return !this.started && isReliedOn(image, this.nodeId) && image.replicas.length > 1
-  }
-
-  /** Else a log that seems to be missing may be in a directory that can't be read. */
-  private get allDirectoriesOnline(): boolean {
-    return this.directories.offline.length === 0
   }
 
   private create(slot: ReplicaSlot): void {
@@ -257,7 +253,7 @@ export class ReplicaSet implements ReplicaOwner {
     replica.tick(this.services.world.clock.monotonicUs())
     if (found.directory.knownObstacle !== null) replica.setUnfit(true)
     this.factory.update(replica, image)
-    this.reportIfEmpty(slot)
+    this.reports.ifEmpty(slot)
   }
 
   // Failures.
@@ -285,33 +281,8 @@ export class ReplicaSet implements ReplicaOwner {
       if (slot.found?.directory !== directory) continue
       slot.phase = 'offline'
       this.endReplica(slot, ErrorCode.KAFKA_STORAGE_ERROR)
-      this.reportMisplaced(slot.image, directory)
+      this.reports.misplaced(slot.image, directory)
     }
-  }
-
-  /**
-   * The controller removes the replicas that the metadata assigns to a failed directory from their ISRs. It doesn't know of a log that
-   * was in another directory than the assigned one, because somebody moved its folder, so that replica is reported.
-   */
-  private reportMisplaced(image: PartitionImage, failed: LogDirectory): void {
-    // If this is the only replica in sync, the partition has to wait for the directory.
-    if (assignedDirectory(image, this.nodeId) === failed.directoryId || image.isr.length < 2) return
-    this.reportQuarantine(image, { reason: DIRECTORY_FAILED, blank: false })
-  }
-
-  /**
-   * Reports an empty replica in neither ISR nor ELR while the partition has no leader. If all replicas turn out to be empty, the controller
-   * can elect one. A log counts as empty only if it certainly never had records: recovery has not truncated it, and it is in the assigned
-   * directory, not in the replacement of a lost one.
-   */
-  private reportIfEmpty({ image, found }: ReplicaSlot): void {
-    const { topicId, partition, leader, replicas } = image
-    if (leader !== -1 || isReliedOn(image, this.nodeId)) return this.quarantineDone(image)
-    const { damaged } = this.directories
-    const isTruncated = damaged.some((log) => log.topicId === topicId && log.partition === partition)
-    const isEmpty = found?.log.endOffset === 0 && found.directory.directoryId === assignedDirectory(image, this.nodeId)
-    if (isEmpty && !isTruncated && this.allDirectoriesOnline && replicas.length > 1)
-      this.reportQuarantine(image, { reason: EMPTY, blank: true })
   }
 
   private enterQuarantine(slot: ReplicaSlot, quarantine: Omit<Quarantine, 'leaderEpoch'>): void {
@@ -323,7 +294,7 @@ export class ReplicaSet implements ReplicaOwner {
     const event = `replica quarantined: ${reason}; it is replaced once another replica leads`
     const fields = { topic, partition, epoch: leaderEpoch, blank }
     this.services.partitionLogger.error(fields, event, 'replica quarantined')
-    this.reportQuarantine(slot.image, quarantine)
+    this.reports.quarantine(slot.image, quarantine)
     this.tryReplace(slot)
   }
 
@@ -336,12 +307,12 @@ export class ReplicaSet implements ReplicaOwner {
     if (slot.quarantine !== null && isReliedOn(slot.image, this.nodeId)) {
       if (slot.found?.log.repaired === true && hasAcceptedLoss(slot.image, this.nodeId, slot.quarantine.leaderEpoch))
         return this.acceptRepair(slot, slot.found)
-      return this.reportQuarantine(slot.image, slot.quarantine, slot.quarantine.leaderEpoch)
+      return this.reports.quarantine(slot.image, slot.quarantine, slot.quarantine.leaderEpoch)
     }
     if (slot.quarantine?.hasAcked === true && slot.quarantine.leaderEpoch === slot.image.leaderEpoch)
       return this.awaitLeaderEpoch(slot, slot.quarantine)
     if (slot.found === null) slot.quarantine = null
-    this.quarantineDone(slot.image)
+    this.reports.done(slot.image)
     if (leader === -1 || (leader === this.nodeId && slot.found !== null)) return
     if (slot.found === null || !isElectedUncleanly(slot.image)) return this.replace(slot)
     const { leaderEpoch } = slot.image
@@ -356,7 +327,7 @@ export class ReplicaSet implements ReplicaOwner {
     const { image } = slot
     const isWaiting = (): boolean =>
       slot.image === image && slot.phase === 'quarantined' && !slot.removed && !this.ended
-    this.reportQuarantine(image, quarantine)
+    this.reports.quarantine(image, quarantine)
     this.services.membership.quarantines.ifIgnored(isWaiting, () => {
       slot.quarantine = { ...quarantine, hasAcked: false }
       this.tryReplace(slot)
@@ -378,20 +349,6 @@ export class ReplicaSet implements ReplicaOwner {
     })
   }
 
-  private reportQuarantine(
-    { topicId, partition, partitionEpoch, leaderEpoch }: PartitionImage,
-    { reason, blank, hasAcked = false }: Omit<Quarantine, 'leaderEpoch'>,
-    since = leaderEpoch,
-  ): void {
-    const hasNotLed = leaderEpoch > since
-    const report = { topicId, partition, partitionEpoch, reason, blank, hasNotLed, revokesAcks: hasAcked && !hasNotLed }
-    this.services.membership.quarantines.report(report)
-  }
-
-  private quarantineDone({ topicId, partition }: PartitionImage): void {
-    this.services.membership.quarantines.done(topicId, partition)
-  }
-
   // Removal.
 
   /** The topic was deleted, or the partition is assigned to other brokers. */
@@ -399,7 +356,7 @@ export class ReplicaSet implements ReplicaOwner {
     const { topicId, topic, partition, leaderEpoch } = slot.image
     if (this.slots.remove(slot)) this.factory.forgetTopic(topicId)
     slot.removed = true
-    this.quarantineDone(slot.image)
+    this.reports.done(slot.image)
     const exists = this.services.membership.image.topics.has(topicId)
     this.endReplica(slot, exists ? ErrorCode.NOT_LEADER_OR_FOLLOWER : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     this.services.partitionLogger.info({ topic, partition, epoch: leaderEpoch }, 'replica removed')

@@ -1,0 +1,62 @@
+import type { PartitionImage } from '@millrace/metadata'
+import type { QuarantineReports } from '../controller-link/quarantine-reports.ts'
+import type { LogDirectories } from '../directories/log-directories.ts'
+import type { LogDirectory } from '../directories/log-directory.ts'
+import { assignedDirectory, isReliedOn } from './partition-state.ts'
+import type { Quarantine, ReplicaSlot } from './replica-slots.ts'
+
+// These reasons are sent to the controller and appear in its log.
+const DIRECTORY_FAILED = 'its log directory failed'
+const EMPTY = 'its log is empty, and the partition has no leader'
+
+/** Tells the controller which replicas of this broker it must not rely on. */
+export class ReplicaReports {
+  private readonly nodeId: number
+  private readonly directories: LogDirectories
+  private readonly quarantines: QuarantineReports
+
+  constructor(nodeId: number, directories: LogDirectories, quarantines: QuarantineReports) {
+    this.nodeId = nodeId
+    this.directories = directories
+    this.quarantines = quarantines
+  }
+
+  /**
+   * The controller removes the replicas that the metadata assigns to a failed directory from their ISRs. It doesn't know of a log that
+   * was in another directory than the assigned one, because somebody moved its folder, so that replica is reported.
+   */
+  misplaced(image: PartitionImage, failed: LogDirectory): void {
+    // If this is the only replica in sync, the partition has to wait for the directory.
+    if (assignedDirectory(image, this.nodeId) === failed.directoryId || image.isr.length < 2) return
+    this.quarantine(image, { reason: DIRECTORY_FAILED, blank: false })
+  }
+
+  /**
+   * Reports an empty replica in neither ISR nor ELR while the partition has no leader. If all replicas turn out to be empty, the controller
+   * can elect one. A log counts as empty only if it certainly never had records: recovery has not truncated it, and it is in the assigned
+   * directory, not in the replacement of a lost one.
+   */
+  ifEmpty({ image, found }: ReplicaSlot): void {
+    const { topicId, partition, leader, replicas } = image
+    if (leader !== -1 || isReliedOn(image, this.nodeId)) return this.done(image)
+    const { damaged } = this.directories
+    const isTruncated = damaged.some((log) => log.topicId === topicId && log.partition === partition)
+    const isEmpty = found?.log.endOffset === 0 && found.directory.directoryId === assignedDirectory(image, this.nodeId)
+    if (isEmpty && !isTruncated && this.directories.areAllOnline && replicas.length > 1)
+      this.quarantine(image, { reason: EMPTY, blank: true })
+  }
+
+  quarantine(
+    { topicId, partition, partitionEpoch, leaderEpoch }: PartitionImage,
+    { reason, blank, hasAcked = false }: Omit<Quarantine, 'leaderEpoch'>,
+    since = leaderEpoch,
+  ): void {
+    const hasNotLed = leaderEpoch > since
+    const report = { topicId, partition, partitionEpoch, reason, blank, hasNotLed, revokesAcks: hasAcked && !hasNotLed }
+    this.quarantines.report(report)
+  }
+
+  done({ topicId, partition }: PartitionImage): void {
+    this.quarantines.done(topicId, partition)
+  }
+}
