@@ -1,7 +1,7 @@
 import { type Disk, type Done, IoError, isShortage } from '@millrace/base'
 import { BATCH_HEADER_BYTES, baseOffset, lastOffset, leaderEpoch, maxTimestamp, nextOffset } from '@millrace/records'
 import type { FlushMode } from '../types.ts'
-import { DELETED_FILE } from '../disk/file-names.ts'
+import { DELETED_FILE, LEADER_EPOCHS } from '../disk/file-names.ts'
 import type { FileRemover } from '../disk/file-remover.ts'
 import { eachLimited, inOrder } from '../disk/flow.ts'
 import type { OpenFiles } from '../disk/open-files.ts'
@@ -181,6 +181,22 @@ class Recovery {
         0,
       )
     }
+    if (this.request.again !== true) return this.accept(at, position)
+    this.removeEpochs((error) => (error === null ? this.accept(at, position) : this.done(error, this.outcome(null, 0))))
+  }
+
+  /**
+   * After a failed read the indexes below the recovery point are written anew, too, and a power cut can leave them incomplete. Without the
+   * epoch checkpoint the next start rebuilds them. That file is written again once they are synced.
+   */
+  private removeEpochs(done: Done<void>): void {
+    const { disk, folder } = this.request
+    disk.remove(`${folder}/${LEADER_EPOCHS}`, (error) =>
+      error === null || error.code === 'ENOENT' ? disk.syncDir(folder, done) : done(error),
+    )
+  }
+
+  private accept(at: number, position: number | null): void {
     if (position === null) return this.conclude(at, null)
     // First bring what was removed from the indexes to the disk. If this recovery is interrupted after the cut, the log can look as it did at its last checkpoint,
     // and then the next start trusts them.

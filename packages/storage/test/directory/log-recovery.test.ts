@@ -1,10 +1,11 @@
 import type { IoErrorCode } from '@millrace/base'
 import { baseOffset, nextOffset } from '@millrace/records'
 import { describe, expect, it } from 'vitest'
-import type { LogDirectoryOptions, PartitionLog } from '../../src/index.ts'
+import type { LogDirectoryOptions, PartitionLog, TimestampHit } from '../../src/index.ts'
 import {
   batchAt,
   createLog,
+  directoryOf,
   type Opened,
   offsetsOf,
   openDirectory,
@@ -13,7 +14,7 @@ import {
   SMALL,
   TOPIC_ID,
 } from '../log-fixture.ts'
-import { SimWorld } from '../sim-world.ts'
+import { SimWorld, TestRandom } from '../sim-world.ts'
 
 const FOLDER = '/data/topic-0'
 
@@ -245,6 +246,37 @@ describe('after a crash, a log', () => {
     disk.fault = () => undefined
     const { log, found } = reopen(stopped)
     expect([log.quarantined, log.endOffset, found.damaged]).toEqual([null, 80, []])
+  })
+
+  it('is searched correctly after one read error, and a power cut during its recovery', () => {
+    const time = 1_700_000_000_000
+    const opened = openDirectory(new SimWorld(1), { flushMode: 'pagecache', backgroundFlushMs: 1 })
+    const { log, reports } = createLog(opened, { ...SMALL, segmentBytes: 30_000, indexIntervalBytes: 12_000 })
+    for (let at = 0; at < 40; at++) log.append([batchAt({ at, bytes: 2500, timestamp: time + at })], time)
+    opened.world.until(() => reports.durableEnd === 40)
+    log.checkpointHighWatermark(40)
+    opened.world.ask<void>((done) => opened.directory.checkpoint(done))
+    opened.world.kill()
+    for (const seed of [0, 2]) {
+      const disk = opened.world.disk.copy()
+      const cut = new SimWorld(2, disk)
+      let [failures, syncs] = [0, 0]
+      disk.fault = (operation, path) => {
+        if (operation === 'sync') syncs++
+        return operation === 'open' && path.endsWith('33.log') && failures++ === 0 ? 'EIO' : undefined
+      }
+      directoryOf(cut).open(() => undefined)
+      cut.until(() => syncs > 0)
+      cut.kill()
+      disk.crash(new TestRandom(seed))
+      const { world, found } = openDirectory(new SimWorld(3, disk))
+      const offsets = [10, 21, 32]
+      const hits = offsets.map((at) =>
+        world.ask<TimestampHit | null>((done) => found.logs[0]?.offsetForTimestamp(time + at, done)),
+      )
+      expect(hits.map((hit) => hit?.offset)).toEqual(offsets)
+      expect(disk.has(`${FOLDER}/leader-epoch-checkpoint`)).toBe(true)
+    }
   })
 
   it('is quarantined after the second read error', () => {
