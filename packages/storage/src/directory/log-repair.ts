@@ -1,4 +1,13 @@
-import { type Disk, type Done, type File, IoError, parentOf, readSmallFile, replaceSmallFile } from '@millrace/base'
+import {
+  type DirEntry,
+  type Disk,
+  type Done,
+  type File,
+  IoError,
+  parentOf,
+  readSmallFile,
+  replaceSmallFile,
+} from '@millrace/base'
 import { encodeGap } from '@millrace/records'
 import {
   CLEAN_SHUTDOWN,
@@ -70,14 +79,14 @@ export function repairLog(request: RepairRequest, done: Done<RepairOutcome>): vo
       readPartitionOf(disk, folder, (unread, named) => {
         if (unread !== null) return done(unread, { kind: 'open' })
         const name = named === null ? '' : folderName(named.topic, named.partition)
-        new Repair({ ...request, name }, segments, quarantined).run(done)
+        new Repair({ ...request, name, entries }, segments, quarantined).run(done)
       })
     })
   })
 }
 
-/** `name` is what the checkpoints call the log. */
-type NamedRequest = RepairRequest & { readonly name: string }
+/** `name` is what the checkpoints call the log, and `entries` is what its folder had before the repair. */
+type NamedRequest = RepairRequest & { readonly name: string; readonly entries: readonly DirEntry[] }
 
 interface SegmentFile {
   readonly baseOffset: number
@@ -237,7 +246,7 @@ class Repair {
     const { disk, folder } = this.request
     const { baseOffset, size, parts } = repaired
     const path = `${folder}/${segmentFileName(baseOffset, 'log')}`
-    const copy = path + DAMAGED_FILE
+    const copy = this.freeCopyPath(baseOffset)
     if (size !== null) this.copies.push(copy)
     // The next start creates the indexes again.
     const remove = (kind: 'index' | 'timeindex'): Step => {
@@ -245,11 +254,33 @@ class Repair {
       return (ended) => disk.remove(index, (error) => ended(error?.code === 'ENOENT' ? null : error))
     }
     const steps: readonly Step[] = [
-      (ended) => (size === null ? ended(null) : this.fill(copy, path, [{ from: 0, to: size }], ended)),
+      (ended) => (size === null ? ended(null) : this.keepCopy(copy, path, size, ended)),
       (ended) => this.fill(path + PROVISIONAL_FILE, path, parts, ended),
       (ended) => disk.rename(path + PROVISIONAL_FILE, path, ended),
       remove('index'),
       remove('timeindex'),
+    ]
+    inOrder(steps, done)
+  }
+
+  /** The copy of an earlier repair may have the only bytes of records that were lost then. So later ones get a number. */
+  private freeCopyPath(baseOffset: number): string {
+    const { folder, entries } = this.request
+    const first = segmentFileName(baseOffset, 'log') + DAMAGED_FILE
+    const taken = new Set(entries.map(({ name }) => name))
+    let name = first
+    for (let number = 2; taken.has(name); number++) name = first.replace('.log', `.${number}.log`)
+    return `${folder}/${name}`
+  }
+
+  /** The copy gets its name when it is complete, and that name is on disk when `done` is called. */
+  // oxlint-disable-next-line max-params -- the two files, the size and the callback.
+  private keepCopy(copy: string, path: string, size: number, done: Done<void>): void {
+    const { disk, folder } = this.request
+    const steps: readonly Step[] = [
+      (ended) => this.fill(copy + PROVISIONAL_FILE, path, [{ from: 0, to: size }], ended),
+      (ended) => disk.rename(copy + PROVISIONAL_FILE, copy, ended),
+      (ended) => disk.syncDir(folder, ended),
     ]
     inOrder(steps, done)
   }

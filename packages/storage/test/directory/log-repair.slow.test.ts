@@ -74,6 +74,38 @@ describe('the repair of a quarantined log', () => {
     expect(batches).toHaveLength(BATCHES)
   })
 
+  it('keeps the copies of earlier repairs of the same file', () => {
+    const world = quarantined()
+    const path = segmentsOf(world)[1] as string
+    const damaged: Buffer[] = []
+    const copies: string[] = []
+    for (const at of [2500, 1500, 500]) {
+      damage(world, path, (content) => flip(content, at))
+      damaged.push(Buffer.from(world.disk.file(path).content))
+      const outcome = repair(world)
+      if (outcome.kind === 'repaired') copies.push(...outcome.copies)
+    }
+    expect(reopened(world).log.quarantined).toBeNull()
+    expect(copies.map((copy, at) => damaged[at]?.equals(world.disk.file(copy).content))).toEqual([true, true, true])
+  })
+
+  it('replaces no file before the name of its copy is on disk', () => {
+    const world = quarantined()
+    const path = segmentsOf(world)[1] as string
+    damage(world, path, (content) => flip(content, 500))
+    const damaged = Buffer.from(world.disk.file(path).content)
+    for (let seed = 0; seed < 24; seed++) {
+      const disk = world.disk.copy()
+      const killed = new SimWorld(seed, disk)
+      repairLog({ disk, folder: FOLDER, dryRun: false }, () => undefined)
+      killed.until(() => !damaged.equals(disk.file(path).content))
+      killed.kill()
+      disk.crash(new TestRandom(seed))
+      const isKept = [path, `${path}.damaged`].some((one) => disk.has(one) && damaged.equals(disk.file(one).content))
+      expect([seed, isKept]).toEqual([seed, true])
+    }
+  })
+
   it('changes nothing in a dry run', () => {
     const world = quarantined()
     damage(world, segmentsOf(world)[0] as string, (content) => flip(content, 100))
