@@ -20,7 +20,7 @@ export const PRODUCER_BUGS: readonly PlantedBug[] = [
   bug('producers are forgotten at a restart', [
     'broker/src/replicas/replica-producers.ts',
     'replay(bytes: Uint8Array, at: number): void {\n    if (',
-    'replay(bytes: Uint8Array, at: number): void {\n    if (at < 0 && ',
+    'replay(bytes: Uint8Array, at: number): void {\n    if (at >= 0 || ',
   ]),
   bug('a snapshot of producers is not loaded', [
     'broker/src/replicas/replica-producers.ts',
