@@ -22,6 +22,8 @@ const PRODUCER_EXPIRY_US = 600_000_000
 const RETENTION_WHEN_FULL_US = 30_000_000
 /** Looking for logs to compact visits every log. */
 const SHORTEST_COMPACTION_INTERVAL_MS = 100
+/** A longer compaction interval is read again after this time, because it may have been shortened. */
+const COMPACTION_RECHECK_US = 15_000_000
 const TICKS_PER_DISK_CHECK = 10
 /** A tick that is later than this counts as a stall of the event loop. */
 const STALL_US = 20_000
@@ -75,8 +77,7 @@ export class PeriodicTasks {
     const checkpoint = (): void => this.parts.directories.checkpoint()
     this.every('checkpoint', () => CHECKPOINT_US, checkpoint)
     this.startRetention()
-    const compactionUs = (): number => compactionIntervalMs(this.properties) * 1000
-    this.every('compaction', compactionUs, () => this.compact())
+    this.awaitCompaction(0)
     const expireProducers = (): void => this.expireProducers()
     this.every('producers', () => PRODUCER_EXPIRY_US, expireProducers)
     const logLeaderless = (): void => this.logLeaderless()
@@ -145,6 +146,17 @@ export class PeriodicTasks {
     if (controllerId === config.nodeId) return
     const partitions = [...image.partitionsOf(config.nodeId)].filter(({ leader }) => leader === -1)
     for (const { level, event, ...fields } of this.leaderless.check(image, partitions)) world.log[level](fields, event)
+  }
+
+  private awaitCompaction(waitedUs: number): void {
+    const leftUs = Math.max(0, compactionIntervalMs(this.properties) * 1000 - waitedUs)
+    const delayUs = Math.min(leftUs, COMPACTION_RECHECK_US)
+    const timer = this.parts.world.timers.after(delayUs, () => {
+      if (delayUs < leftUs) return this.awaitCompaction(waitedUs + delayUs)
+      this.awaitCompaction(0)
+      this.compact()
+    })
+    this.timers.set('compaction', timer)
   }
 
   private compact(): void {

@@ -24,7 +24,9 @@ export class Compactor {
     this.logs = logs
   }
 
+  /** A compaction under way takes the new rate. */
   run(settings: CompactionSettings): void {
+    this.turns?.setRate(settings.bytesPerSecond)
     if (this.turns !== null || this.ended) return
     this.failed = new Set()
     this.begin(settings)
@@ -46,7 +48,7 @@ export class Compactor {
     this.counts.looked(plans, world.clock.wallMs())
     const plan = plans.find(({ log }) => !this.failed.has(log))
     if (plan === undefined) return this.rest()
-    this.turns = new PacedTurns(world, settings.bytesPerSecond)
+    this.turns = new PacedTurns(world, this.turns?.bytesPerSecond ?? settings.bytesPerSecond)
     const beganUs = world.clock.monotonicUs()
     const pass = new CompactionPass(plan, this.turns, { keyMapBytes: settings.keyMapBytes, nowMs })
     inOrder([(ended) => this.settle(plan, ended), (ended) => pass.run(ended)], (error) => {

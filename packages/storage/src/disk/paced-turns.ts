@@ -5,7 +5,7 @@ const TURN_US = 2000
 
 /** Divides long work in the background into short turns, and limits the bytes that it reads and writes per second. */
 export class PacedTurns {
-  readonly bytesPerSecond: number
+  bytesPerSecond: number
   private readonly world: World
   private beganUs: number
   /** The time at which the bytes so far are within the rate. */
@@ -43,9 +43,21 @@ export class PacedTurns {
     this.waiting = { timer: this.world.timers.after(Math.ceil(wait), begin), go: begin }
   }
 
+  /** Applies at once: bytes that were spent at the earlier rate do not count. */
+  setRate(bytesPerSecond: number): void {
+    if (bytesPerSecond === this.bytesPerSecond) return
+    this.bytesPerSecond = bytesPerSecond
+    this.freeUs = 0
+    this.wake()
+  }
+
   /** Ends all waiting. The work that continues finds `ended` set. */
   end(): void {
     this.over = true
+    this.wake()
+  }
+
+  private wake(): void {
     const { waiting } = this
     if (waiting === null) return
     waiting.timer.cancel()
