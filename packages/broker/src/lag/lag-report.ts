@@ -72,6 +72,8 @@ function partitionLag({ commit, facts, status, member, nowMs }: CommitFacts): Pa
   const nothing = { logStart: null, logEnd: null, lag: null, lagSeconds: null, secondsToRetention: null }
   if (facts === null || facts.history === null || last === null) return { ...known, ...nothing }
   const { logStart, logEnd } = last
+  // Clients commit -1 for a partition in which they have no position.
+  if (offset < 0) return { ...known, ...nothing, logStart, logEnd }
   const lag = Math.max(0, logEnd - Math.max(offset, logStart))
   const seconds = lag === 0 ? 0 : facts.history.lagSeconds(offset)
   // The record has become older since the survey.

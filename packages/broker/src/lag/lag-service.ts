@@ -177,7 +177,7 @@ export class LagService implements GroupLags {
     const { topic, partition, offset } = commit
     const found = this.topicOf(topic, partition)
     const log = found === null ? null : this.logs.find(found, partition)
-    const logEnd = log?.history.last?.logEnd ?? null
+    const logEnd = offset < 0 ? null : (log?.history.last?.logEnd ?? null)
     watched.addCommit(commit, { id: found?.id ?? null, logEnd, nowMs: this.nowMs })
     if (log === null || logEnd === null || offset >= logEnd) return
     if (log.history.needsTimestamp(offset, 2 * this.intervalMs)) this.readTimestamp(log, offset)

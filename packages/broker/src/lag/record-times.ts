@@ -1,5 +1,12 @@
 import type { Logger } from '@millrace/base'
-import { baseOffset, baseTimestamp, BATCH_HEADER_BYTES, lastOffsetDelta, maxTimestamp } from '@millrace/records'
+import {
+  baseOffset,
+  baseTimestamp,
+  BATCH_HEADER_BYTES,
+  isLogAppendTime,
+  lastOffsetDelta,
+  maxTimestamp,
+} from '@millrace/records'
 import type { LogSlice } from '@millrace/storage'
 import type { BrokerReplica } from '../replicas/replica.ts'
 
@@ -83,6 +90,6 @@ function timeWithin(batch: Uint8Array, offset: number): number {
   const first = baseTimestamp(batch, 0)
   const last = maxTimestamp(batch, 0)
   const delta = lastOffsetDelta(batch, 0)
-  if (first < 0 || delta <= 0 || last <= first) return last
+  if (isLogAppendTime(batch, 0) || first < 0 || delta <= 0 || last <= first) return last
   return first + ((last - first) * Math.min(offset - baseOffset(batch, 0), delta)) / delta
 }

@@ -114,6 +114,24 @@ describe('the lag of a group', () => {
     expect((await lagOf(broker)).lagSeconds).toBeGreaterThan(39)
   })
 
+  it('in seconds does not depend on the timestamps of producers if the topic has LogAppendTime', async () => {
+    await using cluster = await started('lag-append-time', [1], { 'message.timestamp.type': 'LogAppendTime' })
+    const broker = cluster.broker(1)
+    const written = Date.now()
+    await broker.append('t', batchOf(values(5), 0))
+    await commit(broker, 0)
+    await eventually(async () => expect((await lagOf(broker)).lagSeconds).not.toBeNull())
+    expect((await lagOf(broker)).lagSeconds).toBeLessThan(ageOf(written) + 3600)
+  })
+
+  it('is unknown after a commit of -1, which means no offset', async () => {
+    await using cluster = await started('lag-none', [1])
+    const broker = cluster.broker(1)
+    await broker.produce('t', values(10))
+    await commit(broker, -1)
+    expect(await lagOf(broker)).toMatchObject({ offset: -1, logEnd: 10, lag: null, secondsToRetention: null })
+  })
+
   it('shows that retention has deleted unread records', async () => {
     await using cluster = await started('lag-lost', [1])
     const broker = cluster.broker(1)
