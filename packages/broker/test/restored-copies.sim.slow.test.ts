@@ -38,7 +38,7 @@ class Outages {
       restored.length === BROKERS.length ? 'none' : (['none', 'intact', 'restored'] as const)[this.below(3)]
     for (const id of this.shuffled()) await this.stop(id, killed === (backups.has(id) ? 'restored' : 'intact'))
     for (const { disk } of backups.values()) disk.restore()
-    this.told.push(`restore ${restored}`)
+    this.told.push(`restore ${restored.join()}`)
     // Without the directory of its last leader the partition would wait for an operator.
     const [oldest = -1] = restored
     if (restored.length > 1 && !partition.image.lastKnownElr.includes(oldest) && this.below(3) === 0) {

@@ -42,9 +42,14 @@ export class VirtualPartition {
       const { isr, leader } = this.image
       const led = this.replica(leader)
       const isCurrent = (id: number): boolean => this.replica(id)?.machine.highWatermark === led?.log.endOffset
-      return led?.leaderError() === ErrorCode.NONE && isr.toSorted().join() === ids.join() && ids.every(isCurrent)
+      return (
+        led?.leaderError() === ErrorCode.NONE &&
+        isr.toSorted((a, b) => a - b).join() === ids.join() &&
+        ids.every(isCurrent)
+      )
     }
-    if (!(await this.cluster.until(isDone))) throw new Error(`${ids} are not in sync: ${JSON.stringify(this.image)}`)
+    if (!(await this.cluster.until(isDone)))
+      throw new Error(`${ids.join()} are not in sync: ${JSON.stringify(this.image)}`)
   }
 
   /** Returns whether the record was acknowledged within a second. */

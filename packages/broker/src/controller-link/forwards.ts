@@ -88,7 +88,10 @@ export class Forwards {
     this.metadata.refresh((isCurrent) => {
       const late = [...this.pending.values()].filter(({ sent, isLate, topics }) => !sent && isLate && !topics.isEmpty)
       if (late.length === 0) return
-      if (!isCurrent) return void this.parts.timers.after(REFRESH_RETRY_US, () => this.sendNamed())
+      if (!isCurrent) {
+        this.parts.timers.after(REFRESH_RETRY_US, () => this.sendNamed())
+        return
+      }
       for (const pending of late)
         if (!pending.topics.areReplaced(this.parts.image)) this.send(pending)
         else this.finish(pending, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, null)
