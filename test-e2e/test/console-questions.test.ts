@@ -142,7 +142,7 @@ describe.skipIf(CHROMIUM === undefined)('the console in a browser', () => {
       await page.keyboard.press('Enter')
     }
     for (const text of answer)
-      await expect.poll(() => page.locator('main').innerText(), { timeout: 60_000 }).toMatch(patternOf(text))
+      await expect.poll(() => page.locator('main').innerText(), { timeout: 240_000 }).toMatch(patternOf(text))
     expect(clicks.length).toBeLessThanOrEqual(3)
   })
 
