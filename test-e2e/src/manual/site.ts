@@ -22,6 +22,8 @@ const QUICK = [
   'offsets.topic.num.partitions=2',
   'transaction.state.log.num.partitions=2',
   'group.initial.rebalance.delay.ms=0',
+  // Each check writes an open transaction again, also one that a procedure has removed from the log to make it hang.
+  'transaction.abort.timed.out.transaction.cleanup.interval.ms=3600000',
 ]
 /** After this time a start of a node is cut off, and a command that has not run whole before. */
 const CUT_MS = 500
