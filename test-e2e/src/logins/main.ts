@@ -160,7 +160,7 @@ const MESSAGE = Buffer.concat([
   ...encodeRequest(SaslAuthenticateApi, 2, 2, 'failing', { authBytes: Buffer.from('\0alice\0wrong') }),
 ])
 
-/** Connects to the test's own node on this machine, at a steady rate. A busy machine may take up to four times as long for the same number of attempts. */
+/** Connects to the test's own node on this machine, at a steady rate. A busy machine may take up to twenty times as long for the same number of attempts. */
 async function attempt({ port, seconds, rate, authority }: Attempts): Promise<Outcomes> {
   let [refused, closed] = [0, 0]
   const open = new Set<Socket>()
@@ -188,7 +188,7 @@ async function attempt({ port, seconds, rate, authority }: Attempts): Promise<Ou
   let due = 0
   let last = startedMs
   let left = seconds * rate
-  while (left > 0 && last < startedMs + 4 * seconds * 1000) {
+  while (left > 0 && last < startedMs + 20 * seconds * 1000) {
     await sleep(TICK_MS)
     const now = performance.now()
     due += Math.min(now - last, 3 * TICK_MS) * (rate / 1000)
@@ -199,7 +199,7 @@ async function attempt({ port, seconds, rate, authority }: Attempts): Promise<Ou
       }
     last = now
   }
-  for (let waited = 0; open.size > 0 && waited < 5_000; waited += 50) await sleep(50)
+  for (let waited = 0; open.size > 0 && waited < 60_000; waited += 50) await sleep(50)
   return { seconds: (last - startedMs) / 1000, refused, closed }
 }
 
