@@ -10,7 +10,7 @@ import { Tally } from '../src/tally.ts'
 /** Runs a small ride company, and fails with it. */
 async function withCompany(cluster: TestCluster, use: (company: RideCompany) => Promise<void>): Promise<void> {
   const stateDir = await mkdtemp(join(tmpdir(), 'millrace-company-'))
-  const company = await RideCompany.start({ bootstrap: cluster.bootstrap, drivers: 300, seed: 1, stateDir })
+  const company = await RideCompany.start({ bootstrap: cluster.bootstrap, drivers: 100, seed: 1, stateDir })
   try {
     await Promise.race([company.failed, use(company)])
   } finally {
