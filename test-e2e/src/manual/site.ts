@@ -56,6 +56,16 @@ export interface SiteOptions {
 /** By command, half of the time that it took when it ran whole. */
 const middles = new Map<string, number>()
 
+function commandWith(page: Page, words: string, changes: Readonly<Record<string, string>>): string {
+  let command = commandOf(page, words)
+  for (const [from, to] of Object.entries(changes)) {
+    if (!command.includes(from)) throw new Error(`"${command}" does not contain "${from}"`)
+    command = command.replace(from, to)
+  }
+  if (!command.startsWith('millrace ')) throw new Error(`"${command}" is not a command of millrace`)
+  return command
+}
+
 export class Site {
   readonly cluster: ProcessCluster
   readonly view: ClusterView
@@ -181,21 +191,21 @@ export class Site {
     changes: Readonly<Record<string, string>> = {},
     wasDone?: string,
   ): Promise<string> {
-    const { ended } = await this.begun(page, words, changes)
-    const { code, out, err } = await ended
-    if (code !== 0 && !(this.cut && wasDone !== undefined && err.includes(wasDone)))
-      throw new Error(`"${words}" ended with ${code}: ${out}${err}`)
-    return out + err
+    const check = async ({ ended }: Running): Promise<string> => {
+      const { code, out, err } = await ended
+      if (code !== 0 && !(this.cut && wasDone !== undefined && err.includes(wasDone)))
+        throw new Error(`"${words}" ended with ${code}: ${out}${err}`)
+      return out + err
+    }
+    const printed = await check(await this.begun(page, words, changes))
+    // On a fast machine a command ends before it is cut off. One more run meets that case on every machine.
+    if (this.cut) await check(this.shell(commandWith(page, words, changes)))
+    return printed
   }
 
   /** Like `run`, for a command that waits for what the procedure does next. */
   async begun(page: Page, words: string, changes: Readonly<Record<string, string>> = {}): Promise<Running> {
-    let command = commandOf(page, words)
-    for (const [from, to] of Object.entries(changes)) {
-      if (!command.includes(from)) throw new Error(`"${command}" does not contain "${from}"`)
-      command = command.replace(from, to)
-    }
-    if (!command.startsWith('millrace ')) throw new Error(`"${command}" is not a command of millrace`)
+    const command = commandWith(page, words, changes)
     if (this.cut) await this.shell(command, middles.get(words) ?? CUT_MS).ended
     const startedMs = performance.now()
     const running = this.shell(command)

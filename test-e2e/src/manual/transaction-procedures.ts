@@ -43,7 +43,7 @@ export const TRANSACTIONS: readonly Procedure[] = [
       )
       await Promise.race([began.promise, open])
       expect(await site.run('operating', 'millrace transaction describe billing')).toContain(TOPIC)
-      await site.run('operating', 'millrace transaction abort billing')
+      await site.run('operating', 'millrace transaction abort billing', {}, 'No transaction of billing is open')
       goOn.resolve()
       expect(await failure).toMatch(/another producer|abort/i)
     },
