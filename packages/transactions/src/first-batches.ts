@@ -32,8 +32,9 @@ export class FirstBatches {
     if (hasRoom && sequence >= 0 && sequence < this.lowestOf(batch)) this.lowest.set(producerId, { epoch, sequence })
   }
 
-  /** The log has a batch of the producer now. */
+  /** The log has a batch or a marker of the producer now. */
   written(producerId: number): void {
+    if (this.forgotten.size > 0) this.forgotten.delete(producerId)
     if (this.lowest.size > 0) this.lowest.delete(producerId)
   }
 

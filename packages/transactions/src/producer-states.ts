@@ -106,12 +106,12 @@ export class ProducerStates {
     if (refusal !== null) return refusal
     let row = this.stagedTable.rowOf(producerId)
     if (row >= 0) {
-      const verdict = checkKnownProducer(this.stagedTable, row, batch, origin)
+      const verdict = checkKnownProducer(this.stagedTable, row, batch, origin, first)
       if (verdict !== ACCEPTED) return verdict
     } else {
       const known = this.table.rowOf(producerId)
       const verdict =
-        known < 0 ? checkNewProducer(batch, origin, first) : checkKnownProducer(this.table, known, batch, origin)
+        known < 0 ? checkNewProducer(batch, origin, first) : checkKnownProducer(this.table, known, batch, origin, first)
       if (verdict !== ACCEPTED) return verdict
       row = known < 0 ? this.stagedTable.addBlank(producerId) : this.stagedTable.addCopy(this.table, known)
     }
@@ -120,9 +120,9 @@ export class ProducerStates {
     return ACCEPTED
   }
 
-  /** Whether the log has a batch of the producer that is not forgotten. */
+  /** Whether the log has a batch of the producer that is not forgotten. A marker does not count. */
   knows(producerId: number): boolean {
-    return this.table.rowOf(producerId) >= 0
+    return this.lastOffset(producerId) !== null
   }
 
   /** The aborted transactions with records or markers in `[from, below)`, in the order of their markers. */

@@ -31,11 +31,13 @@ export function invalidHeader(batch: ProducerBatch, origin: BatchOrigin): Produc
  * even while the producer has an open transaction, and an old epoch is fenced before the sequence number is checked. A
  * duplicate that is no longer in the window is reported as out of order.
  */
+// oxlint-disable-next-line max-params -- an options object would be allocated for each batch.
 export function checkKnownProducer(
   rows: ProducerRows,
   row: number,
   batch: ProducerBatch,
   origin: BatchOrigin,
+  first: FirstBatches | null,
 ): ProducerVerdict {
   const epoch = rows.integer(row, EPOCH)
   const numbered = origin !== 'coordinator' && !batch.control
@@ -48,9 +50,11 @@ export function checkKnownProducer(
       ErrorCode.INVALID_PRODUCER_EPOCH,
       `the batch has epoch ${batch.producerEpoch}, but producer ${batch.producerId} has epoch ${epoch}`,
     )
-  // A marker does not say where its producer is. The earlier batches may have expired, and a serial one cannot overtake any.
-  const mayContinue = origin === 'serial' && batch.producerEpoch === epoch && rows.count(row) === 0
-  if (numbered && !mayContinue && batch.baseSequence !== expected(rows, row, batch)) return outOfOrder(rows, row, batch)
+  if (numbered && batch.baseSequence !== expected(rows, row, batch)) {
+    // A marker does not say where its producer is: the earlier batches may have expired. Without `first` the rule is Kafka's: only 0.
+    const isUnknown = batch.producerEpoch === epoch && rows.count(row) === 0 && (first !== null || origin === 'serial')
+    return isUnknown ? checkNewProducer(batch, origin, first) : outOfOrder(rows, row, batch)
+  }
   if (!batch.control && !batch.transactional && rows.double(row, TXN_START_OFFSET) >= 0)
     return refused(
       ErrorCode.INVALID_TXN_STATE,

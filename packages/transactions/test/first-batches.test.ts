@@ -20,6 +20,11 @@ class Leader {
     }
   }
 
+  mark(): void {
+    this.states.appended(batch({ baseSequence: -1, transactional: true, control: true }), 0)
+    this.first.written(7)
+  }
+
   send(baseSequence: number, fate: Fate = 'checked', producerId = 7): ErrorCode {
     const { states, first, written } = this
     const one = batch({ producerId, baseSequence, baseOffset: written.length })
@@ -40,11 +45,12 @@ class Leader {
 test('whichever batches are refused, a producer with five in flight writes all in order, and its oldest is never out of order', () => {
   const fates = fc.array(fc.constantFrom<Fate>('refused', 'not written', 'checked', 'checked'), { maxLength: 20 })
   fc.assert(
-    fc.property(fc.constantFrom(0, 1, 500), fc.nat(5), fates, (start, unseen, faults) => {
+    fc.property(fc.constantFrom(0, 1, 500), fc.nat(5), fates, fc.nat(4), (start, unseen, faults, markedIn) => {
       const leader = new Leader()
       leader.forget(6, 1000)
       const all = [0, 1, 2, 3, 4].map((at) => start + at)
       for (let round = 0; round < faults.length + 3; round++) {
+        if (round === markedIn && round < faults.length) leader.mark()
         const open = all.filter((sequence) => !leader.written.includes(sequence))
         // The first ones come before the replica exists.
         for (const sequence of open.slice(round === 0 ? unseen : 0)) {
@@ -86,4 +92,16 @@ test('a serial producer continues in a partition that knows only a marker of it'
   states.appended(batch({ baseSequence: -1, transactional: true, control: true }))
   const check = (baseSequence: number) => states.check(batch({ baseSequence, transactional: true }), 'serial').outcome
   expect([check(500), check(500), check(502), check(501)]).toEqual(['accepted', 'staged', 'refused', 'accepted'])
+})
+
+test('a producer of which a partition knows only a marker retries once, also if it had expired before', () => {
+  const leader = new Leader()
+  leader.forget(7)
+  leader.mark()
+  expect([500, 501, 500, 501].map((sequence) => leader.send(sequence))).toEqual([
+    ErrorCode.NOT_ENOUGH_REPLICAS,
+    ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
+    ErrorCode.NONE,
+    ErrorCode.NONE,
+  ])
 })
