@@ -8,6 +8,7 @@ import { withFile } from '../segment/index-file.ts'
 import type { Segment } from '../segment/segment.ts'
 import { LogDamage } from '../segment/segment-file.ts'
 import type { SegmentedLog } from './partition-log.ts'
+import { segmentAt } from './reads.ts'
 
 /**
  * Updates the observer of a log, and writes the log's `.snapshot` files. Each has the observer's state at the offset in its name. The files
@@ -52,7 +53,7 @@ export class ProducerSnapshots {
         file.close(() => undefined)
       }
       // Keep the snapshots at the beginning of segments, and this one.
-      this.remove(offsets.filter((offset) => !log.segments.some(({ baseOffset }) => baseOffset === offset)))
+      this.remove(offsets.filter((offset) => segmentAt(log.segments, offset).baseOffset !== offset))
     } catch (error) {
       if (!(error instanceof IoError)) throw error
       world.log.warn({ path, error }, 'cannot write a producer snapshot; the next start reads more of the log instead')
@@ -220,7 +221,7 @@ export class ProducerSnapshots {
     const gone = this.offsets.filter(which)
     if (gone.length === 0) return
     const isRetrying = this.isStale
-    this.offsets = this.offsets.filter((offset) => !gone.includes(offset))
+    this.offsets = this.offsets.filter((offset) => !which(offset))
     for (const offset of gone) this.refused.add(offset)
     const error = attempted(() => this.removeRefused())
     if (error === null) return
@@ -247,20 +248,22 @@ export class ProducerSnapshots {
 
   private removeRefused(): void {
     for (const offset of this.refused) {
-      this.remove([offset])
+      this.removeFile(offset)
       this.refused.delete(offset)
     }
     this.log.sync.folderChanged()
   }
 
   private remove(gone: readonly number[]): void {
+    for (const offset of gone) this.removeFile(offset)
+    const removed = new Set(gone)
+    this.offsets = this.offsets.filter((offset) => !removed.has(offset))
+  }
+
+  private removeFile(offset: number): void {
     const { remover } = this.log.services
-    const renamed = gone.map((offset) => remover.renameAway(this.pathOf(offset), DELETED_FILE))
-    this.offsets = this.offsets.filter((offset) => !gone.includes(offset))
-    remover.removeLater(
-      renamed.filter((path) => path !== null),
-      0,
-    )
+    const renamed = remover.renameAway(this.pathOf(offset), DELETED_FILE)
+    if (renamed !== null) remover.removeLater([renamed], 0)
   }
 
   private pathOf(offset: number): string {
