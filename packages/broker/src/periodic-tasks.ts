@@ -1,4 +1,4 @@
-import type { Timer, World } from '@millrace/base'
+import { LIMITS, type Timer, type World } from '@millrace/base'
 import { brokerConfigValue, parseBoolean, parseWhole, type Properties } from '@millrace/settings'
 import { LeaderlessReport } from '@millrace/metadata'
 import type { CompactionSettings } from '@millrace/storage'
@@ -13,11 +13,8 @@ import { brokerProperties } from './replicas/topic-settings.ts'
 import { LongTransactions } from './transactions/long-transactions.ts'
 import type { BrokerConfig } from './types.ts'
 
-const CHECKPOINT_US = 5_000_000
 const LEADERLESS_CHECK_US = 5_000_000
 const TRANSACTIONS_CHECK_US = 5_000_000
-/** How often expired producers are removed, as in Kafka. */
-const PRODUCER_EXPIRY_US = 600_000_000
 /** The longest retention interval while a disk is full. */
 const RETENTION_WHEN_FULL_US = 30_000_000
 /** Looking for logs to compact visits every log. */
@@ -75,11 +72,11 @@ export class PeriodicTasks {
   /** To be called once the log directories are open. */
   startDiskTasks(): void {
     const checkpoint = (): void => this.parts.directories.checkpoint()
-    this.every('checkpoint', () => CHECKPOINT_US, checkpoint)
+    this.every('checkpoint', () => LIMITS.checkpointIntervalUs, checkpoint)
     this.startRetention()
     this.awaitCompaction(0)
     const expireProducers = (): void => this.expireProducers()
-    this.every('producers', () => PRODUCER_EXPIRY_US, expireProducers)
+    this.every('producers', () => LIMITS.producerExpiryIntervalUs, expireProducers)
     const logLeaderless = (): void => this.logLeaderless()
     this.every('leaderless', () => LEADERLESS_CHECK_US, logLeaderless)
     const checkTransactions = (): void => this.longTransactions.check(this.parts.replicas.all(), this.properties)

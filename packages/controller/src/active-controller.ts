@@ -1,5 +1,5 @@
 import { brokerConfigValue, parseBoolean, parseWhole } from '@millrace/settings'
-import type { Timer, World } from '@millrace/base'
+import { LIMITS, type Timer, type World } from '@millrace/base'
 import type { Properties } from '@millrace/settings'
 import { createControllerMachine } from '@millrace/metadata'
 import type { ControllerMachine } from '@millrace/metadata'
@@ -28,8 +28,6 @@ export interface ActiveParts {
   readonly rejected: Rejected
 }
 
-/** How many preferred leaders are elected at a time; the others follow soon. */
-const BALANCE_LIMIT = 1000
 const BALANCE_AGAIN_US = 1_000_000
 
 /** The active controller for one term: its decisions, and the brokers and requests that wait for them. */
@@ -117,11 +115,11 @@ export class ActiveController {
 
   private scheduleBalance(delayUs: number): void {
     this.balance = this.parts.world.timers.after(delayUs, () => {
-      this.proposals.submit({ kind: 'balanceLeaders', limit: BALANCE_LIMIT }, (moved) => {
+      this.proposals.submit({ kind: 'balanceLeaders', limit: LIMITS.preferredElections }, (moved) => {
         if (this.over) return
         if (moved !== null && moved > 0)
           this.parts.world.log.info({ partitions: moved }, 'preferred leaders were elected again')
-        this.scheduleBalance(moved === BALANCE_LIMIT ? BALANCE_AGAIN_US : this.balanceIntervalUs())
+        this.scheduleBalance(moved === LIMITS.preferredElections ? BALANCE_AGAIN_US : this.balanceIntervalUs())
       })
     })
   }

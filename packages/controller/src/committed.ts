@@ -1,12 +1,11 @@
+import { LIMITS } from '@millrace/base'
 import { createImage } from '@millrace/metadata'
 import type { ClusterImage, FollowedImage } from '@millrace/metadata'
 import { History } from './history.ts'
 
-const HISTORY_BYTES = 16 * 1024 * 1024
-
 /** The committed metadata: the image, and the last entries for brokers that were away for a short time. */
 export class Committed {
-  readonly history = new History(HISTORY_BYTES)
+  readonly history = new History(LIMITS.metadataHistoryBytes)
   term = 0
   private readonly state: FollowedImage = createImage()
   private kept: Uint8Array | null = null

@@ -1,13 +1,10 @@
 import { crc32 } from 'node:zlib'
-import type { PeerStream, Timer, Timers } from '@millrace/base'
+import { LIMITS, type PeerStream, type Timer, type Timers } from '@millrace/base'
 import { ControllerFrame, type Register } from '@millrace/rpc'
 import type { Committed } from './committed.ts'
 import type { History } from './history.ts'
 import type { Quorum } from './quorum/types.ts'
 
-/** The limits for one message, and for what may wait in a connection. Heartbeats use the same connection and must not wait long. */
-const FRAME_BYTES = 128 * 1024
-const QUEUED_BYTES = 256 * 1024
 /** A connection reports that it is writable again only after it was full, which takes too long. So it is checked at this interval. */
 const CHECK_INTERVAL_US = 2000
 
@@ -49,7 +46,7 @@ export class Feed {
   /** Sends all that the connection takes now. */
   pump(): void {
     if (this.sent === null) return
-    while (this.stream.queuedBytes < QUEUED_BYTES) if (!this.step()) return
+    while (this.stream.queuedBytes < LIMITS.metadataQueuedBytes) if (!this.step()) return
     this.again ??= this.timers.after(CHECK_INTERVAL_US, () => {
       this.again = null
       this.pump()
@@ -77,7 +74,7 @@ export class Feed {
 
   private sendChunk(snapshot: NonNullable<Feed['snapshot']>): boolean {
     const { bytes, index, term, at } = snapshot
-    const end = Math.min(bytes.length, at + FRAME_BYTES)
+    const end = Math.min(bytes.length, at + LIMITS.metadataFrameBytes)
     const last = end === bytes.length
     this.stream.send(ControllerFrame.encode({ kind: 'snapshot', index, term, data: bytes.subarray(at, end), last }))
     snapshot.at = end
@@ -91,7 +88,7 @@ export class Feed {
 
   private sendEntries(): boolean {
     const sent = this.sent as number
-    const entries = this.committed.history.after(sent, FRAME_BYTES)
+    const entries = this.committed.history.after(sent, LIMITS.metadataFrameBytes)
     // A broker that has all entries is still sent the committed index once.
     if (entries.length === 0 && this.sentCommitted === this.committed.index) return false
     this.stream.send(

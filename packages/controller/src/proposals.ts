@@ -1,4 +1,4 @@
-import type { World } from '@millrace/base'
+import { LIMITS, type World } from '@millrace/base'
 import { encodeRecords, joinBatch } from '@millrace/metadata'
 import type { ResponseOf, RequestOf, ControllerMachine, MetadataRecord, RequestKind } from '@millrace/metadata'
 import type { Quorum } from './quorum/types.ts'
@@ -15,8 +15,6 @@ export const NOT_CARRIED_OUT = -1
 /** Called when the quorum refuses an entry although this node was the leader. `proposedIndex` is that of the last accepted one. */
 export type Rejected = (proposedIndex: number) => void
 
-/** The decisions of one turn are split into several entries above this size. */
-const ENTRY_BYTES = 1024 * 1024
 /** The most bytes of one decision. The failure of a broker in the largest allowed cluster needs less. */
 const DECISION_BYTES = 14 * 1024 * 1024
 
@@ -85,7 +83,7 @@ export class Proposals {
       throw new DecisionTooLarge(
         `the decision about ${request.kind} has ${run.length} bytes, the limit is ${DECISION_BYTES}`,
       )
-    if (this.runBytes > 0 && this.runBytes + run.length > ENTRY_BYTES) this.flush()
+    if (this.runBytes > 0 && this.runBytes + run.length > LIMITS.metadataEntryBytes) this.flush()
     if (this.ended) return this.respondLost(answered)
     const changes = records.length > 0
     this.undecided.push((committed, index) =>

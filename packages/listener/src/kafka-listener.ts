@@ -1,4 +1,4 @@
-import { RateLimitedLog } from '@millrace/base'
+import { LIMITS, RateLimitedLog } from '@millrace/base'
 import type { Address, ByteStream, Done, Listener, Timer, World } from '@millrace/base'
 import type { BrokerContext, BrokerListenerConfig } from '@millrace/broker'
 import { createAuthorizer } from '@millrace/security'
@@ -25,7 +25,6 @@ import { TimingWheel } from './timing-wheel.ts'
 const MIB = 1024 * 1024
 /** The request budget when `queued.max.request.bytes` is not set. It always holds two requests of the largest size. */
 const DEFAULT_REQUEST_BUDGET = 256 * MIB
-const RESPONSE_BUDGET = 512 * MIB
 const MAINTENANCE_INTERVAL_US = 1_000_000
 /** A request that has waited for others this long is not part of a burst that ends by itself. */
 const LONG_WAIT_US = 2_000_000
@@ -52,7 +51,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
   readonly world: World
   readonly limits: ConnectionLimits
   readonly requestBudget: RequestBudget
-  readonly responseBudget = new ResponseBudget(RESPONSE_BUDGET)
+  readonly responseBudget = new ResponseBudget(LIMITS.responseBudgetBytes)
   readonly log: RateLimitedLog
   readonly wheel: TimingWheel
   private readonly config: BrokerListenerConfig
@@ -264,9 +263,9 @@ function requestBudgetOf({ config }: BrokerContext, settings: EffectiveSettings)
 function limitsOf({ config }: BrokerContext): ConnectionLimits {
   return {
     maxRequestBytes: config.maxRequestBytes,
-    maxPendingRequests: 64,
-    maxPendingBytes: 16 * MIB,
-    maxUnwrittenBytes: MIB,
+    maxPendingRequests: LIMITS.pendingRequests,
+    maxPendingBytes: LIMITS.pendingRequestBytes,
+    maxUnwrittenBytes: LIMITS.unwrittenResponseBytes,
     headerTimeoutMs: 10_000,
     idleTimeoutMs: config.idleConnectionMs,
   }

@@ -1,7 +1,5 @@
+import { LIMITS } from '@millrace/base'
 import { ProducerRows } from './producer-rows.ts'
-
-/** How many appends a truncation can undo without reading the log again. Each one needs a row. */
-const MAX_APPENDS = 1024
 
 /**
  * The former rows of the last appends. With them a truncation does not need to read the log, while clients are waiting.
@@ -25,7 +23,7 @@ export class UndoLog {
 
   /** Saves a row before a batch with this end offset changes it. */
   push(from: ProducerRows, row: number, end: number): void {
-    if (this.ends.length - this.first === MAX_APPENDS) this.forget()
+    if (this.ends.length - this.first === LIMITS.undoAppends) this.forget()
     this.rows.addCopy(from, row)
     this.ends.push(end)
   }
@@ -46,7 +44,7 @@ export class UndoLog {
   private forget(): void {
     this.floor = this.ends[this.first++] as number
     if (this.first === this.ends.length) this.drop()
-    else if (this.first >= MAX_APPENDS) this.compact()
+    else if (this.first >= LIMITS.undoAppends) this.compact()
   }
 
   private drop(): void {

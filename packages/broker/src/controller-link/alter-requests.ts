@@ -1,10 +1,7 @@
-import { ErrorCode, type Uuid } from '@millrace/base'
+import { ErrorCode, LIMITS, type Uuid } from '@millrace/base'
 import type { AlterPartition, AlterResult } from '@millrace/replication'
 import type { AlterPartitionAnswer, AlterPartitionItem, BrokerFrame } from '@millrace/rpc'
 import type { BrokerCounters } from '../metrics.ts'
-
-/** Partitions in one message. */
-const MOST_ITEMS = 2000
 
 export interface AlterRequestsParts {
   brokerEpoch(): number
@@ -55,8 +52,8 @@ export class AlterRequests {
   flush(): void {
     if (!this.unsent) return
     const waiting = [...this.requests.values()].filter(({ sent }) => !sent)
-    for (let from = 0; from < waiting.length; from += MOST_ITEMS) {
-      const some = waiting.slice(from, from + MOST_ITEMS)
+    for (let from = 0; from < waiting.length; from += LIMITS.isrChangesPerRequest) {
+      const some = waiting.slice(from, from + LIMITS.isrChangesPerRequest)
       const brokerEpoch = this.parts.brokerEpoch()
       if (!this.parts.sendFrame({ kind: 'alterPartitions', brokerEpoch, items: some.map(itemOf) })) return
       for (const request of some) request.sent = true

@@ -1,4 +1,4 @@
-import type { Accepted, Refusal, PeerStream, Timer, World } from '@millrace/base'
+import { type Accepted, LIMITS, type PeerStream, type Refusal, type Timer, type World } from '@millrace/base'
 import { brokerConfigValue, parseWhole } from '@millrace/settings'
 import type { CommittedOffset, GroupView, Rebalance } from '@millrace/groups'
 import type { TopicImage } from '@millrace/metadata'
@@ -17,8 +17,6 @@ import { type WatchedLog, WatchedLogs } from './watched-logs.ts'
 
 /** A larger difference means that the wall clock was set. */
 const MOST_CLOCK_ERROR_MS = 60_000
-/** How many committed offsets are processed in one turn of the event loop. They take much less than a millisecond. */
-const SLICE = 500
 
 export interface LagServiceParts extends OffsetStreamsParts {
   readonly world: World
@@ -129,7 +127,7 @@ export class LagService implements GroupLags {
     this.surveys++
     this.followClock()
     this.times.begin()
-    this.slices.run(this.collect(), SLICE, () => this.survey.ask(() => this.compare()))
+    this.slices.run(this.collect(), LIMITS.lagOffsetsPerTurn, () => this.survey.ask(() => this.compare()))
   }
 
   private get nowMs(): number {
@@ -158,7 +156,7 @@ export class LagService implements GroupLags {
   }
 
   private compare(): void {
-    this.slices.run(this.comparisons(), SLICE, () => this.finish())
+    this.slices.run(this.comparisons(), LIMITS.lagOffsetsPerTurn, () => this.finish())
   }
 
   private *comparisons(): Iterator<number> {

@@ -2,17 +2,18 @@ import {
   type ByteHandler,
   type ByteStream,
   gathered,
+  LIMITS,
   type PeerHandler,
   type PeerStream,
   type Timers,
 } from '@millrace/base'
 import { KafkaBytes, RpcDecodeError } from '@millrace/rpc'
 
-/** How much may be on its way in each direction. So a connection never needs more memory than this on either side, however large a request is. */
-export const WINDOW_BYTES = 1024 * 1024
+/** The window in production. */
+export const WINDOW_BYTES: number = LIMITS.nodeStreamWindowBytes
 const FRAME_BYTES = 256 * 1024
-/** After this many bytes were taken in, the other side is told that it may send more. */
-const NOTICE_BYTES = WINDOW_BYTES / 4
+/** After this share of the window was taken in, the other side is told that it may send more. */
+const NOTICE_SHARE = 1 / 4
 
 interface Unsent {
   bytes: Uint8Array
@@ -36,7 +37,7 @@ export class NodeStream implements ByteStream {
   private readonly timers: Timers
   private unsent: Unsent[] = []
   /** What the other side can still take in. */
-  private window = WINDOW_BYTES
+  private window = LIMITS.nodeStreamWindowBytes
   private arrived: Uint8Array[] = []
   private arrivedBytes = 0
   private taken = 0
@@ -122,11 +123,11 @@ export class NodeStream implements ByteStream {
 
   private receive(frame: Uint8Array): void {
     const { data, taken } = decoded(frame) ?? { data: null, taken: 0 }
-    if (data === null || this.arrivedBytes + data.length > WINDOW_BYTES) {
+    if (data === null || this.arrivedBytes + data.length > LIMITS.nodeStreamWindowBytes) {
       this.frames?.close('protocol violation')
       return this.end('the other node does not keep to the protocol')
     }
-    this.window = Math.min(WINDOW_BYTES, this.window + taken)
+    this.window = Math.min(LIMITS.nodeStreamWindowBytes, this.window + taken)
     if (data.length > 0) this.arrived.push(data)
     this.arrivedBytes += data.length
     this.send()
@@ -143,7 +144,7 @@ export class NodeStream implements ByteStream {
       if (data === undefined) return this.hasPeerLeft ? this.end(PEER_LEFT) : undefined
       this.arrivedBytes -= data.length
       this.taken += data.length
-      if (this.taken >= NOTICE_BYTES) this.sendFrame(NOTHING)
+      if (this.taken >= LIMITS.nodeStreamWindowBytes * NOTICE_SHARE) this.sendFrame(NOTHING)
       this.handler?.data(data)
     }
   }

@@ -1,4 +1,4 @@
-import { assert, ErrorCode } from '@millrace/base'
+import { assert, ErrorCode, LIMITS } from '@millrace/base'
 import {
   baseSequence,
   lastOffsetDelta,
@@ -50,8 +50,6 @@ export interface BatchStamp {
   /** The time of the append; -1 keeps the timestamps of the producers. */
   readonly logAppendTimeMs: number
 }
-
-const COMPACT_AFTER = 1024
 
 /**
  * The produces of one partition: staged until the end of the turn, then parked in the order of their offsets until the watermark passes
@@ -166,7 +164,7 @@ export class ProduceQueue {
     if (this.head === this.waiters.length) {
       this.waiters.length = 0
       this.head = 0
-    } else if (this.head >= COMPACT_AFTER && this.head * 2 >= this.waiters.length) {
+    } else if (this.head >= LIMITS.queueCompactionEntries && this.head * 2 >= this.waiters.length) {
       this.waiters = this.waiters.slice(this.head)
       this.head = 0
     }

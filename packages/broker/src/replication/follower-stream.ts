@@ -1,4 +1,4 @@
-import type { Logger, PeerHandler, PeerStream, Timer, World } from '@millrace/base'
+import { LIMITS, type Logger, type PeerHandler, type PeerStream, type Timer, type World } from '@millrace/base'
 import type { FromLeader, PartitionMessage } from '@millrace/replication'
 import {
   type Ack,
@@ -19,9 +19,6 @@ import type { BrokerReplica } from '../replicas/replica.ts'
 
 type MessageOf<K extends PartitionMessage['kind']> = Extract<PartitionMessage, { kind: K }>
 export type ToLeader = MessageOf<'follow' | 'unfollow' | 'ack'>
-
-/** How many messages of each kind fit into one frame. A broker that starts follows all of its partitions at once. */
-const MOST_MESSAGES = 20_000
 
 export interface FollowerStreamParts {
   readonly world: World
@@ -126,8 +123,8 @@ export class FollowerStream {
     this.follows.clear()
     this.acks.clear()
     const most = Math.max(unfollow.length, follow.length, ack.length)
-    for (let from = 0; from < most; from += MOST_MESSAGES) {
-      const some = <T>(all: readonly T[]): readonly T[] => all.slice(from, from + MOST_MESSAGES)
+    for (let from = 0; from < most; from += LIMITS.followerFrameMessages) {
+      const some = <T>(all: readonly T[]): readonly T[] => all.slice(from, from + LIMITS.followerFrameMessages)
       const frame = { unfollow: some(unfollow), follow: some(follow), ack: some(ack) }
       this.blocked = !this.stream.send(FollowerFrame.encode(frame))
     }

@@ -1,14 +1,9 @@
+import { LIMITS } from '@millrace/base'
 import type { PartitionMessage } from '@millrace/replication'
 import { type AppendMessage, encodeLeaderFrame, type LeaderFrame, type TypeOf } from '@millrace/rpc'
 
 type MessageOf<K extends PartitionMessage['kind']> = Extract<PartitionMessage, { kind: K }>
 export type ToFollower = MessageOf<'accepted' | 'diverging' | 'refused' | 'progress'>
-
-/** How many bytes of batches go into one frame. */
-export const FRAME_BYTES = 1 << 20
-
-/** The transport refuses frames of more than 16 MiB, so a batch larger than this is sent in pieces. */
-const PIECE_BYTES = 4 << 20
 
 const NOTHING: LeaderFrame = { refused: [], diverging: [], accepted: [], append: [], progress: [] }
 
@@ -35,7 +30,7 @@ export class OutgoingFrame {
 
   /** How many bytes of batches still fit. A batch that is larger than a whole frame is added to one that has no batches. */
   get room(): number {
-    return FRAME_BYTES - this.bytes
+    return LIMITS.replicationFrameBytes - this.bytes
   }
 
   get hasBatches(): boolean {
@@ -63,7 +58,7 @@ export class OutgoingFrame {
     let append: Append[] = []
     for (const message of this.append) {
       const size = message.batches.reduce((sum, part) => sum + part.length, 0)
-      if (size <= PIECE_BYTES) append.push(message)
+      if (size <= LIMITS.replicationPieceBytes) append.push(message)
       else {
         frames.push(encodeLeaderFrame({ ...next, append }))
         next = NOTHING
@@ -85,8 +80,8 @@ export class OutgoingFrame {
 function* piecesOf(message: Append): Generator<Append> {
   let left = message.batches.reduce((sum, part) => sum + part.length, 0)
   for (const part of message.batches)
-    for (let at = 0; at < part.length; at += PIECE_BYTES) {
-      const piece = part.subarray(at, at + PIECE_BYTES)
+    for (let at = 0; at < part.length; at += LIMITS.replicationPieceBytes) {
+      const piece = part.subarray(at, at + LIMITS.replicationPieceBytes)
       left -= piece.length
       yield { ...message, batches: [piece], more: left > 0 }
     }

@@ -1,31 +1,30 @@
-import type { Clock, Logger, Timer, Timers } from '@millrace/base'
+import { type Clock, LIMITS, type Logger, type Timer, type Timers } from '@millrace/base'
 import type { LogSlice } from '@millrace/storage'
-import { FRAME_BYTES, type OutgoingFrame } from './leader-frame.ts'
+import type { OutgoingFrame } from './leader-frame.ts'
 import type { LogDirectory } from '../directories/log-directory.ts'
 import type { BrokerCounters } from '../metrics.ts'
 import type { SendSession } from './send-session.ts'
 
-/** How many bytes may be sent to a follower and not acknowledged. */
-export const WINDOW_BYTES = 8 << 20
 /** Replicas that catch up use at most half of the window, so that the others stay in sync. */
-export const CATCH_UP_WINDOW_BYTES = WINDOW_BYTES / 2
+const catchUpWindowBytes = (): number => LIMITS.replicationWindowBytes / 2
+/** What a partition may send before the next one does. A frame with more batches is not small: the next one follows at once. */
+const shareBytes = (): number => Math.floor(LIMITS.replicationFrameBytes / 4)
+/** Reads in progress are limited for each log directory, so that a disk that hangs does not stop the reads of others. */
+const mostReads = (): number => catchUpWindowBytes() / shareBytes()
+/** The two windows in production. */
+export const WINDOW_BYTES: number = LIMITS.replicationWindowBytes
+export const CATCH_UP_WINDOW_BYTES: number = catchUpWindowBytes()
 /**
  * A session whose batches are all acknowledged may send once more while a window is exceeded by less than this factor. So partitions on a disk of the
  * follower that hangs cannot keep the whole stream for themselves.
  */
 const RESERVE_FACTOR = 1.5
-/** What a partition may send before the next one does. */
-const SHARE_BYTES = FRAME_BYTES / 4
-/** Reads in progress are limited for each log directory, so that a disk that hangs does not stop the reads of others. */
-const MOST_READS = CATCH_UP_WINDOW_BYTES / SHARE_BYTES
 const READ_RETRY_US = 1_000_000
 /**
  * After a small frame, new batches wait until the follower has acknowledged it, for this time at most. So they share one frame, and many small
  * frames cost much processor time. The follower writes one group of batches after the other, so the batches would wait there instead.
  */
 const GATHER_US = 1_000
-/** A frame with more batches than this is not small: the next one follows at once. */
-const SMALL_FRAME_BYTES = FRAME_BYTES / 4
 /** The longest delay of a throttled session, because its rate may change in between. */
 const LONGEST_THROTTLE_US = 100_000
 
@@ -118,7 +117,7 @@ export class SendQueue {
 
   /** Whether recent batches wait until the last frame is acknowledged. */
   private mustGather(): boolean {
-    if (this.tails.length === 0 || this.inFlight === 0 || this.sentBytes > SMALL_FRAME_BYTES) return false
+    if (this.tails.length === 0 || this.inFlight === 0 || this.sentBytes > shareBytes()) return false
     const leftUs = this.sentUs + GATHER_US - this.parts.clock.monotonicUs()
     if (leftUs <= 0) return false
     this.gathering ??= this.parts.timers.after(leftUs, () => {
@@ -131,9 +130,9 @@ export class SendQueue {
   /** Returns whether the frame is full. */
   private fillTails(frame: OutgoingFrame): boolean {
     const { tails } = this
-    for (let at = 0; at < tails.length && this.inFlight < WINDOW_BYTES * RESERVE_FACTOR;) {
+    for (let at = 0; at < tails.length && this.inFlight < LIMITS.replicationWindowBytes * RESERVE_FACTOR;) {
       const session = tails[at] as SendSession
-      if (!fits(session, this.inFlight, WINDOW_BYTES)) at++
+      if (!fits(session, this.inFlight, LIMITS.replicationWindowBytes)) at++
       else if (this.fillTail(session, frame)) remove(tails, at)
       else return true
     }
@@ -149,7 +148,7 @@ export class SendQueue {
     if (session.ended || this.throttle(session)) return true
     const { log } = session.replica
     const { room } = frame
-    const slice = log.peek(session.next, Math.min(room, SHARE_BYTES), log.endOffset)
+    const slice = log.peek(session.next, Math.min(room, shareBytes()), log.endOffset)
     if (slice === null) {
       this.catchUps.push(session)
       return true
@@ -162,8 +161,8 @@ export class SendQueue {
 
   private fillCatchUp(frame: OutgoingFrame): void {
     const { catchUps } = this
-    for (let at = 0; at < catchUps.length && (!frame.hasBatches || frame.room >= SHARE_BYTES);) {
-      if (this.catchUpInFlight >= CATCH_UP_WINDOW_BYTES * RESERVE_FACTOR) return
+    for (let at = 0; at < catchUps.length && (!frame.hasBatches || frame.room >= shareBytes());) {
+      if (this.catchUpInFlight >= catchUpWindowBytes() * RESERVE_FACTOR) return
       const session = catchUps[at] as SendSession
       if (!this.mayCatchUp(session)) {
         at++
@@ -179,8 +178,11 @@ export class SendQueue {
   }
 
   private mayCatchUp(session: SendSession): boolean {
-    if (session.slice === null && this.readsOf(session) >= MOST_READS) return false
-    return fits(session, this.inFlight, WINDOW_BYTES) && fits(session, this.catchUpInFlight, CATCH_UP_WINDOW_BYTES)
+    if (session.slice === null && this.readsOf(session) >= mostReads()) return false
+    return (
+      fits(session, this.inFlight, LIMITS.replicationWindowBytes) &&
+      fits(session, this.catchUpInFlight, catchUpWindowBytes())
+    )
   }
 
   private readsOf({ replica }: SendSession): number {
@@ -214,7 +216,7 @@ export class SendQueue {
     }
     session.reading = true
     // Checks the CRC: a follower would refuse damaged batches for ever.
-    const slice = log.readProven(session.next, SHARE_BYTES, log.endOffset, (error, late) => {
+    const slice = log.readProven(session.next, shareBytes(), log.endOffset, (error, late) => {
       session.reading = false
       this.reads.set(directory, this.readsOf(session) - 1)
       this.wakeIfWaiting()

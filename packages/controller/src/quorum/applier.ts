@@ -1,9 +1,7 @@
-import { assert, type Entry, type IoError } from '@millrace/base'
+import { assert, type Entry, type IoError, LIMITS } from '@millrace/base'
 import type { VoterSet, VotersCodec } from '@millrace/raft'
 import type { MemberLog } from './member-log.ts'
 import { voterSetOf, type Snapshot } from './snapshot-format.ts'
-
-const READ_BYTES = 1024 * 1024
 
 export interface ApplierHooks {
   committed(index: number, term: number, payload: Uint8Array): void
@@ -54,7 +52,7 @@ export class Applier {
 
   #applyNext(): void {
     while (!this.#reading && this.index < this.#commitIndex) {
-      const entries = this.#log.recent(this.index + 1, this.#commitIndex, READ_BYTES)
+      const entries = this.#log.recent(this.index + 1, this.#commitIndex, LIMITS.raftReadBytes)
       if (entries === null) {
         this.#readNext()
         return
@@ -65,7 +63,7 @@ export class Applier {
 
   #readNext(): void {
     this.#reading = true
-    this.#log.read(this.index + 1, this.#commitIndex, READ_BYTES, (error, entries) => {
+    this.#log.read(this.index + 1, this.#commitIndex, LIMITS.raftReadBytes, (error, entries) => {
       this.#reading = false
       if (error !== null) return this.#hooks.failed(error)
       // A snapshot may have replaced the state in the meantime; then these entries are out of date.

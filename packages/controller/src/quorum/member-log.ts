@@ -1,4 +1,12 @@
-import type { Done, Entry, RaftStore, RaftStoreFactory, RaftStoreState, RaftWrite } from '@millrace/base'
+import {
+  type Done,
+  type Entry,
+  LIMITS,
+  type RaftStore,
+  type RaftStoreFactory,
+  type RaftStoreState,
+  type RaftWrite,
+} from '@millrace/base'
 import { EntryTail, type TermStart } from '@millrace/raft'
 
 /** The result of reading the whole log once. */
@@ -7,8 +15,6 @@ export interface LogContents {
   readonly terms: readonly TermStart[]
   readonly voterEntries: readonly Entry[]
 }
-
-const SCAN_BYTES = 1024 * 1024
 
 /** The Raft log on disk, with the newest entries in memory as well, so that applying them rarely needs a read. */
 export class MemberLog {
@@ -79,7 +85,7 @@ export class MemberLog {
   ): void {
     const { lastIndex } = contents.state
     if (from > lastIndex) return done(null, contents)
-    this.#store.read(from, lastIndex, SCAN_BYTES, (error, entries) => {
+    this.#store.read(from, lastIndex, LIMITS.raftReadBytes, (error, entries) => {
       if (error !== null) return done(error, contents)
       for (const entry of entries) {
         if (contents.terms.at(-1)?.term !== entry.term) contents.terms.push({ index: entry.index, term: entry.term })

@@ -1,14 +1,15 @@
 import {
   ACCEPT_DAMAGED_LOG,
-  parentOf,
-  randomUuid,
-  readSmallFile,
-  untilRoom,
   type Done,
   type Entry,
   type IoError,
+  LIMITS,
   type MillraceError,
+  parentOf,
   type RaftWrite,
+  randomUuid,
+  readSmallFile,
+  untilRoom,
   type Uuid,
   type World,
 } from '@millrace/base'
@@ -29,9 +30,6 @@ import { removeQuietly, type SnapshotFiles } from './snapshot-files.ts'
 import { voterSetOf, type Snapshot } from './snapshot-format.ts'
 import { planStart, type StartPlan } from './start-plan.ts'
 import type { QuorumConfig } from './types.ts'
-
-/** The most payload bytes of entries that stay in memory. */
-export const MAX_TAIL_BYTES = 8 * 1024 * 1024
 
 /** For this many steps a node listens before it gives up. The others call a machine that was down only once a second. */
 const CALL_STEPS = 40
@@ -266,7 +264,9 @@ export class MemberStore {
   #openLog(store: string, done: Outcome<void>): void {
     this.#store = store
     const { raftStore } = this.#world
-    this.#waitForRoom<MemberLog>((opened) => MemberLog.open(raftStore, this.#pathOf(store), MAX_TAIL_BYTES, opened))(
+    this.#waitForRoom<MemberLog>((opened) =>
+      MemberLog.open(raftStore, this.#pathOf(store), LIMITS.raftTailBytes, opened),
+    )(
       chain(done)((log) => {
         this.#log = log
         this.#load(done)

@@ -1,10 +1,8 @@
+import { LIMITS } from '@millrace/base'
 import type { RaftConfig } from '@millrace/raft'
-import { MAX_TAIL_BYTES } from './member-store.ts'
 import { votersCodec } from './voters-codec.ts'
 import type { RaftDriverParts } from './raft-driver.ts'
 
-export const MAX_APPEND_BYTES = 256 * 1024
-const MAX_INFLIGHT_APPENDS = 16
 const MAX_UNCOMMITTED_BYTES = 64 * 1024 * 1024
 /** After the connection to the leader broke, a voter starts a pre-vote within this time. */
 const BROKEN_MS = 50
@@ -20,10 +18,10 @@ export function raftConfig(parts: RaftDriverParts, tickMs: number): RaftConfig {
     electionTicks: Math.max(MIN_HEARTBEATS * heartbeatTicks, Math.round(config.electionTimeoutMs / tickMs)),
     heartbeatTicks,
     brokenTicks: Math.floor(BROKEN_MS / tickMs),
-    maxBytesPerAppend: MAX_APPEND_BYTES,
-    maxInflightAppends: MAX_INFLIGHT_APPENDS,
+    maxBytesPerAppend: LIMITS.raftAppendBytes,
+    maxInflightAppends: LIMITS.raftInflightAppends,
     maxUncommittedBytes: MAX_UNCOMMITTED_BYTES,
-    maxTailBytes: MAX_TAIL_BYTES,
+    maxTailBytes: LIMITS.raftTailBytes,
     random: (n) => random.below(n),
     voters: votersCodec(parts.clusterId),
   }

@@ -1,8 +1,9 @@
 import {
-  assert,
   type Address,
+  assert,
   type Entry,
   type IoError,
+  LIMITS,
   type RaftWrite,
   type Uuid,
   type VoterId,
@@ -35,7 +36,7 @@ import { Ticker } from './ticker.ts'
 import type { ChangeOutcome, Leadership, QuorumConfig, QuorumListener, VoterRequest } from './types.ts'
 import { VoterChanges } from './voter-changes.ts'
 import { votersCodec } from './voters-codec.ts'
-import { MAX_APPEND_BYTES, raftConfig } from './raft-config.ts'
+import { raftConfig } from './raft-config.ts'
 
 /** The most messages that may wait for a write. */
 const MAX_HELD = 10_000
@@ -290,7 +291,7 @@ export class RaftDriver {
       if (error !== null) return this.#parts.failed(error)
       this.step({ kind: 'entries', request, entries })
     })
-    this.#parts.store.log.read(from, to, MAX_APPEND_BYTES, read)
+    this.#parts.store.log.read(from, to, LIMITS.raftAppendBytes, read)
   }
 
   /** The listener is told before entries of another leader are applied. */

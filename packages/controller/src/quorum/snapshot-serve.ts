@@ -3,6 +3,7 @@ import {
   type File,
   type IoError,
   isShortage,
+  LIMITS,
   type Logger,
   type PeerHandler,
   type PeerStream,
@@ -11,8 +12,6 @@ import {
 import { RpcDecodeError, SnapshotFrame } from '@millrace/rpc'
 import type { SnapshotFiles, SnapshotPoint } from './snapshot-files.ts'
 import { SnapshotCheck } from './snapshot-format.ts'
-
-const CHUNK_BYTES = 256 * 1024
 
 /** Called when a snapshot cannot be read, or its content is wrong. */
 export type SnapshotDamaged = (point: SnapshotPoint, reason: string) => void
@@ -92,7 +91,7 @@ export class SnapshotServe implements PeerHandler {
     const sending = this.#sending
     if (sending === null || this.#reading || this.#waitsForDrain || this.#closed) return
     const { file, position } = sending
-    const data = new Uint8Array(Math.min(CHUNK_BYTES, file.size - position))
+    const data = new Uint8Array(Math.min(LIMITS.snapshotChunkBytes, file.size - position))
     this.#reading = true
     file.read(position, data, (error, count) => {
       this.#reading = false

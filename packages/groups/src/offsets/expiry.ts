@@ -1,13 +1,10 @@
-import { LONG_MAX } from '@millrace/base'
+import { LIMITS, LONG_MAX } from '@millrace/base'
 import type { GroupDecisionBuilder } from '../decision.ts'
 import type { Group, Registry } from '../registry.ts'
 import type { ValueOf } from '../records/kinds.ts'
 import { isRead } from './copied-offsets.ts'
 import type { Commit } from './group-offsets.ts'
 
-/** The limits for one call. All changes of a call are one write, and requests wait for it. */
-const LOOKS_PER_TURN = 20_000
-const CHANGES_PER_TURN = 1000
 /** The two clocks of a coordinator may differ so much without a meaning. */
 const TOLERANCE_MS = 3_600_000
 
@@ -57,7 +54,7 @@ export class OffsetExpiry {
   tick(clocks: Clocks, out: GroupDecisionBuilder, changed: (groupId: string) => void): void {
     if (clocks.nowMs < this.dueMs) return
     if (this.left.length === 0) this.left = [...this.registry.ids()]
-    const budget = { looks: LOOKS_PER_TURN, changes: CHANGES_PER_TURN }
+    const budget = { looks: LIMITS.offsetExpiryLooks, changes: LIMITS.offsetExpiryChanges }
     for (let groupId = this.left.pop(); groupId !== undefined; groupId = this.left.pop()) {
       const group = this.registry.get(groupId)
       if (group === null) continue

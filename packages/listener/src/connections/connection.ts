@@ -1,4 +1,4 @@
-import { BrokenInvariant, remoteAddress } from '@millrace/base'
+import { BrokenInvariant, LIMITS, remoteAddress } from '@millrace/base'
 import type { ByteHandler, ByteStream } from '@millrace/base'
 import { ANONYMOUS, type Caller } from '@millrace/security'
 import type { ClientUsage } from '../quotas/client-usage.ts'
@@ -6,7 +6,7 @@ import type { ClientTraffic } from '../traffic/counts.ts'
 import type { ConnectionHost } from './connection-host.ts'
 import type { Exchange } from './exchange.ts'
 import { FrameAssembler, InvalidFrameLength } from './frames.ts'
-import { EXEMPT_BYTES, type Hold, Holds } from './holds.ts'
+import { type Hold, Holds } from './holds.ts'
 import type { Login } from './login.ts'
 import { PendingRequests } from './pending-requests.ts'
 import type { BudgetWaiter } from './request-budget.ts'
@@ -82,7 +82,7 @@ export class Connection implements ByteHandler, BudgetWaiter {
   }
 
   get wantsToRead(): boolean {
-    return this.frameBytes > EXEMPT_BYTES && this.holds.isFreeButForMemory && !this.hasPendingRequests
+    return this.frameBytes > LIMITS.exemptRequestBytes && this.holds.isFreeButForMemory && !this.hasPendingRequests
   }
 
   get arrivedBytes(): number {
@@ -293,7 +293,9 @@ export class Connection implements ByteHandler, BudgetWaiter {
 
   /** While a request waits only for its turn, the stream is read until the next one is whole, and further while they are small. */
   private readsAhead(hold: Hold): boolean {
-    return (hold === 'order' || hold === 'turn') && (this.frameBytes <= EXEMPT_BYTES || !this.hasWholeFrame())
+    return (
+      (hold === 'order' || hold === 'turn') && (this.frameBytes <= LIMITS.exemptRequestBytes || !this.hasWholeFrame())
+    )
   }
 
   private hasWholeFrame(): boolean {

@@ -1,10 +1,9 @@
+import { LIMITS } from '@millrace/base'
 import { Deadline } from '../timing-wheel.ts'
 import type { ConnectionHost } from './connection-host.ts'
 import type { PendingRequests } from './pending-requests.ts'
 import type { BudgetWaiter } from './request-budget.ts'
 
-/** A connection may hold this much although the request budget is exhausted, so that small requests are served. */
-export const EXEMPT_BYTES = 32 * 1024
 /** A tiny quota can ask for a wait of days, during which nobody would notice that the client has gone. */
 const LONGEST_MUTE_MS = 300_000
 
@@ -112,7 +111,7 @@ export class Holds extends Deadline {
   private needsBudget(): boolean {
     const { connection } = this
     const { requestBudget } = this.host
-    if (!requestBudget.exhausted || connection.heldBytes <= EXEMPT_BYTES) return false
+    if (!requestBudget.exhausted || connection.heldBytes <= LIMITS.exemptRequestBytes) return false
     // The end of a pending request makes room. Without one, the rest of the frame may have to come first.
     return connection.hasPendingRequests || !requestBudget.mayExceed(connection)
   }

@@ -1,7 +1,5 @@
-import type { ByteStream } from '@millrace/base'
+import { type ByteStream, LIMITS } from '@millrace/base'
 
-/** What one response may have while the budget is exhausted: enough to make progress. */
-const REDUCED_BYTES = 1024 * 1024
 /** What a client has to read within the time after which it counts as stalled. */
 const PROGRESS_BYTES = 256 * 1024
 
@@ -32,7 +30,7 @@ export class ResponseBudget {
 
   /** How many bytes a response may have now that could have `bytes`. */
   allowance(bytes: number): number {
-    return this.charged + bytes <= this.limit ? bytes : Math.min(bytes, REDUCED_BYTES)
+    return this.charged + bytes <= this.limit ? bytes : Math.min(bytes, LIMITS.reducedResponseBytes)
   }
 }
 

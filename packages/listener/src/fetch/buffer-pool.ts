@@ -1,13 +1,9 @@
-import type { Clock } from '@millrace/base'
+import { type Clock, LIMITS } from '@millrace/base'
 
-const MIB = 1024 * 1024
-/**
- * Holds the 1 MiB of a partition that clients request by default, and the part of an index interval that is read before
- * it.
- */
-export const BUFFER_BYTES = MIB + 64 * 1024
-/** The default number of buffers of a node. */
-const MAX_BUFFERS = 32
+/** A buffer holds one piece of a partition, and the part of an index interval that is read before it. */
+export const bufferBytes = (): number => Math.ceil(LIMITS.fetchPieceBytes * (1 + 1 / 16))
+/** The size of a buffer in production. */
+export const BUFFER_BYTES: number = bufferBytes()
 /** A buffer that is borrowed for longer belongs to a slow client, which keeps it. */
 const MAX_LOAN_US = 2_000_000
 /** Buffers that were not needed for this long are freed. */
@@ -39,7 +35,7 @@ export class BufferPool {
 
   constructor(clock: Clock, options: BufferPoolOptions = {}) {
     this.clock = clock
-    this.maxBuffers = options.maxBuffers ?? MAX_BUFFERS
+    this.maxBuffers = options.maxBuffers ?? LIMITS.fetchBuffers
     this.onReturn = options.onReturn
   }
 
@@ -49,13 +45,13 @@ export class BufferPool {
   }
 
   get allocatedBytes(): number {
-    return (this.free.length + this.borrowed.size) * BUFFER_BYTES
+    return (this.free.length + this.borrowed.size) * bufferBytes()
   }
 
-  /** A buffer of `BUFFER_BYTES` with arbitrary content; null when all are borrowed. */
+  /** A buffer of `bufferBytes()` with arbitrary content; null when all are borrowed. */
   borrow(): Uint8Array | null {
     if (this.available <= 0) return null
-    const buffer = this.free.pop() ?? Buffer.allocUnsafeSlow(BUFFER_BYTES)
+    const buffer = this.free.pop() ?? Buffer.allocUnsafeSlow(bufferBytes())
     this.minFree = Math.min(this.minFree, this.free.length)
     this.borrowed.set(buffer, this.clock.monotonicUs())
     return buffer

@@ -1,11 +1,9 @@
+import { LIMITS } from '@millrace/base'
 import type { ReadMemory } from '@millrace/storage'
-import { BUFFER_BYTES, type BufferPool } from './buffer-pool.ts'
+import { type BufferPool, bufferBytes } from './buffer-pool.ts'
 
-const MIB = 1024 * 1024
-/** How many buffers one fetch can borrow: a quarter of the pool. A connection reads for one fetch at a time. */
-const MAX_BUFFERS = 8
 /** The most record bytes in one response, unless a single batch is larger. */
-export const MAX_RESPONSE_BYTES = MAX_BUFFERS * MIB
+export const maxResponseBytes = (): number => LIMITS.buffersPerFetch * LIMITS.fetchPieceBytes
 /** Each read starts at a new cache line. */
 const ALIGNMENT = 64
 
@@ -29,15 +27,17 @@ export class FetchMemory implements ReadMemory {
     this.pool = pool
   }
 
-  /** How many bytes the fetch should read now: less while other fetches use the pool, but at least 1 MiB. */
+  /** How many bytes the fetch should read now: less while other fetches use the pool, but at least one piece. */
   get allowance(): number {
-    return Math.max(1, Math.min(MAX_BUFFERS - this.buffers.length, this.pool.available)) * MIB
+    return (
+      Math.max(1, Math.min(LIMITS.buffersPerFetch - this.buffers.length, this.pool.available)) * LIMITS.fetchPieceBytes
+    )
   }
 
   take(bytes: number): Uint8Array {
     const last = this.buffers.at(-1)
     if (last !== undefined && this.usedBytes + bytes <= last.length) return this.takeFrom(last, bytes)
-    const buffer = bytes <= BUFFER_BYTES && this.buffers.length < MAX_BUFFERS ? this.pool.borrow() : null
+    const buffer = bytes <= bufferBytes() && this.buffers.length < LIMITS.buffersPerFetch ? this.pool.borrow() : null
     if (buffer === null) return Buffer.allocUnsafeSlow(bytes)
     this.buffers.push(buffer)
     this.usedBytes = 0

@@ -1,5 +1,5 @@
 import { brokerConfigValue } from '@millrace/settings'
-import type { Clock, Random } from '@millrace/base'
+import { type Clock, LIMITS, type Random } from '@millrace/base'
 import { FetchSession } from './fetch-session.ts'
 
 /**
@@ -7,8 +7,6 @@ import { FetchSession } from './fetch-session.ts'
  * one.
  */
 const EVICTION_US = 120_000_000
-/** Limits the partitions of all sessions, because a client can name any number of them. Each takes about 400 bytes. */
-const MAX_PARTITIONS = 300_000
 const MAX_ID = 0x7fff_ffff
 
 /** The value of `max.incremental.fetch.session.cache.slots`. */
@@ -41,7 +39,7 @@ export class FetchSessions {
   constructor(
     world: { readonly clock: Clock; readonly random: Random },
     slots: number,
-    maxPartitions = MAX_PARTITIONS,
+    maxPartitions = LIMITS.fetchSessionPartitions,
   ) {
     this.clock = world.clock
     this.random = world.random

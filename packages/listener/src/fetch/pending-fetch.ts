@@ -1,14 +1,11 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, LIMITS } from '@millrace/base'
 import type { Done, IoError } from '@millrace/base'
 import type { LogSlice } from '@millrace/storage'
 import type { Replica } from '@millrace/broker'
 import type { Services } from '../services.ts'
 import { Deadline } from '../timing-wheel.ts'
-import { type FetchMemory, MAX_RESPONSE_BYTES } from './fetch-memory.ts'
+import { type FetchMemory, maxResponseBytes } from './fetch-memory.ts'
 import type { FetchPartition, PartitionFetch } from './fetch-partition.ts'
-
-/** A partition is read in pieces that fit into one buffer. */
-const PIECE_BYTES = 1024 * 1024
 
 export interface PendingFetchParts {
   readonly version: number
@@ -78,7 +75,7 @@ export class PendingFetch extends Deadline implements PartitionFetch {
       maxAvailableBytes += partition.maxAvailableBytes
     }
     // Waiting for more than the response can hold would always end in a timeout.
-    this.wantedBytes = Math.min(minBytes, maxBytes, maxAvailableBytes, MAX_RESPONSE_BYTES)
+    this.wantedBytes = Math.min(minBytes, maxBytes, maxAvailableBytes, maxResponseBytes())
     this.deadlineUs = this.nowUs + maxWaitMs * 1000
     this.refresh()
     if (maxWaitMs <= 0 || partitions.length === 0 || this.isSatisfied) this.read()
@@ -194,7 +191,7 @@ export class PendingFetch extends Deadline implements PartitionFetch {
   private readPieces(partition: FetchPartition): boolean {
     const { memory } = this.parts
     for (;;) {
-      const maxBytes = Math.min(partition.remainingBytes, PIECE_BYTES)
+      const maxBytes = Math.min(partition.remainingBytes, LIMITS.fetchPieceBytes)
       memory.readStarted()
       const later: Done<LogSlice> = (error, slice) => {
         if (error?.code === 'EAGAIN') memory.forfeit()
@@ -227,7 +224,7 @@ export class PendingFetch extends Deadline implements PartitionFetch {
       return !partition.hasMore
     }
     this.addRecords(partition, slice)
-    const isFull = partition.remainingBytes < PIECE_BYTES / 2
+    const isFull = partition.remainingBytes < LIMITS.fetchPieceBytes / 2
     return slice.bytes === 0 || partition.bytes === 0 || isFull || !partition.hasMore
   }
 

@@ -1,4 +1,4 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, LIMITS } from '@millrace/base'
 import type { Codec, Done, IoError } from '@millrace/base'
 import {
   assembleBatch,
@@ -46,11 +46,6 @@ const MAX_SYNC_BYTES: Readonly<Record<Codec, number>> = {
   snappy: 32 * 1024,
   lz4: 32 * 1024,
 }
-/**
- * The same limit for the decompressed size, so that a small batch that decompresses to many megabytes does not delay
- * other clients.
- */
-const MAX_SYNC_DECOMPRESSED_BYTES = 128 * 1024
 
 /**
  * What a batch may have when it is decompressed, if the topic does not allow more for a batch without compression. Every record is checked on the main
@@ -184,7 +179,7 @@ function decompressSmall(batch: Uint8Array): Uint8Array | null {
   const current = codec(batch, 0) ?? 'none'
   if (batch.length > MAX_SYNC_BYTES[current]) return null
   try {
-    return inflate(current, recordsSection(batch, 0), MAX_SYNC_DECOMPRESSED_BYTES)
+    return inflate(current, recordsSection(batch, 0), LIMITS.syncDecompressedBytes)
   } catch (error) {
     if (error instanceof InvalidBatch) return null
     throw error

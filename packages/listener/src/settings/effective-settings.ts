@@ -1,10 +1,8 @@
+import { LIMITS } from '@millrace/base'
 import { brokerConfigValue, effectiveTopicConfig, layered } from '@millrace/settings'
 import type { Properties, TopicConfig } from '@millrace/settings'
 import type { ProduceRules } from '@millrace/records'
 import type { BrokerContext } from '@millrace/broker'
-
-/** Number of topics whose parsed settings are cached. When there are more, the cache is cleared. */
-const MAX_CACHED_TOPICS = 10_000
 
 /** The parsed settings of a topic. */
 export interface TopicSettings {
@@ -40,7 +38,7 @@ export class EffectiveSettings {
     const overrides = this.context.image.configs({ kind: 'topic', name })
     const cached = this.topics.get(name)
     if (cached !== undefined && cached.overrides === overrides) return cached
-    if (this.topics.size >= MAX_CACHED_TOPICS) this.topics.clear()
+    if (this.topics.size >= LIMITS.cachedTopicSettings) this.topics.clear()
     const config = effectiveTopicConfig(overrides, this.properties)
     const rules = rulesOf(config)
     const parsed = { overrides, config, rules, rulesWithoutZstd: { ...rules, zstdAllowed: false } }

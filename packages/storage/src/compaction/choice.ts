@@ -1,4 +1,4 @@
-import { IoError, LONG_MAX } from '@millrace/base'
+import { IoError, LIMITS, LONG_MAX } from '@millrace/base'
 import { BATCH_HEADER_BYTES, maxTimestamp } from '@millrace/records'
 import type { Segment } from '../segment/segment.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
@@ -81,9 +81,6 @@ function isOverdue(log: SegmentedLog, firstDirty: Segment, nowMs: number): boole
   return nowMs - (written >= 0 ? written : firstDirty.createdMs) > maxCompactionLagMs
 }
 
-/** The most segments that become one. Their files are renamed in one turn, which must be short. */
-const MOST_MERGED = 64
-
 /** Groups adjacent segments that become one. Each group fits into `segment.bytes` by its present size. */
 export function groupsOf(plan: CompactionPlan, below: number): Segment[][] {
   const { segmentBytes } = plan.log.config
@@ -93,7 +90,7 @@ export function groupsOf(plan: CompactionPlan, below: number): Segment[][] {
     if (segment.baseOffset >= below) return
     const end = plan.segments[at + 1]?.baseOffset ?? plan.end
     const base = group[0]?.baseOffset ?? segment.baseOffset
-    const few = group.length < MOST_MERGED
+    const few = group.length < LIMITS.mergedSegments
     const fits = few && sum(group) + segment.size <= segmentBytes && end - 1 - base < 2 ** 31
     if (group.length === 0 || !fits) groups.push((group = [segment]))
     else group.push(segment)

@@ -1,8 +1,6 @@
-import type { File } from '@millrace/base'
+import { type File, LIMITS } from '@millrace/base'
 import { baseOffset, encodeGap, isGap, lastOffset, leaderEpoch, type Gap } from '@millrace/records'
 import type { Segment } from '../segment/segment.ts'
-
-const STAGING_BYTES = 512 * 1024
 
 /** Writes a compacted segment: the remaining batches in order, and gaps in place of the removed ones. */
 export class CompactedFile {
@@ -12,7 +10,7 @@ export class CompactedFile {
   private readonly file: File
   private readonly indexIntervalBytes: number
   private readonly written: (bytes: number) => void
-  private readonly staging = new Uint8Array(STAGING_BYTES)
+  private readonly staging = new Uint8Array(LIMITS.compactionWriteBytes)
   private staged = 0
   private gap: Gap | null = null
 
@@ -62,8 +60,8 @@ export class CompactedFile {
 
   private add(batch: Uint8Array): void {
     this.segment.added(batch, 0, batch.length, this.indexIntervalBytes)
-    if (this.staged + batch.length > STAGING_BYTES) this.flush()
-    if (batch.length > STAGING_BYTES) return this.append(batch)
+    if (this.staged + batch.length > this.staging.length) this.flush()
+    if (batch.length > this.staging.length) return this.append(batch)
     this.staging.set(batch, this.staged)
     this.staged += batch.length
   }

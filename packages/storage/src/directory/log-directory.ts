@@ -1,4 +1,4 @@
-import { type Disk, type Done, IoError, isShortage, repeated, type Uuid, type World } from '@millrace/base'
+import { type Disk, type Done, IoError, isShortage, LIMITS, repeated, type Uuid, type World } from '@millrace/base'
 import type {
   BatchObserver,
   CompactionCounts,
@@ -34,11 +34,6 @@ import { type FolderServices, LogFolders } from './log-folders.ts'
 import { DirectoryOpening, type OpeningDirectory } from './opening.ts'
 import { SettledLogs } from './settled-logs.ts'
 
-const MIB = 1024 * 1024
-const DEFAULT_TAIL_BYTES = 32 * MIB
-const DEFAULT_INDEX_BYTES = 16 * MIB
-const DEFAULT_OPEN_FILES = 1024
-const DEFAULT_DELAYED_BYTES = 256 * 1024
 /** How long an opening waits for file handles or memory. Then it fails, so that a node with too low limits does not hang. */
 const OPENING_PATIENCE_US = 30_000_000
 
@@ -90,11 +85,11 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
     this.path = options.path
     this.directoryId = options.directoryId
     this.flushMode = options.flushMode
-    this.files = new OpenFiles(world.disk, options.maxOpenFiles ?? DEFAULT_OPEN_FILES, () =>
+    this.files = new OpenFiles(world.disk, options.maxOpenFiles ?? LIMITS.openFiles, () =>
       this.scheduler.syncSoon(null),
     )
-    this.indexes = new IndexCache(world.disk, options.indexCacheBytes ?? DEFAULT_INDEX_BYTES)
-    this.tails = new TailCache(options.tailCacheBytes ?? DEFAULT_TAIL_BYTES)
+    this.indexes = new IndexCache(world.disk, options.indexCacheBytes ?? LIMITS.indexCacheBytes)
+    this.tails = new TailCache(options.tailCacheBytes ?? LIMITS.tailCacheBytes)
     const changed = (): void => this.roomChanged()
     this.space = new DiskSpace({ world, path: options.path, reserveBytes: options.reserveBytes, changed })
     this.remover = new FileRemover(world, this.space)
@@ -225,7 +220,7 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
   private makeDelayedLogs(): DelayedLogs {
     const { world, options } = this
     return new DelayedLogs(world, {
-      bytesPerLog: options.delayedBytes ?? DEFAULT_DELAYED_BYTES,
+      bytesPerLog: options.delayedBytes ?? LIMITS.delayedBytesPerLog,
       tails: this.tails,
       whenAnswering: (work) => this.whenAnswering(work),
       failed: (error) => this.fail(error),

@@ -1,13 +1,10 @@
-import { type Done, IoError, isShortage } from '@millrace/base'
+import { type Done, IoError, isShortage, LIMITS } from '@millrace/base'
 import type { CreateLog, PartitionLog } from '../types.ts'
 import { deletedFolderName, folderName, STRAY, strayFolderName } from '../disk/file-names.ts'
 import { attempted, inOrder, shared, type Step } from '../disk/flow.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
 import { FolderClaims, randomHex } from './folder-claims.ts'
 import { createLog, type CreationServices, NO_LOG } from './log-creation.ts'
-
-/** Logs that are created in parallel. */
-const PARALLEL_CREATIONS = 16
 
 /** The directory that has the folders. */
 export interface FolderServices extends CreationServices {
@@ -64,7 +61,7 @@ export class LogFolders {
         for (const call of ended) call()
       })
     }
-    if (this.creating.size < PARALLEL_CREATIONS) begin()
+    if (this.creating.size < LIMITS.parallelLogs) begin()
     else this.creations.push(begin)
   }
 

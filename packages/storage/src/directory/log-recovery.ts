@@ -1,4 +1,4 @@
-import { type Disk, type Done, IoError, isShortage } from '@millrace/base'
+import { type Disk, type Done, IoError, isShortage, LIMITS } from '@millrace/base'
 import { BATCH_HEADER_BYTES, baseOffset, lastOffset, leaderEpoch, maxTimestamp, nextOffset } from '@millrace/records'
 import type { FlushMode } from '../types.ts'
 import { DELETED_FILE, LEADER_EPOCHS } from '../disk/file-names.ts'
@@ -335,9 +335,6 @@ function readBeginning(disk: Disk, path: string, done: Done<Uint8Array>): void {
   })
 }
 
-/** Bytes that are written again at once. */
-const REWRITE_BYTES = 1024 * 1024
-
 /** Reads a part of a file and writes it to the same place. It is on disk when `done` is called. */
 function writeOverItself(
   disk: Disk,
@@ -350,7 +347,7 @@ function writeOverItself(
     const end: Done<void> = (failed) => file.close((unclosed) => done(failed ?? unclosed))
     const step = (at: number): void => {
       if (at >= to) return end(null)
-      const into = new Uint8Array(Math.min(REWRITE_BYTES, to - at))
+      const into = new Uint8Array(Math.min(LIMITS.segmentChunkBytes, to - at))
       file.read(at, into, (unread, count) => {
         if (unread !== null || count === 0) return end(unread)
         file.writeAt(at, [into.subarray(0, count)], (failed) => (failed === null ? step(at + count) : end(failed)))

@@ -4,6 +4,7 @@ import {
   type Done,
   type File,
   IoError,
+  LIMITS,
   parentOf,
   readSmallFile,
   replaceSmallFile,
@@ -29,7 +30,6 @@ import { findRuns, MOST_OFFSETS, type Run } from './segment-salvage.ts'
 
 /** Suffix of the copy of a damaged segment file. */
 const DAMAGED_FILE = '.damaged'
-const COPY_BYTES = 1024 * 1024
 
 export interface RepairRequest {
   readonly disk: Disk
@@ -315,7 +315,7 @@ function copyBytes(disk: Disk, path: string, { from, to }: Part, into: File, don
     const end: Done<void> = (failed) => file.close((unclosed) => done(failed ?? unclosed))
     const step = (at: number): void => {
       if (at >= to) return end(null)
-      const bytes = new Uint8Array(Math.min(COPY_BYTES, to - at))
+      const bytes = new Uint8Array(Math.min(LIMITS.segmentChunkBytes, to - at))
       file.read(at, bytes, (unread, count) => {
         if (unread !== null) return end(unread)
         if (count === 0) return end(new IoError('EIO', path, 'the file is shorter than expected'))

@@ -1,4 +1,4 @@
-import { type DirEntry, type Done, parentOf, readSmallFile, type Uuid } from '@millrace/base'
+import { type DirEntry, type Done, LIMITS, parentOf, readSmallFile, type Uuid } from '@millrace/base'
 import type { DamagedLog, LogDirectoryOptions, OpenedLogs, TornLog } from '../types.ts'
 import {
   CLEAN_SHUTDOWN,
@@ -24,9 +24,6 @@ import type { LogFolders } from './log-folders.ts'
 import { type OpenedFolder, openFolder } from './log-opening.ts'
 import type { Recovered } from './log-recovery.ts'
 import { OpeningProgress } from './opening-progress.ts'
-
-/** Folders that are opened in parallel. */
-const PARALLEL_FOLDERS = 16
 
 /** The parts of a log directory that its opening uses. */
 export interface OpeningDirectory extends LogServices {
@@ -168,7 +165,7 @@ export class DirectoryOpening {
       const openRound = (names: readonly string[], ended: Done<void>): void => {
         for (const { topicId, topic, name } of this.logs)
           if (isMentioned(this.found, name)) this.topics.set(topicId, topic)
-        eachLimited(names, PARALLEL_FOLDERS, open, ended)
+        eachLimited(names, LIMITS.parallelLogs, open, ended)
       }
       eachLimited(rounds, 1, openRound, (failed) => {
         progress.end(failed)

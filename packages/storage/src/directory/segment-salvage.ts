@@ -1,9 +1,7 @@
-import type { Disk, Done } from '@millrace/base'
+import { type Disk, type Done, LIMITS } from '@millrace/base'
 import { BATCH_HEADER_BYTES, baseOffset, leaderEpoch, magic, nextOffset } from '@millrace/records'
 import { headerProblem, walkBatches } from '../segment/batch-walk.ts'
 
-/** Bytes that are searched at once for the next batch. */
-const WINDOW_BYTES = 1024 * 1024
 /** The most offsets that a segment can have. */
 export const MOST_OFFSETS = 2 ** 31
 
@@ -91,7 +89,7 @@ class RunSearch {
     const { path, size } = this.request
     this.disk.open(path, 'read', (error, file) => {
       if (error !== null) return this.done(error, [])
-      const window = new Uint8Array(Math.min(WINDOW_BYTES, Math.max(size - from, 0)))
+      const window = new Uint8Array(Math.min(LIMITS.segmentChunkBytes, Math.max(size - from, 0)))
       const look = (position: number): void => {
         const wanted = Math.min(window.length, size - position)
         if (wanted < BATCH_HEADER_BYTES) return file.close(() => this.finish())

@@ -1,16 +1,10 @@
-import { type Disk, type Done, replaceSmallFile } from '@millrace/base'
+import { type Disk, type Done, LIMITS, replaceSmallFile } from '@millrace/base'
 import type { EpochStart } from '../types.ts'
 import { SETTLED_LOGS } from '../disk/file-names.ts'
 import { shared } from '../disk/flow.ts'
 import type { FolderListing } from '../segment/folder-listing.ts'
 import { encodeSettledLogs, type SegmentSizes, type SettledLog } from '../journal/settled-file.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
-
-/** A larger state of an observer goes to a snapshot file of its own. */
-const MOST_STATE_BYTES = 2048
-
-/** Logs for which the file has no room are checked after a crash. A start reads it into memory. */
-const MOST_BYTES = 32 * 1024 * 1024
 
 /**
  * Writes a file that lists the logs of a directory that are on disk completely. A start after a crash need not check a log in it that has no
@@ -53,7 +47,7 @@ export class SettledLogs {
     const lines: string[] = []
     let bytes = 0
     for (const log of this.logs()) {
-      const text = bytes < MOST_BYTES ? this.textOf(log) : null
+      const text = bytes < LIMITS.settledFileBytes ? this.textOf(log) : null
       if (text === null) continue
       bytes += text.length
       names.add(log.name)
@@ -117,7 +111,7 @@ function completeSegment(log: SegmentedLog): SegmentSizes | null {
 function stateOf({ snapshots, endOffset }: SegmentedLog): string | null {
   if (snapshots === null) return null
   const state = snapshots.observer.snapshot()
-  if (state.length <= MOST_STATE_BYTES) return Buffer.from(state).toString('base64')
+  if (state.length <= LIMITS.settledStateBytes) return Buffer.from(state).toString('base64')
   snapshots.take(endOffset)
   return null
 }

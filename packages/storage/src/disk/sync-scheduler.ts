@@ -1,4 +1,4 @@
-import type { Done, IoError, Timer, Timers } from '@millrace/base'
+import { type Done, type IoError, LIMITS, type Timer, type Timers } from '@millrace/base'
 import { eachLimited } from './flow.ts'
 
 /** Something that is synced in rounds. */
@@ -23,9 +23,6 @@ export interface SyncSchedulerOptions {
   /** The longest time before written data is synced; null for no limit. */
   readonly intervalUs: number | null
 }
-
-/** Parallel syncs. Reads and the journal's writes need the disk and the thread pool, too. */
-const PARALLEL_SYNCS = 2
 
 /** Syncs the logs of a directory in the background, one round after another. */
 export class SyncScheduler {
@@ -121,7 +118,7 @@ export class SyncScheduler {
       begun.push(work)
       work.run(done)
     }
-    eachLimited([...targets], PARALLEL_SYNCS, run, (error) => this.finish(begun, served, error))
+    eachLimited([...targets], LIMITS.parallelSyncs, run, (error) => this.finish(begun, served, error))
   }
 
   private finish(begun: readonly SyncWork[], served: readonly Done<void>[], error: IoError | null): void {

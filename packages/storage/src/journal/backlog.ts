@@ -1,7 +1,5 @@
-import type { Timer, World } from '@millrace/base'
+import { LIMITS, type Timer, type World } from '@millrace/base'
 
-/** Appends should wait while the journal has more than this to write. */
-const MOST_BYTES = 32 * 1024 * 1024
 /** An entry without its batches. */
 const ENTRY_BYTES = 256
 /** A backlog that lasts so long is logged, because the disk may hang. */
@@ -29,14 +27,14 @@ export class JournalBacklog {
 
   added(bytes: number): void {
     this.bytes += bytes + ENTRY_BYTES
-    if (this.isTooLarge || this.bytes <= MOST_BYTES) return
+    if (this.isTooLarge || this.bytes <= LIMITS.journalBacklogBytes) return
     this.isTooLarge = true
     this.timer = this.world.timers.after(LOGGED_AFTER_US, () => this.log())
   }
 
   written(entries: readonly { readonly bytes: number }[]): void {
     for (const { bytes } of entries) this.bytes -= bytes + ENTRY_BYTES
-    if (!this.isTooLarge || this.bytes > MOST_BYTES / 2) return
+    if (!this.isTooLarge || this.bytes > LIMITS.journalBacklogBytes / 2) return
     this.isTooLarge = false
     this.end()
     if (this.logged)

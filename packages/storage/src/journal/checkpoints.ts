@@ -1,9 +1,5 @@
-import type { Done, IoError, Timer, Timers } from '@millrace/base'
+import { type Done, type IoError, LIMITS, type Timer, type Timers } from '@millrace/base'
 
-/** The longest time between a change and the next checkpoint, so that a start replays little. */
-const LONGEST_US = 60_000_000
-/** Without further changes the checkpoint comes after one or two of these intervals, so that a start of an idle node replays nothing. */
-const QUIET_US = 5_000_000
 /** Delay before a failed checkpoint is tried again. */
 const RETRY_US = 1_000_000
 
@@ -70,9 +66,9 @@ export class JournalCheckpoints {
 
   private waitForQuiet(): void {
     this.busy = false
-    this.timer = this.timers.after(QUIET_US, () => {
-      this.waitedUs += QUIET_US
-      if (this.busy && this.waitedUs < LONGEST_US) this.waitForQuiet()
+    this.timer = this.timers.after(LIMITS.journalQuietUs, () => {
+      this.waitedUs += LIMITS.journalQuietUs
+      if (this.busy && this.waitedUs < LIMITS.journalCheckpointUs) this.waitForQuiet()
       else this.begin()
     })
   }

@@ -1,4 +1,4 @@
-import { replaceSmallFile, type Disk, type Done, type File, type World } from '@millrace/base'
+import { type Disk, type Done, type File, LIMITS, replaceSmallFile, type World } from '@millrace/base'
 import { crc32c } from '@millrace/records'
 import { journalFileName, JOURNAL_ID } from '../disk/file-names.ts'
 import { eachLimited, inOrder } from '../disk/flow.ts'
@@ -7,10 +7,6 @@ import { listSlots, type Slots } from './slots.ts'
 
 /** A file is full at this size. */
 export const JOURNAL_FILE_BYTES = 32 * 1024 * 1024
-/** The most unused files that are kept for reuse. */
-const MAX_FREE = 6
-/** A file grows in steps of this size, because a write that extends a file costs several times more than one that does not. */
-const GROWTH_BYTES = 1024 * 1024
 
 /** One file of the journal. */
 interface JournalFile {
@@ -67,7 +63,7 @@ export class JournalFiles {
       disk.open(name, 'overwrite', (error, file) => {
         if (error !== null) return ended(error)
         const adopted = { path: name, file, position: 0, last: 0 }
-        if (this.free.length < MAX_FREE && file.size <= fileBytes) this.free.push(adopted)
+        if (this.free.length < LIMITS.journalFreeFiles && file.size <= fileBytes) this.free.push(adopted)
         else return this.drop(adopted, ended)
         ended(null)
       })
@@ -81,7 +77,10 @@ export class JournalFiles {
     if (active === null || (active.position > 0 && active.position + bytes > this.options.fileBytes)) return null
     const { position, file } = active
     const end = position + bytes
-    const grown = Math.min(Math.ceil(end / GROWTH_BYTES) * GROWTH_BYTES, Math.max(this.options.fileBytes, end))
+    const grown = Math.min(
+      Math.ceil(end / LIMITS.journalGrowthBytes) * LIMITS.journalGrowthBytes,
+      Math.max(this.options.fileBytes, end),
+    )
     return { file, at: position, growth: end > file.size ? grown - end : 0 }
   }
 
@@ -119,7 +118,7 @@ export class JournalFiles {
   release(firstNeeded: number): void {
     while ((this.full[0]?.last ?? firstNeeded) < firstNeeded) {
       const freed = this.full.shift() as JournalFile
-      if (this.free.length < MAX_FREE && freed.file.size <= this.options.fileBytes) this.free.push(freed)
+      if (this.free.length < LIMITS.journalFreeFiles && freed.file.size <= this.options.fileBytes) this.free.push(freed)
       else this.drop(freed, () => undefined)
     }
   }

@@ -1,11 +1,7 @@
-import type { Done } from '@millrace/base'
+import { type Done, LIMITS } from '@millrace/base'
 import type { Generation } from '../types.ts'
 import type { Slab } from '../segment/tail-cache.ts'
 import { encodeGroupHeader, type GroupHead, headerBytes, type JournalEntry, paddedBytes } from './format.ts'
-
-/** The most bytes and entries of a group, so that no append waits for a very large write. The rest goes into the next group. */
-const MAX_GROUP_BYTES = 4 * 1024 * 1024
-export const MAX_GROUP_ENTRIES = 1024
 
 /** The parts of a log that the journal uses. */
 export interface JournaledLog {
@@ -44,7 +40,7 @@ export function groupCount(pending: readonly Pending[]): number {
   let count = 0
   let total = 0
   for (const { bytes } of pending) {
-    if (count === MAX_GROUP_ENTRIES || (count > 0 && total + bytes > MAX_GROUP_BYTES)) break
+    if (count === LIMITS.journalGroupEntries || (count > 0 && total + bytes > LIMITS.journalGroupBytes)) break
     count++
     total += bytes
   }

@@ -1,4 +1,4 @@
-import { type Done, IoError, isShortage, type Timer, type World } from '@millrace/base'
+import { type Done, IoError, isShortage, LIMITS, type Timer, type World } from '@millrace/base'
 import { nextOffset } from '@millrace/records'
 import type { DiskSpace } from '../disk/disk-space.ts'
 import { inOrder } from '../disk/flow.ts'
@@ -7,7 +7,7 @@ import { JournalBacklog } from './backlog.ts'
 import { JournalCheckpoints } from './checkpoints.ts'
 import { JournalFiles } from './files.ts'
 import { headerBytes, type JournalOp, JOURNAL_ID_BYTES } from './format.ts'
-import { type Group, groupCount, groupOf, type JournaledLog, MAX_GROUP_ENTRIES, type Pending } from './group.ts'
+import { type Group, groupCount, groupOf, type JournaledLog, type Pending } from './group.ts'
 import type { Slots } from './slots.ts'
 
 export interface JournalOptions {
@@ -28,8 +28,6 @@ export interface JournalOptions {
   readonly checkpoint: (done: Done<void>, covered: number) => void
 }
 
-/** A large append is split into entries of about this size, because a replay reads one entry at a time. */
-const ENTRY_BYTES = 1024 * 1024
 /** A change of a log other than an append. */
 export type LogChange =
   | { readonly op: 'trim'; readonly from: number }
@@ -56,7 +54,7 @@ export class Journal {
   private readonly files: JournalFiles
   private readonly checkpoints: JournalCheckpoints
   readonly backlog: JournalBacklog
-  private readonly header = new Uint8Array(headerBytes(MAX_GROUP_ENTRIES))
+  private readonly header = new Uint8Array(headerBytes(LIMITS.journalGroupEntries))
   private pending: Pending[] = []
   private nextNumber = 1
   private asked = false
@@ -101,7 +99,7 @@ export class Journal {
     for (let index = 0; index < batches.length; index++) {
       const batch = batches[index] as Uint8Array
       bytes += batch.length
-      if (bytes + (batches[index + 1]?.length ?? ENTRY_BYTES) <= ENTRY_BYTES) continue
+      if (bytes + (batches[index + 1]?.length ?? LIMITS.journalEntryBytes) <= LIMITS.journalEntryBytes) continue
       const end = nextOffset(batch, 0)
       if (slab !== null) this.options.tails.pin(slab)
       const own = slab === null ? batches.slice(first, index + 1) : []

@@ -1,11 +1,6 @@
-import type { IoError, Timer, World } from '@millrace/base'
+import { type IoError, LIMITS, type Timer, type World } from '@millrace/base'
 import { attempted } from '../disk/flow.ts'
 import type { Chunk, Slab, TailCache } from '../segment/tail-cache.ts'
-
-/** The most bytes that all logs together may delay. They stay in the tail cache, and should be a small part of it. */
-const MOST_BYTES = 4 * 1024 * 1024
-/** The longest time that a write is delayed. */
-const LONGEST_US = 1_000_000
 
 /** A log whose segment file lacks recent appends. */
 export interface DelayedLog {
@@ -44,7 +39,7 @@ export class DelayedLogs {
     this.bytes += bytes
     this.logs.add(log)
     // Appends of a quiet log pin memory of the tail cache that busy logs need.
-    if (this.bytes > MOST_BYTES || this.tails.isOverLimit) this.writeOut()
+    if (this.bytes > LIMITS.delayedBytes || this.tails.isOverLimit) this.writeOut()
     else this.wait()
   }
 
@@ -76,7 +71,7 @@ export class DelayedLogs {
 
   private wait(): void {
     if (this.ended) return
-    this.timer ??= this.world.timers.after(LONGEST_US, () =>
+    this.timer ??= this.world.timers.after(LIMITS.delayedWriteUs, () =>
       this.whenAnswering(() => {
         this.timer = null
         if (!this.ended) this.writeOut()

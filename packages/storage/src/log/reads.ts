@@ -1,4 +1,4 @@
-import { type Done, IoError, isShortage } from '@millrace/base'
+import { type Done, IoError, isShortage, LIMITS } from '@millrace/base'
 import {
   BATCH_HEADER_BYTES,
   baseOffset,
@@ -19,14 +19,6 @@ import { OWN_MEMORY } from '../segment/tail-cache.ts'
 import type { EpochHistory } from './epoch-history.ts'
 import type { SegmentedLog } from './partition-log.ts'
 
-/** The most bytes of one read, whatever a client asks for. */
-const MAX_READ_BYTES = 8 * 1024 * 1024
-/** The least bytes read at once, so that small limits do not cause many small reads. */
-const MIN_READ_BYTES = 16 * 1024
-/** The most bytes that are read at once only to find the offset. With a large `index.interval.bytes` that takes several reads. */
-const MAX_SCAN_BYTES = 1024 * 1024
-/** Reading this many bytes in vain costs more than a look into the index. */
-const WASTED_BYTES = 64 * 1024
 /** Number of positions that are remembered for readers that continue where they stopped. */
 const PLACES = 8
 /** How often a read begins again because the log changed meanwhile. */
@@ -112,7 +104,7 @@ export class LogReads {
       return null
     }
     if (from >= limit) return { parts: [], bytes: 0, nextOffset: from }
-    const atMost = Math.min(maxBytes, MAX_READ_BYTES)
+    const atMost = Math.min(maxBytes, LIMITS.readBytes)
     const cached = log.tail.read(from, atMost, limit, memory)
     if (cached !== null) return cached
     this.start({
@@ -190,7 +182,9 @@ export class LogReads {
   /** Reads at least `bytes`, if the segment has them. */
   private open(request: ReadRequest, window: Window, bytes = 0): void {
     const { files } = this.log.services
-    const usual = request.isNarrow ? BATCH_HEADER_BYTES : Math.max(this.usefulBytes(request, window), MIN_READ_BYTES)
+    const usual = request.isNarrow
+      ? BATCH_HEADER_BYTES
+      : Math.max(this.usefulBytes(request, window), LIMITS.readAheadBytes)
     const wanted = Math.min(Math.max(bytes, usual), window.end - window.position)
     if (wanted <= 0) return this.nextSegment(request, window.segment)
     files.later(window.segment, (error, file) => {
@@ -228,11 +222,11 @@ export class LogReads {
   /** What the request allows, without the beginning of a large batch that would not fit and so be read twice. */
   private usefulBytes({ maxBytes }: ReadRequest, { segment, position }: Window): number {
     const { indexIntervalBytes } = this.log.config
-    const allowed = maxBytes + Math.min(indexIntervalBytes, MAX_SCAN_BYTES)
+    const allowed = maxBytes + Math.min(indexIntervalBytes, LIMITS.offsetScanBytes)
     const last = segment.index.startBefore(position + allowed)
     // A batch that ends more than an interval after the last entry is followed by the next entry, which is too far.
     const fitting = last + indexIntervalBytes - position
-    return last >= position && allowed - fitting >= WASTED_BYTES ? fitting : allowed
+    return last >= position && allowed - fitting >= LIMITS.wastedReadBytes ? fitting : allowed
   }
 
   private arrived(request: ReadRequest, window: Window, bytes: Uint8Array): void {
@@ -244,7 +238,7 @@ export class LogReads {
       case 'slice':
         this.remember(found.nextOffset, window.segment, window.position + found.to)
         // The index tells later reads where large batches end. They need not wait for it.
-        if (bytes.length - found.to >= WASTED_BYTES && !isIndexInMemory(window.segment, found.nextOffset))
+        if (bytes.length - found.to >= LIMITS.wastedReadBytes && !isIndexInMemory(window.segment, found.nextOffset))
           this.loadIndex(window.segment)
         for (let at = found.from; at < found.to; at += batchBytes(bytes, at)) mendCompacted(bytes, at)
         return request.done(null, sliceOf(bytes, found, request.memory))

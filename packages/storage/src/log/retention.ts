@@ -1,3 +1,4 @@
+import { LIMITS } from '@millrace/base'
 import type { RetentionOptions } from '../types.ts'
 import { attempted } from '../disk/flow.ts'
 import type { Segment } from '../segment/segment.ts'
@@ -8,8 +9,6 @@ import type { SegmentedLog } from './partition-log.ts'
 const TOLERANCE_MS = 10_000
 /** The warning about timestamps in the future is repeated once a day. */
 const WARN_AGAIN_MS = 24 * 60 * 60 * 1000
-/** How many old segments are read in advance to find their newest records. */
-const READ_AHEAD = 16
 
 const LOWERED = 'retention.bytes, which was lowered to make room on the full disk'
 
@@ -127,7 +126,7 @@ export class LogRetention {
   private findNewestFrom(first: Segment, nowMs: number): void {
     const { segments, config, services } = this.log
     const from = segments.indexOf(first)
-    for (const segment of segments.slice(from, from + READ_AHEAD)) {
+    for (const segment of segments.slice(from, from + LIMITS.retentionReadAhead)) {
       const largest = segment.largestTimestampNow(services.world.disk)
       if (largest >= 0 && nowMs - largest > config.retentionMs) services.newestRecords.find(this.log, segment)
     }

@@ -1,4 +1,4 @@
-import { assert, type File, IoError } from '@millrace/base'
+import { assert, type File, IoError, LIMITS } from '@millrace/base'
 import { baseOffset, leaderEpoch, maxTimestamp, nextOffset } from '@millrace/records'
 import { attempted } from '../disk/flow.ts'
 import { Segment } from '../segment/segment.ts'
@@ -7,9 +7,6 @@ import type { Chunk } from '../segment/tail-cache.ts'
 import { type AppendRun, type Incoming, planRuns, shouldRoll } from './append-plan.ts'
 import { DelayedAppends, type DelayedLog } from './delayed-appends.ts'
 import type { SegmentedLog } from './partition-log.ts'
-
-/** Reads in a segment of up to this size are fast without an index. */
-const SMALL_SEGMENT_BYTES = 2 * 1024 * 1024
 
 /**
  * Appends batches to one log. There is no work per record, and only the tail cache copies the bytes. With a journal the file of the last
@@ -305,7 +302,7 @@ export class LogWriter implements DelayedLog {
     const { indexes } = log.services
     for (const segment of log.segments) {
       if (!segment.index.isLost) continue
-      if (segment === log.active || segment.size <= SMALL_SEGMENT_BYTES) this.spill(segment)
+      if (segment === log.active || segment.size <= LIMITS.smallSegmentBytes) this.spill(segment)
       else
         indexes.rebuildLater(segment, log.config.indexIntervalBytes, (error) => {
           if (error instanceof LogDamage && !segment.removed && !log.closed) log.damaged(error)

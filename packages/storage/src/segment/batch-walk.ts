@@ -1,4 +1,4 @@
-import { type Disk, type Done, type File } from '@millrace/base'
+import { type Disk, type Done, type File, LIMITS } from '@millrace/base'
 import {
   BATCH_HEADER_BYTES,
   batchBytes,
@@ -13,9 +13,6 @@ import {
 } from '@millrace/records'
 import { readSegment, readSegmentNow, Unreadable } from './segment-file.ts'
 
-/** Bytes read at once. */
-const CHUNK_BYTES = 1024 * 1024
-const SMALL_CHUNK_BYTES = 64 * 1024
 /** Batches up to this size are passed to `visit` with their records. All transaction markers are smaller. */
 const SMALL_BATCH_BYTES = 512
 /** The CRC covers a batch from this position on. */
@@ -79,7 +76,9 @@ class BatchWalk {
     this.request = request
     this.done = done
     this.position = request.from
-    this.buffer = new Uint8Array(Math.min(CHUNK_BYTES, Math.max(request.to - request.from, BATCH_HEADER_BYTES)))
+    this.buffer = new Uint8Array(
+      Math.min(LIMITS.segmentChunkBytes, Math.max(request.to - request.from, BATCH_HEADER_BYTES)),
+    )
   }
 
   start(): void {
@@ -149,7 +148,7 @@ class BatchWalk {
 
 /** Reads batch headers synchronously. Use it only for the few batches after an index entry. Throws `IoError`. */
 export function walkHeadersNow(file: File, from: number, to: number, visit: VisitBatch): WalkEnd {
-  const buffer = new Uint8Array(Math.min(SMALL_CHUNK_BYTES, Math.max(to - from, 0)))
+  const buffer = new Uint8Array(Math.min(LIMITS.headerChunkBytes, Math.max(to - from, 0)))
   let position = from
   let begin = from
   let filled = 0

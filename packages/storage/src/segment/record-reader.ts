@@ -1,10 +1,9 @@
-import { type Done, type File, IoError, isShortage, type World } from '@millrace/base'
+import { type Done, type File, IoError, isShortage, LIMITS, type World } from '@millrace/base'
 import { BATCH_HEADER_BYTES, batchBytes, codec, crcMatches, recordsSection } from '@millrace/records'
 import type { PacedTurns } from '../disk/paced-turns.ts'
 import { headerProblem } from './batch-walk.ts'
 import { isLostFile, LogDamage, readSegment, Unreadable } from './segment-file.ts'
 
-const CHUNK_BYTES = 512 * 1024
 /** Number of records between two checks of the time. */
 const STRIDE = 128
 /** The limit for decompressed batches. A larger batch is kept as it is. */
@@ -70,7 +69,7 @@ class BatchReading {
     this.request = request
     this.file = file
     this.done = done
-    this.buffer = new Uint8Array(Math.min(CHUNK_BYTES, Math.max(request.size, BATCH_HEADER_BYTES)))
+    this.buffer = new Uint8Array(Math.min(LIMITS.recordChunkBytes, Math.max(request.size, BATCH_HEADER_BYTES)))
   }
 
   start(): void {
@@ -98,9 +97,9 @@ class BatchReading {
   private wholeBatch(): number {
     const room = this.request.size - this.position - this.at
     const there = this.filled - this.at
-    if (there < Math.min(BATCH_HEADER_BYTES, room)) return -Math.min(CHUNK_BYTES, room)
+    if (there < Math.min(BATCH_HEADER_BYTES, room)) return -Math.min(LIMITS.recordChunkBytes, room)
     const size = headerProblem(this.buffer, this.at, room) === null ? batchBytes(this.buffer, this.at) : 0
-    return size <= there ? size : -Math.max(size, Math.min(CHUNK_BYTES, room))
+    return size <= there ? size : -Math.max(size, Math.min(LIMITS.recordChunkBytes, room))
   }
 
   private fill(bytes: number): void {

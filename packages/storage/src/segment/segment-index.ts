@@ -1,4 +1,4 @@
-import type { Disk } from '@millrace/base'
+import { type Disk, LIMITS } from '@millrace/base'
 import { attempted } from '../disk/flow.ts'
 import { IndexFile } from './index-file.ts'
 import {
@@ -10,9 +10,6 @@ import {
   pushTimeEntry,
   TIME_ENTRY_BYTES,
 } from './index-table.ts'
-
-/** Number of entries in memory before they are written: those of 4 MiB of log at the default interval. */
-const SPILL_ENTRIES = 1024
 
 /** An index with fewer entries is never full. With the smallest `segment.index.bytes` every append would begin a segment otherwise. */
 const LEAST_ENTRIES = 8
@@ -60,7 +57,7 @@ export class SegmentIndex {
   }
 
   get wantsSpill(): boolean {
-    return this.offsets.tail.count >= SPILL_ENTRIES
+    return this.offsets.tail.count >= LIMITS.indexSpillEntries
   }
 
   /** A file is missing, lacks entries, or has too many. */

@@ -1,4 +1,4 @@
-import { type Compute, type CoordinatorRecord, ErrorCode, IoError } from '@millrace/base'
+import { type Compute, type CoordinatorRecord, ErrorCode, IoError, LIMITS } from '@millrace/base'
 import {
   InvalidBatch,
   RecordReader,
@@ -12,7 +12,7 @@ import {
   splitBatches,
 } from '@millrace/records'
 import type { LogSlice } from '@millrace/storage'
-import { TURN_BYTES, type WorkQueue } from './work-queue.ts'
+import type { WorkQueue } from './work-queue.ts'
 import type { CoordinatedReplica } from './coordinated-replica.ts'
 
 /** Coordinators write smaller batches. A larger one may be an attack. */
@@ -72,7 +72,7 @@ export class LogReplay {
     // The log start may have moved since the last read.
     this.next = Math.max(this.next, log.logStart)
     if (this.next >= log.endOffset) return this.finish(null)
-    const slice = log.read(this.next, TURN_BYTES, log.endOffset, (error, late) =>
+    const slice = log.read(this.next, LIMITS.coordinatorTurnBytes, log.endOffset, (error, late) =>
       this.later(() => (error === null ? this.takeSlice(late) : this.finish(error))),
     )
     return slice === null ? 0 : this.takeSlice(slice)

@@ -1,4 +1,4 @@
-import type { Clock, Timer, Timers } from '@millrace/base'
+import { type Clock, LIMITS, type Timer, type Timers } from '@millrace/base'
 
 /** An entry of a timeout queue. */
 export interface Waiting {
@@ -11,9 +11,6 @@ interface Entry {
   readonly waiting: Waiting
   readonly untilUs: number
 }
-
-/** Finished entries are removed from the array in groups of this size. */
-const COMPACT_AFTER = 1024
 
 /** Gives everything that waits the same timeout. As the first entry always times out first, one list and one timer are enough. */
 export class TimeoutQueue {
@@ -40,7 +37,7 @@ export class TimeoutQueue {
   removeDone(): void {
     while (this.entries[this.head]?.waiting.isDone === true) this.head++
     if (this.head === this.entries.length) this.clear()
-    else if (this.head >= COMPACT_AFTER) {
+    else if (this.head >= LIMITS.queueCompactionEntries) {
       this.entries = this.entries.slice(this.head)
       this.head = 0
     }

@@ -1,7 +1,4 @@
-import type { Timers } from '@millrace/base'
-
-/** The work done in one turn of the event loop, in bytes: some milliseconds. */
-export const TURN_BYTES = 256 * 1024
+import { LIMITS, type Timers } from '@millrace/base'
 
 /** Spreads work over many turns of the event loop, so that clients are served in between. All loading shards of a coordinator share one queue. */
 export class WorkQueue {
@@ -30,7 +27,8 @@ export class WorkQueue {
     const { queue } = this
     this.queue = []
     let at = 0
-    for (let bytes = 0; at < queue.length && bytes < TURN_BYTES; at++) bytes += (queue[at] as () => number)()
+    for (let bytes = 0; at < queue.length && bytes < LIMITS.coordinatorTurnBytes; at++)
+      bytes += (queue[at] as () => number)()
     // The rest goes before the work that was added in this turn.
     if (at < queue.length) this.queue = [...queue.slice(at), ...this.queue]
     if (this.queue.length > 0) this.schedule()

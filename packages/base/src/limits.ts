@@ -1,0 +1,193 @@
+import { assert } from './assert.ts'
+
+const KIB = 1024
+const MIB = 1024 * KIB
+const SECOND_US = 1_000_000
+
+/** One internal limit of a node. */
+export interface Limit {
+  /** The value in production. */
+  readonly value: number
+  /** The least value at which a node still works, however slowly. */
+  readonly least: number
+}
+
+const limit = (value: number, least: number): Limit => ({ value, least })
+
+/**
+ * The internal limits of a node: windows, caches, sizes of files, work per turn and intervals. They are not settings, and clients notice them
+ * only as speed. The simulator shrinks them, so that a short run crosses the thresholds that a node meets only when it is large or old.
+ */
+export const LIMIT_TABLE = {
+  // Storage: caches and reads.
+  /** The recent appends that a log directory keeps in memory. */
+  tailCacheBytes: limit(32 * MIB, 512),
+  /** The indexes that a log directory keeps in memory. */
+  indexCacheBytes: limit(16 * MIB, 64),
+  /** The segment files that a log directory keeps open. */
+  openFiles: limit(1024, 1),
+  /** The most bytes of one read of a log, whatever a client asks for. */
+  readBytes: limit(8 * MIB, 128),
+  /** The least bytes read at once, so that small limits do not cause many small reads. */
+  readAheadBytes: limit(16 * KIB, 64),
+  /** The most bytes that are read at once only to find an offset. With a large `index.interval.bytes` that takes several reads. */
+  offsetScanBytes: limit(MIB, 64),
+  /** Reading this many bytes in vain costs more than a look into the index. */
+  wastedReadBytes: limit(64 * KIB, 1),
+  /** Bytes that are read at once to check, copy or salvage a segment. */
+  segmentChunkBytes: limit(MIB, 512),
+  /** Bytes that are read at once on the event loop to find a batch. */
+  headerChunkBytes: limit(64 * KIB, 512),
+  /** Index entries in memory before they are written: those of 4 MiB of log at the default interval. */
+  indexSpillEntries: limit(1024, 1),
+  /** Reads in a segment of up to this size are fast without an index. */
+  smallSegmentBytes: limit(2 * MIB, 1),
+
+  // Storage: writes and the journal.
+  /** The appends that one log may delay, to write them to its segment together. */
+  delayedBytesPerLog: limit(256 * KIB, 1),
+  /** The same for all logs of a directory. They stay in the tail cache, and should be a small part of it. */
+  delayedBytes: limit(4 * MIB, 1),
+  /** The longest time that such a write is delayed. */
+  delayedWriteUs: limit(SECOND_US, 1000),
+  /** A journal file grows in steps of this size, because a write that extends a file costs several times more than one that does not. */
+  journalGrowthBytes: limit(MIB, 4 * KIB),
+  /** The most unused journal files that are kept for reuse. */
+  journalFreeFiles: limit(6, 0),
+  /** Appends should wait while the journal has more than this to write. */
+  journalBacklogBytes: limit(32 * MIB, 512),
+  /** The most bytes of one write to the journal, so that no append waits for a very large one. */
+  journalGroupBytes: limit(4 * MIB, 1),
+  /** The most entries of one write to the journal. */
+  journalGroupEntries: limit(1024, 1),
+  /** A large append is split into journal entries of about this size, because a replay reads one entry at a time. */
+  journalEntryBytes: limit(MIB, 1),
+  /** The longest time between a change and the journal's next checkpoint, so that a start replays little. */
+  journalCheckpointUs: limit(60 * SECOND_US, SECOND_US),
+  /** Without further changes the checkpoint comes after one or two of these intervals, so that a start of an idle node replays nothing. */
+  journalQuietUs: limit(5 * SECOND_US, SECOND_US / 4),
+  /** A larger state of a log's producers goes to a snapshot file of its own, not into the file of settled logs. */
+  settledStateBytes: limit(2048, 0),
+  /** The file of settled logs, which a start reads into memory. Logs for which it has no room are checked after a crash. */
+  settledFileBytes: limit(32 * MIB, 1),
+
+  // Storage: background work.
+  /** Logs that are created or opened in parallel. */
+  parallelLogs: limit(16, 1),
+  /** Parallel syncs of segments. Reads and the journal's writes need the disk and the thread pool, too. */
+  parallelSyncs: limit(2, 1),
+  /** How many old segments retention reads in advance to find their newest records. */
+  retentionReadAhead: limit(16, 1),
+  /** Bytes that are read at once to look at the records of a segment. */
+  recordChunkBytes: limit(512 * KIB, 512),
+  /** Bytes that compaction collects before it writes them. */
+  compactionWriteBytes: limit(512 * KIB, 1),
+  /** The most segments that compaction merges. Their files are renamed in one turn, which must be short. */
+  mergedSegments: limit(64, 2),
+
+  // Replication.
+  /** Bytes that may be sent to a follower and not acknowledged. Replicas that catch up use at most half, so that the others stay in sync. */
+  replicationWindowBytes: limit(8 * MIB, 512),
+  /** Bytes of batches in one frame to a follower. */
+  replicationFrameBytes: limit(MIB, 256),
+  /** The transport refuses frames of more than 16 MiB, so a batch larger than this is sent in pieces. */
+  replicationPieceBytes: limit(4 * MIB, 64),
+  /** Messages of each kind in one frame to a leader. A broker that starts follows all of its partitions at once. */
+  followerFrameMessages: limit(20_000, 1),
+
+  // The broker and its coordinators.
+  /** Partitions in one request that changes ISRs. */
+  isrChangesPerRequest: limit(2000, 1),
+  /** What may be on its way in each direction of a client's connection through another node. All nodes must have the same value. */
+  nodeStreamWindowBytes: limit(MIB, 256),
+  /** How often a broker writes its checkpoint files. */
+  checkpointIntervalUs: limit(5 * SECOND_US, SECOND_US / 4),
+  /** How often expired producers are removed, as in Kafka. */
+  producerExpiryIntervalUs: limit(600 * SECOND_US, SECOND_US),
+  /** How many appends a truncation can undo in the state of the producers without reading the log again. */
+  undoAppends: limit(1024, 1),
+  /** Finished entries are removed from the front of a queue in groups of this size. */
+  queueCompactionEntries: limit(1024, 1),
+  /** The bytes of records that coordinators load or write in one turn of the event loop: some milliseconds. */
+  coordinatorTurnBytes: limit(256 * KIB, 256),
+  /** The committed offsets that one turn examines for expiry. */
+  offsetExpiryLooks: limit(20_000, 1),
+  /** The offsets that one turn expires. They are one write, and requests wait for it. */
+  offsetExpiryChanges: limit(1000, 1),
+  /** The committed offsets whose lag is computed in one turn. They take much less than a millisecond. */
+  lagOffsetsPerTurn: limit(500, 1),
+
+  // The controller and Raft.
+  /** The payload of the newest Raft entries, which stay in memory. */
+  raftTailBytes: limit(8 * MIB, 1),
+  /** The entries in one message to a Raft follower. */
+  raftAppendBytes: limit(256 * KIB, 1),
+  /** Such messages that may be on their way to one follower. */
+  raftInflightAppends: limit(16, 1),
+  /** The entries that are read from the Raft store at once. */
+  raftReadBytes: limit(MIB, 1),
+  /** The part of a snapshot in one message to a controller. */
+  snapshotChunkBytes: limit(256 * KIB, 256),
+  /** The decisions of one turn are split into several Raft entries above this size. */
+  metadataEntryBytes: limit(MIB, 1),
+  /** The committed entries that a controller keeps for brokers. A broker that is further behind gets a snapshot. */
+  metadataHistoryBytes: limit(16 * MIB, 1),
+  /** The metadata in one message to a broker. Heartbeats use the same connection and must not wait long. */
+  metadataFrameBytes: limit(128 * KIB, 256),
+  /** The metadata that may wait in the connection to a broker. */
+  metadataQueuedBytes: limit(256 * KIB, 256),
+  /** How many preferred leaders are elected at a time; the others follow soon. */
+  preferredElections: limit(1000, 1),
+
+  // The listener.
+  /** A connection that holds no more than this goes on reading while the budget for requests is exhausted. */
+  exemptRequestBytes: limit(32 * KIB, 64),
+  /** The responses of all connections. */
+  responseBudgetBytes: limit(512 * MIB, 1024),
+  /** What one response may have while their budget is exhausted: enough to make progress. */
+  reducedResponseBytes: limit(MIB, 256),
+  /** The requests of one connection that are in progress. */
+  pendingRequests: limit(64, 1),
+  /** The bytes of these requests. */
+  pendingRequestBytes: limit(16 * MIB, 1),
+  /** A connection begins no request while this much of its responses is not written. */
+  unwrittenResponseBytes: limit(MIB, 1),
+  /** A partition is read in pieces of this size, each into one buffer of the pool. Clients request as much by default. */
+  fetchPieceBytes: limit(MIB, 512),
+  /** The buffers in the pool of a node. */
+  fetchBuffers: limit(32, 1),
+  /** The buffers that one fetch can borrow. A connection reads for one fetch at a time. */
+  buffersPerFetch: limit(8, 1),
+  /** The partitions of all fetch sessions, because a client can name any number of them. Each takes about 400 bytes. */
+  fetchSessionPartitions: limit(300_000, 1),
+  /** A batch that decompresses to more is validated on another thread, so that it does not delay other clients. */
+  syncDecompressedBytes: limit(128 * KIB, 64),
+  /** The topics whose parsed settings are cached. */
+  cachedTopicSettings: limit(10_000, 1),
+} as const satisfies Record<string, Limit>
+
+/** The name of an internal limit. */
+export type LimitName = keyof typeof LIMIT_TABLE
+
+/** Other values for some limits. */
+export type LimitValues = Readonly<Partial<Record<LimitName, number>>>
+
+const current = Object.fromEntries(Object.entries(LIMIT_TABLE).map(([name, { value }]) => [name, value]))
+
+/** The current value of each limit. Read it where it is used, and do not copy it into a constant of a module. */
+export const LIMITS = current as { readonly [Name in keyof typeof LIMIT_TABLE]: number }
+
+/**
+ * Changes limits for the whole process until the result is disposed. Only for the simulator and tests: call it before their nodes are
+ * created. Throws for an unknown name, and for a value below the least one.
+ */
+export function overrideLimits(values: LimitValues): Disposable {
+  for (const [name, value] of Object.entries(values)) {
+    assert(Object.hasOwn(LIMIT_TABLE, name), `there is no limit ${name}`)
+    const { least } = LIMIT_TABLE[name as LimitName]
+    assert(value >= least, `the limit ${name} must be at least ${least}, not ${value}`)
+  }
+  const before = Object.fromEntries(Object.keys(values).map((name) => [name, current[name]]))
+  Object.assign(current, values)
+  return { [Symbol.dispose]: () => void Object.assign(current, before) }
+}
