@@ -53,7 +53,9 @@ const DEFAULT_TIMEOUT_MS = 30_000
 export class Wire {
   private readonly socket: Socket
   private readonly waiting = new Map<number, Waiting>()
-  private received: Buffer = Buffer.alloc(0)
+  /** The chunks of an incomplete response. They are joined only when `missing` more bytes have come. */
+  private chunks: Buffer[] = []
+  private missing = 0
   private next = 1
   private ended = false
 
@@ -232,14 +234,19 @@ export class Wire {
   }
 
   private data(chunk: Buffer): void {
-    this.received = this.received.length === 0 ? chunk : Buffer.concat([this.received, chunk])
-    while (this.received.length >= 4) {
-      const size = this.received.readInt32BE(0)
-      if (this.received.length < 4 + size) return
-      const frame = this.received.subarray(4, 4 + size)
-      this.received = this.received.subarray(4 + size)
+    this.chunks.push(chunk)
+    this.missing -= chunk.length
+    if (this.missing > 0) return
+    let rest = this.chunks.length === 1 ? chunk : Buffer.concat(this.chunks)
+    for (;;) {
+      const end = rest.length < 4 ? 4 : 4 + rest.readInt32BE(0)
+      this.missing = end - rest.length
+      if (this.missing > 0) break
+      const frame = rest.subarray(4, end)
+      rest = rest.subarray(end)
       this.waiting.get(responseCorrelationId(frame))?.resolve(frame)
     }
+    this.chunks = rest.length === 0 ? [] : [rest]
   }
 
   private closed(): void {

@@ -1,0 +1,139 @@
+// What an aged directory holds. Every record follows from its position, so that answers can be checked without a copy.
+
+export interface Sizes {
+  /** Segments of the one partition of `history`. */
+  readonly segments: number
+  /** Leader epochs of `history`; at most two for each segment. */
+  readonly leaderEpochs: number
+  /** Aborted transactions in the one partition of `payments`, each by a producer of its own. */
+  readonly abortedTransactions: number
+  /** Keys in the one partition of the compacted topic `profiles`. */
+  readonly keys: number
+  /** The last segment of each partition of `clicks`, the topic that is being written at the kill. */
+  readonly lastSegmentBytes: number
+}
+
+export const MIB = 1024 * 1024
+
+/** A share of the full size. */
+export function sizesAt(scale: number): Sizes {
+  const scaled = (full: number, unit: number): number => Math.max(1, Math.round((full * scale) / unit)) * unit
+  return {
+    segments: scaled(50_000, 10),
+    leaderEpochs: scaled(20_000, 4),
+    abortedTransactions: scaled(2_000_000, COMMIT_EVERY),
+    keys: scaled(20_000_000, KEYS_IN_BATCH * UPDATE_EVERY),
+    lastSegmentBytes: scaled(256 * MIB, CLICK_BYTES),
+  }
+}
+
+export const HISTORY = 'history'
+export const PAYMENTS = 'payments'
+export const PROFILES = 'profiles'
+export const CLICKS = 'clicks'
+export const CLICK_PARTITIONS = [0, 1, 2, 3] as const
+
+/** Where every log begins. */
+export const FIRST_OFFSET = 5_000_000_000
+
+export const RECORDS_IN_BATCH = 5
+export const RECORDS_IN_SEGMENT = 2 * RECORDS_IN_BATCH
+/** A committed transaction follows this many aborted ones. */
+const COMMIT_EVERY = 100
+export const KEYS_IN_BATCH = 1000
+/** One of this many keys has a second value, which is not compacted yet. */
+export const UPDATE_EVERY = 20
+export const CLICK_BYTES = 16 * 1024
+
+const HOUR_MS = 3_600_000
+const AGE_MS = 2 * 365 * 24 * HOUR_MS
+
+export interface PartitionEnd {
+  readonly topic: string
+  readonly partition: number
+  readonly endOffset: number
+}
+
+export class Contents {
+  readonly sizes: Sizes
+  /** The time of all records but those of `history`, which are older. Their producers have not expired. */
+  readonly recentMs = Date.now() - HOUR_MS
+
+  constructor(sizes: Sizes) {
+    this.sizes = sizes
+  }
+
+  get partitions(): readonly PartitionEnd[] {
+    return [
+      { topic: HISTORY, partition: 0, endOffset: this.historyEnd },
+      { topic: PAYMENTS, partition: 0, endOffset: this.offsetOfTransaction(this.transactions) },
+      { topic: PROFILES, partition: 0, endOffset: this.profilesEnd },
+      ...CLICK_PARTITIONS.map((partition) => ({ topic: CLICKS, partition, endOffset: FIRST_OFFSET + this.clicks })),
+    ]
+  }
+
+  // The value of a record of `history` is its offset.
+
+  get historyEnd(): number {
+    return this.segmentAt(1)
+  }
+
+  /** The base offset of the segment that follows this share of `history`. */
+  segmentAt(share: number): number {
+    return FIRST_OFFSET + Math.floor(this.sizes.segments * share) * RECORDS_IN_SEGMENT
+  }
+
+  timeOf(offset: number): number {
+    return this.recentMs - (this.historyEnd - offset) * Math.floor(AGE_MS / (this.historyEnd - FIRST_OFFSET))
+  }
+
+  epochOf(offset: number): number {
+    return Math.floor((Math.floor((offset - FIRST_OFFSET) / RECORDS_IN_BATCH) * this.sizes.leaderEpochs) / this.batches)
+  }
+
+  startOfEpoch(epoch: number): number {
+    return FIRST_OFFSET + Math.ceil((epoch * this.batches) / this.sizes.leaderEpochs) * RECORDS_IN_BATCH
+  }
+
+  private get batches(): number {
+    return (this.historyEnd - FIRST_OFFSET) / RECORDS_IN_BATCH
+  }
+
+  // A transaction of `payments` is one record and a marker. Its number is the id of its producer.
+
+  get transactions(): number {
+    return (this.sizes.abortedTransactions / COMMIT_EVERY) * (COMMIT_EVERY + 1)
+  }
+
+  isCommitted(transaction: number): boolean {
+    return transaction % (COMMIT_EVERY + 1) === COMMIT_EVERY
+  }
+
+  offsetOfTransaction(transaction: number): number {
+    return FIRST_OFFSET + 2 * transaction
+  }
+
+  // `profiles` has each key once, in order, and then the updates.
+
+  get cleanedEnd(): number {
+    return FIRST_OFFSET + this.sizes.keys
+  }
+
+  get profilesEnd(): number {
+    return this.cleanedEnd + this.sizes.keys / UPDATE_EVERY
+  }
+
+  keyOf(offset: number): number {
+    return offset < this.cleanedEnd ? offset - FIRST_OFFSET : (offset - this.cleanedEnd) * UPDATE_EVERY
+  }
+
+  // One idempotent producer has written all of `clicks`, in batches of one record.
+
+  get clicks(): number {
+    return this.sizes.lastSegmentBytes / CLICK_BYTES
+  }
+
+  get clickProducer(): number {
+    return this.transactions
+  }
+}

@@ -1,0 +1,152 @@
+// The steps that change no log.
+import { DescribeLogDirsApi, DescribeProducersApi, OffsetForLeaderEpochApi } from '@millrace/protocol'
+import { CLICKS, type Contents, FIRST_OFFSET, HISTORY, PAYMENTS, PROFILES, UPDATE_EVERY } from './contents.ts'
+import { EARLIEST, expectSame, LATEST, PATIENT, type Scene, type Step, succeeded } from './scene.ts'
+
+const MAX_TIMESTAMP = -3
+const EARLIEST_LOCAL = -4
+const LATEST_TIERED = -5
+const GROUP = 'audit'
+
+export const textOf = (bytes: Uint8Array | null): string => Buffer.from(bytes ?? []).toString()
+
+/** Offsets of `history`: the first, some within batches, and the last. */
+function samples(contents: Contents): number[] {
+  return [FIRST_OFFSET, contents.segmentAt(0.3) + 3, contents.segmentAt(0.9) + 7, contents.historyEnd - 1]
+}
+
+/** Checks that `profiles` has the keys that were written at these offsets, and returns how many of them have a newer value. */
+export async function outdatedProfiles(scene: Scene, from: number): Promise<number> {
+  const { records } = await scene.fetch(PROFILES, from)
+  const keys = records.map(({ key }) => Buffer.from(key ?? []).readUint32BE())
+  const isOutdated = (offset: number): boolean =>
+    offset < scene.contents.cleanedEnd && scene.contents.keyOf(offset) % UPDATE_EVERY === 0
+  const offsets = records.map(({ offset }) => offset)
+  const all = Array.from({ length: (offsets.at(-1) ?? from + 1) + 1 - from }, (_, at) => from + at)
+  expectSame('the keys of profiles', keys, offsets.map(scene.contents.keyOf, scene.contents))
+  const latest = (offset: number): boolean => !isOutdated(offset)
+  expectSame('the latest values of profiles', offsets.filter(latest), all.filter(latest))
+  return offsets.filter(isOutdated).length
+}
+
+async function fetchOld(scene: Scene): Promise<void> {
+  const { contents } = scene
+  for (const offset of samples(contents)) {
+    const old = (await scene.fetch(HISTORY, offset)).records.filter((one) => one.offset < contents.historyEnd)
+    const expected = Array.from({ length: Math.max(1, old.length) }, (_, at) => offset + at)
+    const found = old.map((one) => [one.offset, one.timestamp, textOf(one.value)])
+    expectSame(
+      `history from ${offset}`,
+      found,
+      expected.map((one) => [one, contents.timeOf(one), String(one)]),
+    )
+  }
+  for (const offset of [FIRST_OFFSET, contents.cleanedEnd - 500]) await outdatedProfiles(scene, offset)
+  const middle = FIRST_OFFSET + Math.floor(contents.clicks / 2)
+  expectSame('the first click', (await scene.fetch(CLICKS, middle)).records[0]?.offset, middle)
+}
+
+async function fetchCommitted(scene: Scene): Promise<void> {
+  const { contents } = scene
+  for (const first of [0, Math.floor(contents.transactions / 2), contents.transactions - 50]) {
+    const from = contents.offsetOfTransaction(first)
+    const { records, aborted } = await scene.fetch(PAYMENTS, from, { isolation: 'read_committed' })
+    const old = records.filter(({ producerId }) => producerId >= 0 && producerId < contents.transactions)
+    const firstOffsets = new Map(aborted.map(({ producerId, firstOffset }) => [producerId, firstOffset]))
+    const expected = Array.from({ length: Math.max(1, old.length) }, (_, at) => first + at)
+    expectSame(
+      `the transactions from ${from}`,
+      old.map(({ producerId, offset }) => [producerId, firstOffsets.get(producerId) !== offset]),
+      expected.map((transaction) => [transaction, contents.isCommitted(transaction)]),
+    )
+  }
+}
+
+async function listBounds(scene: Scene): Promise<void> {
+  const { newest } = scene.written
+  const offsetAt = async (timestamp: number): Promise<number> => (await scene.listOffset(HISTORY, timestamp)).offset
+  expectSame('the earliest offset', await offsetAt(EARLIEST), FIRST_OFFSET)
+  expectSame('the earliest local offset', await offsetAt(EARLIEST_LOCAL), FIRST_OFFSET)
+  expectSame('the latest offset', await offsetAt(LATEST), newest.offset + 1)
+  expectSame('the latest tiered offset', await offsetAt(LATEST_TIERED), -1)
+  const stable = await scene.listOffset(PAYMENTS, LATEST, { isolation: 'read_committed' })
+  expectSame('the last stable offset', stable.offset, (await scene.listOffset(PAYMENTS, LATEST)).offset)
+}
+
+async function listByTime(scene: Scene): Promise<void> {
+  const { contents } = scene
+  for (const offset of samples(contents)) {
+    const timestamp = contents.timeOf(offset)
+    const expected = { offset, timestamp, leaderEpoch: contents.epochOf(offset) }
+    expectSame(`the offset at ${timestamp - 1}`, await scene.listOffset(HISTORY, timestamp - 1), expected)
+  }
+  const future = await scene.listOffset(HISTORY, scene.written.newest.timestamp + 1)
+  expectSame('the offset after the newest record', future.offset, -1)
+}
+
+async function listNewest(scene: Scene): Promise<void> {
+  const { offset, timestamp } = await scene.listOffset(HISTORY, MAX_TIMESTAMP)
+  expectSame('the newest record', { offset, timestamp }, scene.written.newest)
+}
+
+async function findEpochEnds(scene: Scene): Promise<void> {
+  const { contents } = scene
+  for (const leaderEpoch of samples(contents).map(contents.epochOf, contents)) {
+    const partitions = [{ partition: 0, currentLeaderEpoch: -1, leaderEpoch }]
+    const { topics } = await scene.ask(OffsetForLeaderEpochApi, 4, {
+      replicaId: -1,
+      topics: [{ topic: HISTORY, partitions }],
+    })
+    const { endOffset } = succeeded('OffsetForLeaderEpoch', topics[0]?.partitions[0])
+    expectSame(`the end of epoch ${leaderEpoch}`, endOffset, contents.startOfEpoch(leaderEpoch + 1))
+  }
+}
+
+async function describeProducers(scene: Scene): Promise<void> {
+  const { transactions } = scene.contents
+  const { topics } = await scene.ask(DescribeProducersApi, 0, { topics: [{ name: PAYMENTS, partitionIndexes: [0] }] })
+  const { activeProducers } = succeeded('DescribeProducers', topics[0]?.partitions[0])
+  const old = activeProducers.filter((one) => one.producerId < transactions && one.currentTxnStartOffset === -1)
+  expectSame('the number of old producers', old.length, transactions)
+}
+
+async function describeLogDirs(scene: Scene): Promise<void> {
+  const { results } = await scene.ask(DescribeLogDirsApi, 2, { topics: null })
+  const { topics } = succeeded('DescribeLogDirs', results[0])
+  for (const [topic, bytes] of scene.written.topicBytes) {
+    const partitions = topics.find(({ name }) => name === topic)?.partitions ?? []
+    const size = partitions.reduce((sum, { partitionSize }) => sum + partitionSize, 0)
+    // The steps write to the other topics.
+    expectSame(`the size of ${topic}`, topic === PROFILES ? size : Math.min(size, bytes), bytes)
+  }
+}
+
+async function consumeInGroup({ client, contents, written }: Scene): Promise<void> {
+  const offset = contents.segmentAt(0.5) + 1
+  await client.admin.groups.alterOffsets(GROUP, [{ topic: HISTORY, partition: 0, offset }], PATIENT)
+  const { total } = await client.admin.groups.lag(GROUP, PATIENT)
+  expectSame('the lag', total, written.newest.offset + 1 - offset)
+  for await (const record of client.consumer({ group: GROUP, topics: [HISTORY] }))
+    return expectSame('the first record of the group', record.offset, offset)
+}
+
+/** The node looks up the age of the group's next record for its metrics. */
+function scrapeMetrics(scene: Scene): Promise<void> {
+  const lag = new RegExp(`^kafka_consumergroup_group_lag_seconds\\{.*"${GROUP}".*\\} [1-9]`, 'm')
+  return scene.until(async () =>
+    lag.test(await (await fetch(`http://127.0.0.1:${scene.node.httpPort}/metrics`)).text()),
+  )
+}
+
+export const READING_STEPS: readonly Step[] = [
+  { name: 'Fetch of old records', run: fetchOld },
+  { name: 'Fetch, read_committed', run: fetchCommitted },
+  { name: 'ListOffsets, earliest and latest', run: listBounds },
+  { name: 'ListOffsets by time', run: listByTime },
+  { name: 'ListOffsets, largest timestamp', run: listNewest },
+  { name: 'OffsetForLeaderEpoch', run: findEpochEnds },
+  { name: 'DescribeProducers', run: describeProducers },
+  { name: 'DescribeLogDirs', run: describeLogDirs },
+  { name: 'a group', run: consumeInGroup },
+  { name: 'metrics', run: scrapeMetrics },
+]

@@ -1,0 +1,88 @@
+// The tables of `npm run e2e -- aged`.
+import { markdownTable } from '../report/markdown-table.ts'
+import { CLICK_PARTITIONS, CLICKS, MIB } from './contents.ts'
+import type { Usage } from './probed-node.ts'
+import type { AgedRun, Life, Measured } from './run.ts'
+
+const count = (value: number): string => Math.round(value).toLocaleString('en-US')
+const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`
+const mebibytes = (bytes: number): string => `${bytes < 100 * MIB ? (bytes / MIB).toFixed(1) : count(bytes / MIB)} MiB`
+
+export function bytesRead({ readBytes }: Usage): number {
+  return Object.values(readBytes).reduce((sum, bytes) => sum + bytes, 0)
+}
+
+/** The most that was read of one of the partitions that were being written at the kill. */
+export function bytesReadOfWritten({ readBytes }: Usage): number {
+  return Math.max(...CLICK_PARTITIONS.map((partition) => readBytes[`${CLICKS}-${partition}`] ?? 0))
+}
+
+/** One line of progress. */
+export function describeStep({ life, step, wallMs, usage, failure }: Measured): string {
+  const used =
+    usage === null
+      ? ''
+      : `, CPU ${seconds(usage.cpuMs)}, stall ${count(usage.stallMs)} ms (${count(usage.stallWallMs)} ms on the clock), ` +
+        `read ${mebibytes(bytesRead(usage))}, memory ${mebibytes(usage.residentBytes)}`
+  return `${life}, ${step}: ${seconds(wallMs)}${used}${failure === null ? '' : `; FAILED: ${failure}`}`
+}
+
+type Row = readonly [name: string, cell: (run: AgedRun) => string]
+
+function ofStart(life: Life, cell: (usage: Usage, wallMs: number) => string): Row[1] {
+  return ({ steps }) => {
+    const start = steps.find((one) => one.life === life)
+    if (start === undefined || start.failure !== null || start.usage === null) return 'fails'
+    return cell(start.usage, start.wallMs)
+  }
+}
+
+function startRows(life: Life): Row[] {
+  return [
+    [`start ${life}`, ofStart(life, ({ cpuMs }, wallMs) => `${seconds(wallMs)} (CPU ${seconds(cpuMs)})`)],
+    ['… bytes read', ofStart(life, (usage) => mebibytes(bytesRead(usage)))],
+  ]
+}
+
+function largest(steps: readonly Measured[], field: 'stallMs' | 'peakBytes'): Measured | undefined {
+  return steps.toSorted((a, b) => (b.usage?.[field] ?? 0) - (a.usage?.[field] ?? 0))[0]
+}
+
+function longestStall({ steps }: AgedRun): string {
+  const longest = largest(steps, 'stallMs')
+  return longest?.usage ? `${count(longest.usage.stallMs)} ms (${longest.step})` : 'unknown'
+}
+
+const SUMMARY: readonly Row[] = [
+  ['size of the logs', ({ logBytes }) => mebibytes(logBytes)],
+  ...startRows('after a clean stop'),
+  ['… memory', ofStart('after a clean stop', ({ residentBytes }) => mebibytes(residentBytes))],
+  ...startRows('after a kill'),
+  ['… of a partition that was being written', ofStart('after a kill', (usage) => mebibytes(bytesReadOfWritten(usage)))],
+  ['longest stall', longestStall],
+  ['most memory', ({ steps }) => mebibytes(largest(steps, 'peakBytes')?.usage?.peakBytes ?? 0)],
+  ['failed steps', ({ steps }) => `${steps.filter(({ failure }) => failure !== null).length} of ${steps.length}`],
+]
+
+/** The worst of the lives that have the step. */
+function stepCell(name: string, { steps }: AgedRun): string {
+  const same = steps.filter(({ step }) => step === name)
+  if (same.length === 0) return 'not run'
+  const failure = same.find((one) => one.failure !== null)?.failure
+  if (typeof failure === 'string') return failure.replaceAll('|', '/').slice(0, 160)
+  const most = (field: 'cpuMs' | 'stallMs'): number => Math.max(...same.map(({ usage }) => usage?.[field] ?? 0))
+  return `${count(most('stallMs'))} ms of ${seconds(most('cpuMs'))}`
+}
+
+/** A column for each run, by its title. */
+export function tables(runs: ReadonlyMap<string, AgedRun>): string {
+  const all = [...runs.values()]
+  const table = (corner: string, rows: readonly Row[]): string =>
+    markdownTable(
+      [corner, ...runs.keys()],
+      rows.map(([name, cell]) => [name, ...all.map(cell)]),
+    )
+  const names = new Set(all.flatMap(({ steps }) => steps.map(({ step }) => step)))
+  const steps = [...names].map((name): Row => [name, (run) => stepCell(name, run)])
+  return `${table('', SUMMARY)}\n\n${table('longest stall, of the CPU time of the step', steps)}`
+}

@@ -1,0 +1,129 @@
+// The steps that append records, and those that remove them.
+import { existsSync } from 'node:fs'
+import { opendir } from 'node:fs/promises'
+import { join } from 'node:path'
+import { encodeBatch } from '@millrace/records'
+import { CLICK_BYTES, CLICK_PARTITIONS, CLICKS, FIRST_OFFSET, HISTORY, MIB, PAYMENTS, PROFILES } from './contents.ts'
+import { fileName } from './log-files.ts'
+import { outdatedProfiles, textOf } from './reading-steps.ts'
+import { EARLIEST, expectSame, LATEST, PATIENT, type Scene, type Step } from './scene.ts'
+
+/** Two of these do not fit into a segment of `history` or `payments`. */
+const LARGE_VALUE = new Uint8Array(0.6 * MIB)
+
+/** Appends two batches, of which the second begins a segment, and reads it. Returns its place. */
+async function roll(scene: Scene, topic: string): Promise<{ offset: number; timestamp: number }> {
+  const { offset: end } = await scene.listOffset(topic, LATEST)
+  const newest = { offset: end + 1, timestamp: Date.now() }
+  for (const before of [1, 0]) {
+    const batch = encodeBatch([{ timestamp: newest.timestamp - before, key: null, value: LARGE_VALUE }])
+    expectSame(`the offset in ${topic}`, await scene.produce(topic, batch), [newest.offset - before])
+  }
+  const [record] = (await scene.fetch(topic, newest.offset)).records
+  expectSame('the new record', [record?.offset, record?.value?.length], [newest.offset, LARGE_VALUE.length])
+  await scene.until(() => existsSync(join(scene.node.data, `${topic}-0`, fileName(newest.offset, 'log'))))
+  return newest
+}
+
+async function rollHistory(scene: Scene): Promise<void> {
+  scene.written.newest = await roll(scene, HISTORY)
+}
+
+/** Sends the batch with this sequence number to all partitions of `clicks`. It may be there already. */
+export async function click(scene: Scene, baseSequence: number): Promise<void> {
+  const producer = { producerId: scene.contents.clickProducer, producerEpoch: 0, baseSequence }
+  const batch = encodeBatch([{ timestamp: Date.now(), key: null, value: new Uint8Array(CLICK_BYTES) }], producer)
+  const expected = CLICK_PARTITIONS.map(() => FIRST_OFFSET + baseSequence)
+  expectSame(`the offsets of click ${baseSequence}`, await scene.produce(CLICKS, batch, CLICK_PARTITIONS), expected)
+  scene.written.clicks = Math.max(scene.written.clicks, baseSequence + 1)
+}
+
+async function produceIdempotently(scene: Scene): Promise<void> {
+  const { clicks } = scene.written
+  for (const sequence of [clicks - 1, clicks, clicks]) await click(scene, sequence)
+  const producerId = Math.floor(scene.contents.transactions / 2)
+  const pay = (baseSequence: number): Promise<unknown> => {
+    const records = [{ timestamp: Date.now(), key: null, value: null }]
+    return scene.produce(PAYMENTS, encodeBatch(records, { producerId, producerEpoch: 0, baseSequence }))
+  }
+  expectSame('a duplicate of an old producer', await pay(0), [scene.contents.offsetOfTransaction(producerId)])
+  expectSame('a gap of an old producer', await pay(2), ['OUT_OF_ORDER_SEQUENCE_NUMBER'])
+}
+
+async function transact(scene: Scene): Promise<void> {
+  const { offset: from } = await scene.listOffset(PAYMENTS, LATEST)
+  const producer = scene.client.producer({ transactionalId: 'payer' })
+  const undo = new Error('abort this transaction')
+  await producer
+    .transaction(async (tx) => {
+      await tx.send({ topic: PAYMENTS, value: 'aborted' })
+      throw undo
+    })
+    .catch((error: unknown) => (error === undo ? null : Promise.reject(error)))
+  await producer.transaction((tx) => tx.send({ topic: PAYMENTS, value: 'committed' }))
+  const committed = { isolation: 'read_committed' } as const
+  await scene.until(async () => (await scene.listOffset(PAYMENTS, LATEST, committed)).offset >= from + 4)
+  const { records, aborted } = await scene.fetch(PAYMENTS, from, committed)
+  const found = [aborted.map(({ firstOffset }) => firstOffset), textOf(records[0]?.value ?? null)]
+  expectSame('the aborted transaction', found, [[from], 'aborted'])
+}
+
+export const WRITING_STEPS: readonly Step[] = [
+  { name: 'a roll among many segments', run: rollHistory },
+  { name: 'a roll among many producers', run: async (scene) => void (await roll(scene, PAYMENTS)) },
+  { name: 'idempotent producers', run: produceIdempotently },
+  { name: 'transactions', run: transact },
+]
+
+/** Waits until no name in the folder is one of those that the node is removing. */
+function untilRemoved(scene: Scene, folder: string, isRemoved: (name: string) => boolean): Promise<void> {
+  return scene.until(async () => {
+    for await (const { name } of await opendir(folder, { bufferSize: 4096 })) if (isRemoved(name)) return false
+    return true
+  })
+}
+
+/** Waits until `history` begins at the segment with this offset, on disk too. */
+async function untilHistoryStarts(scene: Scene, start: number): Promise<void> {
+  await scene.until(async () => (await scene.listOffset(HISTORY, EARLIEST)).offset >= start)
+  await untilRemoved(scene, join(scene.node.data, `${HISTORY}-0`), (name) => Number.parseInt(name, 10) < start)
+  expectSame('the log start', (await scene.listOffset(HISTORY, EARLIEST)).offset, start)
+  expectSame('the first record', textOf((await scene.fetch(HISTORY, start)).records[0]?.value ?? null), String(start))
+}
+
+async function deleteRecords(scene: Scene): Promise<void> {
+  const { contents, client } = scene
+  const payment = contents.offsetOfTransaction(Math.floor(contents.transactions / 2))
+  expectSame('the start of payments', await client.admin.deleteRecords(PAYMENTS, 0, payment, PATIENT), payment)
+  await client.admin.deleteRecords(HISTORY, 0, contents.segmentAt(0.2), PATIENT)
+  await untilHistoryStarts(scene, contents.segmentAt(0.2))
+}
+
+async function lowerRetention(scene: Scene): Promise<void> {
+  const start = scene.contents.segmentAt(0.6)
+  const retentionMs = Date.now() - scene.contents.timeOf(start)
+  await scene.client.admin.alterTopicConfigs(HISTORY, { 'retention.ms': String(retentionMs) }, PATIENT)
+  await untilHistoryStarts(scene, start)
+}
+
+async function compact(scene: Scene): Promise<void> {
+  const { contents, client, node } = scene
+  await client.admin.alterTopicConfigs(PROFILES, { 'min.cleanable.dirty.ratio': '0' }, PATIENT)
+  const isDone = (line: string): boolean => line.includes(`"cleanedEnd":${contents.profilesEnd}`)
+  await scene.until(() => node.output().some(isDone))
+  for (const from of [FIRST_OFFSET, contents.cleanedEnd - 500, contents.profilesEnd - 500])
+    expectSame(`outdated values from ${from} on`, await outdatedProfiles(scene, from), 0)
+}
+
+async function deleteTopics(scene: Scene): Promise<void> {
+  const topics = [...scene.written.topicBytes.keys()]
+  await scene.client.admin.deleteTopics(topics, PATIENT)
+  await untilRemoved(scene, scene.node.data, (name) => topics.some((topic) => name.startsWith(`${topic}-`)))
+}
+
+export const REMOVING_STEPS: readonly Step[] = [
+  { name: 'DeleteRecords', run: deleteRecords },
+  { name: 'a lower retention.ms', run: lowerRetention },
+  { name: 'compaction', run: compact },
+  { name: 'deletion of the topics', run: deleteTopics },
+]
