@@ -112,7 +112,7 @@ export class DirectoryCheckpoints {
     this.mentioned = new Set([...this.mentioned, ...names])
     // Take all values now: the files that are written last must not be newer than the first ones.
     const epochs = logs
-      .filter((log) => log.quarantined === null && !log.truncation.isDelayed && log.epochs.isOutdated(log.endOffset))
+      .filter((log) => !log.truncation.isDelayed && log.epochs.isOutdated(log.endOffset))
       .map((log) => ({ log, epochs: log.epochs.withRecords(log.endOffset) }))
     inOrder(
       [

@@ -35,6 +35,10 @@ export class ExpectedLog {
     return this.checkpoints.recoveryPoints.has(this.name)
   }
 
+  get isStartKnown(): boolean {
+    return this.checkpoints.logStarts !== null || (this.changes?.beginning ?? null) !== null
+  }
+
   /** Whether the files are as long as at the clean stop: an incomplete copy to another disk, or a repair of the file system, can shorten them. */
   hasSameSize(segments: readonly SegmentFiles[]): boolean {
     const size = this.checkpoints.sizes.get(this.name)
@@ -48,9 +52,8 @@ export class ExpectedLog {
    */
   lostHead(baseOffset: number): string | null {
     const { changes, logStart } = this
-    const isStartKnown = this.checkpoints.logStarts !== null || (changes?.beginning ?? null) !== null
     const knownEnd = Math.max(this.recoveryPoint, this.highWatermark, changes?.pieces.at(-1)?.end ?? 0)
-    if (!isStartKnown || baseOffset <= logStart || baseOffset > knownEnd) return null
+    if (!this.isStartKnown || baseOffset <= logStart || baseOffset > knownEnd) return null
     return `the first segment begins at offset ${baseOffset}, but the log starts at offset ${logStart}`
   }
 

@@ -155,7 +155,7 @@ function countSame(batches: readonly Uint8Array[], bytes: Uint8Array): number {
   return count
 }
 
-function readPiece(disk: Disk, piece: JournalPiece, done: Done<Uint8Array>): void {
+export function readPiece(disk: Disk, piece: JournalPiece, done: Done<Uint8Array>): void {
   const into = new Uint8Array(piece.bytes)
   disk.open(piece.path, 'read', (error, file) => {
     if (error !== null) return done(error, into)

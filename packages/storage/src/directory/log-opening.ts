@@ -11,7 +11,7 @@ import type { SettledLog } from '../journal/settled-file.ts'
 import { EpochHistory } from '../log/epoch-history.ts'
 import type { LogState } from '../log/partition-log.ts'
 import { readPurgeMark } from '../log/purge-mark.ts'
-import { markQuarantined, REPAIRED } from '../log/quarantine.ts'
+import { markQuarantined, reasonOf, REPAIRED } from '../log/quarantine.ts'
 import { completeSwaps } from '../compaction/swap.ts'
 import { parseEpochs, parsePartitionMetadata } from './checkpoint-text.ts'
 import type { Checkpoints } from './checkpoints.ts'
@@ -244,8 +244,8 @@ class Opening {
   private openQuarantined(epochs: EpochHistory | null): void {
     readSmallFile(this.request.world.disk, `${this.folder}/${QUARANTINED}`, (error, bytes) => {
       if (error !== null) return this.failed(error)
-      const reason = new TextDecoder().decode(bytes ?? new Uint8Array(0)) || 'quarantined by an earlier process'
-      this.repaired = reason === REPAIRED
+      const reason = reasonOf(bytes)
+      this.repaired = reason === REPAIRED && this.listing.rescued === null
       if (this.repaired) return this.openSegments(null)
       const found = this.listing.segments.map((files) => new Segment(files))
       const segments = found.length > 0 ? found : [Segment.empty(this.folder, this.expected.logStart, 0)]
@@ -367,7 +367,8 @@ class Opening {
       folder,
       segments,
       epochs,
-      logStart,
+      // The checkpoints of a quarantined log tell a repair which offsets were in use.
+      logStart: quarantined !== null && expected.isStartKnown ? expected.logStart : logStart,
       endOffset,
       durableEnd: endOffset,
       highWatermark: quarantined === null ? highWatermark : expected.highWatermark,

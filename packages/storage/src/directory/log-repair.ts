@@ -1,14 +1,4 @@
-import {
-  type DirEntry,
-  type Disk,
-  type Done,
-  type File,
-  IoError,
-  LIMITS,
-  parentOf,
-  readSmallFile,
-  replaceSmallFile,
-} from '@millrace/base'
+import { type DirEntry, type Disk, type Done, IoError, parentOf, readSmallFile, replaceSmallFile } from '@millrace/base'
 import { encodeGap } from '@millrace/records'
 import {
   CLEAN_SHUTDOWN,
@@ -16,20 +6,19 @@ import {
   HIGH_WATERMARKS,
   LEADER_EPOCHS,
   LOG_STARTS,
-  PROVISIONAL_FILE,
   QUARANTINED,
   RECOVERY_POINTS,
+  rescuedFileName,
   segmentFileName,
 } from '../disk/file-names.ts'
-import { attempted, eachLimited, inOrder, type Step } from '../disk/flow.ts'
-import { readListing } from '../segment/folder-listing.ts'
+import { eachLimited, inOrder, type Step } from '../disk/flow.ts'
+import { type FolderListing, readListing, type RescuedFile } from '../segment/folder-listing.ts'
 import { REPAIRED } from '../log/quarantine.ts'
 import { parseEpochs, parseOffsets } from './checkpoint-text.ts'
 import { readPartitionOf } from './folder-survey.ts'
-import { findRuns, MOST_OFFSETS, type Run } from './segment-salvage.ts'
-
-/** Suffix of the copy of a damaged segment file. */
-const DAMAGED_FILE = '.damaged'
+import { type LostOffsets, RepairNotes } from './repair-notes.ts'
+import { type RepairedFile, RepairWriter } from './repair-writer.ts'
+import { findRuns, MOST_OFFSETS, type Run, type SalvageRequest } from './segment-salvage.ts'
 
 export interface RepairRequest {
   readonly disk: Disk
@@ -39,12 +28,6 @@ export interface RepairRequest {
   readonly dryRun: boolean
   /** Called before each segment is read, with the bytes of those before it and of all. */
   readonly reads?: (bytes: number, total: number) => void
-}
-
-/** Offsets without records: from `from` up to, but not including, `to`. */
-export interface LostOffsets {
-  readonly from: number
-  readonly to: number
 }
 
 /**
@@ -64,7 +47,7 @@ export type RepairOutcome =
     }
 
 /**
- * Repairs a damaged log, while no process has its directory open. Everything that can be read is kept, and a gap replaces what is lost, so
+ * Repairs a damaged log, while no process has its directory open. Everything that can be read is kept, also what a start has rescued from the journal, and a gap replaces what is lost, so
  * that all other records keep their offsets. The log is marked as repaired then (`PartitionLog.repaired`). After a crash in the middle it
  * is quarantined, and can be repaired again. Fails if the disk cannot read or write a file.
  */
@@ -75,11 +58,10 @@ export function repairLog(request: RepairRequest, done: Done<RepairOutcome>): vo
     if (directory.every(({ name }) => name !== CLEAN_SHUTDOWN)) return done(null, { kind: 'open' })
     disk.list(folder, (failed, entries) => {
       if (failed !== null) return done(failed, { kind: 'open' })
-      const { segments, quarantined } = readListing(folder, entries)
       readPartitionOf(disk, folder, (unread, named) => {
         if (unread !== null) return done(unread, { kind: 'open' })
         const name = named === null ? '' : folderName(named.topic, named.partition)
-        new Repair({ ...request, name, entries }, segments, quarantined).run(done)
+        new Repair({ ...request, name, entries }, readListing(folder, entries)).run(done)
       })
     })
   })
@@ -93,34 +75,32 @@ interface SegmentFile {
   readonly size: number
 }
 
-/** A file of the repaired log. */
-interface RepairedFile {
-  readonly baseOffset: number
-  /** The size of the damaged file; null if it is missing. */
-  readonly size: number | null
-  readonly parts: readonly (Run | Uint8Array)[]
-}
+type Parts = (Run | Uint8Array)[]
 
 class Repair {
   private readonly request: NamedRequest
+  private readonly listing: FolderListing
+  /** The segments of the repaired log. Rescued records begin the last one. */
   private segments: readonly SegmentFile[]
+  /** In the order in which they are written. */
   private readonly files: RepairedFile[] = []
-  private readonly lost: LostOffsets[] = []
-  private readonly copies: string[] = []
-  private readonly quarantined: boolean
+  private readonly notes = new RepairNotes()
   private logStart = 0
   /** The log had records up to here. */
-  private knownEnd = 0
+  private knownEnd: number
   /** The end of what was read until now, and the leader epoch there. */
   private next = 0
   private epoch = -1
   /** The last leader epoch of the log, as far as the checkpoint knows; Infinity without one. */
   private knownEpoch = Number.POSITIVE_INFINITY
 
-  constructor(request: NamedRequest, segments: readonly SegmentFile[], quarantined: boolean) {
+  constructor(request: NamedRequest, listing: FolderListing) {
     this.request = request
-    this.segments = segments
-    this.quarantined = quarantined
+    this.listing = listing
+    const { segments, rescued } = listing
+    this.segments =
+      rescued === null ? segments : [...segments.filter(({ baseOffset }) => baseOffset < rescued.baseOffset), rescued]
+    this.knownEnd = rescued?.baseOffset ?? 0
   }
 
   run(done: Done<RepairOutcome>): void {
@@ -130,28 +110,43 @@ class Repair {
       (ended) => eachLimited([...this.segments.keys()], 1, (at, next) => this.read(at, next), ended),
     ]
     inOrder(steps, (error) => {
-      if (error !== null || (this.files.length === 0 && !this.quarantined)) return done(error, { kind: 'whole' })
-      const { logStart, next: endOffset, lost, copies } = this
-      const end: Done<void> = (failed) => done(failed, { kind: 'repaired', logStart, endOffset, lost, copies })
+      if (error !== null || (this.files.length === 0 && !this.listing.quarantined))
+        return done(error, { kind: 'whole' })
+      const { logStart, next: endOffset, notes } = this
+      const end: Done<void> = (failed) => {
+        const copies = notes.copies.map((name) => `${this.request.folder}/${name}`)
+        done(failed, { kind: 'repaired', logStart, endOffset, lost: notes.lost, copies })
+      }
       if (this.request.dryRun) end(null)
       else this.replaceFiles(end)
     })
   }
 
   private replaceFiles(done: Done<void>): void {
-    const { disk, folder } = this.request
+    const { disk, folder, entries } = this.request
+    const { rescued } = this.listing
+    const writer = new RepairWriter(disk, folder, entries)
+    for (const { baseOffset, size } of this.files)
+      if (size !== null) this.notes.copies.push(writer.copyName(baseOffset))
     const mark = (reason: string): Step => replaceSmallFile(disk, folder, QUARANTINED, new TextEncoder().encode(reason))
+    const remove = (name: string): Step => {
+      return (ended) =>
+        disk.remove(`${folder}/${name}`, (error) =>
+          error === null || error.code === 'ENOENT' ? disk.syncDir(folder, ended) : ended(error),
+        )
+    }
     const steps: readonly Step[] = [
-      mark('its repair was interrupted'),
-      (ended) => eachLimited(this.files, 1, (file, next) => this.write(file, next), ended),
-      (ended) => disk.syncDir(folder, ended),
+      mark(this.notes.text),
+      (ended) => eachLimited(this.files, 1, (file, next) => writer.write(file, next), ended),
+      // The checkpoint lacks the epochs of the rescued batches, and another repair would trust it. The next start writes it again.
+      ...(rescued === null ? [] : [remove(LEADER_EPOCHS), remove(rescuedFileName(rescued))]),
       mark(REPAIRED),
     ]
     inOrder(steps, done)
   }
 
   private readCheckpoints(done: Done<void>): void {
-    const { disk, folder, name } = this.request
+    const { disk, folder, name, entries } = this.request
     const directory = parentOf(folder)
     const reading = (path: string, take: (bytes: Uint8Array | null) => void): Step => {
       return (ended) =>
@@ -173,6 +168,10 @@ class Repair {
             this.knownEnd = Math.max(this.knownEnd, offsets(bytes)?.get(name) ?? 0)
           }),
         ),
+        reading(`${folder}/${QUARANTINED}`, (bytes) => {
+          const text = new TextDecoder().decode(bytes ?? new Uint8Array(0))
+          this.notes.resume(text, (copy) => entries.some((entry) => entry.name === copy))
+        }),
         reading(`${folder}/${LEADER_EPOCHS}`, (bytes) => {
           this.knownEpoch = (bytes === null ? null : parseEpochs(bytes))?.at(-1)?.epoch ?? Number.POSITIVE_INFINITY
         }),
@@ -200,21 +199,18 @@ class Repair {
   }
 
   private read(at: number, done: Done<void>): void {
-    const { disk, folder, reads } = this.request
-    const { baseOffset, size } = this.segments[at] as SegmentFile
-    const below = this.segments[at + 1]?.baseOffset ?? Number.POSITIVE_INFINITY
+    const { folder, reads } = this.request
+    const segment = this.segments[at] as SegmentFile
     reads?.(bytesIn(this.segments.slice(0, at)), bytesIn(this.segments))
+    if (segment === this.listing.rescued) return this.readRescued(this.listing.rescued, done)
+    const { baseOffset, size } = segment
+    const below = this.segments[at + 1]?.baseOffset ?? Number.POSITIVE_INFINITY
     const path = `${folder}/${segmentFileName(baseOffset, 'log')}`
     const expectedEnd = Number.isFinite(below) ? below : this.knownEnd
     const { epoch, knownEpoch } = this
-    findRuns(disk, { path, size, baseOffset, below, expectedEnd, epoch, knownEpoch }, (error, runs) => {
+    const parts: Parts = []
+    this.salvage({ path, size, baseOffset, below, expectedEnd, epoch, knownEpoch }, parts, (error) => {
       if (error !== null) return done(error)
-      const parts: (Run | Uint8Array)[] = []
-      for (const run of runs) {
-        parts.push(...this.gapUntil(run.baseOffset), run)
-        this.next = run.endOffset
-        this.epoch = run.lastEpoch
-      }
       parts.push(...this.gapUntil(expectedEnd))
       const [only] = parts
       const kept = only === undefined || only instanceof Uint8Array ? 0 : only.to - only.from
@@ -224,13 +220,63 @@ class Repair {
     })
   }
 
+  /**
+   * Makes the last segment from the rescued records, which take the place of what the segments have at their offsets, as in a replay. Behind them
+   * the segments may have batches that were not in the journal yet.
+   */
+  private readRescued(rescued: RescuedFile, done: Done<void>): void {
+    const { folder } = this.request
+    const { segments } = this.listing
+    const parts: Parts = []
+    const take = (name: string, size: number, lowestEpoch: number): Step => {
+      // The checkpoint of the leader epochs is older than these batches.
+      const limits = {
+        below: Number.POSITIVE_INFINITY,
+        expectedEnd: this.knownEnd,
+        knownEpoch: Number.POSITIVE_INFINITY,
+      }
+      const start = { baseOffset: this.next, epoch: Math.max(this.epoch, lowestEpoch) }
+      return (ended) => this.salvage({ path: `${folder}/${name}`, size, ...start, ...limits }, parts, ended)
+    }
+    const takeTail = (at: number, ended: Done<void>): void => {
+      const { baseOffset, size } = segments[at] as SegmentFile
+      if ((segments[at + 1]?.baseOffset ?? Number.POSITIVE_INFINITY) <= this.next) ended(null)
+      else take(segmentFileName(baseOffset, 'log'), size, rescued.tailEpoch)(ended)
+    }
+    const steps: readonly Step[] = [
+      take(rescuedFileName(rescued), rescued.size, -1),
+      (ended) => eachLimited([...segments.keys()], 1, takeTail, ended),
+    ]
+    inOrder(steps, (error) => {
+      if (error !== null) return done(error)
+      parts.push(...this.gapUntil(this.knownEnd))
+      const { baseOffset } = rescued
+      const size = segments.find((one) => one.baseOffset === baseOffset)?.size ?? null
+      const replaced = segments.filter((one) => one.baseOffset > baseOffset).map((one) => ({ ...one, parts: null }))
+      // It is written first, because it has parts of the others.
+      this.files.unshift({ baseOffset, size, parts }, ...replaced)
+      done(this.checkLength(baseOffset))
+    })
+  }
+
+  /** Adds the valid batches of a file to `parts`, with gaps between them. */
+  private salvage(file: Omit<SalvageRequest, 'sawGap'>, parts: Parts, done: Done<void>): void {
+    findRuns(this.request.disk, { ...file, sawGap: (from, to) => this.notes.sawGap(from, to) }, (error, runs) => {
+      for (const run of runs) {
+        parts.push(...this.gapUntil(run.baseOffset), run)
+        this.next = run.endOffset
+        this.epoch = run.lastEpoch
+      }
+      done(error)
+    })
+  }
+
   /** The gap up to this offset if records are missing there, else nothing. */
   private gapUntil(to: number): readonly Uint8Array[] {
     const from = this.next
     if (to <= from) return []
     this.next = to
-    const before = this.lost.at(-1)?.to === from ? this.lost.pop() : undefined
-    this.lost.push({ from: before?.from ?? from, to })
+    this.notes.addLost(from, to)
     return [encodeGap({ baseOffset: from, lastOffset: to - 1, leaderEpoch: Math.max(this.epoch, 0) })]
   }
 
@@ -240,90 +286,8 @@ class Repair {
     const detail = `${this.next - baseOffset} offsets in a row are missing, which are too many to repair the log`
     return new IoError('EIO', this.request.folder, detail)
   }
-
-  /** Writes a file anew. The damaged one is copied first, and replaced at once. */
-  private write(repaired: RepairedFile, done: Done<void>): void {
-    const { disk, folder } = this.request
-    const { baseOffset, size, parts } = repaired
-    const path = `${folder}/${segmentFileName(baseOffset, 'log')}`
-    const copy = this.freeCopyPath(baseOffset)
-    if (size !== null) this.copies.push(copy)
-    // The next start creates the indexes again.
-    const remove = (kind: 'index' | 'timeindex'): Step => {
-      const index = `${folder}/${segmentFileName(baseOffset, kind)}`
-      return (ended) => disk.remove(index, (error) => ended(error?.code === 'ENOENT' ? null : error))
-    }
-    const steps: readonly Step[] = [
-      (ended) => (size === null ? ended(null) : this.keepCopy(copy, path, size, ended)),
-      (ended) => this.fill(path + PROVISIONAL_FILE, path, parts, ended),
-      (ended) => disk.rename(path + PROVISIONAL_FILE, path, ended),
-      remove('index'),
-      remove('timeindex'),
-    ]
-    inOrder(steps, done)
-  }
-
-  /** The copy of an earlier repair may have the only bytes of records that were lost then. So later ones get a number. */
-  private freeCopyPath(baseOffset: number): string {
-    const { folder, entries } = this.request
-    const first = segmentFileName(baseOffset, 'log') + DAMAGED_FILE
-    const taken = new Set(entries.map(({ name }) => name))
-    let name = first
-    for (let number = 2; taken.has(name); number++) name = first.replace('.log', `.${number}.log`)
-    return `${folder}/${name}`
-  }
-
-  /** The copy gets its name when it is complete, and that name is on disk when `done` is called. */
-  // oxlint-disable-next-line max-params -- the two files, the size and the callback.
-  private keepCopy(copy: string, path: string, size: number, done: Done<void>): void {
-    const { disk, folder } = this.request
-    const steps: readonly Step[] = [
-      (ended) => this.fill(copy + PROVISIONAL_FILE, path, [{ from: 0, to: size }], ended),
-      (ended) => disk.rename(copy + PROVISIONAL_FILE, copy, ended),
-      (ended) => disk.syncDir(folder, ended),
-    ]
-    inOrder(steps, done)
-  }
-
-  // oxlint-disable-next-line max-params -- the two files, the parts and the callback.
-  private fill(to: string, from: string, parts: readonly (Uint8Array | Part)[], done: Done<void>): void {
-    const { disk } = this.request
-    disk.open(to, 'create', (error, file) => {
-      if (error !== null) return done(error)
-      const end: Done<void> = (failed) => file.close((unclosed) => done(failed ?? unclosed))
-      const add = (part: Part | Uint8Array, ended: Done<void>): void => {
-        if (part instanceof Uint8Array) ended(attempted(() => file.appendNow([part])))
-        else copyBytes(disk, from, part, file, ended)
-      }
-      eachLimited(parts, 1, add, (failed) => (failed === null ? file.sync(end) : end(failed)))
-    })
-  }
 }
-
-/** A part of a file, in bytes. */
-type Part = Pick<Run, 'from' | 'to'>
 
 function bytesIn(segments: readonly SegmentFile[]): number {
   return segments.reduce((sum, { size }) => sum + size, 0)
-}
-
-/** Appends the bytes `from` to `to` of a file to another one. */
-// oxlint-disable-next-line max-params -- the source, its part, the target and the callback.
-function copyBytes(disk: Disk, path: string, { from, to }: Part, into: File, done: Done<void>): void {
-  disk.open(path, 'read', (error, file) => {
-    if (error !== null) return done(error)
-    const end: Done<void> = (failed) => file.close((unclosed) => done(failed ?? unclosed))
-    const step = (at: number): void => {
-      if (at >= to) return end(null)
-      const bytes = new Uint8Array(Math.min(LIMITS.segmentChunkBytes, to - at))
-      file.read(at, bytes, (unread, count) => {
-        if (unread !== null) return end(unread)
-        if (count === 0) return end(new IoError('EIO', path, 'the file is shorter than expected'))
-        const failed = attempted(() => into.appendNow([bytes.subarray(0, count)]))
-        if (failed === null) step(at + count)
-        else end(failed)
-      })
-    }
-    step(from)
-  })
 }

@@ -20,6 +20,7 @@ import { type Checkpoints, type DirectoryCheckpoints } from './checkpoints.ts'
 import type { ExpectedLog } from './expected-log.ts'
 import { isMentioned, readPartitionOf, survey } from './folder-survey.ts'
 import { replayChanges } from './journal-replay.ts'
+import { rescueChanges } from './journal-rescue.ts'
 import type { LogFolders } from './log-folders.ts'
 import { type OpenedFolder, openFolder } from './log-opening.ts'
 import type { Recovered } from './log-recovery.ts'
@@ -238,6 +239,8 @@ export class DirectoryOpening {
 
   private adopt(opened: OpenedLog, done: Done<void>): void {
     const log = new SegmentedLog(this.directory, opened.state, DEFAULT_LOG_CONFIG)
+    // Only a part of a damaged log was read. A repair needs the checkpoint with all of its epochs, so that is not replaced.
+    if (log.quarantined !== null) log.epochs.wrote(log.epochs.withRecords(log.endOffset))
     this.directory.folders.adopt(log)
     this.logs.push(log)
     const { changes, expected, recovered, settled } = opened
@@ -247,7 +250,7 @@ export class DirectoryOpening {
         if (error !== null) return done(error)
         const { detail } = recovered ?? { detail: '' }
         if (recovered !== null || log.quarantined !== null) this.report(log, detail, { lostBytes, expected })
-        done(null)
+        this.rescue(log, expected, done)
       })
     if (changes === null) return finish(recovered?.lostBytes ?? 0)
     replayChanges(log, changes, expected.recoveryPoint, (error, { appended, dropped }) => {
@@ -255,6 +258,13 @@ export class DirectoryOpening {
       this.checkCompleteness(log, expected)
       finish(Math.max(0, (recovered as Recovered).lostBytes - appended) + dropped)
     })
+  }
+
+  /** The journal is replaced at the end of the opening, so a quarantined log gets a copy of its changes. */
+  private rescue({ quarantined, folder }: SegmentedLog, { changes }: ExpectedLog, done: Done<void>): void {
+    if (quarantined === null || changes === null) return done(null)
+    const { directory } = this
+    directory.untilRoom((ended) => rescueChanges(directory.world.disk, folder, changes, ended))(done)
   }
 
   /** Restores the observer's state. The log must be recovered and replayed before. */

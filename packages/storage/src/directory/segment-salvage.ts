@@ -1,5 +1,5 @@
 import { type Disk, type Done, LIMITS } from '@millrace/base'
-import { BATCH_HEADER_BYTES, baseOffset, leaderEpoch, magic, nextOffset } from '@millrace/records'
+import { BATCH_HEADER_BYTES, baseOffset, isGap, leaderEpoch, magic, nextOffset } from '@millrace/records'
 import { headerProblem, walkBatches } from '../segment/batch-walk.ts'
 
 /** The most offsets that a segment can have. */
@@ -7,6 +7,7 @@ export const MOST_OFFSETS = 2 ** 31
 
 /** Valid batches that follow each other without a hole: the bytes `from` to `to` of a file. */
 export interface Run {
+  readonly path: string
   readonly from: number
   readonly to: number
   readonly baseOffset: number
@@ -27,6 +28,8 @@ export interface SalvageRequest {
   readonly epoch: number
   /** No batch of the log has a later leader epoch, as far as is known. */
   readonly knownEpoch: number
+  /** Gets the offsets of each gap in the file. */
+  readonly sawGap: (from: number, to: number) => void
 }
 
 /**
@@ -68,6 +71,7 @@ class RunSearch {
     const { path, size } = this.request
     const visit = (bytes: Uint8Array, at: number, position: number, length: number): boolean => {
       const [base, end] = [baseOffset(bytes, at), nextOffset(bytes, at)]
+      if (isGap(bytes, at)) this.request.sawGap(base, end)
       this.found({
         from: position,
         to: position + length,
@@ -124,7 +128,7 @@ class RunSearch {
   }
 
   private decide(batch: Batch, following: Batch | null): void {
-    const { below, expectedEnd, knownEpoch } = this.request
+    const { path, below, expectedEnd, knownEpoch } = this.request
     // Behind a hole the offset is right only if the next batch agrees.
     const isInPlace =
       batch.baseOffset === this.next ||
@@ -137,7 +141,7 @@ class RunSearch {
     const run = this.runs.at(-1)
     const continues = run?.to === batch.from && run.endOffset === batch.baseOffset
     const { from, baseOffset: base } = continues ? (this.runs.pop() as Run) : batch
-    this.runs.push({ from, to: batch.to, baseOffset: base, endOffset: batch.endOffset, lastEpoch: batch.epoch })
+    this.runs.push({ path, from, to: batch.to, baseOffset: base, endOffset: batch.endOffset, lastEpoch: batch.epoch })
   }
 
   private finish(): void {

@@ -44,7 +44,7 @@ const MARKED_FOLDER = /^(.+)\+[0-9a-f]{16}$/
 const MARK_DIGITS = 16
 const MARKED_TOPIC_LENGTH = 200
 const LOG_FILE =
-  /^(\d{20}(\.\d+)?\.(log|index|timeindex|snapshot|swapping)|partition\.metadata|leader-epoch-checkpoint|purge-checkpoint|quarantined|topic-name)(\.(tmp|new|cleaned|damaged|deleted))*$/
+  /^(\d{20}(\.\d+)?\.(log|index|timeindex|snapshot|swapping|journal)|partition\.metadata|leader-epoch-checkpoint|purge-checkpoint|quarantined|topic-name)(\.(tmp|new|cleaned|damaged|deleted))*$/
 /** Used only to decide what is worth a line in the node's log. Nothing is deleted because it is missing here. */
 const DIRECTORY_ENTRIES: ReadonlySet<string> = new Set([
   RECOVERY_POINTS,
@@ -101,6 +101,24 @@ export function swapMarkName(baseOffset: number): string {
 export function baseOffsetOfMark(name: string): number | null {
   const digits = SWAP_MARK.exec(name)?.[1]
   return digits === undefined ? null : Number(digits)
+}
+
+/** What the journal had of a quarantined log: its batches from `baseOffset` on. Later batches in the segments count from the leader epoch `tailEpoch` on. */
+export interface RescuedName {
+  readonly baseOffset: number
+  readonly tailEpoch: number
+}
+
+/** `00000000000000000042.0.journal`, in a partition's folder. Kafka has no such file. */
+export function rescuedFileName({ baseOffset, tailEpoch }: RescuedName): string {
+  return `${String(baseOffset).padStart(OFFSET_DIGITS, '0')}.${tailEpoch}.journal`
+}
+
+/** What the name of a rescued file says, or null for any other name. */
+export function rescuedOfName(name: string): RescuedName | null {
+  const match = /^(\d{20})\.(0|[1-9]\d{0,9})\.journal$/.exec(name)
+  const baseOffset = offsetOf(match?.[1])
+  return baseOffset === null ? null : { baseOffset, tailEpoch: Number(match?.[2]) }
 }
 
 /** `journal-7`. The numbers have no order; the groups in the files have one. */

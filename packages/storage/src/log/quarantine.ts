@@ -4,6 +4,15 @@ import { QUARANTINED } from '../disk/file-names.ts'
 /** What the file of a repaired log says in place of the damage. Earlier versions take it for a reason, and do not use the log. */
 export const REPAIRED = 'the log was repaired, and lacks what could not be read'
 
+/** What the file says during a repair. The repair's notes follow. */
+export const INTERRUPTED = 'its repair was interrupted'
+
+/** The reason for a quarantine, from the content of its file. */
+export function reasonOf(bytes: Uint8Array | null): string {
+  const text = new TextDecoder().decode(bytes ?? new Uint8Array(0))
+  return text.startsWith(INTERRUPTED) ? INTERRUPTED : text || 'quarantined by an earlier process'
+}
+
 /** The file that tells the next start about the damage of a log. */
 export interface QuarantineMark {
   /** A resource was missing for the last write. The next checkpoint repeats it. */

@@ -10,9 +10,13 @@ import {
   PROVISIONAL_FILE,
   PURGE_MARK,
   QUARANTINED,
+  type RescuedName,
+  rescuedOfName,
   segmentFileName,
 } from '../disk/file-names.ts'
 import type { SegmentFiles } from './segment.ts'
+
+export type RescuedFile = RescuedName & { readonly size: number }
 
 /** What a partition's folder holds. */
 export interface FolderListing {
@@ -28,6 +32,8 @@ export interface FolderListing {
   readonly swaps: readonly number[]
   /** An earlier process found damage in the log. */
   readonly quarantined: boolean
+  /** The file with what the journal had of the quarantined log; null if there is none. */
+  readonly rescued: RescuedFile | null
   /** The file with the topic id exists. */
   readonly hasMetadata: boolean
   readonly hasPurgeMark: boolean
@@ -39,7 +45,10 @@ export interface FolderListing {
 export function readListing(folder: string, entries: readonly DirEntry[]): FolderListing {
   const sizes = new Map(entries.filter(isOwn).map((entry) => [entry.name, entry]))
   const segments: SegmentFiles[] = []
+  let rescued: RescuedFile | null = null
   for (const { name, size, modifiedMs } of sizes.values()) {
+    const named = rescuedOfName(name)
+    if (named !== null) rescued = { ...named, size }
     const baseOffset = baseOffsetOfName(name)
     if (baseOffset === null) continue
     const indexBytes = sizes.get(segmentFileName(baseOffset, 'index'))?.size ?? null
@@ -54,12 +63,24 @@ export function readListing(folder: string, entries: readonly DirEntry[]): Folde
   const swaps = [...sizes.keys()].map(baseOffsetOfMark).filter((base) => base !== null)
   const snapshots = [...sizes.keys()].map(endOffsetOfName).filter((offset) => offset !== null)
   const [quarantined, hasMetadata, hasPurgeMark] = [
-    sizes.has(QUARANTINED),
+    // Only a repair puts rescued records back, so the log must not be used without one.
+    sizes.has(QUARANTINED) || rescued !== null,
     sizes.has(PARTITION_METADATA),
     sizes.has(PURGE_MARK),
   ]
   const foreign = entries.filter((entry) => !isOwn(entry)).map(({ name }) => name)
-  return { segments, snapshots, leftovers, provisional, swaps, quarantined, hasMetadata, hasPurgeMark, foreign }
+  return {
+    segments,
+    snapshots,
+    leftovers,
+    provisional,
+    swaps,
+    quarantined,
+    rescued,
+    hasMetadata,
+    hasPurgeMark,
+    foreign,
+  }
 }
 
 /** Whether an entry of a partition's folder is a file of its log. */
@@ -69,7 +90,9 @@ export function isOwn({ name, kind }: DirEntry): boolean {
 
 /** Whether a folder has neither records nor foreign files, as after a creation that was not finished. */
 export function holdsNothing(entries: readonly DirEntry[]): boolean {
-  return entries.every((entry) => isOwn(entry) && (entry.size === 0 || !/^\d+\.log(\.damaged)?$/.test(entry.name)))
+  return entries.every(
+    (entry) => isOwn(entry) && (entry.size === 0 || !/^[\d.]+\.(log(\.damaged)?|journal)$/.test(entry.name)),
+  )
 }
 
 /** A power cut may remove the name of a segment's log file and keep those of its indexes. */

@@ -168,7 +168,7 @@ describe('the repair of a quarantined log', () => {
   })
 
   it('goes on after a crash at any moment', () => {
-    for (let steps = 0; steps < 60; steps++) {
+    for (let steps = 0; steps < 120; steps += 2) {
       const world = quarantined()
       const path = segmentsOf(world)[1] as string
       damage(world, path, (content) => flip(content, 500))
@@ -178,10 +178,27 @@ describe('the repair of a quarantined log', () => {
       for (let step = 0; step < steps; step++) killed.step()
       killed.kill()
       world.disk.crash(new TestRandom(steps))
-      if (!ended) repair(world)
+      const isDone = ended || world.disk.file(`${FOLDER}/quarantined`).content.includes('was repaired')
+      const outcome = isDone ? null : repair(world)
+      const copies = world.disk.paths().filter((one) => one.endsWith('.damaged'))
+      const from = baseOffset(world.disk.file(path).content, 0) + 2
+      const reported = outcome?.kind === 'repaired' ? [outcome.lost, outcome.copies.toSorted()] : null
+      expect(reported).toEqual(isDone ? null : [[{ from, to: from + 2 }], copies.toSorted()])
       const { log, batches } = reopened(world)
       expect([log.quarantined, log.repaired, log.endOffset, batches.length]).toEqual([null, true, END, BATCHES])
     }
+  })
+
+  it('does not report the losses of an interrupted repair if the file was restored since', () => {
+    const world = quarantined()
+    const path = segmentsOf(world)[1] as string
+    const whole = Buffer.from(world.disk.file(path).content)
+    damage(world, path, (content) => flip(content, 500))
+    world.disk.fault = (operation) => (operation === 'remove' ? 'EIO' : undefined)
+    expect(() => repair(world)).toThrow(/EIO/)
+    world.disk.fault = () => undefined
+    world.disk.put(path, whole)
+    expect(repair(world)).toMatchObject({ lost: [], copies: [] })
   })
 
   it('keeps every batch that is neither damaged nor next to a damaged one', () => {

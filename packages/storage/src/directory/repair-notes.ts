@@ -1,0 +1,49 @@
+import { INTERRUPTED } from '../log/quarantine.ts'
+
+/** Offsets without records: from `from` up to, but not including, `to`. */
+export interface LostOffsets {
+  readonly from: number
+  readonly to: number
+}
+
+/**
+ * What a repair has to report. It is written to the file `quarantined` before any other file changes: after an interruption the gaps
+ * look like those of a compaction.
+ */
+export class RepairNotes {
+  /** The names of the copies of damaged files. */
+  readonly copies: string[] = []
+  private readonly found: LostOffsets[] = []
+  private readonly earlier: LostOffsets[] = []
+
+  /** Sorted, and joined where they touch. */
+  get lost(): readonly LostOffsets[] {
+    const joined: LostOffsets[] = []
+    for (const { from, to } of this.found.toSorted((a, b) => a.from - b.from)) {
+      const before = (joined.at(-1)?.to ?? -1) >= from ? joined.pop() : undefined
+      joined.push({ from: before?.from ?? from, to: Math.max(to, before?.to ?? to) })
+    }
+    return joined
+  }
+
+  get text(): string {
+    const lost = this.lost.map(({ from, to }) => `lost ${from} ${to}`)
+    return [INTERRUPTED, ...lost, ...this.copies.map((name) => `copy ${name}`)].join('\n')
+  }
+
+  /** Takes the notes of an interrupted repair, if the text has any. It may not have made all of its copies and gaps. */
+  resume(text: string, exists: (name: string) => boolean): void {
+    for (const [, from, to] of text.matchAll(/^lost (\d+) (\d+)$/gm))
+      this.earlier.push({ from: Number(from), to: Number(to) })
+    for (const [, name = ''] of text.matchAll(/^copy (.+)$/gm)) if (exists(name)) this.copies.push(name)
+  }
+
+  addLost(from: number, to: number): void {
+    this.found.push({ from, to })
+  }
+
+  /** The log has a gap. Its offsets are lost if the interrupted repair has made it. */
+  sawGap(from: number, to: number): void {
+    if (this.earlier.some((range) => range.from <= from && to <= range.to)) this.addLost(from, to)
+  }
+}
