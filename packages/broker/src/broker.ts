@@ -10,6 +10,7 @@ import { GroupCoordinator } from './coordinators/groups/group-coordinator.ts'
 import { DirectoryStamps } from './directories/directory-stamps.ts'
 import { LogDirectories, type LogDirectoriesParts } from './directories/log-directories.ts'
 import { stallProofDisk } from './directories/stall-proof-disk.ts'
+import { UsedProducerIds } from './directories/used-producer-ids.ts'
 import { IgnoredSettings } from './ignored-settings.ts'
 import type { BrokerInspection } from './inspection.ts'
 import { LagService } from './lag/lag-service.ts'
@@ -153,7 +154,7 @@ class BrokerNode implements Broker, BrokerInspection {
 
   private connect(): void {
     const { membership, replicaSet, streams, lifecycle } = this
-    const { directories, stamps, fullDirectories } = this.disks
+    const { directories, stamps, usedProducerIds, fullDirectories } = this.disks
     directories.connect({
       failed: (directory) => {
         replicaSet.directoryFailed(directory)
@@ -167,6 +168,7 @@ class BrokerNode implements Broker, BrokerInspection {
       offlineDirectories: () => directories.offline,
       fullDirectories: () => fullDirectories.reported,
       stamps: () => stamps.list,
+      usedProducerIds,
     }
     membership.connect(diskReport, {
       imageChanged: (changes) => this.imageChanged(changes),
@@ -267,6 +269,7 @@ class BrokerNode implements Broker, BrokerInspection {
 interface DiskParts {
   readonly directories: LogDirectories
   readonly stamps: DirectoryStamps
+  readonly usedProducerIds: UsedProducerIds
   readonly tasks: PeriodicTasks
   readonly fullDirectories: FullDirectories
 }
@@ -288,7 +291,8 @@ function createDiskParts(shared: PeriodicTasksParts & MembershipParts): DiskPart
   const hurryRetention = (): void => tasks.hurryRetention()
   const { image } = membership
   const fullDirectories = new FullDirectories({ world, image, directories, replicas, hurryRetention, heartbeatSoon })
-  return { directories, stamps, tasks, fullDirectories }
+  const usedProducerIds = new UsedProducerIds(world, directories.list)
+  return { directories, stamps, usedProducerIds, tasks, fullDirectories }
 }
 
 type StageParts = Pick<LifecycleParts, 'turn' | 'pending' | 'membership' | 'streams' | 'answers'> &

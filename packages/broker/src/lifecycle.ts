@@ -4,6 +4,7 @@ import type { GroupCoordinator } from './coordinators/groups/group-coordinator.t
 import { readBrokerEpoch, writeBrokerEpoch } from './directories/broker-epoch-file.ts'
 import type { DirectoryStamps } from './directories/directory-stamps.ts'
 import type { LogDirectories } from './directories/log-directories.ts'
+import type { UsedProducerIds } from './directories/used-producer-ids.ts'
 import type { LagService } from './lag/lag-service.ts'
 import type { BrokerStatus } from './metrics.ts'
 import type { PeriodicTasks } from './periodic-tasks.ts'
@@ -30,6 +31,7 @@ export interface LifecycleParts {
   readonly tasks: PeriodicTasks
   readonly directories: LogDirectories
   readonly stamps: DirectoryStamps
+  readonly usedProducerIds: UsedProducerIds
   readonly fullDirectories: FullDirectories
   readonly membership: Membership
   readonly replicaSet: ReplicaSet
@@ -70,7 +72,7 @@ export class Lifecycle {
   }
 
   start(done: (error: Error | null, value: void) => void): void {
-    const { world, tasks, directories, stamps, fullDirectories } = this.parts
+    const { world, tasks, directories, stamps, usedProducerIds, fullDirectories } = this.parts
     this.phase = 'opening'
     this.startDone = done
     tasks.startTicks({ tenthTick: () => fullDirectories.check(), ticked: () => this.ticked() })
@@ -80,7 +82,8 @@ export class Lifecycle {
         this.openFailed = true
         return this.started(error)
       }
-      stamps.read(() => readBrokerEpoch(world.disk, directories, (epoch) => this.opened(epoch)))
+      const readEpoch = (): void => readBrokerEpoch(world.disk, directories, (epoch) => this.opened(epoch))
+      stamps.read(() => usedProducerIds.read(readEpoch))
     })
   }
 
@@ -96,6 +99,7 @@ export class Lifecycle {
 
   /** The image changed, and it contains the current registration of this broker. */
   imageChanged(): void {
+    this.parts.usedProducerIds.raise(this.parts.membership.image.nextProducerId)
     this.checkStarted()
     if (this.phase === 'running' && !this.parts.membership.fenced) this.started(null)
   }
@@ -197,7 +201,7 @@ export class Lifecycle {
     pending.notify()
     this.started(null)
     this.later(() => this.silent?.())
-    this.closeDirectories()
+    this.parts.usedProducerIds.end(() => this.closeDirectories())
   }
 
   private closeDirectories(): void {

@@ -233,6 +233,7 @@ export class FakeController {
       previousBrokerEpoch: frame.previousBrokerEpoch,
       damaged: frame.damaged,
       stamps: frame.stamps,
+      nextProducerId: frame.nextProducerId,
       previousIsLive: false,
     })
     if (answer.error !== ErrorCode.NONE)

@@ -85,6 +85,11 @@ export class BrokerSessions implements SessionHandler {
     if (hasUnknownEntry(frame, quorum, committed.history)) return this.refuseDiverged(session, frame)
     const old = machine.image.brokers.get(frame.brokerId)
     const previousIsLive = old !== undefined && liveness.mayBeAlive(old, peerEndpointOf(frame.listeners))
+    if ((frame.nextProducerId ?? 0) > machine.image.nextProducerId)
+      world.log.warn(
+        { broker: frame.brokerId, remembered: frame.nextProducerId, known: machine.image.nextProducerId },
+        `broker ${frame.brokerId} remembers producer ids that the controllers lack, as after the restore of a backup: these ids are skipped`,
+      )
     proposals.submit(
       {
         ...frame,

@@ -61,6 +61,7 @@ export abstract class SimpleBroker {
       appliedIndex: this.image.index === 0 ? -1 : this.image.index,
       appliedTerm: null,
       appliedChecksum: null,
+      nextProducerId: null,
       version: 1,
       ...more,
     })

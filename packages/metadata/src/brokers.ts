@@ -16,6 +16,9 @@ export const OLDEST_PROTOCOL = 1
 /** The listener name under which a broker registers its address for other nodes. */
 export const PEER_LISTENER = 'PEER'
 
+/** Far more than a cluster gives out while a broker is away. */
+const UNSEEN_PRODUCER_IDS = 1_000_000_000
+
 /** The endpoint of a broker for other nodes. A listener for clients can have the same name. It comes before. */
 export function peerEndpointOf<E extends { readonly name: string }>(endpoints: readonly E[]): E | undefined {
   return endpoints.findLast(({ name }) => name === PEER_LISTENER)
@@ -31,7 +34,7 @@ export function registerBroker(
 ): Decision<ResponseOf<'registerBroker'>> {
   const old = context.state.brokers.get(request.brokerId)
   if (old !== undefined && old.incarnationId === request.incarnationId)
-    return { records: [], response: { ...succeeded, brokerEpoch: old.epoch } }
+    return { records: skippedProducerIds(context, request), response: { ...succeeded, brokerEpoch: old.epoch } }
   try {
     checkRegistration(context, request, old)
   } catch (error) {
@@ -42,8 +45,16 @@ export function registerBroker(
   const records = [
     registration(request, { stamps, outdated }),
     ...partitionChanges(context, { ...request, outdated }, old),
+    ...skippedProducerIds(context, request),
   ]
   return { records, response: { ...succeeded, brokerEpoch: null } }
+}
+
+/** A broker that remembers more producer ids than the metadata proves that these were lost, as after the restore of a backup. */
+function skippedProducerIds({ state }: MachineContext, request: RegisterBroker): MetadataRecord[] {
+  const nextProducerId = (request.nextProducerId ?? 0) + UNSEEN_PRODUCER_IDS
+  if ((request.nextProducerId ?? 0) <= state.nextProducerId || !Number.isSafeInteger(nextProducerId)) return []
+  return [{ name: 'producerIds', value: { brokerId: -1, brokerEpoch: -1, nextProducerId } }]
 }
 
 function checkRegistration({ state }: MachineContext, request: RegisterBroker, old: BrokerImage | undefined): void {

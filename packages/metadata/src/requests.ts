@@ -72,6 +72,8 @@ export interface RegisterBroker {
   readonly damaged: readonly ReplicaName[]
   /** The stamps of the online directories. A directory without one is not checked. */
   readonly stamps: readonly DirectoryStamp[]
+  /** As far as the broker remembers, all lower producer ids were given out. */
+  readonly nextProducerId?: number | null
   /** The registered incarnation is known to be alive, so this registration is refused. */
   readonly previousIsLive: boolean
 }

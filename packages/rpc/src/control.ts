@@ -83,6 +83,8 @@ export const Register = proto('Register', {
   appliedTerm: optional(14, sint64),
   /** The CRC-32 of its payload. Null from older releases, and if the broker has it from a snapshot. */
   appliedChecksum: optional(15, uint32),
+  /** As far as the broker remembers, all lower producer ids were given out. Null from older releases. */
+  nextProducerId: optional(16, sint64),
 })
 export type Register = TypeOf<typeof Register>
 

@@ -43,6 +43,7 @@ export interface MembershipParts {
 export interface DiskReport {
   /** Partitions that lost records, as recovery found at the start. */
   readonly damaged: readonly TypeOf<typeof DamagedPartition>[]
+  readonly usedProducerIds?: { readonly next: number }
   offlineDirectories(): readonly OfflineDirectory[]
   fullDirectories(): readonly Uuid[]
   stamps(): readonly DirectoryStamp[]
@@ -243,6 +244,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
       previousBrokerEpoch: this.previousBrokerEpoch,
       damaged: this.damageReported ? [] : (disks?.damaged ?? []),
       ...feed.position,
+      nextProducerId: disks?.usedProducerIds?.next ?? null,
       version: PROTOCOL_VERSION,
       stamps: disks?.stamps() ?? [],
     }

@@ -1,7 +1,7 @@
-import { crc32 } from 'node:zlib'
-import { readSmallFile, replaceSmallFile, type Timer, type Uuid, type World } from '@millrace/base'
+import type { Timer, Uuid, World } from '@millrace/base'
 import type { DirectoryStamp } from '@millrace/rpc'
 import type { LogDirectory } from './log-directory.ts'
+import { readNumber, writeNumber } from './number-file.ts'
 
 const NAME = 'directory-stamp'
 /** Stamps are raised no more often than this. */
@@ -56,8 +56,7 @@ export class DirectoryStamps {
   /** Reads the stamps. A directory whose stamp can't be read has none. */
   read(done: () => void): void {
     const readOne = ({ path, directoryId }: LogDirectory, next: () => void): void =>
-      readSmallFile(this.parts.world.disk, `${path}/${NAME}`, (error, content) => {
-        const stamp = error === null && content !== null ? parse(new TextDecoder().decode(content)) : null
+      readNumber(this.parts.world.disk, `${path}/${NAME}`, (stamp) => {
         if (stamp !== null) this.stamps.set(directoryId, stamp)
         next()
       })
@@ -114,13 +113,8 @@ export class DirectoryStamps {
     this.stampedAppends = this.parts.appended()
     const stampOne = ({ directoryId, path }: LogDirectory, next: () => void): void => {
       const stamp = Math.max((this.stamps.get(directoryId) ?? 0) + 1, world.clock.wallMs())
-      const content = new TextEncoder().encode(textOf(stamp))
-      replaceSmallFile(
-        world.disk,
-        path,
-        NAME,
-        content,
-      )((error) => {
+      const write = writeNumber(world.disk, path, NAME, stamp)
+      write((error) => {
         // Without a new stamp the controller may not recognise an older copy; nothing else depends on it. A full disk is logged elsewhere.
         if (error === null) this.stamps.set(directoryId, stamp)
         else if (error.code !== 'ENOSPC')
@@ -147,14 +141,4 @@ export class DirectoryStamps {
     }
     for (const directory of usable) run(directory, next)
   }
-}
-
-/** With a checksum: otherwise a flipped bit could make a good directory look like an older copy. */
-function textOf(stamp: number): string {
-  return `${stamp} ${crc32(String(stamp))}\n`
-}
-
-function parse(text: string): number | null {
-  const stamp = Number(/^\d{1,15} /.exec(text)?.[0])
-  return Number.isSafeInteger(stamp) && text === textOf(stamp) ? stamp : null
 }

@@ -9,6 +9,7 @@ export const OWN_NAMES: readonly string[] = [
   'stray',
   'reserved-space',
   'directory-stamp',
+  'next-producer-id',
   'broker-epoch',
   'meta.properties',
   'controllers.json',

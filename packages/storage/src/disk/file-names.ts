@@ -61,6 +61,7 @@ const DIRECTORY_ENTRIES: ReadonlySet<string> = new Set([
   'reserved-space',
   'broker-epoch',
   'directory-stamp',
+  'next-producer-id',
   'controllers.json',
   'quorum-identity.json',
   '__cluster_metadata',

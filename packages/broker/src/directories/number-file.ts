@@ -1,0 +1,22 @@
+// A file with one number and its checksum. Without the checksum a flipped bit would give another number, which the controller believes.
+import { crc32 } from 'node:zlib'
+import { type Disk, type Done, readSmallFile, replaceSmallFile } from '@millrace/base'
+
+/** Gives null if the file is missing, damaged or cannot be read. */
+export function readNumber(disk: Disk, path: string, done: (value: number | null) => void): void {
+  readSmallFile(disk, path, (error, content) => {
+    const text = error === null && content !== null ? new TextDecoder().decode(content) : ''
+    const value = Number(/^\d{1,16} /.exec(text)?.[0])
+    done(Number.isSafeInteger(value) && text === textOf(value) ? value : null)
+  })
+}
+
+/** Returns the step that replaces the file. */
+// oxlint-disable-next-line max-params -- those of `replaceSmallFile`.
+export function writeNumber(disk: Disk, folder: string, name: string, value: number): (done: Done<void>) => void {
+  return replaceSmallFile(disk, folder, name, new TextEncoder().encode(textOf(value)))
+}
+
+function textOf(value: number): string {
+  return `${value} ${crc32(String(value))}\n`
+}
