@@ -40,6 +40,8 @@ export const LIMIT_TABLE = {
   headerChunkBytes: limit(64 * KIB, 512),
   /** Index entries in memory before they are written: those of 4 MiB of log at the default interval. */
   indexSpillEntries: limit(1024, 1),
+  /** A sync writes the index entries in memory if they cover more of the log than this, because a start after a crash reads that part. */
+  unindexedBytes: limit(256 * KIB, 1),
   /** Reads in a segment of up to this size are fast without an index. */
   smallSegmentBytes: limit(2 * MIB, 1),
 
@@ -70,6 +72,20 @@ export const LIMIT_TABLE = {
   settledStateBytes: limit(2048, 0),
   /** The file of settled logs, which a start reads into memory. Logs for which it has no room are checked after a crash. */
   settledFileBytes: limit(32 * MIB, 1),
+
+  // Storage: the state of producers.
+  /** A log takes a snapshot after this many bytes, so a start or a truncation reads no more to restore its producers. */
+  producerSnapshotIntervalBytes: limit(3 * MIB, 256),
+  /** A state up to this size is always written whole. Of a larger one most snapshots have only the changes. */
+  wholeProducerStateBytes: limit(32 * KIB, 0),
+  /** The most such increments after one whole snapshot. A start reads them all. */
+  producerIncrements: limit(256, 1),
+  /** The producers or aborted transactions that one turn encodes, loads or examines for expiry: some milliseconds. */
+  producerStepEntries: limit(8192, 1),
+  /** The bytes of a snapshot that one turn writes. */
+  producerSnapshotWriteBytes: limit(MIB, 1),
+  /** The needless snapshots of a log that one turn removes. */
+  producerSnapshotRemovals: limit(128, 1),
 
   // Storage: background work.
   /** Logs that are created or opened in parallel. */

@@ -1,4 +1,4 @@
-import { LIMITS, type Timer, type World } from '@millrace/base'
+import { LIMITS, type Timer, type World, type Steps } from '@millrace/base'
 import { brokerConfigValue, parseBoolean, parseWhole, type Properties } from '@millrace/settings'
 import { LeaderlessReport } from '@millrace/metadata'
 import type { CompactionSettings } from '@millrace/storage'
@@ -130,10 +130,28 @@ export class PeriodicTasks {
     for (const replica of this.parts.replicas.all()) replica.applyRetention(now, this.believedTime.rightMs)
   }
 
+  /** Does one step in each turn. A pass that is still under way when the next one is due goes on instead. */
   private expireProducers(): void {
+    if (this.timers.has('expiry')) return
+    const steps = this.expirySteps()
+    const step = (): void => {
+      if (steps.next().done === true) this.timers.delete('expiry')
+      else this.timers.set('expiry', this.parts.world.timers.after(0, step))
+    }
+    step()
+  }
+
+  private *expirySteps(): Steps {
     const expirationMs = parseWhole(brokerConfigValue(this.properties, 'producer.id.expiration.ms'))
-    const now = this.producerTime.nowMs()
-    for (const replica of this.parts.replicas.all()) replica.expireProducers(now, expirationMs)
+    const nowMs = this.producerTime.nowMs()
+    let visited = 0
+    for (const replica of Array.from(this.parts.replicas.all())) {
+      visited += 1 + replica.producers.size
+      while (replica.expireProducers(nowMs, expirationMs)) yield
+      if (visited < LIMITS.producerStepEntries) continue
+      visited = 0
+      yield
+    }
   }
 
   /** Logs partitions without a leader that have a replica here. The node of the active controller logs those of the whole cluster instead. */

@@ -11,6 +11,7 @@ export type {
   Generation,
   CompactionCounts,
   CompactionSettings,
+  LargeState,
   LogConfig,
   LogDirectory,
   LogDirectoryOptions,

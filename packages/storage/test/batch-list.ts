@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
+import type { Steps } from '@millrace/base'
 import { baseOffset, crc32c, nextOffset, storedCrc } from '@millrace/records'
-import type { BatchObserver } from '../src/index.ts'
+import type { BatchObserver, LargeState } from '../src/index.ts'
 
 interface Entry {
   readonly base: number
@@ -53,8 +54,7 @@ export class BatchList implements BatchObserver {
   }
 
   snapshot(): Uint8Array {
-    const content = JSON.stringify(this.entries)
-    return new TextEncoder().encode(`${crc32c(new TextEncoder().encode(content))}|${content}`)
+    return encode(this.entries)
   }
 
   private add(bytes: Uint8Array, at: number): void {
@@ -62,6 +62,48 @@ export class BatchList implements BatchObserver {
     assert.ok(base >= (this.entries.at(-1)?.end ?? 0), `batch ${base} after ${this.entries.at(-1)?.end}`)
     this.entries.push({ base, end: nextOffset(bytes, at), crc: storedCrc(bytes, at) })
   }
+}
+
+/** A list that is stored like a large state: in increments, and in several turns. */
+export class LargeBatchList extends BatchList implements LargeState {
+  readonly large = this
+
+  get leastSnapshotBytes(): number {
+    return 40 * this.entries.length
+  }
+
+  knowsChangesSince(offset: number): boolean {
+    return offset >= (this.entries[0]?.base ?? Infinity)
+  }
+
+  *snapshotInSteps(since: number | null): Steps<Uint8Array[]> {
+    const bytes = encode(this.entries.filter(({ base }) => base >= (since ?? 0)))
+    if (bytes.length % 3 === 0) yield
+    return [bytes.subarray(0, 10), bytes.subarray(10)]
+  }
+
+  *loadInSteps({ bytes, endOffset, isIncrement }: Parameters<LargeState['loadInSteps']>[0]): Steps<boolean> {
+    const before = isIncrement ? this.entries : []
+    yield
+    if (!this.load(bytes, endOffset)) return false
+    this.entries = [...before, ...this.entries]
+    return true
+  }
+}
+
+/** With these limits a small log has many snapshots, of which most are increments. */
+export const MANY_SNAPSHOTS = {
+  producerSnapshotIntervalBytes: 1500,
+  wholeProducerStateBytes: 100,
+  producerIncrements: 5,
+  producerSnapshotWriteBytes: 150,
+  producerSnapshotRemovals: 2,
+  unindexedBytes: 1000,
+}
+
+function encode(entries: readonly Entry[]): Uint8Array {
+  const content = JSON.stringify(entries)
+  return new TextEncoder().encode(`${crc32c(new TextEncoder().encode(content))}|${content}`)
 }
 
 /** The correct list for a log with these batches. */

@@ -1,4 +1,6 @@
+import { overrideLimits } from '@millrace/base'
 import { describe, expect, inject, it } from 'vitest'
+import { LargeBatchList, MANY_SNAPSHOTS } from './batch-list.ts'
 import { Life } from './life.ts'
 
 describe('a log with random operations and crashes', () => {
@@ -9,4 +11,14 @@ describe('a log with random operations and crashes', () => {
     life.live(250)
     expect(life.crashes).toBeGreaterThan(0)
   })
+
+  it.each(Array.from({ length: seeds }, (_, i) => first + i))(
+    'keeps a large state of its observer, seed %i',
+    (seed) => {
+      using _ = overrideLimits(MANY_SNAPSHOTS)
+      const life = new Life(seed, [], LargeBatchList)
+      life.live(250)
+      expect(life.crashes).toBeGreaterThan(0)
+    },
+  )
 })

@@ -71,9 +71,11 @@ export class Life {
   private lacked = false
   private mode: FlushMode
   private readonly seed: number
+  private readonly List: typeof BatchList
   private incarnation = 0
 
-  constructor(seed: number, story: string[] = []) {
+  constructor(seed: number, story: string[] = [], List = BatchList) {
+    this.List = List
     this.seed = seed
     this.story = story
     this.random = new TestRandom(seed)
@@ -91,7 +93,7 @@ export class Life {
       flushMode: this.mode,
       tailCacheBytes: [0, 16_000, 1 << 20][this.random.below(3)]!,
       delayedBytes: [0, 2000, 1 << 18][this.random.below(3)]!,
-      observe: () => new BatchList(() => this.random.chance(60)),
+      observe: () => new this.List(() => this.random.chance(60)),
       journalFileBytes: [8, 16, 64, 4096][this.random.below(4)]! * 1024,
       maxOpenFiles: [2, 1024][this.random.below(2)]!,
     }

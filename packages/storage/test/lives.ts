@@ -1,5 +1,7 @@
 // Runs random lives of a log until one breaks a rule: `node packages/storage/test/lives.ts --seconds 600`, or `--seed 42` for one seed.
 import { parseArgs } from 'node:util'
+import { overrideLimits } from '@millrace/base'
+import { LargeBatchList, MANY_SNAPSHOTS } from './batch-list.ts'
 import { Life } from './life.ts'
 import { CompactionLife } from './compaction/compaction-life.ts'
 
@@ -39,6 +41,10 @@ function parameters(): { readonly seconds: number; readonly first: number } {
 /** Each runs one life, and adds what happens to the story. */
 const KINDS: Readonly<Record<string, (seed: number, story: string[]) => void>> = {
   'a log': (seed, story) => new Life(seed, story).live(STEPS),
+  'a log with a large state': (seed, story) => {
+    using _ = overrideLimits(MANY_SNAPSHOTS)
+    new Life(seed, story, LargeBatchList).live(STEPS)
+  },
   'a compacted log': (seed) => new CompactionLife(seed).live(COMPACTED_STEPS),
 }
 

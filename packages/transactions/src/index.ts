@@ -8,10 +8,11 @@ export type {
   ProducerVerdict,
   ProducerView,
 } from './batch.ts'
+export { EndedTransactions } from './ended-transactions.ts'
 export { FirstBatches } from './first-batches.ts'
 export { initIdempotentProducer, nextEpoch, ProducerIds } from './producer-ids.ts'
 export type { InitProducerIdAnswer, ProducerIdentity } from './producer-ids.ts'
-export type { Checksum } from './producer-snapshot.ts'
+export type { Checksum, RunningChecksum, SnapshotSource } from './producer-snapshot.ts'
 export { ProducerStates } from './producer-states.ts'
 export type * from './coordinator/requests.ts'
 export { decodeTransactionRecord, TransactionStatus } from './coordinator/transaction-record.ts'

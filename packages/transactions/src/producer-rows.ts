@@ -9,7 +9,11 @@ export const ID = 0
 export const LAST_TIMESTAMP = 1
 export const LAST_WRITE_MS = 2
 export const TXN_START_OFFSET = 3
-const OFFSETS = 4
+/** The offset of the last batch or marker; -1 if the row is from a snapshot. */
+export const CHANGED_AT = 4
+/** The largest timestamp in the log up to the last batch; Infinity if this replica took the batch from the producer. */
+export const LOG_TIME_MS = 5
+const OFFSETS = 6
 const TIMESTAMPS = OFFSETS + WINDOW
 const DOUBLES = TIMESTAMPS + WINDOW
 // The Int32Array, also with two ring buffers.
@@ -21,6 +25,9 @@ const SEQUENCES = 4
 const DELTAS = SEQUENCES + WINDOW
 const INTEGERS = DELTAS + WINDOW
 
+const PAGE_BITS = 10
+export const PAGE_ROWS = 1 << PAGE_BITS
+const IN_PAGE = PAGE_ROWS - 1
 const FIRST_CAPACITY = 2
 /** Tables up to this size are never shrunk, because the table of staged batches is filled and cleared all the time. */
 const KEPT_CAPACITY = 16
@@ -28,40 +35,42 @@ const KEPT_CAPACITY = 16
 export const NO_EPOCH = -1
 
 /**
- * Producers in two typed arrays. There can be very many of them, and each is kept for a day. As objects they would need
- * several times the memory and make every garbage collection slower. The rows are contiguous.
+ * Producers in typed arrays. There can be very many of them, and each is kept for a day. As objects they would need
+ * several times the memory and make every garbage collection slower. The rows are contiguous, and in pages, so that growth never copies them all.
  */
 export class ProducerRows {
   size = 0
-  private doubles = new Float64Array(0)
-  private integers = new Int32Array(0)
+  /** Only the first page can have less room than `PAGE_ROWS`, and then it is the only one. */
+  private readonly doubles = [new Float64Array(0)]
+  private readonly integers = [new Int32Array(0)]
+  private capacity = 0
 
   /** The size of the arrays in bytes. */
   get bytes(): number {
-    return this.doubles.byteLength + this.integers.byteLength
+    return this.capacity * (DOUBLES * 8 + INTEGERS * 4)
   }
 
   double(row: number, column: number): number {
-    return this.doubles[row * DOUBLES + column] as number
+    return this.doublesOf(row)[(row & IN_PAGE) * DOUBLES + column] as number
   }
 
   setDouble(row: number, column: number, value: number): void {
-    this.doubles[row * DOUBLES + column] = value
+    this.doublesOf(row)[(row & IN_PAGE) * DOUBLES + column] = value
   }
 
   integer(row: number, column: number): number {
-    return this.integers[row * INTEGERS + column] as number
+    return this.integersOf(row)[(row & IN_PAGE) * INTEGERS + column] as number
   }
 
   setInteger(row: number, column: number, value: number): void {
-    this.integers[row * INTEGERS + column] = value
+    this.integersOf(row)[(row & IN_PAGE) * INTEGERS + column] = value
   }
 
   /** Adds a producer without any batch and returns its row. */
   addBlank(producerId: number): number {
     const row = this.grow()
-    this.doubles.fill(-1, row * DOUBLES, (row + 1) * DOUBLES)
-    this.integers.fill(-1, row * INTEGERS, (row + 1) * INTEGERS)
+    for (let i = 0; i < OFFSETS; i++) this.setDouble(row, i, -1)
+    for (let i = 0; i < SEQUENCES; i++) this.setInteger(row, i, -1)
     this.setDouble(row, ID, producerId)
     this.setInteger(row, COUNT, 0)
     return row
@@ -74,15 +83,27 @@ export class ProducerRows {
   }
 
   copy(to: number, from: ProducerRows, row: number): void {
-    for (let i = 0; i < DOUBLES; i++) this.doubles[to * DOUBLES + i] = from.doubles[row * DOUBLES + i] as number
-    for (let i = 0; i < INTEGERS; i++) this.integers[to * INTEGERS + i] = from.integers[row * INTEGERS + i] as number
+    const at = to & IN_PAGE
+    const fromAt = row & IN_PAGE
+    const doubles = this.doublesOf(to)
+    const fromDoubles = from.doublesOf(row)
+    for (let i = 0; i < DOUBLES; i++) doubles[at * DOUBLES + i] = fromDoubles[fromAt * DOUBLES + i] as number
+    const integers = this.integersOf(to)
+    const fromIntegers = from.integersOf(row)
+    for (let i = 0; i < INTEGERS; i++) integers[at * INTEGERS + i] = fromIntegers[fromAt * INTEGERS + i] as number
   }
 
   /** Removes the rows from `size` on, and frees memory when little of it is used. */
   shrink(size: number): void {
     this.size = size
-    const capacity = this.doubles.length / DOUBLES
-    if (size * 4 < capacity && capacity > KEPT_CAPACITY) this.resize(Math.max(KEPT_CAPACITY, size * 2))
+    // Half a page is kept free, so that a size at the end of a page does not allocate all the time.
+    const pages = ((size + PAGE_ROWS / 2) >> PAGE_BITS) + 1
+    if (pages < this.doubles.length) {
+      this.doubles.length = this.integers.length = pages
+      this.capacity = pages * PAGE_ROWS
+    }
+    const { capacity } = this
+    if (size * 4 < capacity && capacity > KEPT_CAPACITY) this.resizeFirstPage(Math.max(KEPT_CAPACITY, size * 2))
   }
 
   /** Sets the epoch. A new epoch starts with an empty window. */
@@ -172,19 +193,34 @@ export class ProducerRows {
     }
   }
 
+  private doublesOf(row: number): Float64Array {
+    return this.doubles[row >> PAGE_BITS] as Float64Array
+  }
+
+  private integersOf(row: number): Int32Array {
+    return this.integers[row >> PAGE_BITS] as Int32Array
+  }
+
   private grow(): number {
     const row = this.size++
-    if (this.size * DOUBLES > this.doubles.length) this.resize(Math.max(FIRST_CAPACITY, row * 2))
+    if (row < this.capacity) return row
+    if (row < PAGE_ROWS) this.resizeFirstPage(Math.min(PAGE_ROWS, Math.max(FIRST_CAPACITY, row * 2)))
+    else {
+      this.doubles.push(new Float64Array(PAGE_ROWS * DOUBLES))
+      this.integers.push(new Int32Array(PAGE_ROWS * INTEGERS))
+      this.capacity += PAGE_ROWS
+    }
     return row
   }
 
-  private resize(capacity: number): void {
-    this.doubles = resized(this.doubles, new Float64Array(capacity * DOUBLES))
-    this.integers = resized(this.integers, new Int32Array(capacity * INTEGERS))
+  private resizeFirstPage(capacity: number): void {
+    this.doubles[0] = resized(this.doublesOf(0), new Float64Array(capacity * DOUBLES))
+    this.integers[0] = resized(this.integersOf(0), new Int32Array(capacity * INTEGERS))
+    this.capacity = capacity
   }
 }
 
-function resized<A extends Float64Array | Int32Array>(from: A, to: A): A {
+function resized<A extends Float64Array | Int32Array>(from: Float64Array | Int32Array, to: A): A {
   to.set(from.length > to.length ? from.subarray(0, to.length) : from)
   return to
 }

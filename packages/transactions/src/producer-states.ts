@@ -1,5 +1,4 @@
-import { assert, type ErrorCode } from '@millrace/base'
-import { AbortedTransactions } from './aborted-transactions.ts'
+import { allSteps, assert, type ErrorCode, LIMITS, type Steps } from '@millrace/base'
 import type {
   AbortedTransaction,
   AppendedBatch,
@@ -9,20 +8,33 @@ import type {
   ProducerVerdict,
   ProducerView,
 } from './batch.ts'
+import { EndedTransactions } from './ended-transactions.ts'
 import type { FirstBatches } from './first-batches.ts'
+import { OpenTransactions } from './open-transactions.ts'
+import { FEW_PRODUCERS, hasExpired, NOT_DATED } from './producer-ages.ts'
 import {
-  COORDINATOR_EPOCH,
+  CHANGED_AT,
   EPOCH,
   ID,
   LAST_TIMESTAMP,
   LAST_WRITE_MS,
+  LOG_TIME_MS,
   NO_EPOCH,
   TXN_START_OFFSET,
   type ProducerRows,
 } from './producer-rows.ts'
-import { decodeSnapshot, encodeSnapshot, type Checksum } from './producer-snapshot.ts'
+import {
+  type Checksum,
+  checksumAtOnce,
+  decodeSnapshot,
+  joinSnapshot,
+  leastSnapshotBytes,
+  type RunningChecksum,
+  SnapshotEncoder,
+  type SnapshotSource,
+} from './producer-snapshot.ts'
 import { ProducerTable } from './producer-table.ts'
-import { lastSequence } from './sequence.ts'
+import { append, stage } from './row-changes.ts'
 import { UndoLog } from './undo-log.ts'
 import {
   ACCEPTED,
@@ -31,13 +43,7 @@ import {
   checkNewProducer,
   hasValidProducer,
   invalidHeader,
-  NOT_APPENDED,
 } from './verdict.ts'
-
-/** The approximate size of a producer in the index. */
-const INDEX_BYTES = 40
-/** The time of a write until the next `expire` dates it by its own clock. The wall clock can be wrong at any moment. */
-const NOT_DATED = Number.POSITIVE_INFINITY
 
 /**
  * The producers of one partition, as one replica knows them. The state depends only on the log, so it is the same on
@@ -56,13 +62,21 @@ export class ProducerStates {
   private staged = 0
   private undoLog: UndoLog
   private readonly open = new OpenTransactions()
-  private readonly aborted = new AbortedTransactions()
+  private readonly aborted = new EndedTransactions()
+  private readonly tables = { table: this.table, aborted: this.aborted }
+  /** The snapshot that is being encoded in steps. */
+  private encoder: SnapshotEncoder | null = null
+  /** The rows show all changes from this offset on. Earlier ones are from a snapshot, or their producers have expired. */
+  private changesFrom: number
+  /** The largest timestamp of the producers' batches. */
+  private logTimeMs = -1
   /** Since the last `expire` producers were read from a snapshot or from the log, or have lost their latest batches. */
   private isRestored = false
 
   /** Starts without producers; the log begins at `startOffset`. */
   constructor(startOffset = 0) {
     this.undoLog = new UndoLog(startOffset)
+    this.changesFrom = startOffset
   }
 
   /**
@@ -71,10 +85,18 @@ export class ProducerStates {
    */
   static load(bytes: Uint8Array, endOffset: number, checksum: Checksum): ProducerStates {
     const states = new ProducerStates(endOffset)
-    decodeSnapshot(bytes, checksum, { table: states.table, aborted: states.aborted })
-    states.findOpenTransactions()
-    states.isRestored = true
+    allSteps(states.loadInSteps({ bytes, endOffset, isIncrement: false }, checksumAtOnce(bytes, checksum)))
     return states
+  }
+
+  /** Loads a snapshot into a new state, or adds an increment to the snapshots before it. After a `DecodeError` the state is of no use. */
+  *loadInSteps(source: SnapshotSource, checksum: RunningChecksum): Steps {
+    const { open, logTimeMs } = yield* decodeSnapshot(source, checksum, this.tables)
+    this.open.update(this.table, open)
+    this.undoLog = new UndoLog(source.endOffset)
+    this.changesFrom = source.endOffset
+    this.logTimeMs = Math.max(this.logTimeMs, logTimeMs)
+    this.isRestored = true
   }
 
   /** The number of producers. */
@@ -82,12 +104,9 @@ export class ProducerStates {
     return this.table.size
   }
 
-  /**
-   * The approximate memory in bytes: 168 per producer, up to twice that while the table grows, and its entry in the
-   * index.
-   */
+  /** The memory in bytes: about 200 per producer, and 32 per aborted transaction. */
   get bytes(): number {
-    return this.table.bytes + this.stagedTable.bytes + this.undoLog.bytes + this.size * INDEX_BYTES
+    return this.table.bytes + this.stagedTable.bytes + this.undoLog.bytes + this.aborted.bytes
   }
 
   /** The first offset of the oldest open transaction; Infinity when there is none. Readers of committed records stop there. */
@@ -162,10 +181,14 @@ export class ProducerStates {
     )
     let row = this.table.rowOf(producerId)
     if (row < 0) row = this.table.addBlank(producerId)
+    this.encoder?.save(row)
     this.undoLog.push(this.table, row, batch.baseOffset + batch.lastOffsetDelta + 1)
     const firstOffset = this.table.double(row, TXN_START_OFFSET)
     append(this.table, row, batch)
+    this.table.changed(row, batch.baseOffset)
+    this.logTimeMs = Math.max(this.logTimeMs, this.table.double(row, LAST_TIMESTAMP))
     this.table.setDouble(row, LAST_WRITE_MS, writtenMs)
+    this.table.setDouble(row, LOG_TIME_MS, this.staged > 0 ? Infinity : this.logTimeMs)
     if (this.staged > 0 && --this.staged === 0) this.stagedTable.clear()
     if (batch.control) this.ended(batch, firstOffset)
     else if (batch.transactional && firstOffset < 0) this.open.begin(producerId, batch.baseOffset)
@@ -200,8 +223,10 @@ export class ProducerStates {
    * from there.
    */
   truncate(endOffset: number): boolean {
+    assert(this.encoder === null, 'a snapshot must be given up before a truncation')
     this.dropStaged()
     this.aborted.truncate(endOffset)
+    this.changesFrom = Math.min(this.changesFrom, endOffset)
     if (endOffset < this.undoLog.floor) {
       // If there are no producers now, there were none below `endOffset` either, or they have expired. Reading a long
       // log again would find nothing.
@@ -212,8 +237,9 @@ export class ProducerStates {
       this.undoLog = new UndoLog(endOffset)
       return unknown
     }
-    this.undoLog.undo(endOffset, (rows, row) => this.restore(rows, row))
-    this.findOpenTransactions()
+    const reopened: number[] = []
+    this.undoLog.undo(endOffset, (rows, row) => this.restore(rows, row, reopened))
+    this.open.update(this.table, reopened)
     this.isRestored = true
     return true
   }
@@ -222,23 +248,38 @@ export class ProducerStates {
    * Removes producers without an open transaction that have written nothing for `expirationMs`
    * (producer.id.expiration.ms). Returns their number. It visits every producer, so call it only every few minutes.
    * `nowMs` must never jump.
-   *
-   * The timestamps of replayed batches can be wrong, because a producer chose them or a clock was wrong. So a time in the
-   * future counts as now, and a producer that seems to have expired before the restart has the full time once more.
    */
   expire(nowMs: number, expirationMs: number, first: FirstBatches | null = null): number {
+    return allSteps(this.expireInSteps(nowMs, expirationMs, first))
+  }
+
+  /** Like `expire`. Between its steps the state may change in any way. */
+  *expireInSteps(nowMs: number, expirationMs: number, first: FirstBatches | null = null): Steps<number> {
     const { table } = this
-    const before = table.size
-    for (let row = before - 1; row >= 0; row--) {
-      const ageMs = nowMs - table.double(row, LAST_WRITE_MS)
-      if (ageMs < 0 || (this.isRestored && ageMs >= expirationMs)) table.setDouble(row, LAST_WRITE_MS, nowMs)
-      else if (ageMs >= expirationMs && this.isIdle(row)) {
-        first?.expired(table.double(row, ID))
-        table.remove(row)
-      }
-    }
+    this.logTimeMs = Math.min(this.logTimeMs, nowMs)
+    const { isRestored, logTimeMs } = this
+    const expiry = { nowMs, expirationMs, isRestored, logTimeMs, areMany: table.size > FEW_PRODUCERS }
     this.isRestored = false
-    return before - table.size
+    let expired = 0
+    for (let row = table.size - 1; row >= 0; row = Math.min(row, table.size) - 1) {
+      if (hasExpired(table, row, expiry) && this.isIdle(row)) {
+        first?.expired(table.double(row, ID))
+        this.forget(row)
+        expired++
+      }
+      if (row === 0 || row % LIMITS.producerStepEntries !== 0) continue
+      yield
+      expiry.isRestored ||= this.isRestored
+    }
+    return expired
+  }
+
+  private forget(row: number): void {
+    const { table, encoder } = this
+    this.changesFrom = Math.max(this.changesFrom, table.double(row, CHANGED_AT) + 1)
+    encoder?.save(row)
+    encoder?.save(table.size - 1)
+    table.remove(row)
   }
 
   /** Whether the producer has no open transaction and no batch that is being appended. */
@@ -252,7 +293,37 @@ export class ProducerStates {
    * Accepted batches that are not appended are left out.
    */
   snapshot(checksum: Checksum): Uint8Array {
-    return encodeSnapshot(this.table, this.aborted, checksum)
+    return joinSnapshot(allSteps(new SnapshotEncoder(this.tables, null).encode(() => 0)), checksum)
+  }
+
+  /** A snapshot has at least this size, and at most six times as much. */
+  get leastSnapshotBytes(): number {
+    return leastSnapshotBytes(this.tables)
+  }
+
+  /** Whether an increment can follow the snapshot that was taken at `offset`. */
+  knowsChangesSince(offset: number): boolean {
+    return offset >= this.changesFrom
+  }
+
+  /**
+   * Encodes the state as it is at the first step: all of it, or the changes since the snapshot at `since`. Only one can be under way, and it must be
+   * ended with `return` before a truncation.
+   */
+  *snapshotInSteps(since: number | null, checksum: RunningChecksum): Steps<Uint8Array[]> {
+    assert(this.encoder === null, 'another snapshot is being encoded')
+    this.encoder = new SnapshotEncoder(this.tables, since)
+    try {
+      return yield* this.encoder.encode(checksum)
+    } finally {
+      this.encoder = null
+    }
+  }
+
+  /** The first offset of the producer's open transaction; -1 when there is none. */
+  transactionStart(producerId: number): number {
+    const row = this.table.rowOf(producerId)
+    return row < 0 ? -1 : this.table.double(row, TXN_START_OFFSET)
   }
 
   /** The state of a producer; null when it is unknown. */
@@ -268,9 +339,11 @@ export class ProducerStates {
     return row < 0 || table.count(row) === 0 ? null : table.offsetAt(row, table.slot(row, 0))
   }
 
-  /** All producers, in any order. Do not remove producers during the iteration. */
+  /** All producers; those with an open transaction come first, the oldest one first. Do not change the state during the iteration. */
   *producers(): Generator<ProducerView, void> {
-    for (let row = 0; row < this.table.size; row++) yield this.table.view(row)
+    const { table } = this
+    for (const producerId of this.open.producerIds()) yield table.view(table.rowOf(producerId))
+    for (let row = 0; row < table.size; row++) if (table.double(row, TXN_START_OFFSET) < 0) yield table.view(row)
   }
 
   /** The producer has no open transaction any more. */
@@ -282,76 +355,13 @@ export class ProducerStates {
     this.aborted.add({ producerId, firstOffset, lastOffset: baseOffset, lastStableOffset })
   }
 
-  private findOpenTransactions(): void {
-    const { open, table } = this
-    open.clear()
-    const found: { readonly producerId: number; readonly firstOffset: number }[] = []
-    for (let row = 0; row < table.size; row++) {
-      const firstOffset = table.double(row, TXN_START_OFFSET)
-      if (firstOffset >= 0) found.push({ producerId: table.double(row, ID), firstOffset })
-    }
-    found.sort((a, b) => a.firstOffset - b.firstOffset)
-    for (const { producerId, firstOffset } of found) open.begin(producerId, firstOffset)
-  }
-
-  private restore(rows: ProducerRows, row: number): void {
+  private restore(rows: ProducerRows, row: number, reopened: number[]): void {
     const { table } = this
+    if (rows.double(row, TXN_START_OFFSET) >= 0) reopened.push(rows.double(row, ID))
     const now = table.rowOf(rows.double(row, ID))
     if (rows.integer(row, EPOCH) === NO_EPOCH) {
       if (now >= 0) table.remove(now)
     } else if (now < 0) table.addCopy(rows, row)
     else table.copy(now, rows, row)
-  }
-}
-
-/** Applies an accepted batch as far as the next check needs it. */
-function stage(rows: ProducerRows, row: number, batch: ProducerBatch): void {
-  rows.setEpoch(row, batch.producerEpoch)
-  if (batch.control) rows.setDouble(row, TXN_START_OFFSET, -1)
-  else {
-    const last = lastSequence(batch.baseSequence, batch.lastOffsetDelta)
-    rows.push(row, last, batch.lastOffsetDelta, NOT_APPENDED, -1)
-    if (batch.transactional) rows.setDouble(row, TXN_START_OFFSET, 0)
-  }
-}
-
-function append(rows: ProducerRows, row: number, batch: AppendedBatch): void {
-  const { baseOffset, lastOffsetDelta } = batch
-  // A timestamp that a snapshot cannot store must not differ after a restart.
-  const timestamp = Number.isSafeInteger(batch.maxTimestamp) ? batch.maxTimestamp : -1
-  rows.setEpoch(row, batch.producerEpoch)
-  rows.setDouble(row, LAST_TIMESTAMP, timestamp)
-  if (batch.control) {
-    rows.setDouble(row, TXN_START_OFFSET, -1)
-    rows.setInteger(row, COORDINATOR_EPOCH, batch.coordinatorEpoch)
-    return
-  }
-  const last = lastSequence(batch.baseSequence, lastOffsetDelta)
-  rows.push(row, last, lastOffsetDelta, baseOffset + lastOffsetDelta, timestamp)
-  if (batch.transactional && rows.double(row, TXN_START_OFFSET) < 0) rows.setDouble(row, TXN_START_OFFSET, baseOffset)
-}
-
-/** The open transactions of a partition: their producers, and where the first records are. */
-class OpenTransactions {
-  /** In the order of the offsets. */
-  private readonly firstOffsets = new Map<number, number>()
-
-  /** The first offset of the oldest one; Infinity when there is none. */
-  get firstOffset(): number {
-    for (const offset of this.firstOffsets.values()) return offset
-    return Infinity
-  }
-
-  /** Offsets must increase from call to call. */
-  begin(producerId: number, firstOffset: number): void {
-    this.firstOffsets.set(producerId, firstOffset)
-  }
-
-  end(producerId: number): void {
-    this.firstOffsets.delete(producerId)
-  }
-
-  clear(): void {
-    this.firstOffsets.clear()
   }
 }

@@ -1,39 +1,132 @@
-import { ID, ProducerRows } from './producer-rows.ts'
+import { CHANGED_AT, ID, PAGE_ROWS, ProducerRows } from './producer-rows.ts'
 
-/** Producer rows with an index by producer id. */
+const NONE = -1
+/** The index of a table up to this size is never made smaller. */
+const KEPT_LENGTH = 64
+
+/**
+ * Producer rows with an index by producer id. The index is a hash table with one bucket per row, which grows and shrinks by one bucket at a time
+ * (linear hashing). A `Map` rehashes all of its entries at once, which stops the event loop when there are millions.
+ */
 export class ProducerTable extends ProducerRows {
-  private readonly rows = new Map<number, number>()
+  /** The first row of each bucket. */
+  private heads = new Int32Array(2).fill(NONE)
+  /** For each row, the next one in its bucket. */
+  private next = new Int32Array(2)
+  private buckets = 1
+  /** For each page of rows, an offset that is at least the `CHANGED_AT` of all of them. */
+  private readonly pageChanges: number[] = []
+
+  override get bytes(): number {
+    return super.bytes + this.heads.byteLength + this.next.byteLength
+  }
 
   /** The row of a producer, or -1. It is valid until a row is removed. */
   rowOf(producerId: number): number {
-    return this.rows.get(producerId) ?? -1
-  }
-
-  override addBlank(producerId: number): number {
-    const row = super.addBlank(producerId)
-    this.rows.set(producerId, row)
+    let row = this.heads[this.bucketOf(producerId)] as number
+    while (row !== NONE && this.double(row, ID) !== producerId) row = this.next[row] as number
     return row
   }
 
+  override addBlank(producerId: number): number {
+    return this.added(super.addBlank(producerId))
+  }
+
   override addCopy(from: ProducerRows, row: number): number {
-    const to = super.addCopy(from, row)
-    this.rows.set(from.double(row, ID), to)
-    return to
+    return this.added(super.addCopy(from, row))
+  }
+
+  override copy(to: number, from: ProducerRows, row: number): void {
+    super.copy(to, from, row)
+    this.changed(to, from.double(row, CHANGED_AT))
+  }
+
+  /** The batch at `offset` has changed the row. */
+  changed(row: number, offset: number): void {
+    this.setDouble(row, CHANGED_AT, offset)
+    const page = Math.floor(row / PAGE_ROWS)
+    this.pageChanges[page] = Math.max(this.pageChanges[page] ?? NONE, offset)
+  }
+
+  /** Whether a batch at or above `offset` may have changed a row in the page of this one. */
+  isPageChanged(row: number, offset: number): boolean {
+    return (this.pageChanges[Math.floor(row / PAGE_ROWS)] ?? NONE) >= offset
   }
 
   /** Removes a row. The last row takes its place. */
   remove(row: number): void {
     const last = this.size - 1
-    this.rows.delete(this.double(row, ID))
+    this.unlink(row)
     if (row !== last) {
+      this.unlink(last)
       this.copy(row, this, last)
-      this.rows.set(this.double(row, ID), row)
+      this.link(row)
     }
     this.shrink(last)
+    if (this.buckets > 1) this.relink(--this.buckets)
+    if (this.next.length > Math.max(KEPT_LENGTH, 4 * last)) this.resizeIndex(this.next.length / 2)
   }
 
   clear(): void {
-    this.rows.clear()
     this.shrink(0)
+    this.buckets = 1
+    this.heads[0] = NONE
+    if (this.next.length > KEPT_LENGTH) this.resizeIndex(KEPT_LENGTH)
+  }
+
+  private added(row: number): number {
+    if (row === this.next.length) this.resizeIndex(2 * row)
+    if (row > 0) {
+      // The new bucket takes its rows from the one whose number lacks the highest bit.
+      const bucket = this.buckets++
+      this.heads[bucket] = NONE
+      this.relink(bucket - 2 ** (31 - Math.clz32(bucket)))
+    }
+    this.link(row)
+    return row
+  }
+
+  private bucketOf(producerId: number): number {
+    let hash = Math.imul(producerId ^ (producerId / 0x1_0000_0000), 0x9e3779b1)
+    hash = Math.imul(hash ^ (hash >>> 15), 0x85ebca6b)
+    const mask = -1 >>> Math.clz32(this.buckets)
+    const bucket = (hash ^ (hash >>> 13)) & mask
+    return bucket < this.buckets ? bucket : bucket & (mask >>> 1)
+  }
+
+  private link(row: number): void {
+    const bucket = this.bucketOf(this.double(row, ID))
+    this.next[row] = this.heads[bucket] as number
+    this.heads[bucket] = row
+  }
+
+  private unlink(row: number): void {
+    const { heads, next } = this
+    const bucket = this.bucketOf(this.double(row, ID))
+    let before = heads[bucket] as number
+    if (before === row) heads[bucket] = next[row] as number
+    else {
+      while (next[before] !== row) before = next[before] as number
+      next[before] = next[row] as number
+    }
+  }
+
+  /** Puts the rows of a bucket where they belong now that the number of buckets has changed. */
+  private relink(bucket: number): void {
+    let row = this.heads[bucket] as number
+    this.heads[bucket] = NONE
+    while (row !== NONE) {
+      const following = this.next[row] as number
+      this.link(row)
+      row = following
+    }
+  }
+
+  private resizeIndex(length: number): void {
+    const { heads, next } = this
+    this.heads = new Int32Array(length)
+    this.heads.set(heads.subarray(0, length))
+    this.next = new Int32Array(length)
+    this.next.set(next.subarray(0, length))
   }
 }

@@ -1,6 +1,9 @@
 import { LIMITS } from '@millrace/base'
 import { ProducerRows } from './producer-rows.ts'
 
+/** A table with very many producers takes long to load again, so it can undo up to this many times more appends. */
+const MOST_FACTOR = 64
+
 /**
  * The former rows of the last appends. With them a truncation does not need to read the log, while clients are waiting.
  */
@@ -23,7 +26,9 @@ export class UndoLog {
 
   /** Saves a row before a batch with this end offset changes it. */
   push(from: ProducerRows, row: number, end: number): void {
-    if (this.ends.length - this.first === LIMITS.undoAppends) this.forget()
+    const { undoAppends } = LIMITS
+    const capacity = Math.min(Math.max(undoAppends, from.size / 16), undoAppends * MOST_FACTOR)
+    if (this.ends.length - this.first >= capacity) this.forget()
     this.rows.addCopy(from, row)
     this.ends.push(end)
   }
@@ -44,7 +49,7 @@ export class UndoLog {
   private forget(): void {
     this.floor = this.ends[this.first++] as number
     if (this.first === this.ends.length) this.drop()
-    else if (this.first >= LIMITS.undoAppends) this.compact()
+    else if (this.first >= Math.max(LIMITS.undoAppends, this.ends.length / 2)) this.compact()
   }
 
   private drop(): void {

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
-import { crc32c } from '@millrace/records'
+import { allSteps, type Steps } from '@millrace/base'
+import { continueCrc32c, crc32c } from '@millrace/records'
 import * as fc from 'fast-check'
 import { ProducerStates } from '../src/index.ts'
-import type { AppendedBatch, BatchOrigin, ProducerBatch } from '../src/index.ts'
+import type { AppendedBatch, BatchOrigin, ProducerBatch, SnapshotSource } from '../src/index.ts'
 import { batch } from './batches.ts'
 import { History, judged } from './history.ts'
 
@@ -39,12 +40,20 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: fc.constant({ kind: 'expire' as const }) },
 )
 
+/** A snapshot that is under way, and the state that it must have. */
+interface Encoding {
+  readonly steps: Steps<Uint8Array[]>
+  readonly endOffset: number
+  readonly isIncrement: boolean
+  readonly expected: ReturnType<typeof contentOf>
+}
+
 /** A leader and a follower of one partition, and the model to compare them with. */
 export class TwoReplicas {
   readonly model = new History()
   leader = new ProducerStates()
   follower = new ProducerStates()
-  readonly seen = { accepted: 0, duplicate: 0, staged: 0, refused: 0, undone: 0, rebuilt: 0 }
+  readonly seen = { accepted: 0, duplicate: 0, staged: 0, refused: 0, undone: 0, rebuilt: 0, increments: 0 }
   private readonly forgets: boolean
   /** Producer, first offset and marker of each aborted transaction. */
   private aborted: [producerId: number, firstOffset: number, lastOffset: number][] = []
@@ -53,6 +62,9 @@ export class TwoReplicas {
   private expired = false
   /** The snapshot files on disk, by end offset. */
   private readonly files = new Map<number, Uint8Array>()
+  /** The leader's last whole snapshot that was encoded in steps, and its increments. */
+  private chain: SnapshotSource[] = []
+  private encoding: Encoding | null = null
 
   constructor(forgets: boolean) {
     this.forgets = forgets
@@ -75,6 +87,7 @@ export class TwoReplicas {
       this.model.staged = []
       this.leader.dropStaged()
     }
+    this.encode()
   }
 
   compare(): void {
@@ -147,10 +160,40 @@ export class TwoReplicas {
     this.model.staged = []
   }
 
+  /** Does one step of a snapshot. A finished one must have the state of its beginning, whatever has happened since. */
+  private encode(): void {
+    const { leader } = this
+    if (this.encoding === null) {
+      const since = this.chain.at(-1)?.endOffset ?? null
+      const isIncrement = since !== null && leader.knowsChangesSince(since)
+      const steps = leader.snapshotInSteps(isIncrement ? since : null, continueCrc32c)
+      this.encoding = { steps, endOffset: this.end, isIncrement, expected: contentOf(leader) }
+    }
+    const { steps, endOffset, isIncrement, expected } = this.encoding
+    const next = steps.next()
+    if (next.done !== true) return
+    this.encoding = null
+    this.chain = [...(isIncrement ? this.chain : []), { bytes: Buffer.concat(next.value), endOffset, isIncrement }]
+    const loaded = new ProducerStates()
+    for (const source of this.chain) allSteps(loaded.loadInSteps(source, continueCrc32c))
+    const content = contentOf(loaded)
+    // An increment does not say who has expired, just like the log.
+    if (this.expired && isIncrement) assert.deepEqual(content.transactions, expected.transactions)
+    else assert.deepEqual(content, expected)
+    if (isIncrement) this.seen.increments++
+  }
+
+  private giveUpEncoding(): void {
+    this.encoding?.steps.return([])
+    this.encoding = null
+  }
+
   private truncate(batches: number): void {
     const cut = this.model.log.at(-batches)
     const endOffset = batches === 0 || cut === undefined ? this.end : cut.baseOffset
     if (this.expired) return
+    this.giveUpEncoding()
+    this.chain = this.chain.filter((source) => source.endOffset <= endOffset)
     this.model.truncate(endOffset)
     this.aborted = this.aborted.filter(([, , lastOffset]) => lastOffset < endOffset)
     for (const end of this.files.keys()) if (end > endOffset) this.files.delete(end)
@@ -177,6 +220,7 @@ export class TwoReplicas {
     // this.
     if (this.expired) return
     this.model.staged = []
+    this.giveUpEncoding()
     const again = this.rebuilt(choice)
     if (choice % 2 === 0) this.leader = again
     else this.follower = again
@@ -206,6 +250,12 @@ export class TwoReplicas {
     assert.equal(this.follower.expire(this.nowMs, EXPIRATION_MS), gone.length)
     for (const { producerId } of gone) this.model.forget(producerId)
   }
+}
+
+function contentOf(states: ProducerStates): { producers: unknown[]; transactions: unknown[] } {
+  const open = [...states.producers()].filter(({ txnStartOffset }) => txnStartOffset >= 0)
+  const starts = open.map(({ producerId, txnStartOffset }) => [producerId, txnStartOffset])
+  return { producers: views(states), transactions: [starts, states.abortedWithin(0, Infinity)] }
 }
 
 function views(states: ProducerStates): unknown[] {

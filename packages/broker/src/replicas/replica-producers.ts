@@ -1,8 +1,9 @@
-import { assert, type ErrorCode } from '@millrace/base'
+import { allSteps, assert, type ErrorCode, type Steps } from '@millrace/base'
 import {
   baseOffset,
   baseSequence,
   baseTimestamp,
+  continueCrc32c,
   coordinatorEpoch,
   crc32c,
   InvalidBatch,
@@ -17,7 +18,7 @@ import {
   wholeBatchBytes,
 } from '@millrace/records'
 import { DecodeError } from '@millrace/schema'
-import type { BatchObserver, PartitionLog } from '@millrace/storage'
+import type { BatchObserver, LargeState, PartitionLog } from '@millrace/storage'
 import {
   type AbortedTransaction,
   type BatchOrigin,
@@ -28,6 +29,7 @@ import {
   ProducerStates,
   type ProducerVerdict,
   type ProducerView,
+  type SnapshotSource,
 } from '@millrace/transactions'
 import { UndecidedTransactions } from './undecided-transactions.ts'
 
@@ -35,12 +37,14 @@ import { UndecidedTransactions } from './undecided-transactions.ts'
  * The idempotent producers of one partition, and their sequence numbers. The log updates them with every change, truncations and restarts
  * included. A leader checks each batch against them before it is staged.
  */
-export class ReplicaProducers implements BatchObserver {
+export class ReplicaProducers implements BatchObserver, LargeState {
+  readonly large: LargeState = this
   private states = new ProducerStates()
   private first = new FirstBatches()
   private readonly undecided = new UndecidedTransactions()
   /** Where the snapshot was taken that was loaded. It does not say which transactions ended shortly before. */
   private loadedAt = -1
+  private expiry: Steps<number> | null = null
   /** Reused for all batches, to save allocations. */
   private readonly header = {
     producerId: -1,
@@ -85,7 +89,7 @@ export class ReplicaProducers implements BatchObserver {
 
   /** Whether the log has an open transaction of the producer, in any epoch. */
   hasOpenTransaction(producer: number): boolean {
-    return (this.states.producer(producer)?.txnStartOffset ?? -1) >= 0
+    return this.states.transactionStart(producer) >= 0
   }
 
   /** Batches that `check` accepted and that are not in the log will not be written. */
@@ -126,9 +130,21 @@ export class ReplicaProducers implements BatchObserver {
     return this.states.abortedWithin(from, below)
   }
 
+  /** Forgets the producers that have written nothing for `expirationMs`, and returns their number. */
   expire(nowMs: number, expirationMs: number): number {
+    return allSteps(this.expirySteps(nowMs, expirationMs))
+  }
+
+  /** Begins that, or goes on with it, for one step. Returns whether there are more. */
+  expireSome(nowMs: number, expirationMs: number): boolean {
+    this.expiry ??= this.expirySteps(nowMs, expirationMs)
+    if (this.expiry.next().done === true) this.expiry = null
+    return this.expiry !== null
+  }
+
+  private expirySteps(nowMs: number, expirationMs: number): Steps<number> {
     this.first.clear()
-    return this.states.expire(nowMs, expirationMs, this.first)
+    return this.states.expireInSteps(nowMs, expirationMs, this.first)
   }
 
   /** The offset of a producer's last batch. Compaction keeps that batch, so that the producer's state can be restored from the log. */
@@ -140,6 +156,7 @@ export class ReplicaProducers implements BatchObserver {
     return this.states.size
   }
 
+  /** Those with an open transaction come first, the oldest one first. */
   all(): Iterable<ProducerView> {
     return this.states.producers()
   }
@@ -147,18 +164,29 @@ export class ReplicaProducers implements BatchObserver {
   // Called by the log.
 
   load(snapshot: Uint8Array | null, endOffset: number): boolean {
-    this.states = new ProducerStates(endOffset)
-    this.first = new FirstBatches()
-    this.undecided.clear()
-    this.loadedAt = snapshot === null ? -1 : endOffset
-    if (snapshot === null) return true
+    if (snapshot !== null) return allSteps(this.loadInSteps({ bytes: snapshot, endOffset, isIncrement: false }))
+    this.reset(endOffset)
+    return true
+  }
+
+  *loadInSteps(source: SnapshotSource): Steps<boolean> {
+    if (!source.isIncrement) this.reset(source.endOffset)
+    this.loadedAt = source.endOffset
     try {
-      this.states = ProducerStates.load(snapshot, endOffset, crc32c)
+      yield* this.states.loadInSteps(source, continueCrc32c)
       return true
     } catch (error) {
       if (error instanceof DecodeError) return false
       throw error
     }
+  }
+
+  private reset(endOffset: number): void {
+    this.states = new ProducerStates(endOffset)
+    this.first = new FirstBatches()
+    this.undecided.clear()
+    this.loadedAt = -1
+    this.expiry = null
   }
 
   replay(bytes: Uint8Array, at: number): void {
@@ -176,8 +204,8 @@ export class ReplicaProducers implements BatchObserver {
 
   private endsTransaction(bytes: Uint8Array, at: number): void {
     if (!isControl(bytes, at)) return
-    const firstOffset = this.states.producer(producerId(bytes, at))?.txnStartOffset ?? -1
-    if (firstOffset >= 0) this.undecided.add({ firstOffset, markerOffset: baseOffset(bytes, at) })
+    const firstOffset = this.states.transactionStart(producerId(bytes, at))
+    if (firstOffset >= 0) this.undecided.add(firstOffset, baseOffset(bytes, at))
   }
 
   truncated(endOffset: number): boolean {
@@ -187,6 +215,18 @@ export class ReplicaProducers implements BatchObserver {
 
   snapshot(): Uint8Array {
     return this.states.snapshot(crc32c)
+  }
+
+  get leastSnapshotBytes(): number {
+    return this.states.leastSnapshotBytes
+  }
+
+  knowsChangesSince(offset: number): boolean {
+    return this.states.knowsChangesSince(offset)
+  }
+
+  snapshotInSteps(since: number | null): Steps<Uint8Array[]> {
+    return this.states.snapshotInSteps(since, continueCrc32c)
   }
 
   private read(bytes: Uint8Array, at: number): typeof this.header {

@@ -294,9 +294,9 @@ export class BrokerReplica implements Replica, LogEvents, GuardedLogOwner {
     this.step({ kind: 'logStart', offset: this.log.logStart })
   }
 
-  /** Forgets producers that have written nothing for `expirationMs`. */
-  expireProducers(nowMs: number, expirationMs: number): void {
-    if (this.ended === ErrorCode.NONE) this.producers.expire(nowMs, expirationMs)
+  /** Forgets producers that have written nothing for `expirationMs`. Returns true if there are so many that it must be called again. */
+  expireProducers(nowMs: number, expirationMs: number): boolean {
+    return this.ended === ErrorCode.NONE && this.producers.expireSome(nowMs, expirationMs)
   }
 
   setUnfit(unfit: boolean): void {

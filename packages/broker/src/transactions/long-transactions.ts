@@ -54,7 +54,7 @@ export class LongTransactions {
     const { firstOpenOffset } = producers
     for (const { producerId, txnStartOffset } of producers.all())
       if (txnStartOffset === firstOpenOffset)
-        this.world.log.warn(
+        return this.world.log.warn(
           { topic, partition, producerId, firstOffset: firstOpenOffset, openForSeconds: Math.round(seconds) },
           `an open transaction holds back readers of committed records: run "millrace transaction describe --topic ${topic}:${partition}", which shows whose it is, and abort it`,
         )

@@ -9,6 +9,10 @@ import type { Services } from '../services.ts'
 
 type PartitionResponse = DescribeProducersResponse['topics'][number]['partitions'][number]
 
+/** The most producers that are described for one partition. They take some milliseconds. */
+const MAX_PRODUCERS = 10_000
+const SHORTENED = `the partition has more than ${MAX_PRODUCERS} producers; only that many are listed, those with an open transaction first`
+
 /**
  * Describes the idempotent producers of partitions that this broker leads. Other partitions get an error, and clients
  * ask their leader. The answer has a limit: partitions beyond it get NOT_LEADER_OR_FOLLOWER, after which clients look for the leader and ask for these again.
@@ -45,15 +49,20 @@ function describe(topic: string, partitionIndex: number, { broker }: Services): 
   const replica = broker.replicas.find(topic, partitionIndex)
   const producers = typeof replica === 'number' ? replica : replica.activeProducers()
   if (typeof producers === 'number') return failed(partitionIndex, producers)
-  const activeProducers = Array.from(producers, (one) => ({
-    producerId: one.producerId,
-    producerEpoch: one.producerEpoch,
-    lastSequence: one.lastSequence,
-    lastTimestamp: one.lastTimestamp,
-    coordinatorEpoch: one.coordinatorEpoch,
-    currentTxnStartOffset: one.txnStartOffset,
-  }))
-  return { partitionIndex, errorCode: ErrorCode.NONE, errorMessage: null, activeProducers }
+  const activeProducers: PartitionResponse['activeProducers'][number][] = []
+  const described = { partitionIndex, errorCode: ErrorCode.NONE, errorMessage: null, activeProducers }
+  for (const one of producers) {
+    if (activeProducers.length === MAX_PRODUCERS) return { ...described, errorMessage: SHORTENED }
+    activeProducers.push({
+      producerId: one.producerId,
+      producerEpoch: one.producerEpoch,
+      lastSequence: one.lastSequence,
+      lastTimestamp: one.lastTimestamp,
+      coordinatorEpoch: one.coordinatorEpoch,
+      currentTxnStartOffset: one.txnStartOffset,
+    })
+  }
+  return described
 }
 
 function failed(partitionIndex: number, errorCode: ErrorCode): PartitionResponse {

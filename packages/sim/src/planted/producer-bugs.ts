@@ -24,12 +24,12 @@ export const PRODUCER_BUGS: readonly PlantedBug[] = [
   ]),
   bug('a snapshot of producers is not loaded', [
     'broker/src/replicas/replica-producers.ts',
-    'if (snapshot === null) return true',
-    'if (snapshot === null || snapshot.length > 0) return true',
+    'yield* this.states.loadInSteps(source, continueCrc32c)',
+    'yield* new ProducerStates().loadInSteps(source, continueCrc32c)',
   ]),
   bug('a cut of the log leaves its producers as they were', [
     'transactions/src/producer-states.ts',
-    'this.undoLog.undo(endOffset, (rows, row) => this.restore(rows, row))\n',
+    'this.undoLog.undo(endOffset, (rows, row) => this.restore(rows, row, reopened))\n',
     '',
   ]),
   bug('a repeated batch is acknowledged before it is committed', [

@@ -44,7 +44,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   ]),
   bug('the last stable offset forgets transactions that began before a truncation', [
     'transactions/src/producer-states.ts',
-    'this.findOpenTransactions()\n    this.isRestored',
+    'this.open.update(this.table, reopened)\n    this.isRestored',
     'this.open.clear()\n    this.isRestored',
   ]),
   bug('a commit succeeds although the transaction has timed out', [

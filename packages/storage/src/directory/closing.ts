@@ -1,6 +1,6 @@
-import { type Done, type IoError, isShortage, repeated, replaceSmallFile } from '@millrace/base'
+import { type Done, type IoError, isShortage, LIMITS, repeated, replaceSmallFile } from '@millrace/base'
 import { CLEAN_SHUTDOWN } from '../disk/file-names.ts'
-import { inOrder } from '../disk/flow.ts'
+import { eachLimited, inOrder } from '../disk/flow.ts'
 import { removeJournal } from '../journal/files.ts'
 import type { LogServices } from '../log/services.ts'
 import type { Compactor } from '../compaction/compactor.ts'
@@ -32,13 +32,8 @@ export function closeCleanly(directory: ClosingDirectory, done: Done<void>): voi
   const steps = [
     (ended: Done<void>) => directory.compactor.end(() => ended(null)),
     (ended: Done<void>) => drain(directory, ended),
-    (ended: Done<void>) => {
-      for (const log of directory.folders.logs()) {
-        log.stop()
-        if (log.quarantined === null) log.snapshots?.take(log.endOffset)
-      }
-      directory.checkpoints.write(ended, true)
-    },
+    (ended: Done<void>) => stopLogs(directory, ended),
+    (ended: Done<void>) => directory.checkpoints.write(ended, true),
     replaceSmallFile(disk, directory.path, CLEAN_SHUTDOWN, encodeCleanShutdown(-1)),
   ]
   // After a clean stop the segments have everything, so the journal is not needed.
@@ -56,6 +51,15 @@ export function closeCleanly(directory: ClosingDirectory, done: Done<void>): voi
     ),
   )
   inOrder(retried, done)
+}
+
+/** Refuses further appends, and takes the last snapshots. */
+function stopLogs(directory: ClosingDirectory, done: Done<void>): void {
+  const logs = [...directory.folders.logs()]
+  for (const log of logs) log.stop()
+  const take = ({ snapshots }: (typeof logs)[number], ended: Done<void>): void =>
+    snapshots === null ? ended(null) : snapshots.takeLast(() => ended(null))
+  eachLimited(logs, LIMITS.parallelLogs, take, done)
 }
 
 /** Writes and syncs the journal and all segments. */

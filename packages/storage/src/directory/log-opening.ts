@@ -55,8 +55,7 @@ export type OpenedFolder =
       readonly expected: ExpectedLog
       /** The log is unchanged since it had this state; else null. */
       readonly settled: SettledLog | null
-      /** Offsets of the producer snapshots in the folder. */
-      readonly snapshots: readonly number[]
+      readonly snapshots: FolderListing['snapshots']
     }
   /** The creation of the log was not finished, and nothing was appended. */
   | { readonly kind: 'unfinished' }

@@ -110,8 +110,8 @@ function completeSegment(log: SegmentedLog): SegmentSizes | null {
 
 function stateOf({ snapshots, endOffset }: SegmentedLog): string | null {
   if (snapshots === null) return null
-  const state = snapshots.observer.snapshot()
-  if (state.length <= LIMITS.settledStateBytes) return Buffer.from(state).toString('base64')
+  const state = snapshots.smallState(LIMITS.settledStateBytes)
+  if (state !== null) return Buffer.from(state).toString('base64')
   snapshots.take(endOffset)
   return null
 }
@@ -122,7 +122,7 @@ export function isUnchanged({ segment, endOffset }: SettledLog, listing: FolderL
   const last = segments.at(-1)
   if (last === undefined || quarantined || !hasMetadata) return false
   if (leftovers.length + provisional.length + swaps.length > 0) return false
-  if (snapshots.some((offset) => offset > endOffset)) return false
+  if (snapshots.some((one) => one.endOffset > endOffset)) return false
   // Only the last segment of a log can be empty.
   if (segments.some((one) => one.size === 0 && one !== last)) return false
   const found = [last.baseOffset, last.size, last.indexBytes, last.timeIndexBytes]

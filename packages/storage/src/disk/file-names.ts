@@ -74,14 +74,29 @@ export function segmentFileName(baseOffset: number, kind: SegmentFileKind): stri
   return `${String(baseOffset).padStart(OFFSET_DIGITS, '0')}.${kind}`
 }
 
-/** `00000000000000000042.snapshot` */
-export function snapshotFileName(endOffset: number): string {
-  return `${String(endOffset).padStart(OFFSET_DIGITS, '0')}.snapshot`
+/** What the name of a producer snapshot says. */
+export interface SnapshotName {
+  /** Where the log ended when it was taken. */
+  readonly endOffset: number
+  /** It is an increment: it has only the changes since the snapshot at this offset. Null if it has the whole state. */
+  readonly since: number | null
 }
 
-/** Where the log ended when a snapshot was taken, or null for any other name. */
-export function endOffsetOfName(name: string): number | null {
-  return offsetOf(/^(\d{20})\.snapshot$/.exec(name)?.[1])
+/**
+ * `00000000000000000042.snapshot`, or `00000000000000000042.17.snapshot.new` for an increment. Kafka has no increments. Earlier releases would not remove
+ * them at a truncation, but they remove every file with that suffix at their start.
+ */
+export function snapshotFileName({ endOffset, since }: SnapshotName): string {
+  const stem = String(endOffset).padStart(OFFSET_DIGITS, '0')
+  return since === null ? `${stem}.snapshot` : `${stem}.${since}.snapshot${PROVISIONAL_FILE}`
+}
+
+/** Null for the name of any other file. */
+export function snapshotOfName(name: string): SnapshotName | null {
+  const [, end, before] = /^(\d{20})(?:\.snapshot|\.(0|[1-9]\d*)\.snapshot\.new)$/.exec(name) ?? []
+  const [endOffset, since] = [offsetOf(end), offsetOf(before)]
+  if (endOffset === null || (before !== undefined && (since === null || since >= endOffset))) return null
+  return { endOffset, since }
 }
 
 /** The base offset of a segment's log file, or null for any other name. */

@@ -1,7 +1,7 @@
 import { IoError, type Timer, type World } from '@millrace/base'
 import { isOwn } from '../segment/folder-listing.ts'
 import type { DiskSpace } from './disk-space.ts'
-import { isDeletedFolder } from './file-names.ts'
+import { DELETED_FILE, isDeletedFolder } from './file-names.ts'
 import { reportForeign } from './foreign-files.ts'
 
 /**
@@ -66,6 +66,12 @@ export class FileRemover {
   private removed(path: string, error: IoError | null): void {
     if (error === null || error.code === 'ENOENT') return
     this.world.log.warn({ path, error }, 'cannot remove a deleted file; the next start tries again')
+  }
+
+  /** Frees the name of a file at once, and removes the file soon. Throws `IoError`. */
+  removeFile(path: string): void {
+    const renamed = this.renameAway(path, DELETED_FILE)
+    if (renamed !== null) this.removeLater([renamed], 0)
   }
 
   /** Renames a file that is to be removed. Returns its new path, or null if the file does not exist. Throws `IoError`. */

@@ -1,31 +1,37 @@
-import { type Done, IoError, isShortage, readSmallFile } from '@millrace/base'
-import { nextOffset } from '@millrace/records'
+import { type Done, type IoError, isShortage, LIMITS, type Steps } from '@millrace/base'
 import type { BatchObserver } from '../types.ts'
-import { DELETED_FILE, snapshotFileName } from '../disk/file-names.ts'
-import { attempted, eachLimited, type Step } from '../disk/flow.ts'
-import { walkBatches, walkHeadersNow } from '../segment/batch-walk.ts'
-import { withFile } from '../segment/index-file.ts'
+import { snapshotFileName, type SnapshotName } from '../disk/file-names.ts'
+import { attempted, type Step } from '../disk/flow.ts'
 import type { Segment } from '../segment/segment.ts'
-import { LogDamage } from '../segment/segment-file.ts'
 import type { SegmentedLog } from './partition-log.ts'
 import { segmentAt } from './reads.ts'
+import { type SnapshotFile, SnapshotFiles } from './snapshot-files.ts'
+import { SnapshotWrite } from './snapshot-write.ts'
+import { StateRestore } from './state-restore.ts'
 
 /**
- * Updates the observer of a log, and writes the log's `.snapshot` files. Each has the observer's state at the offset in its name. The files
- * are a cache and are never synced: a damaged or missing one is replaced by the one before and the batches after it. But a snapshot of
+ * Updates the observer of a log, and takes snapshots of it: at each roll, every few megabytes, and at a clean stop. Each has the observer's state at the
+ * offset in its name. Of a large state most are increments, which have only the changes since the one before, so that the cost follows the log.
+ *
+ * The files are a cache and are never synced: a damaged or missing one is replaced by the one before and the batches after it. But a snapshot of
  * truncated records must not be used for the records that replaced them. So a truncation removes the snapshots above it, and syncs the
  * folder before the recovery point passes them; no snapshot is written while a truncation waits for the journal; and a start uses only
  * snapshots at or below the recovery point.
  */
 export class ProducerSnapshots {
   readonly observer: BatchObserver
-  private readonly log: SegmentedLog
-  /** Offsets in the names of the files, in increasing order. */
-  private offsets: number[] = []
-  /** The offsets of files that must be removed, and could not be for lack of a resource. */
-  private readonly refused = new Set<number>()
   /** The observer has records of before a truncation, because the log could not be read for lack of a resource. */
   outdated = false
+  private readonly log: SegmentedLog
+  private readonly files = new SnapshotFiles()
+  /** The names of files that must be removed, and could not be for lack of a resource. */
+  private readonly refused = new Set<string>()
+  private write: SnapshotWrite | null = null
+  /** A snapshot was left out, and the next append makes up for it. */
+  private isDue = false
+  /** The last recovery point that was seen, and the one before. A checkpoint may still be writing the last one. */
+  private recoveryPoints = { last: 0, written: 0 }
+  private isTidying = false
 
   constructor(log: SegmentedLog, observer: BatchObserver) {
     this.log = log
@@ -38,27 +44,30 @@ export class ProducerSnapshots {
     return this.refused.size > 0
   }
 
-  /** Writes a snapshot for `endOffset`, unless there is one. If that fails, the log goes on without it. */
+  /** Begins a snapshot for `endOffset`, unless there is one. A small one is written at once. If it fails, the log goes on without it. */
   take(endOffset: number): void {
-    const { log, offsets } = this
-    const empty = endOffset === log.segments[0]?.baseOffset
-    if (empty || this.outdated || log.truncation.isUnfinished || offsets.at(-1) === endOffset) return
-    const { world } = log.services
-    const path = this.pathOf(endOffset)
-    try {
-      const file = world.disk.openNow(path, 'create')
-      try {
-        file.appendNow([this.observer.snapshot()])
-      } finally {
-        file.close(() => undefined)
-      }
-      // Keep the snapshots at the beginning of segments, and this one.
-      this.remove(offsets.filter((offset) => segmentAt(log.segments, offset).baseOffset !== offset))
-    } catch (error) {
-      if (!(error instanceof IoError)) throw error
-      world.log.warn({ path, error }, 'cannot write a producer snapshot; the next start reads more of the log instead')
-    }
-    this.offsets.push(endOffset)
+    const { log, files } = this
+    this.isDue = this.outdated || log.truncation.isUnfinished || this.write?.isOver === false
+    if (this.isDue || endOffset === this.first || files.newest?.endOffset === endOffset) return
+    const file = { endOffset, since: this.incrementSince(), bytes: Infinity }
+    const content = this.observer.large?.snapshotInSteps(file.since) ?? atOnce(this.observer)
+    const ended = (error: IoError | null): void => this.written(file, error)
+    this.write = new SnapshotWrite(log, { file, content, named: () => files.add(file), ended })
+    this.write.start()
+  }
+
+  /** Takes the snapshot of a log that gets no more appends. `done` is called in a later turn, when it is written or has failed. */
+  takeLast(done: () => void): void {
+    if (this.write?.isOver === false) return void this.write.waiting.push(() => this.takeLast(done))
+    this.take(this.log.endOffset)
+    this.afterWrite(done)
+  }
+
+  /** The state, if it has at most `maxBytes`; else null. */
+  smallState(maxBytes: number): Uint8Array | null {
+    if ((this.observer.large?.leastSnapshotBytes ?? 0) > maxBytes) return null
+    const state = this.observer.snapshot()
+    return state.length <= maxBytes ? state : null
   }
 
   /** Call this after a batch was appended. */
@@ -66,10 +75,17 @@ export class ProducerSnapshots {
     this.observer.appended(batch, 0)
   }
 
+  /** Call this after all batches of an append, which have `bytes` together. */
+  grew(bytes: number): void {
+    const { active, endOffset } = this.log
+    const interval = LIMITS.producerSnapshotIntervalBytes
+    if (this.isDue || (active.size >= interval && active.size % interval < bytes)) this.take(endOffset)
+  }
+
   /** Call this after a truncation. Throws `IoError`. */
   truncated(): void {
     const { endOffset, services } = this.log
-    this.removeAll((offset) => offset > endOffset)
+    this.cutAt(endOffset)
     this.outdated ||= !this.observer.truncated(endOffset)
     const refused = attempted(() => this.update())
     if (refused === null) return
@@ -84,145 +100,129 @@ export class ProducerSnapshots {
   /** Reads the log if the observer does not know it after a truncation. Call this before an append. Throws `IoError`. */
   update(): void {
     if (!this.outdated) return
-    this.log.guardDamage(() => this.rebuildNow())
+    const { log, observer, files } = this
+    const restore = new StateRestore({ log, observer, files, remove: (gone) => this.removeAll(gone) })
+    log.guardDamage(() => restore.runNow())
+    this.restored(restore)
     this.outdated = false
   }
 
   /** Call this after a restart, when the log is empty. Throws `IoError`. */
   restarted(): void {
-    this.removeAll(() => true)
+    this.cutAt(-1)
     this.outdated = false
     this.observer.load(null, this.log.endOffset)
   }
 
   /** Call this after old segments were removed. */
   dropped(): void {
-    const first = (this.log.segments[0] as Segment).baseOffset
-    this.removeAll((offset) => offset < first)
+    this.tidy()
   }
 
-  /** Restores the state when a log is opened. `found` has the offsets of the snapshot files; those above `trusted` are removed. */
-  open(found: readonly number[], trusted: number, done: Done<void>): void {
-    const first = (this.log.segments[0] as Segment).baseOffset
-    this.offsets = found.toSorted((a, b) => a - b)
-    const gone = found.filter((offset) => offset > trusted || offset < first)
-    if (gone.length === 0) return this.loadNewest(done)
+  /** Restores the state when a log is opened. The snapshots above `trusted` are removed. */
+  open(found: readonly SnapshotName[], trusted: number, done: Done<void>): void {
+    const { log, observer, files } = this
+    files.reset(found)
+    const restore = new StateRestore({ log, observer, files, remove: (gone) => this.remove(gone) })
+    const load = (): void =>
+      restore.run((error) => {
+        this.restored(restore)
+        if (error === null) this.tidy()
+        done(error)
+      })
+    const gone = files.all.filter(({ endOffset }) => endOffset > trusted)
+    if (gone.length === 0) return load()
     const refused = attempted(() => this.remove(gone))
     if (refused !== null) return done(refused)
     // The next checkpoint may have a recovery point above them, and a power cut must not bring them back then.
-    const { services, folder } = this.log
-    services.world.disk.syncDir(folder, (unsynced) => (unsynced === null ? this.loadNewest(done) : done(unsynced)))
+    log.services.world.disk.syncDir(log.folder, (unsynced) => (unsynced === null ? load() : done(unsynced)))
   }
 
   /** Restores the state from `state`, which was taken at the log's end. Returns false if it is damaged. */
-  restore(found: readonly number[], state: Uint8Array): boolean {
-    this.offsets = found.toSorted((a, b) => a - b)
+  restore(found: readonly SnapshotName[], state: Uint8Array): boolean {
+    this.files.reset(found)
     return this.observer.load(state, this.log.endOffset)
   }
 
-  /** Runs `change`, then loads the newest snapshot. */
-  private attempt(done: Done<void>, change: () => void): void {
-    try {
-      change()
-    } catch (error) {
-      return done(error as IoError)
-    }
-    this.loadNewest(done)
+  private get first(): number {
+    return (this.log.segments[0] as Segment).baseOffset
   }
 
-  private loadNewest(done: Done<void>): void {
-    const offset = this.offsets.at(-1)
-    if (offset === undefined) return this.walk(this.begin(), done)
-    readSmallFile(this.log.services.world.disk, this.pathOf(offset), (error, bytes) => {
-      if (error !== null && error.code !== 'EIO') return done(error)
-      if (bytes !== null && this.observer.load(bytes, offset)) return this.walk(offset, done)
-      this.warn(offset)
-      this.attempt(done, () => this.remove([offset]))
+  private restored({ replayedBytes }: StateRestore): void {
+    this.isDue ||= replayedBytes > LIMITS.producerSnapshotIntervalBytes
+  }
+
+  private afterWrite(done: () => void): void {
+    if (this.write?.isOver === false) this.write.waiting.push(done)
+    else this.log.services.world.timers.after(0, done)
+  }
+
+  /** The snapshot to which the next one can be an increment. Null if it must be whole, or if loading the increments would cost more than the state. */
+  private incrementSince(): number | null {
+    const { large } = this.observer
+    const { newest } = this.files
+    if (large === undefined || newest === undefined || !large.knowsChangesSince(newest.endOffset)) return null
+    if (large.leastSnapshotBytes <= LIMITS.wholeProducerStateBytes) return null
+    const [whole, ...increments] = this.files.chainOf(newest)
+    if (whole?.since !== null || whole.bytes === Infinity || increments.length >= LIMITS.producerIncrements) return null
+    return increments.reduce((sum, { bytes }) => sum + bytes, 0) < large.leastSnapshotBytes ? newest.endOffset : null
+  }
+
+  private written(file: SnapshotFile, error: IoError | null): void {
+    const { log } = this
+    if (error !== null)
+      return log.services.world.log.warn(
+        { path: `${log.folder}/${snapshotFileName(file)}`, error },
+        'cannot write a producer snapshot; the next start reads more of the log instead',
+      )
+    const before = this.files.upTo(file.endOffset - 1)
+    if (before?.since === null && file.since === null) {
+      // One in the middle of a small segment saves little.
+      const { baseOffset, size } = segmentAt(log.segments, before.endOffset)
+      if (baseOffset < before.endOffset && size < LIMITS.producerSnapshotIntervalBytes) this.removeNeedless([before])
+    }
+    this.tidy()
+  }
+
+  /** Removes the snapshots that are not needed any more. The one that is being written may need any of them. */
+  private tidy(): void {
+    const { log, recoveryPoints } = this
+    if (this.isTidying || this.write?.isOver === false || log.closed || log.quarantined !== null) return
+    if (log.highestRecoveryPoint !== recoveryPoints.last)
+      this.recoveryPoints = { last: log.highestRecoveryPoint, written: recoveryPoints.last }
+    const { last, written } = this.recoveryPoints
+    const needless = this.files.needless(this.first, Math.min(last, written, log.highWatermark))
+    const now = needless.slice(0, LIMITS.producerSnapshotRemovals)
+    if (!this.removeNeedless(now) || now.length === needless.length) return
+    this.isTidying = true
+    log.services.world.timers.after(0, () => {
+      this.isTidying = false
+      this.tidy()
     })
   }
 
-  /** Replays every batch from `from` on. The log was intact when it was recovered, so damage quarantines it. */
-  private walk(from: number, done: Done<void>): void {
-    const { log, observer } = this
-    const { disk } = log.services.world
-    const one = (segment: Segment, ended: Done<void>): void => {
-      const visit = (bytes: Uint8Array, at: number): boolean => {
-        if (nextOffset(bytes, at) > from) observer.replay(bytes, at)
-        return true
-      }
-      const walk = { path: segment.logPath, from: 0, to: segment.size, checkCrc: false, visit }
-      walkBatches(disk, walk, (error, { why, detail }) => {
-        const problem = error === null ? detail : error.message
-        if (why === 'damage' || error?.code === 'EIO') log.quarantine(`${segment.logPath}: ${problem}`)
-        ended(error?.code === 'EIO' ? null : error)
-      })
-    }
-    eachLimited(this.segmentsFrom(from), 1, one, done)
+  /** Returns whether all are gone. Those that stay are valid, and the next snapshot tries again. */
+  private removeNeedless(gone: readonly SnapshotFile[]): boolean {
+    const { folder, services } = this.log
+    const error = attempted(() => this.remove(gone))
+    if (error !== null && !services.lacks(error))
+      services.world.log.warn({ path: folder, error }, 'cannot remove an old producer snapshot; trying again later')
+    return error === null
   }
 
-  private rebuildNow(): void {
-    const { log, observer } = this
-    const { services } = log
-    const from = this.loadNewestNow()
-    for (const segment of this.segmentsFrom(from)) {
-      const end = walkHeadersNow(services.files.now(segment), 0, segment.size, (bytes, at) => {
-        if (nextOffset(bytes, at) > from) observer.replay(bytes, at)
-        return true
-      })
-      if (end.why === 'damage') throw new LogDamage(segment.logPath, `${end.detail}, at byte ${end.position}`)
-    }
-  }
-
-  private loadNewestNow(): number {
-    for (let offset = this.offsets.at(-1); offset !== undefined; offset = this.offsets.at(-1)) {
-      const bytes = this.readNow(offset)
-      if (bytes !== null && this.observer.load(bytes, offset)) return offset
-      this.discard(offset)
-    }
-    return this.begin()
-  }
-
-  private readNow(offset: number): Uint8Array | null {
-    try {
-      return withFile(this.log.services.world.disk, this.pathOf(offset), 'read', (file) => {
-        const bytes = new Uint8Array(file.size)
-        return bytes.subarray(0, file.readNow(0, bytes))
-      })
-    } catch (error) {
-      if (error instanceof IoError && !isShortage(error)) return null
-      throw error
-    }
-  }
-
-  /** Resets the observer for a replay of the whole log. */
-  private begin(): number {
-    const { baseOffset } = this.log.segments[0] as Segment
-    this.observer.load(null, baseOffset)
-    return baseOffset
-  }
-
-  private segmentsFrom(offset: number): Segment[] {
-    const { segments, endOffset } = this.log
-    return segments.filter(({ size }, at) => size > 0 && (segments[at + 1]?.baseOffset ?? endOffset) > offset)
-  }
-
-  private warn(offset: number): void {
-    const path = this.pathOf(offset)
-    this.log.services.world.log.warn({ path }, 'producer snapshot is missing or damaged; reading the log instead')
-  }
-
-  private discard(offset: number): void {
-    this.warn(offset)
-    this.removeAll((one) => one === offset)
+  /** Removes the snapshots above the offset, and gives up the one that is being written. Throws `IoError`. */
+  private cutAt(offset: number): void {
+    this.isDue ||= this.write?.isOver === false
+    this.write?.cancel()
+    this.removeAll(this.files.all.filter(({ endOffset }) => endOffset > offset))
   }
 
   /** Removes the snapshots at once or, if a resource is missing, as soon as possible. Throws `IoError` after another error. */
-  private removeAll(which: (offset: number) => boolean): void {
-    const gone = this.offsets.filter(which)
+  private removeAll(gone: readonly SnapshotFile[]): void {
     if (gone.length === 0) return
     const isRetrying = this.isStale
-    this.offsets = this.offsets.filter((offset) => !which(offset))
-    for (const offset of gone) this.refused.add(offset)
+    this.files.delete(gone)
+    for (const file of gone) this.refused.add(snapshotFileName(file))
     const error = attempted(() => this.removeRefused())
     if (error === null) return
     if (!this.log.services.lacks(error)) {
@@ -247,26 +247,29 @@ export class ProducerSnapshots {
   }
 
   private removeRefused(): void {
-    for (const offset of this.refused) {
-      this.removeFile(offset)
-      this.refused.delete(offset)
+    for (const name of this.refused) {
+      this.removeFile(name)
+      this.refused.delete(name)
     }
     this.log.sync.folderChanged()
   }
 
-  private remove(gone: readonly number[]): void {
-    for (const offset of gone) this.removeFile(offset)
-    const removed = new Set(gone)
-    this.offsets = this.offsets.filter((offset) => !removed.has(offset))
+  /** Throws `IoError`, and then the list has those that are left. */
+  private remove(gone: readonly SnapshotFile[]): void {
+    let count = 0
+    try {
+      for (; count < gone.length; count++) this.removeFile(snapshotFileName(gone[count] as SnapshotFile))
+    } finally {
+      this.files.delete(gone.slice(0, count))
+    }
   }
 
-  private removeFile(offset: number): void {
-    const { remover } = this.log.services
-    const renamed = remover.renameAway(this.pathOf(offset), DELETED_FILE)
-    if (renamed !== null) remover.removeLater([renamed], 0)
+  private removeFile(name: string): void {
+    this.log.services.remover.removeFile(`${this.log.folder}/${name}`)
   }
+}
 
-  private pathOf(offset: number): string {
-    return `${this.log.folder}/${snapshotFileName(offset)}`
-  }
+// oxlint-disable-next-line require-yield -- a small state is one step.
+function* atOnce(observer: BatchObserver): Steps<Uint8Array[]> {
+  return [observer.snapshot()]
 }

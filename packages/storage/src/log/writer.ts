@@ -74,6 +74,7 @@ export class LogWriter implements DelayedLog {
     }
     if (!delays) log.sync.wrote(log.active)
     if (log.active.index.wantsSpill) this.spill(log.active)
+    log.snapshots?.grew(incoming.bytes)
   }
 
   private mustRoll(incoming: Incoming, nowMs: number): boolean {
@@ -335,7 +336,10 @@ export class LogWriter implements DelayedLog {
    */
   completeIndex(segment: Segment): void {
     const { index, awake } = segment
-    const isIncomplete = segment === this.log.active ? index.hasRemoved || index.lacksTimes : awake && index.isOutdated
+    const isIncomplete =
+      segment === this.log.active
+        ? index.hasRemoved || index.lacksTimes || index.lags(segment.size)
+        : awake && index.isOutdated
     if (isIncomplete) this.writeIndex(segment)
   }
 

@@ -4,7 +4,6 @@ import {
   baseOffsetOfName,
   CLEANED_FILE,
   DELETED_FILE,
-  endOffsetOfName,
   isLogFile,
   PARTITION_METADATA,
   PROVISIONAL_FILE,
@@ -13,6 +12,8 @@ import {
   type RescuedName,
   rescuedOfName,
   segmentFileName,
+  type SnapshotName,
+  snapshotOfName,
 } from '../disk/file-names.ts'
 import type { SegmentFiles } from './segment.ts'
 
@@ -22,8 +23,7 @@ export type RescuedFile = RescuedName & { readonly size: number }
 export interface FolderListing {
   /** By base offset. */
   readonly segments: readonly SegmentFiles[]
-  /** Where the log ended when each of its snapshots was taken. */
-  readonly snapshots: readonly number[]
+  readonly snapshots: readonly SnapshotName[]
   /** Names of deleted and temporary files that an earlier process left. */
   readonly leftovers: readonly string[]
   /** Names of files that never became part of the log. They are renamed before removal, because the same names may be used again. */
@@ -58,10 +58,13 @@ export function readListing(folder: string, entries: readonly DirEntry[]): Folde
   segments.sort((a, b) => a.baseOffset - b.baseOffset)
   const leftovers = [...sizes.keys()].filter((name) => name.endsWith(DELETED_FILE) || name.endsWith('.tmp'))
   const provisional = [...sizes.keys()].filter(
-    (name) => name.endsWith(PROVISIONAL_FILE) || name.endsWith(CLEANED_FILE) || isIndexWithoutLog(name, sizes),
+    (name) =>
+      (name.endsWith(PROVISIONAL_FILE) && snapshotOfName(name) === null) ||
+      name.endsWith(CLEANED_FILE) ||
+      isIndexWithoutLog(name, sizes),
   )
   const swaps = [...sizes.keys()].map(baseOffsetOfMark).filter((base) => base !== null)
-  const snapshots = [...sizes.keys()].map(endOffsetOfName).filter((offset) => offset !== null)
+  const snapshots = [...sizes.keys()].map(snapshotOfName).filter((snapshot) => snapshot !== null)
   const [quarantined, hasMetadata, hasPurgeMark] = [
     // Only a repair puts rescued records back, so the log must not be used without one.
     sizes.has(QUARANTINED) || rescued !== null,

@@ -14,6 +14,9 @@ import {
 /** An index with fewer entries is never full. With the smallest `segment.index.bytes` every append would begin a segment otherwise. */
 const LEAST_ENTRIES = 8
 
+/** No release has synced a segment with more of its index entries only in memory. */
+const MOST_UNWRITTEN_ENTRIES = 1024
+
 /** The start of a search: the batch at `position` ends with `lastOffset`, which is -1 for the beginning of the segment. */
 export interface IndexedPosition {
   readonly position: number
@@ -58,6 +61,12 @@ export class SegmentIndex {
 
   get wantsSpill(): boolean {
     return this.offsets.tail.count >= LIMITS.indexSpillEntries
+  }
+
+  /** Whether the files are so far behind a segment of this size that a sync must write them. */
+  lags(size: number): boolean {
+    const { tail } = this.offsets
+    return this.wantsSpill || (tail.count > 0 && size - tail.int32(0, 4) > LIMITS.unindexedBytes)
   }
 
   /** A file is missing, lacks entries, or has too many. */
@@ -120,12 +129,15 @@ export class SegmentIndex {
 
   /**
    * The last indexed batch that ends at or below the offset and is covered by both indexes. After a crash either file may lack its last
-   * entries, but a time entry that exists proves that those before it exist, too. Both files must be loaded.
+   * entries, but a time entry that exists proves that those before it exist, too. Where timestamps do not rise there are no time
+   * entries, but all except the last entries below the recovery point were synced with it. Both files must be loaded.
    */
   surelyBefore(relativeOffset: number): IndexedPosition {
     const { times, offsets } = this
     const sure = times.count === 0 ? -1 : times.int32(times.count - 1, 8)
-    return this.entry((offsets.countUpTo(Math.min(relativeOffset, sure), 0) as number) - 1)
+    const proven = offsets.countUpTo(Math.min(relativeOffset, sure), 0) as number
+    const synced = (offsets.countUpTo(relativeOffset, 0) as number) - MOST_UNWRITTEN_ENTRIES
+    return this.entry(Math.max(proven, synced) - 1)
   }
 
   private entry(at: number): IndexedPosition {
