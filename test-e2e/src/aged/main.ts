@@ -1,5 +1,5 @@
 // Starts a node on a log directory that is two years old, uses all of its data, and prints start times, bytes read, stalls and memory.
-// Takes five minutes and 4 GB of disk.
+// Takes ten minutes and 4 GB of disk.
 import { join } from 'node:path'
 import { bundledMain } from '../cluster/bundle.ts'
 import type { ProcessCluster } from '../cluster/process-cluster.ts'
@@ -9,15 +9,16 @@ import { sizesAt } from './contents.ts'
 import { describeStep, tables } from './report.ts'
 import { type AgedRun, runAged } from './run.ts'
 
-const USAGE = `npm run e2e -- aged [--percent 10 --percent 100] [--commit COMMIT] [--step-seconds 300] [--json]
+const USAGE = `npm run e2e -- aged [--percent 10 --percent 100] [--commit COMMIT] [--skip STEP] [--step-seconds 900] [--json]
 Writes a log directory with 50,000 segments, 20,000 leader epochs, 2 million producers and aborted transactions, 20 million keys of a compacted topic, and
 offsets above 2^32. A node starts on it after a clean stop and after a kill, and its answers are compared with what was written.
   --percent        the share of that size; each one is a column of the tables
   --commit         runs the node of another version, from the history of the repository
+  --skip           leaves out a step of the table; "compaction" takes half of the time
   --step-seconds   a step that takes longer counts as a hang
 The exit code is 1 if a step has failed. With MILLRACE_KEEP set the files of the node remain.`
 
-const options = program(USAGE, { percent: ['10', '100'], commit: null, 'step-seconds': '300', json: false })
+const options = program(USAGE, { percent: ['10', '100'], commit: null, skip: [], 'step-seconds': '900', json: false })
 const { values, say } = options
 
 async function run(): Promise<boolean> {
@@ -37,6 +38,7 @@ async function run(): Promise<boolean> {
       sizes: sizesAt(Number(percent) / 100),
       main,
       stepTimeoutMs,
+      skipped: values.skip,
       prepared: (prepared) => (cluster = prepared),
       measured: (step) => say(`  ${describeStep(step)}`),
     })

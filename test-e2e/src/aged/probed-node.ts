@@ -56,7 +56,8 @@ export class ProbedNode {
     this.seenLines += lines.length
     this.seenErrors += errors.length
     const logged = lines.find(({ level }) => level === 'error' || level === 'fatal')
-    if (logged === undefined) return /^.*error.*$/im.exec(errors)?.[0] ?? null
+    if (logged === undefined)
+      return /^(?:\w*Error\b|FATAL ERROR).*/m.exec(errors)?.[0] ?? errors.trim().split('\n').find(Boolean) ?? null
     const { message } = (logged['error'] ?? {}) as { readonly message?: string }
     return message === undefined ? logged.event : `${logged.event}: ${message}`
   }

@@ -92,6 +92,8 @@ export interface AgedOptions {
   readonly main: string
   /** After this time a step counts as a hang, and its node is killed. */
   readonly stepTimeoutMs: number
+  /** The names of steps that are left out. */
+  readonly skipped?: readonly string[]
   /** Gets the cluster before anything is written, to clean up after a signal. */
   readonly prepared?: (cluster: ProcessCluster) => void
   readonly measured?: (step: Measured) => void
@@ -132,6 +134,7 @@ class Run {
   async live(life: Life): Promise<void> {
     const { process: node } = this.node
     for (const step of LIVES[life]) {
+      if (this.options.skipped?.includes(step.name) === true) continue
       // After a crash or a hang the other steps get a new process.
       if (step !== START && !node.running) await this.measure(START)
       if (step !== START && !node.running) return
