@@ -16,6 +16,7 @@ offsets above 2^32. A node starts on it after a clean stop and after a kill, and
   --commit         runs the node of another version, from the history of the repository
   --skip           leaves out a step of the table; "compaction" takes half of the time
   --step-seconds   a step that takes longer counts as a hang
+The directory is in TMPDIR. On some disks the removal of its 200,000 files takes minutes.
 The exit code is 1 if a step has failed. With MILLRACE_KEEP set the files of the node remain.`
 
 const options = program(USAGE, { percent: ['10', '100'], commit: null, skip: [], 'step-seconds': '900', json: false })

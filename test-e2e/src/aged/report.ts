@@ -44,13 +44,13 @@ function startRows(life: Life): Row[] {
   ]
 }
 
-function largest(steps: readonly Measured[], field: 'stallMs' | 'peakBytes'): Measured | undefined {
-  return steps.toSorted((a, b) => (b.usage?.[field] ?? 0) - (a.usage?.[field] ?? 0))[0]
-}
-
-function longestStall({ steps }: AgedRun): string {
-  const longest = largest(steps, 'stallMs')
-  return longest?.usage ? `${count(longest.usage.stallMs)} ms (${longest.step})` : 'unknown'
+/** Of the steps that did not fail. */
+function ofLargest(field: 'stallMs' | 'peakBytes', cell: (value: number, step: string) => string): Row[1] {
+  const valueOf = ({ usage }: Measured): number => usage?.[field] ?? 0
+  return ({ steps }) => {
+    const [largest] = steps.filter(({ failure }) => failure === null).sort((a, b) => valueOf(b) - valueOf(a))
+    return largest === undefined ? 'fails' : cell(valueOf(largest), largest.step)
+  }
 }
 
 const SUMMARY: readonly Row[] = [
@@ -59,8 +59,8 @@ const SUMMARY: readonly Row[] = [
   ['… memory', ofStart('after a clean stop', ({ residentBytes }) => mebibytes(residentBytes))],
   ...startRows('after a kill'),
   ['… of a partition that was being written', ofStart('after a kill', (usage) => mebibytes(bytesReadOfWritten(usage)))],
-  ['longest stall', longestStall],
-  ['most memory', ({ steps }) => mebibytes(largest(steps, 'peakBytes')?.usage?.peakBytes ?? 0)],
+  ['longest stall', ofLargest('stallMs', (ms, step) => `${count(ms)} ms (${step})`)],
+  ['most memory', ofLargest('peakBytes', mebibytes)],
   ['failed steps', ({ steps }) => `${steps.filter(({ failure }) => failure !== null).length} of ${steps.length}`],
 ]
 

@@ -9,12 +9,14 @@ import { READING_STEPS } from './reading-steps.ts'
 import { expectSame, LATEST, PATIENT, Scene, type Step, type Written } from './scene.ts'
 import { click, REMOVING_STEPS, WRITING_STEPS } from './writing-steps.ts'
 
-/** No step waits for an interval. */
 const LINES = [
   ...FEW_INTERNAL_PARTITIONS,
   'offsets.topic.replication.factor=1',
   'transaction.state.log.replication.factor=1',
   'transaction.state.log.min.isr=1',
+  // A node that stalls must not take that for a pause and refuse requests, which are not repeated.
+  'broker.session.timeout.ms=600000',
+  // No step should wait for an interval.
   'group.initial.rebalance.delay.ms=0',
   'group.lag.interval.ms=1000',
   'log.retention.check.interval.ms=1000',
