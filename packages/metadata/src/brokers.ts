@@ -138,12 +138,13 @@ function partitionChanges(
   const lostMemory = fromMemory && request.previousBrokerEpoch !== old.epoch
   const decider = new PartitionDecider(state, config.properties, { broker })
   return decider.changes(state.partitionsOf(brokerId), (partition): RequestedChange => {
-    if (damaged.has(nameOf(partition))) return { untrusted: itself, damaged: itself }
     const directory = directoryOf(partition, brokerId)
+    const older = outdated.includes(directory) ? { untrusted: itself, restored: itself } : {}
+    // A backup that was made file by file is often damaged, too.
+    if (damaged.has(nameOf(partition))) return { ...older, untrusted: itself, damaged: itself }
     // It is also unknown whether an offline directory was closed cleanly.
     const lost = !directories.includes(directory) && (fromMemory || !isOffline(broker, directory))
-    if (outdated.includes(directory)) return { untrusted: itself, restored: itself }
-    return lostMemory || lost ? { untrusted: itself } : {}
+    return lostMemory || lost ? { ...older, untrusted: itself } : older
   })
 }
 

@@ -1,5 +1,7 @@
+import type { Uuid } from '@millrace/base'
 import type { ClusterImage, PartitionImage } from './image.ts'
 import { isOffline } from './offline-directories.ts'
+import { isActive } from './partition-decider.ts'
 
 const ACCEPT_LOSS = 'to accept the loss of records run millrace topic elect TOPIC --unclean'
 
@@ -57,9 +59,28 @@ function awaitedBy(partition: PartitionImage, image: ClusterImage): string {
   const { elr, lastKnownElr } = partition
   const candidates = elr.length > 0 ? elr : lastKnownElr
   if (candidates.length === 0) return `an operator, because no replica is known to have all records; ${ACCEPT_LOSS}`
+  const absent = elr.length === 0 && isOlderCopy(partition) ? absentReplicas(partition, image) : []
+  if (absent.length > 0) {
+    const all = absent.map((id) => placeOf(partition, id, image)).join(' and ')
+    return `${all}, because the last leader was restored from an older copy; without them, ${ACCEPT_LOSS}`
+  }
   const places = candidates.map((id) => placeOf(partition, id, image)).join(' or ')
   const areGone = candidates.every((id) => !image.brokers.has(id))
   return areGone ? `${places}, which was unregistered; if it does not come back, ${ACCEPT_LOSS}` : places
+}
+
+function isOlderCopy({ doubtEpoch, lastKnownElr, rebuilding }: PartitionImage): boolean {
+  return doubtEpoch > 0 && lastKnownElr.some((id) => rebuilding.includes(id))
+}
+
+/** The replicas that may have records, and cannot serve. */
+function absentReplicas({ replicas, directories }: PartitionImage, image: ClusterImage): readonly number[] {
+  return replicas.filter((id, at) => {
+    const broker = image.brokers.get(id)
+    const directory = directories[at] as Uuid
+    if (broker === undefined) return false
+    return broker.directories.includes(directory) ? !isActive(broker) : isOffline(broker, directory)
+  })
 }
 
 /** If the broker is running, the partition is waiting for the directory of its replica. */

@@ -100,10 +100,17 @@ export function changeOf(partition: PartitionImage, requested: RequestedChange, 
   const revokesAcks = requested.revokesAcks === true
   const anew = moved || unclean || revokesAcks || partition.replicas.some((broker) => !next.replicas.includes(broker))
   const leaderEpoch = partition.leaderEpoch + (anew ? 1 : 0)
-  const line = lineAfter(partition, { ...successionOf(partition, requested, outcome), leaderEpoch, allInSync })
+  const restored = outcome.lastKnownElr.filter((broker) => isRestored(next, broker, rules))
+  const succession = successionOf(partition, requested, outcome)
+  const hasOlderCopy = requested.outdated !== undefined || restored.length > 0
+  const line = lineAfter(partition, { ...succession, hasOlderCopy, leaderEpoch, allInSync })
   const copies = copiesAfter(next, {
     ...outcome,
-    older: [...(requested.restored ?? NONE), ...(requested.outdated === undefined ? [] : [partition.leader])],
+    older: [
+      ...(requested.restored ?? NONE),
+      ...restored,
+      ...(requested.outdated === undefined ? [] : [partition.leader]),
+    ],
     beginsDoubt: outcome.fallback === 'doubt',
     isInDoubt: line.doubtEpoch > 0,
   })
@@ -130,14 +137,12 @@ function successionOf(
   partition: PartitionImage,
   requested: RequestedChange,
   outcome: NextState,
-): Omit<Succession, 'leaderEpoch' | 'allInSync'> {
-  const { leader, lastKnownElr, fallback } = outcome
-  const { outdated, restored = NONE } = requested
+): Pick<Succession, 'leader' | 'source' | 'lostFromEpoch'> {
+  const { leader, fallback } = outcome
   return {
     leader,
     source: fallback ?? ((requested.isr ?? partition.isr).includes(leader) ? 'isr' : 'elr'),
-    hasOlderCopy: outdated !== undefined || lastKnownElr.some((broker) => restored.has(broker)),
-    lostFromEpoch: outdated?.lostFromEpoch ?? null,
+    lostFromEpoch: requested.outdated?.lostFromEpoch ?? null,
   }
 }
 
@@ -238,14 +243,18 @@ function withoutCleanLeader(
   // If no replica is known to be complete, the last known leader is the best choice (KIP-966).
   const last = complete.length === 0 ? lastKnown.find((broker) => alive(broker) && !untrusted.has(broker)) : undefined
   const forced = requested.election === 'unclean'
-  const any =
-    forced || rules.uncleanElection
-      ? withRoom(oldestFirst(partition).filter((one) => alive(one) && !untrusted.has(one)))[0]
-      : undefined
+  const mayLose = forced || rules.uncleanElection
+  const running = oldestFirst(partition).filter((one) => alive(one) && !untrusted.has(one))
+  const any = mayLose ? withRoom(running)[0] : undefined
   // The records that an older copy lacks are not given up as long as other replicas may have them, see `replaceLeaders`.
-  const isOlderCopy = last !== undefined && (last === successor || isInDoubt(partition, last, rules))
+  const isBackup = last !== undefined && last !== successor && isRestored(partition, last, rules)
+  const isOlderCopy = last !== undefined && (last === successor || isBackup || partition.doubtEpoch > 0)
+  const holders = partition.replicas.filter((broker, at) => rules.hasDirectory(broker, directories[at] as Uuid))
+  // What a leader takes is lost if another replica turns out to have more. So all must run, and one that was not restored comes first.
+  const isWaiting = isBackup && !mayLose && !holders.every(alive)
+  const intact = running.find((broker) => holders.includes(broker) && isIntact(partition, broker, rules))
   const newLeader =
-    last ??
+    (isWaiting ? undefined : isBackup ? (intact ?? last) : last) ??
     any ??
     (forced || unwritten ? emptyReplica(partition, directories, rules, forced ? untrusted : NONE) : undefined)
   if (newLeader === undefined)
@@ -263,8 +272,16 @@ function withoutCleanLeader(
 }
 
 /** Controllers of earlier releases record no doubt, only the outdated directory. */
-function isInDoubt({ doubtEpoch, directories, replicas }: PartitionImage, broker: number, rules: Rules): boolean {
-  return doubtEpoch > 0 || rules.outdated(broker, directories[replicas.indexOf(broker)] as Uuid)
+function isRestored(partition: PartitionImage, broker: number, rules: Rules): boolean {
+  const { doubtEpoch, rebuilding, directories, replicas } = partition
+  if (doubtEpoch > 0 && rebuilding.includes(broker)) return true
+  return rules.outdated(broker, directories[replicas.indexOf(broker)] as Uuid)
+}
+
+/** Whether nothing speaks against a replica outside ISR and ELR, except that it may be behind. */
+function isIntact(partition: PartitionImage, broker: number, rules: Rules): boolean {
+  const { rebuilding, addingReplicas } = partition
+  return !rebuilding.includes(broker) && !addingReplicas.includes(broker) && !isRestored(partition, broker, rules)
 }
 
 /** The replicas that an unclean election tries first, up to and including `broker`. */

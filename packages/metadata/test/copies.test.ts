@@ -1,18 +1,19 @@
 import { ErrorCode } from '@millrace/base'
 import { describe, expect, test } from 'vitest'
+import type { RegisterBroker } from '../src/index.ts'
 import { directory, Harness } from './harness.ts'
 
 /** Broker 1 starts from a backup, and writes a new stamp. */
-function restore(cluster: Harness): void {
+function restore(cluster: Harness, damaged: RegisterBroker['damaged'] = []): void {
   const stamps = (stamp: number) => [{ directoryId: directory(1), stamp }]
   cluster.ask({ kind: 'stampDirectories', brokerId: 1, brokerEpoch: cluster.epoch(1), stamps: stamps(50) })
-  cluster.register(1, { stamps: stamps(49) })
+  cluster.register(1, { stamps: stamps(49), damaged })
   cluster.heartbeat(1)
   cluster.ask({ kind: 'stampDirectories', brokerId: 1, brokerEpoch: cluster.epoch(1), stamps: stamps(60) })
 }
 
 describe('while an older copy leads, a reassignment', () => {
-  /** Broker 2 is stopped, and has the only intact replica. */
+  /** Broker 2 is stopped, and has the only intact replica. The operator does not wait for it. */
   const inDoubt = (origin: readonly number[], target: readonly number[]): Harness => {
     const cluster = new Harness({ 'min.insync.replicas': '1' }).start(1, 2, 3, 4)
     cluster.topic('t', [origin])
@@ -20,6 +21,8 @@ describe('while an older copy leads, a reassignment', () => {
     cluster.propose('t', [1, 2])
     cluster.fence(2)
     restore(cluster)
+    cluster.ask({ kind: 'electLeaders', election: 'unclean', partitions: null })
+    expect(cluster.partition('t').leader).toBe(1)
     return cluster
   }
 
@@ -58,6 +61,8 @@ describe('while an older copy leads, a reassignment', () => {
 })
 
 describe('an unclean election', () => {
+  const restoreDamaged = (cluster: Harness): void =>
+    restore(cluster, [{ topicId: cluster.partition('t').topicId, partition: 0 }])
   const empty = (cluster: Harness): void => {
     cluster.register(1, { directories: [directory(1, 1)] })
     cluster.heartbeat(1)
@@ -78,6 +83,7 @@ describe('an unclean election', () => {
 
   test.each([
     ['restored', restore],
+    ['restored with a damaged log', restoreDamaged],
     ['emptied', empty],
   ])('prefers a replica that was not %s, until the other one has been in sync', (_, change) => {
     expect(elected(changed(change))).toBe(2)

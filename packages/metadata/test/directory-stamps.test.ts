@@ -54,21 +54,39 @@ describe('a directory with a smaller stamp than the last reported one', () => {
     expect(outdated(cluster)).toEqual([])
   })
 
-  test('leads again if no other replica can, and no records of others are given up', () => {
+  /** Broker 1 was alone in sync, and is back with an older copy. */
+  const lastLeader = (): Harness => {
     const cluster = stamped([1, 2])
     cluster.configure('topic', 't', { 'min.insync.replicas': '1' })
     cluster.fence(2)
     again(cluster, [first, 49], [second, 49])
     cluster.heartbeat(1)
-    const { topicId, leaderEpoch } = cluster.partition('t')
-    expect(cluster.partition('t')).toMatchObject({ leader: 1, isr: [1], lostToEpoch: 0, leaderRecovery: 'recovered' })
+    return cluster
+  }
+
+  test('waits for a replica that may have more, which leads until the older copy proves better', () => {
+    const cluster = lastLeader()
+    expect(cluster.partition('t').leader).toBe(-1)
     cluster.start(2)
+    const { topicId, leaderEpoch } = cluster.partition('t')
+    expect(cluster.partition('t')).toMatchObject({ leader: 2, isr: [2], lostToEpoch: 0, leaderRecovery: 'recovered' })
     const missing = [{ topicId, partition: 0, leaderEpoch, from: 1, to: 2, writtenEpoch: 0 }]
-    cluster.ask({ kind: 'replaceLeaders', brokerId: 2, brokerEpoch: cluster.epoch(2), missing })
-    expect(cluster.partition('t')).toMatchObject({ leader: 2, isr: [2] })
+    cluster.ask({ kind: 'replaceLeaders', brokerId: 1, brokerEpoch: cluster.epoch(1), missing })
+    expect(cluster.partition('t')).toMatchObject({ leader: 1, isr: [1] })
   })
 
-  test('gives up no records either if it is elected after a new stamp and a restart', () => {
+  test.each<[string, (cluster: Harness) => unknown]>([
+    ['the other broker is unregistered', (cluster) => cluster.ask({ kind: 'unregisterBroker', brokerId: 2 })],
+    ['the other directory is lost', (cluster) => cluster.register(2, { directories: [directory(2, 1)] })],
+    ['an operator asks', (cluster) => cluster.ask({ kind: 'electLeaders', election: 'unclean', partitions: null })],
+    ['the topic allows it', (cluster) => cluster.configure('topic', 't', { 'unclean.leader.election.enable': 'true' })],
+  ])('leads again once %s, and no records of others are given up', (_, end) => {
+    const cluster = lastLeader()
+    end(cluster)
+    expect(cluster.partition('t')).toMatchObject({ leader: 1, isr: [1], lostToEpoch: 0, leaderRecovery: 'recovered' })
+  })
+
+  test('gives up no records either after a new stamp and a restart', () => {
     const cluster = stamped()
     for (const id of [2, 3]) cluster.fence(id)
     again(cluster, [first, 49], [second, 49])
@@ -76,9 +94,10 @@ describe('a directory with a smaller stamp than the last reported one', () => {
     again(cluster, [first, 60], [second, 60])
     cluster.heartbeat(1)
     cluster.ask({ kind: 'unregisterBroker', brokerId: 3 })
-    const { leaderEpoch } = cluster.partition('t')
-    expect(cluster.partition('t')).toMatchObject({ leader: 1, lostToEpoch: 0, doubtEpoch: leaderEpoch })
+    expect(cluster.partition('t').leader).toBe(-1)
     cluster.start(2, 3)
+    const { leaderEpoch } = cluster.partition('t')
+    expect(cluster.partition('t')).toMatchObject({ leader: 2, lostToEpoch: 0, doubtEpoch: leaderEpoch })
     cluster.propose('t', [1, 2])
     expect(cluster.partition('t').doubtEpoch).toBe(leaderEpoch)
     cluster.propose('t', [1, 2, 3])
@@ -135,8 +154,10 @@ describe('after a change by a controller of an earlier release', () => {
     const cluster = waiting()
     change(cluster, { elr: [] })
     cluster.heartbeat(1)
+    stamp(cluster, [first, 60], [second, 60])
+    cluster.start(2, 3)
     const { leaderEpoch } = cluster.partition('t')
-    expect(cluster.partition('t')).toMatchObject({ leader: 1, lostToEpoch: 0, doubtEpoch: leaderEpoch })
+    expect(cluster.partition('t')).toMatchObject({ leader: 2, lostToEpoch: 0, doubtEpoch: leaderEpoch })
   })
 })
 

@@ -66,6 +66,19 @@ describe('partitions without a leader', () => {
     expect(check()).toEqual([expect.stringContaining('it is waiting for an operator')])
   })
 
+  test('name the nodes that may have more than a last leader that was restored', () => {
+    const cluster = new Harness({ 'min.insync.replicas': '1' }).start(1, 2, 3)
+    cluster.topic('t', [[1, 2, 3]])
+    for (const id of [2, 3]) cluster.fence(id)
+    const stamps = (stamp: number) => [{ directoryId: directory(1), stamp }]
+    cluster.ask({ kind: 'stampDirectories', brokerId: 1, brokerEpoch: cluster.epoch(1), stamps: stamps(50) })
+    cluster.register(1, { stamps: stamps(49) })
+    cluster.heartbeat(1)
+    expect(checkTwice(new LeaderlessReport(), cluster)).toEqual([
+      expect.stringMatching(/waiting for node 2 and node 3, because the last leader was restored .* --unclean/),
+    ])
+  })
+
   test('name a node that was unregistered, and what to do without it', () => {
     const cluster = new Harness().start(1)
     cluster.topic('t', [[1]])

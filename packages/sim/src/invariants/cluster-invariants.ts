@@ -53,8 +53,6 @@ export class ClusterInvariants implements Invariants {
   private readonly wipes = new Map<number, number>()
   /** The transactions that a coordinator has completed in this event. */
   private readonly completed: EndedTransaction[] = []
-  /** The topics in which an operator has asked for an unclean election. */
-  private readonly forced = new Set<string>()
   private events = 0
 
   constructor(options: InvariantsOptions) {
@@ -73,8 +71,7 @@ export class ClusterInvariants implements Invariants {
     this.rules = {
       fsync,
       counts: zeroCounts(),
-      uncleanElection: (topic) =>
-        this.forced.has(topic) || (allowsUncleanElection(this.metadata.image, topic) ?? uncleanElection),
+      uncleanElection: (topic) => allowsUncleanElection(this.metadata.image, topic) ?? uncleanElection,
       minInsyncReplicas: (topic) => minInsyncReplicas(this.metadata.image, topic),
       limited: (topic) => hasRetention(this.metadata.image, topic),
       brokerEpoch: (id) => this.metadata.image.brokers.get(id)?.epoch,
@@ -291,11 +288,7 @@ export class ClusterInvariants implements Invariants {
     watch.steps = replica.steps
     watch.followLog()
     const isBehind = watch.leaderEpoch < model.uncleanEpoch || watch.generation !== log.generation
-    if (
-      model.uncleanEpoch >= 0 &&
-      isBehind &&
-      (this.rules.uncleanElection(replica.topic) || model.betterCopies.wereMissed)
-    )
+    if (model.uncleanEpoch >= 0 && isBehind && this.rules.uncleanElection(replica.topic))
       this.options.allowedLoss?.(model.name)
     watch.check()
     const completed = mirror.coordinated?.takeCompleted() ?? []
@@ -354,18 +347,15 @@ export class ClusterInvariants implements Invariants {
     this.named(denial.topic, denial.partition)?.denials.check(denial)
   }
 
-  allowUncleanElection(topic: string): void {
-    this.forced.add(topic)
-  }
-
   private named(topic: string, partition: number): PartitionModel | null {
     if (this.metadata.reused.has(topic)) return null
     const found = this.metadata.image.topicByName(topic)
     return found === null ? null : (this.partitions.get(partitionKey(found.id, partition)) ?? null)
   }
 
-  isBlank(topicId: string, partition: number): boolean {
-    return this.partitions.get(partitionKey(topicId, partition))?.blank ?? true
+  needsOperator(topicId: string, partition: number): boolean {
+    const model = this.partitions.get(partitionKey(topicId, partition))
+    return model === undefined || model.blank || (this.fsync && model.hasLostAllComplete)
   }
 
   cleanedEnd(node: number, topic: string): number {
@@ -385,9 +375,6 @@ export class ClusterInvariants implements Invariants {
 
   quiet(): void {
     for (const model of this.partitions.values())
-      if (!this.topics.isOver(model.state.topicId)) {
-        checkQuiet(model, this.rules.limited(model.state.topic))
-        model.betterCopies.haveWon(this.rules)
-      }
+      if (!this.topics.isOver(model.state.topicId)) checkQuiet(model, this.rules.limited(model.state.topic))
   }
 }

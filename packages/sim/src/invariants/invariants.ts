@@ -46,10 +46,8 @@ export interface Invariants {
   read(topic: string, partition: number, offset: number): void
   /** A broker has told a client that it lacks records. */
   denied(denial: Denial): void
-  /** An operator accepts that partitions of this topic lose records. */
-  allowUncleanElection(topic: string): void
-  /** Whether no record was ever committed in this partition. Then any replica can lead without loss. */
-  isBlank(topicId: string, partition: number): boolean
+  /** Whether a partition without ISR and ELR may wait for an operator: no record was ever committed, or all replicas that they had have lost data. */
+  needsOperator(topicId: string, partition: number): boolean
   /** The offset up to which a node has compacted the first partition of a topic; 0 if it has no replica. */
   cleanedEnd(node: number, topic: string): number
   /** Says which replica has an open transaction, or returns null if none has. */

@@ -1,13 +1,13 @@
 import { isReassigning, neededInSync, type PartitionImage } from '@millrace/metadata'
 import { BatchList, batchText } from './batch-list.ts'
-import { BetterCopies } from './better-copies.ts'
+import { checkNoBetterCopy } from './better-copies.ts'
 import type { EndedTransaction } from './coordinated-transactions.ts'
 import { demand } from './demand.ts'
 import { Denials } from './denials.ts'
 import { lostToCrash, lostToLeader } from './lost-batches.ts'
 import { partitionText } from './metadata-checks.ts'
 import { Promises } from './promises.ts'
-import type { PartitionRules } from './partition-rules.ts'
+import { countChange, type PartitionRules } from './partition-rules.ts'
 import type { ReplicaMirror } from './replica-mirror.ts'
 import type { ReplicaWatch } from './replica-watch.ts'
 import { WrittenBatches } from './written-batches.ts'
@@ -43,7 +43,6 @@ export class PartitionModel {
   readonly watches = new Set<ReplicaWatch>()
   readonly promises: Promises
   readonly denials = new Denials(this)
-  readonly betterCopies = new BetterCopies(this)
   /** The epoch after the last unclean election; -1 if there was none. */
   uncleanEpoch = -1
   private readonly leaderships = new Map<number, Leadership>()
@@ -52,6 +51,7 @@ export class PartitionModel {
   private readonly rules: PartitionRules
   /** Nodes that were removed from the replicas and have not been in sync since. They may have deleted their log. */
   private readonly left = new Set<number>()
+  private lastComplete: readonly number[] = []
 
   constructor(state: PartitionImage, rules: PartitionRules) {
     this.state = state
@@ -69,12 +69,18 @@ export class PartitionModel {
     return this.committed.length === 0 && this.uncleanEpoch < 0
   }
 
+  /** Whether every replica that was known to be complete when the last leader went has lost data since. */
+  get hasLostAllComplete(): boolean {
+    return this.lastComplete.every((id) => this.mirrors.get(id)?.damaged ?? true)
+  }
+
   // Decisions of the controller.
 
   decided(now: PartitionImage, old: PartitionImage): void {
     this.state = now
     this.elected.set(now.leaderEpoch, now.leader)
-    this.count(now, old)
+    countChange(this.rules, now, old)
+    if (old.leader !== -1) this.lastComplete = now.elr.length > 0 ? now.elr : [...old.isr, ...old.elr]
     // If all replicas are empty, any of them may lead.
     const begins = now.leaderRecovery === 'recovered' && this.committed.length === 0
     // An entry may contain several decisions. Only the state after the last one is visible here.
@@ -96,14 +102,6 @@ export class PartitionModel {
     for (const id of old.replicas) if (!now.replicas.includes(id)) this.left.add(id)
     const leader = [...this.watches].find(({ leads }) => leads === now.leaderEpoch)
     this.promises.decided(now, old, { leader, brokerEpoch: (id) => this.rules.brokerEpoch(id) })
-  }
-
-  private count(now: PartitionImage, old: PartitionImage): void {
-    const { counts } = this.rules
-    const enough = neededInSync(now, this.rules.minInsyncReplicas(now.topic))
-    if (now.leader === -1 && old.leader !== -1) counts.leaderless++
-    if (now.leader !== -1 && !old.isr.includes(now.leader) && old.elr.includes(now.leader)) counts.elrElections++
-    if (now.isr.length < enough && old.isr.length >= enough) counts.belowMinimum++
   }
 
   /**
@@ -145,7 +143,7 @@ export class PartitionModel {
   private acceptLoss(survivor: ReplicaMirror | undefined, end: number): void {
     let kept = 0
     if (survivor !== undefined) while (kept < this.committed.length && !this.lost(kept, survivor, end)) kept++
-    if (kept < this.committed.length) this.betterCopies.missed(kept, this.rules)
+    if (kept < this.committed.length) checkNoBetterCopy(this, kept, this.rules)
     if (kept < this.committed.length && survivor?.damaged === true) this.rules.damageCost(this.name)
     this.committed.keep(kept)
     this.by.length = kept

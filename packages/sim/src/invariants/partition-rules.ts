@@ -1,4 +1,4 @@
-import type { ClusterImage, PartitionImage } from '@millrace/metadata'
+import { type ClusterImage, neededInSync, type PartitionImage } from '@millrace/metadata'
 
 /** Settings and metadata that the checks of all partitions use. */
 export interface PartitionRules {
@@ -54,6 +54,15 @@ export function zeroCounts(): PartitionCounts {
     truncations: 0,
     quarantines: 0,
   }
+}
+
+/** Counts what is rare about a decision of the controller. */
+export function countChange(rules: PartitionRules, now: PartitionImage, old: PartitionImage): void {
+  const { counts } = rules
+  const enough = neededInSync(now, rules.minInsyncReplicas(now.topic))
+  if (now.leader === -1 && old.leader !== -1) counts.leaderless++
+  if (now.leader !== -1 && !old.isr.includes(now.leader) && old.elr.includes(now.leader)) counts.elrElections++
+  if (now.isr.length < enough && old.isr.length >= enough) counts.belowMinimum++
 }
 
 /** Whether a topic has a retention limit. */

@@ -17,8 +17,6 @@ export interface BackupsParts {
 
 /** Makes the backups that a plan needs, and restores them if the cluster can notice that the data is old. */
 export class Backups {
-  /** Whether so many brokers were restored that the controller may know of no complete replica. */
-  areTooMany = false
   private readonly parts: BackupsParts
   private readonly copies = new Map<Restore, DiskCopy>()
 
@@ -42,7 +40,6 @@ export class Backups {
     const copy = this.copies.get(act)
     if (copy === undefined || !(faultBudget.mayDamage(act.node) || this.leavesIntactCopy(act))) return false
     if (!this.isKnownOlder(act.node, copy) || !this.othersDecideAlone(act.node)) return false
-    this.areTooMany ||= !faultBudget.mayDamage(act.node)
     cluster.kill(act.node, act.forUs)
     this.copies.delete(act)
     copy.restore()

@@ -17,7 +17,8 @@ export interface OperatorParts {
 /**
  * Elects leaders for partitions that have lost all their complete replicas. This happens if a topic was created while most brokers were down and the rest
  * was wiped afterwards. In page-cache mode it also happens if all processes died and one disk was lost: nobody knows whether the others have everything.
- * The cluster rightly waits for an operator then. If a better replica may come back, the operator waits, too.
+ * Or all replicas that were known to be complete were restored, and the last leader's backup is damaged. The cluster rightly waits for an operator then.
+ * If a better replica may come back, the operator waits, too.
  */
 export class Operator {
   private readonly parts: OperatorParts

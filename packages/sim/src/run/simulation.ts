@@ -247,16 +247,10 @@ export class Simulation implements NodeWatcher {
     const operator = new Operator({
       nodes: cluster.nodes,
       mayForce: ({ topicId, partition, replicas }) =>
-        this.backups.areTooMany ||
-        this.losses.trustsNone(replicas, this.faultBudget) ||
-        this.invariants.isBlank(topicId, partition),
+        this.losses.trustsNone(replicas, this.faultBudget) || this.invariants.needsOperator(topicId, partition),
       elect: (topic, partition) => {
         this.story.tell('operator', `elects any replica as leader of ${topic}-${partition}`)
         this.losses.accept(`${topic}-${partition}`)
-        if (this.backups.areTooMany) {
-          this.losses.allow(`${topic}-${partition}`)
-          this.invariants.allowUncleanElection(topic)
-        }
         workload.elect(topic, partition)
       },
     })

@@ -407,6 +407,19 @@ describe('an unclean election', () => {
     )
   })
 
+  it.each([0, 1])(
+    'BetterCopyWins: a restored copy leads while an intact one has more (doubt epoch %i)',
+    (doubtEpoch) => {
+      const cluster = withRecord()
+      cluster.decide({ isr: [1, 2] })
+      cluster.replica(1).lead(0, [1, 2])
+      cluster.produce(1, 0, [2])
+      cluster.raise(1, 2)
+      cluster.damaged.add(3)
+      expect(() => cluster.decide({ leader: 3, leaderEpoch: 1, isr: [3], doubtEpoch })).toThrow('BetterCopyWins: ')
+    },
+  )
+
   it('is accepted if it is enabled, and the records that the leader lacks are lost', () => {
     const cluster = withRecord({ uncleanElection: true })
     cluster.decide({ isr: [1, 2] })
