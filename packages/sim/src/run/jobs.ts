@@ -32,8 +32,6 @@ const YOUNG_GENERATION = ['--min-semi-space-size=64', '--max-semi-space-size=64'
 const WORKER: WorkerKind = { script: new URL('worker.ts', import.meta.url), hangMs: 900_000 }
 /** Some planted bugs let a run go on for ever, so a search must not wait long. */
 const PLANTED_CPU_MS = 60_000
-/** The memory of a worker grows by up to 30 MB with each seed, so it is replaced before it reaches the limit of its heap. */
-const SEEDS_PER_WORKER = 50
 
 /** Runs seeds in `jobs` worker processes, and calls `done` with each report. Ends when `next` returns null. */
 export async function runJobs(
@@ -60,9 +58,7 @@ export async function runInWorker(
   done: (report: RunReport) => void,
 ): Promise<void> {
   let child: ChildProcess | null = null
-  let given = 0
   for (let seed = next(); seed !== null; seed = next()) {
-    if (++given % SEEDS_PER_WORKER === 0 && child?.connected === true) child.disconnect()
     if (child?.connected !== true) child = startWorker(kind)
     const answer = await ask(child, { seed, scenario: kind.scenario }, kind)
     if (answer.alive) done(answer.report)

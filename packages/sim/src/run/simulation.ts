@@ -17,6 +17,7 @@ import type { Workload } from '../workload/types.ts'
 import { type UserLoadParts, UserWorkload } from '../user/user-workload.ts'
 import { COMPACTED_TOPIC } from '../workload/compacted/compacted-topic.ts'
 import { createWorkload } from '../workload/workload.ts'
+import { releasingSignals } from './abort-signals.ts'
 import { AcceptedLosses } from './accepted-loss.ts'
 import { hostOf, isOfOperator } from './act.ts'
 import { Backups } from './backups.ts'
@@ -143,7 +144,7 @@ export class Simulation implements NodeWatcher {
     const rejected = (reason: unknown): void => this.judge.rejected(reason)
     process.on('unhandledRejection', rejected)
     try {
-      await guarded(() => this.phases())
+      await releasingSignals(() => guarded(() => this.phases()))
     } catch (error) {
       this.judge.broken(asViolation(error))
     } finally {
