@@ -14,11 +14,13 @@ export interface PlantedBug {
   readonly patches: readonly Patch[]
   /** The scenario in which the bug shows. Random faults would need hundreds of seeds. */
   readonly scenario?: ScenarioName
+  /** Only the seeds run whose plan has this text in its description. */
+  readonly with?: string
 }
 
-/** Lets the search for a rare bug run with one scenario only. */
-export function rare(scenario: ScenarioName, bug: PlantedBug): PlantedBug {
-  return { ...bug, scenario }
+/** Lets the search for a rare bug run with one scenario only, or with those of its plans whose description has a text. */
+export function rare(where: ScenarioName | readonly [ScenarioName, text: string], bug: PlantedBug): PlantedBug {
+  return typeof where === 'string' ? { ...bug, scenario: where } : { ...bug, scenario: where[0], with: where[1] }
 }
 
 /** Creates a bug from patches. Each has the file below `packages/`, the present text and the new text. */

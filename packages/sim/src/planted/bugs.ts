@@ -12,21 +12,24 @@ import { RESILIENCE_BUGS } from './resilience-bugs.ts'
 import { STORAGE_BUGS } from './storage-bugs.ts'
 import { TRANSACTION_BUGS } from './transaction-bugs.ts'
 
+/** The planted bugs by what they break. */
+export const BUG_GROUPS: ReadonlyMap<string, readonly PlantedBug[]> = new Map([
+  ['raft', RAFT_BUGS],
+  ['replication', REPLICATION_BUGS],
+  ['controller', CONTROLLER_BUGS],
+  ['identity', IDENTITY_BUGS],
+  ['storage', STORAGE_BUGS],
+  ['producer', PRODUCER_BUGS],
+  ['group', GROUP_BUGS],
+  ['fetch-session', FETCH_SESSION_BUGS],
+  ['transaction', TRANSACTION_BUGS],
+  ['client', CLIENT_BUGS],
+  ['migration', MIGRATION_BUGS],
+  ['resilience', RESILIENCE_BUGS],
+])
+
 /** All planted bugs. */
-export const PLANTED_BUGS: readonly PlantedBug[] = [
-  ...RAFT_BUGS,
-  ...REPLICATION_BUGS,
-  ...CONTROLLER_BUGS,
-  ...IDENTITY_BUGS,
-  ...STORAGE_BUGS,
-  ...PRODUCER_BUGS,
-  ...GROUP_BUGS,
-  ...FETCH_SESSION_BUGS,
-  ...TRANSACTION_BUGS,
-  ...CLIENT_BUGS,
-  ...MIGRATION_BUGS,
-  ...RESILIENCE_BUGS,
-]
+export const PLANTED_BUGS: readonly PlantedBug[] = [...BUG_GROUPS.values()].flat()
 
 /** Bugs in the access to the machine. The simulator has a machine of its own, so only real nodes can have them. */
 export const HOST_BUGS: readonly PlantedBug[] = [

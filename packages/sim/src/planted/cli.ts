@@ -1,6 +1,7 @@
 // `npm run sim:planted`: tests the simulator. It must find every planted bug.
 import { parseArgs } from 'node:util'
 import type { PlantedBug } from './bug.ts'
+import { BUG_GROUPS, PLANTED_BUGS } from './bugs.ts'
 import { applicableBugs, type Finding, searchPlanted } from './search.ts'
 
 /** If the median number of seeds is larger, the random plans are too weak. */
@@ -12,6 +13,7 @@ const USAGE = `Plants one bug after the other into the product, by patching its 
   npm run sim:planted -- --only leader    only bugs with this text in their names
   npm run sim:planted -- --list           prints the names
 
+  --group G   only the bugs of one group: ${[...BUG_GROUPS.keys()].join(', ')}
   --first N   the first seed (default: 1)
   --seeds N   the largest number of seeds for each bug (default: 1000)
   --jobs N    number of processes (default: 2)
@@ -26,6 +28,7 @@ const { values } = parseArgs({
     seeds: { type: 'string', default: '1000' },
     jobs: { type: 'string', default: '2' },
     only: { type: 'string', default: '' },
+    group: { type: 'string' },
     shard: { type: 'string', default: '1/1' },
     bail: { type: 'boolean', default: false },
     json: { type: 'boolean', default: false },
@@ -41,12 +44,18 @@ async function main(): Promise<boolean> {
     process.stdout.write(USAGE)
     return true
   }
-  const bugs = shardOf(applicableBugs(values.only))
+  const bugs = shardOf(applicableBugs(values.only, groupOf(values.group)))
   if (values.list) {
     process.stdout.write(bugs.map(({ name }) => `${name}\n`).join(''))
     return true
   }
   return search(bugs)
+}
+
+function groupOf(name: string | undefined): readonly PlantedBug[] {
+  const bugs = name === undefined ? PLANTED_BUGS : BUG_GROUPS.get(name)
+  if (bugs === undefined) throw new Error(`--group must be one of ${[...BUG_GROUPS.keys()].join(', ')}, not "${name}"`)
+  return bugs
 }
 
 function shardOf(bugs: readonly PlantedBug[]): readonly PlantedBug[] {

@@ -3,7 +3,7 @@ import { bug, type PlantedBug, rare } from './bug.ts'
 /** Bugs that show only when a fault lasts, a name is odd, a backup is old, or work is held back. */
 export const RESILIENCE_BUGS: readonly PlantedBug[] = [
   rare(
-    'lasting-fault',
+    ['lasting-fault', 'lasting disk-hangs of the active controller'],
     bug('a controller does not notice that its disk hangs', [
       'controller/src/quorum/disk-watch.ts',
       'if (!this.stalled && this.#isOverdue) this.#change(true)',
@@ -11,7 +11,7 @@ export const RESILIENCE_BUGS: readonly PlantedBug[] = [
     ]),
   ),
   rare(
-    'lasting-fault',
+    ['lasting-fault', 'under steady load'],
     bug('compaction waits for an idle journal', [
       'storage/src/journal/journal.ts',
       '({ until }) => until <= this.written',
@@ -19,7 +19,7 @@ export const RESILIENCE_BUGS: readonly PlantedBug[] = [
     ]),
   ),
   rare(
-    'lasting-fault',
+    ['lasting-fault', 'lasting dead of'],
     bug('a replica that has missed a removed tombstone goes on with its log', [
       'replication/src/leader.ts',
       'else if (missedPurge) out.message(',
@@ -27,7 +27,7 @@ export const RESILIENCE_BUGS: readonly PlantedBug[] = [
     ]),
   ),
   rare(
-    'odd-names',
+    ['odd-names', 'names that differ only in case'],
     bug('topics that differ only in case share a folder', [
       'storage/src/directory/folder-claims.ts',
       'if (!isUsableFolderName(name) || this.held.has(plain.toLowerCase())) return marked()',
@@ -43,16 +43,24 @@ export const RESILIENCE_BUGS: readonly PlantedBug[] = [
     ]),
   ),
   rare(
-    'restored-backups',
+    ['restored-backups', 'nodes 1c'],
     bug(
       'the controller forgets that a replica is an older copy',
-      ['metadata/src/brokers.ts', 'return { untrusted: itself, restored: itself }', 'return { untrusted: itself }'],
+      ['metadata/src/brokers.ts', '{ untrusted: itself, restored: itself }', '{ untrusted: itself }'],
       [
         'metadata/src/partition-decider.ts',
         '?.outdated.includes(directory)',
         '?.outdated.slice(0, 0).includes(directory)',
       ],
     ),
+  ),
+  rare(
+    ['restored-backups', 'nodes 1c'],
+    bug('an older copy leads although a replica that was not restored may have more', [
+      'metadata/src/partition-change.ts',
+      'isWaiting ? undefined : isBackup ? (intact ?? last) : last',
+      'last',
+    ]),
   ),
   rare(
     'new-topics',

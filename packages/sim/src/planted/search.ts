@@ -35,8 +35,8 @@ export interface SearchOptions {
 const WORD_SEEDS = 50
 
 /** Returns the bugs with `only` in their names. Throws if a patch does not apply to the present source. */
-export function applicableBugs(only: string): readonly PlantedBug[] {
-  const bugs = PLANTED_BUGS.filter(({ name }) => name.includes(only))
+export function applicableBugs(only: string, among = PLANTED_BUGS): readonly PlantedBug[] {
+  const bugs = among.filter(({ name }) => name.includes(only))
   const problems = bugs.flatMap((bug) => problemsOf(bug))
   if (problems.length > 0) throw new Error(problems.join('\n'))
   return bugs

@@ -1,3 +1,4 @@
+import { seedAfter } from '../run/many.ts'
 import type { RunReport } from '../run/report.ts'
 import type { PlantedBug } from './bug.ts'
 
@@ -25,7 +26,7 @@ export class SeedSearch {
   /** A process checks whether the lowest seed also fails without the bug. */
   settling = false
   private readonly range: SeedRange
-  private given = 0
+  private readonly given: number[] = []
   private readonly open = new Set<number>()
   private readonly caught = new Map<number, string>()
 
@@ -35,11 +36,11 @@ export class SeedSearch {
   }
 
   get seeds(): number {
-    return this.given
+    return this.given.length
   }
 
   get hasNext(): boolean {
-    return this.given < this.range.most && this.caught.size === 0 && !this.over && !this.settling
+    return this.seeds < this.range.most && this.caught.size === 0 && !this.over && !this.settling
   }
 
   /** Whether no seed runs. */
@@ -50,7 +51,8 @@ export class SeedSearch {
   /** Returns the next seed, or null. */
   readonly take = (): number | null => {
     if (!this.hasNext) return null
-    const seed = this.range.first + this.given++
+    const seed = seedAfter(this.given.at(-1) ?? this.range.first - 1, this.bug)
+    this.given.push(seed)
     this.open.add(seed)
     return seed
   }
@@ -76,6 +78,6 @@ export class SeedSearch {
 
   /** The number of seeds up to this one. */
   countTo(seed: number): number {
-    return seed - this.range.first + 1
+    return this.given.indexOf(seed) + 1
   }
 }

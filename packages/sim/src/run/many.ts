@@ -74,7 +74,8 @@ export function seedsOf(options: ManyOptions): { first: number; seed: () => numb
   return { first: from, seed: () => (given++ < count && Date.now() < until ? (last = seedAfter(last, options)) : null) }
 }
 
-function seedAfter(last: number, { with: text, scenario }: ManyOptions): number {
+/** The next seed whose plan has the wanted text in its description. */
+export function seedAfter(last: number, { with: text, scenario }: Pick<ManyOptions, 'with' | 'scenario'>): number {
   for (let seed = last + 1; seed <= last + MOST_SKIPPED; seed++)
     if (text === undefined || describePlan(drawPlan(seed, scenario)).includes(text)) return seed
   throw new Error(`none of ${MOST_SKIPPED} plans has "${text}"; --seed N shows how a plan is described`)

@@ -47,6 +47,11 @@ export function withDrawnNames(plan: Plan): Plan {
   return { ...plan, clients: { ...plan.clients, topics }, ...(draw.chance(50) ? { ignoresCase: true } : {}) }
 }
 
+/** Whether two topics of a plan have names that its disks take for the same. */
+export function hasCaseTwins({ ignoresCase, clients: { topics } }: Plan): boolean {
+  return ignoresCase === true && new Set(topics.map(({ name }) => name.toLowerCase())).size < topics.length
+}
+
 function drawName(draw: Draw, before = 'journal'): string {
   const names = {
     // Its files have numbers, as the folders of partitions have.

@@ -1,5 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { tellLasting } from './lasting-plan.ts'
+import { hasCaseTwins } from './names.ts'
 import { tellAct } from './act.ts'
 import { drawPlan, type Plan } from './plan.ts'
 import type { RunReport } from './report.ts'
@@ -60,6 +61,7 @@ export function describePlan(plan: Plan): string {
   return [
     `seed ${plan.seed}: nodes ${nodes.join(' ')}, ${plan.clients.count} clients, ${topics.join(', ')}`,
     `faults until ${plan.horizonUs / 1e6} s${plan.lost.length > 0 ? `, then without node ${plan.lost.join(', ')}` : ''}`,
+    ...(hasCaseTwins(plan) ? ['topics have names that differ only in case, and disks ignore case'] : []),
     ...(plan.lasting === undefined ? [] : [tellLasting(plan.lasting)]),
     `network ${JSON.stringify(plan.network)}`,
     `disk ${JSON.stringify(plan.disk)}`,

@@ -31,6 +31,12 @@ describe('the search for a bug', () => {
     expect(search.countTo(1)).toBe(1)
   })
 
+  it('gives and counts only the seeds whose plan has the text that the bug names', () => {
+    const frozen = { ...bug, scenario: 'lasting-fault', with: 'lasting frozen of a broker' } as const
+    const search = new SeedSearch(frozen, { first: 1, most: 2 })
+    expect([search.take(), search.take(), search.take(), search.countTo(35)]).toEqual([3, 35, null, 2])
+  })
+
   it('continues if the seed also fails without the bug', () => {
     const search = new SeedSearch(bug, { first: 1, most: 100 })
     search.ran(ran(search.take() as number, 'liveness'))
