@@ -137,6 +137,9 @@ export interface Ailment {
   readonly fails?: 'append' | 'sync'
 }
 
+/** Every read of a file fails, at least half of it is cut off, its first byte is wrong, or it ends with a write whose content was lost. */
+export type Spoiling = 'unreadable' | 'shortened' | 'garbled' | 'torn'
+
 /** The disk and the Raft store of one node. They outlive its processes. */
 export interface SimStorage {
   disk(life: Life): Disk
@@ -152,8 +155,10 @@ export interface SimStorage {
    * description, or null if there is nothing to damage or the fault budget does not allow it.
    */
   damage(kind: 'bit-rot' | 'misdirected-write' | 'lost-file' | 'lost-vote'): string | null
-  /** Lets every read of a file fail, or cuts off at least half of it. Its node counts as damaged then. Returns false if there is no such file. */
-  spoil(path: string, how: 'unreadable' | 'shortened'): boolean
+  /** Damages this file. Its node counts as damaged then. Returns false if there is no such file. */
+  spoil(path: string, how: Spoiling): boolean
+  /** The paths of the files that nodes have written and that are not empty, in ascending order. */
+  readonly files: readonly string[]
   /** Gives the disk an ailment until the next call; null for none. */
   ail(ailment: Ailment | null): void
   /** The disk with this folder fails: every call for something in the folder fails with EIO until `mendFolder`. */

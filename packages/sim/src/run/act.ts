@@ -54,7 +54,7 @@ export type Fault =
       /** Durable data is damaged. If `forUs` is above 0 the node is down meanwhile, and finds the damage when it starts. */
       readonly kind: 'damage'
       readonly node: number
-      readonly damage: DamageKind
+      readonly damage: DamageKind | AimedDamage
     })
   | (Lasting & {
       /** The disk is replaced by a backup that was made `ageUs` earlier. */
@@ -93,6 +93,14 @@ export type ActKind = Act['kind']
 export type FaultKind = Fault['kind']
 
 export type DamageKind = 'bit-rot' | 'misdirected-write' | 'lost-file' | 'lost-vote'
+
+/** Damage to all files of one kind. */
+export type AimedDamage =
+  | 'unreadable-segments'
+  | 'shortened-segments'
+  | 'torn-segments'
+  | 'garbled-checkpoint'
+  | 'garbled-snapshots'
 
 export const FAULT_KINDS: readonly FaultKind[] = [
   'kill',

@@ -2,6 +2,7 @@ import type { FaultBudget, Life, Network, Schedule } from '@millrace/virtual-wor
 import { type Act, type ActKind, hostOf, isOfOperator, tellAct } from './act.ts'
 import type { Backups } from './backups.ts'
 import type { Cluster } from './cluster.ts'
+import { damageAimed, isAimed } from './damaged-files.ts'
 import { FailedDirectories } from './failed-directories.ts'
 import type { Operations } from './operations.ts'
 import { CALM_DISK, CALM_NETWORK, type Plan } from './plan.ts'
@@ -142,7 +143,8 @@ export class Nemesis {
     const { cluster, faultBudget, tell } = this.parts
     if (!faultBudget.mayDamage(act.node)) return false
     if (act.forUs > 0) cluster.kill(act.node, act.forUs)
-    const what = cluster.node(act.node).machine.storage.damage(act.damage)
+    const { storage } = cluster.node(act.node).machine
+    const what = isAimed(act.damage) ? damageAimed(storage, act.damage) : storage.damage(act.damage)
     if (what !== null) tell(`${hostOf(act.node)}: ${what}`)
     return what !== null
   }

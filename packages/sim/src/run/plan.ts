@@ -90,14 +90,29 @@ const RECURRING_PERCENT = 40
 const OPERATED_PERCENT = 15
 const LAYERS = 3
 /** The clients of scenarios that are about what clients do. In `busy-topics` those that do not work with recurring topics do little, so that a run is short. */
-const CLIENTS_OF: Partial<Record<ScenarioName, Pick<ClientsPlan, 'recurring' | 'rates'>>> = {
+const CLIENTS_OF: Partial<Record<ScenarioName, Partial<ClientsPlan>>> = {
   'busy-topics': {
     recurring: 2,
     rates: { visitors: 6, changeMeanUs: 150_000, visitMeanUs: 30_000, thinkMeanUs: 200_000, groups: 0 },
   },
-  'new-topics': { rates: { idempotentPercent: 100, adminMeanUs: 200_000, deletingPercent: 0, groups: 0 } },
+  'new-topics': {
+    count: 8,
+    rates: {
+      thinkMeanUs: 20_000,
+      crashMeanUs: 300_000,
+      idempotentPercent: 100,
+      adminMeanUs: 200_000,
+      deletingPercent: 0,
+      groups: 0,
+    },
+  },
   'odd-names': { recurring: 1, rates: { thinkMeanUs: 100_000, groups: 0 } },
-  'unclean-elections': { rates: { thinkMeanUs: 100_000 } },
+  // With two replicas on three brokers a reassignment takes some time, so it can be cancelled.
+  'unclean-elections': { rates: { thinkMeanUs: 100_000, adminMeanUs: 500_000, reassigns: true } },
+  'damaged-files': {
+    count: 4,
+    rates: { thinkMeanUs: 60_000, adminMeanUs: 200_000, moveMeanUs: 200_000, deletingPercent: 0, groups: 0 },
+  },
   'restored-backups': { rates: { thinkMeanUs: 100_000 } },
   // Offsets of a group without members expire.
   'wrong-clock': { recurring: 1 },
@@ -112,6 +127,7 @@ const SHAPES_OF: Partial<Record<ScenarioName | 'random', typeof SHAPES>> = {
   'real-clients': { one: 5, three: 85, five: 5, split: 5 },
   'lasting-fault': { one: 0, three: 85, five: 5, split: 10 },
   'unclean-elections': ONLY_THREE,
+  'damaged-files': ONLY_THREE,
   'restored-backups': { one: 0, three: 50, five: 0, split: 50 },
   'held-back': { one: 100, three: 0, five: 0, split: 0 },
   migration: { one: 5, three: 90, five: 0, split: 5 },

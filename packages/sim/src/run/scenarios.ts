@@ -268,6 +268,7 @@ const SCENARIOS = {
   'unclean-elections': outagesInTurn,
   // These have no sequence that is repeated: see `variations.ts`.
   'restored-backups': none,
+  'damaged-files': none,
   'lasting-fault': none,
   'held-back': none,
   mixed: none,

@@ -2,6 +2,7 @@ import { Draw } from '@millrace/base'
 import { SeededRandom } from '@millrace/host'
 import { withLastingFault } from './lasting-plan.ts'
 import { CALM_DISK, CALM_NETWORK } from './calm.ts'
+import { withDamagedFiles } from './damaged-files.ts'
 import { withForeignFiles } from './foreign-files.ts'
 import { withDrawnNames } from './names.ts'
 import type { Plan, TopicPlan } from './plan.ts'
@@ -27,9 +28,16 @@ const OF_SCENARIOS: Partial<Record<ScenarioName, Variation>> = {
   'real-clients': withPrograms,
   'lasting-fault': withLastingFault,
   'odd-names': (plan) => withForeignFiles(withDrawnNames(until(plan, 20 * S))),
-  'new-topics': (plan) => until(plan, 10 * S),
+  // Logs are created so slowly that clients know their leaders before, and send several batches until the first answer arrives.
+  'new-topics': (plan) => ({
+    ...withTopics(until(plan, 10 * S), { partitions: 3 }),
+    network: { ...CALM_NETWORK, delayMinUs: 20_000, delayMeanUs: 5_000 },
+    disk: { ...CALM_DISK, delayMinUs: 10_000, delayMeanUs: 30_000 },
+  }),
   // With three replicas on three nodes, the controllers would lose their majority before a partition loses its ISR.
-  'unclean-elections': (plan) => withTopics(until(plan, 25 * S), { isUnclean: true, replicas: 2, minInSync: 1 }),
+  'unclean-elections': (plan) =>
+    withTopics(until(plan, 20 * S), { isUnclean: true, partitions: 3, replicas: 2, minInSync: 1 }),
+  'damaged-files': withDamagedFiles,
   'restored-backups': (plan) => withRestores(withTopics(plan, { replicas: 3, minInSync: 2 })),
   'held-back': (plan) => ({
     ...until(plan, 0),
@@ -42,7 +50,7 @@ const OF_SCENARIOS: Partial<Record<ScenarioName, Variation>> = {
 
 /** The seeds of the scenario `mixed` take these in turn; undefined is a random plan. Their number is odd, so that all lasting faults get their turn. */
 const MIXED: readonly (ScenarioName | undefined)[] = [
-  ...Array.from({ length: 11 }, () => undefined),
+  ...Array.from({ length: 10 }, () => undefined),
   ...Array.from({ length: 7 }, () => 'lasting-fault' as const),
   'real-clients',
   'real-clients',
@@ -50,6 +58,7 @@ const MIXED: readonly (ScenarioName | undefined)[] = [
   'new-topics',
   'unclean-elections',
   'restored-backups',
+  'damaged-files',
   'held-back',
 ]
 

@@ -186,16 +186,31 @@ export class Admin implements Role {
       target.push(...brokers.splice(draw.between(0, brokers.length - 1), 1))
     if (target.length < topic.replicas) return
     const { partition } = draw.pick(partitions)
-    const asked = draw.chance(20) ? 'cancel-reassignment' : 'reassign'
-    const replicas = asked === 'reassign' ? target : null
-    this.ask(connection, this.begin({ kind: 'admin', topic: topic.name, partition, asked }), {
+    const place = { topic: topic.name, partition }
+    if (draw.chance(10)) return this.move(connection, place, null)
+    // Most reassignments end so soon that only a cancellation right behind them finds them in progress.
+    this.move(connection, place, target, (isBegun) => {
+      if (isBegun && draw.chance(40) && !this.client.crowd.quiet) this.move(connection, place, null)
+    })
+  }
+
+  // oxlint-disable-next-line max-params -- a request, and what follows it.
+  private move(
+    connection: WireConnection,
+    place: { readonly topic: string; readonly partition: number },
+    replicas: number[] | null,
+    done: (isBegun: boolean) => void = () => {},
+  ): void {
+    const asked = replicas === null ? 'cancel-reassignment' : 'reassign'
+    this.ask(connection, this.begin({ kind: 'admin', ...place, asked }), {
       api: AlterPartitionReassignmentsApi,
       request: {
         timeoutMs: TIMEOUT_MS,
         allowReplicationFactorChange: true,
-        topics: [{ name: topic.name, partitions: [{ partitionIndex: partition, replicas }] }],
+        topics: [{ name: place.topic, partitions: [{ partitionIndex: place.partition, replicas }] }],
       },
       error: ({ errorCode, responses }) => errorCode || (responses[0]?.partitions[0]?.errorCode ?? -1),
+      done,
     })
   }
 

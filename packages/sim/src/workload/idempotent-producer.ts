@@ -24,7 +24,7 @@ const MOST_IN_FLIGHT = 5
 /** The percentage of producers that request a new id when they must start new sequence numbers. The others request a higher epoch. */
 const FRESH_ID_PERCENT = 25
 /** The first batches for a partition follow each other within about this time, as those of a producer that has waited for a new topic. */
-const BURST_US = 10_000
+const BURST_US = 20_000
 const AGAIN_US = 200_000
 const S = 1_000_000
 

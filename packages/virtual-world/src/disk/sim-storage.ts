@@ -9,6 +9,7 @@ import type {
   RaftMirror,
   Schedule,
   SimStorage,
+  Spoiling,
 } from '../interfaces.ts'
 import { Damager, type DamageKind } from '../faults/damage.ts'
 import { FileContent } from './file-content.ts'
@@ -146,6 +147,11 @@ class MachineStorage implements SimStorage {
     return true
   }
 
+  get files(): readonly string[] {
+    const own = this.machine.names.allFiles().filter(({ content }) => content.size > 0 && !content.isForeign)
+    return own.map(({ path }) => path).sort()
+  }
+
   get harm(): readonly string[] {
     return this.machine.harm
   }
@@ -191,7 +197,7 @@ class MachineStorage implements SimStorage {
     return what
   }
 
-  spoil(path: string, how: 'unreadable' | 'shortened'): boolean {
+  spoil(path: string, how: Spoiling): boolean {
     const { faultBudget, node, schedule } = this.machine
     if (!this.damager.spoil(path, how)) return false
     schedule.note(`${how} ${path}`, node)

@@ -1,5 +1,5 @@
 import type { Random } from '@millrace/base'
-import type { SimStorage } from '../interfaces.ts'
+import type { SimStorage, Spoiling } from '../interfaces.ts'
 import type { DurableRaft } from '../disk/durable-raft.ts'
 import { FileContent } from '../disk/file-content.ts'
 import type { Machine } from '../disk/machine.ts'
@@ -24,6 +24,8 @@ const RAFT_SHARE = 5
 const SEGMENT_SHARE = 2
 /** Half of the flipped bits are in this last part of a file, because nodes read it at every start, and the rest rarely. */
 const END_BYTES = 2_048
+/** The largest write that is torn. */
+const TORN_BYTES = 32_768
 
 /** Damages the durable data of a machine, and knows which damage is still there. */
 export class Damager {
@@ -56,19 +58,26 @@ export class Damager {
   }
 
   /** Returns false if there is no such file. */
-  spoil(path: string, how: 'unreadable' | 'shortened'): boolean {
+  spoil(path: string, how: Spoiling): boolean {
     const { names } = this.machine
     const content = names.find(path)
     if (!(content instanceof FileContent)) return false
-    if (how === 'unreadable') content.isUnreadable = true
-    else {
-      const size = this.random.below(2) * this.random.below(1 + Math.floor(content.size / 2))
-      this.machine.usedBytes -= content.size - size
-      content.resize(size)
-      content.promote(content.capture())
+    const { size } = content
+    const ways: Record<Spoiling, () => unknown> = {
+      unreadable: () => (content.isUnreadable = true),
+      shortened: () => this.resize(content, this.random.below(2) * this.random.below(1 + Math.floor(size / 2))),
+      garbled: () => content.writeThrough(0, Uint8Array.of(0xff)),
+      torn: () => this.resize(content, size + 1 + this.random.below(TORN_BYTES)),
     }
+    ways[how]()
     this.wounds.push(() => names.find(path) === content)
     return true
+  }
+
+  private resize(content: FileContent, size: number): void {
+    this.machine.usedBytes += size - content.size
+    content.resize(size)
+    content.promote(content.capture())
   }
 
   private pick(files: readonly FileAt[]): FileAt | undefined {
