@@ -99,7 +99,7 @@ const CLIENTS_OF: Partial<Record<ScenarioName, Partial<ClientsPlan>>> = {
     count: 8,
     rates: {
       thinkMeanUs: 20_000,
-      crashMeanUs: 300_000,
+      watchesTopics: true,
       idempotentPercent: 100,
       adminMeanUs: 200_000,
       deletingPercent: 0,

@@ -28,12 +28,7 @@ const OF_SCENARIOS: Partial<Record<ScenarioName, Variation>> = {
   'real-clients': withPrograms,
   'lasting-fault': withLastingFault,
   'odd-names': (plan) => withForeignFiles(withDrawnNames(until(plan, 20 * S))),
-  // Logs are created so slowly that clients know their leaders before, and send several batches until the first answer arrives.
-  'new-topics': (plan) => ({
-    ...withTopics(until(plan, 10 * S), { partitions: 3 }),
-    network: { ...CALM_NETWORK, delayMinUs: 20_000, delayMeanUs: 5_000 },
-    disk: { ...CALM_DISK, delayMinUs: 10_000, delayMeanUs: 30_000 },
-  }),
+  'new-topics': withNewTopics,
   // With three replicas on three nodes, the controllers would lose their majority before a partition loses its ISR.
   'unclean-elections': (plan) =>
     withTopics(until(plan, 20 * S), { isUnclean: true, partitions: 3, replicas: 2, minInSync: 1 }),
@@ -71,6 +66,21 @@ export function varied(plan: Plan, scenario?: ScenarioName): Plan {
   if (scenario !== undefined) return OF_SCENARIOS[scenario]?.(plan) ?? plan
   const draw = new Draw(new SeededRandom(`variations/${plan.seed}`))
   return OF_RANDOM_PLANS.reduce((before, [percent, vary]) => (draw.chance(percent) ? vary(before) : before), plan)
+}
+
+/**
+ * Topics are created one after the other, before the faults begin. Disks are so slow that producers know a leader before it has its log, and links so slow
+ * that they send several batches until the first answer arrives.
+ */
+function withNewTopics(plan: Plan): Plan {
+  const first = plan.clients.topics[0] as TopicPlan
+  const topics = Array.from({ length: 8 }, (_, at) => ({ ...first, name: `topic-${at + 1}`, partitions: 3 }))
+  return {
+    ...until({ ...plan, acts: plan.acts.map((act) => ({ ...act, atUs: act.atUs + 5 * S })) }, 10 * S),
+    clients: { ...plan.clients, topics },
+    network: { ...CALM_NETWORK, delayMinUs: 20_000, delayMeanUs: 5_000 },
+    disk: { ...CALM_DISK, delayMinUs: 10_000, delayMeanUs: 30_000 },
+  }
 }
 
 function withTopics(plan: Plan, changes: Partial<TopicPlan>): Plan {

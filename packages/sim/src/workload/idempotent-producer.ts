@@ -71,6 +71,7 @@ export class IdempotentProducer implements Role {
     const { client } = this
     const { draw, crowd } = client
     if (!crowd.quiet) {
+      if (crowd.rates.watchesTopics) client.view.doubt()
       if (this.identity === null) this.askForId()
       else this.send(this.identity)
     }

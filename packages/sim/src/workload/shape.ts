@@ -89,6 +89,8 @@ export interface WorkloadRates {
   readonly reassigns: boolean
   /** The percentage of idempotent producers. */
   readonly idempotentPercent: number
+  /** Whether idempotent producers ask for metadata all the time, so that they write to a new topic at once. */
+  readonly watchesTopics: boolean
   /** The number of groups, and the largest number of members. */
   readonly groups: number
   readonly membersOfGroup: number
@@ -133,6 +135,7 @@ export function drawRates(draw: Draw): WorkloadRates {
     stallMeanUs: draw.pick([0, 5, 15]) * S,
     sessionPercent: draw.pick([0, 50, 100]),
     topicIdPercent: draw.pick([0, 50]),
+    watchesTopics: false,
     visitors: 2,
     changeMeanUs: 1_200_000,
     visitMeanUs: 200_000,
