@@ -126,9 +126,9 @@ export const LIMIT_TABLE = {
   queueCompactionEntries: limit(1024, 1),
   /** The bytes of records that coordinators load or write in one turn of the event loop: some milliseconds. */
   coordinatorTurnBytes: limit(256 * KIB, 256),
-  /** The committed offsets that one turn examines for expiry. */
+  /** The committed offsets or transactional ids that one turn examines for expiry. */
   offsetExpiryLooks: limit(20_000, 1),
-  /** The offsets that one turn expires. They are one write, and requests wait for it. */
+  /** The offsets or ids that one turn expires. They are one write, and requests wait for it. */
   offsetExpiryChanges: limit(1000, 1),
   /** The committed offsets whose lag is computed in one turn. They take much less than a millisecond. */
   lagOffsetsPerTurn: limit(500, 1),

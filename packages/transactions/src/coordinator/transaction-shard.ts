@@ -1,5 +1,6 @@
 import { type Decision, DecisionBuilder, ErrorCode, type Reply } from '@millrace/base'
 import type { InitProducerIdAnswer, ProducerIdentity } from '../producer-ids.ts'
+import { IdExpiry } from './id-expiry.ts'
 import type {
   AddPartitions,
   EndTransaction,
@@ -87,19 +88,18 @@ class Shard implements TransactionShard {
   private readonly host: TransactionsHost
   private readonly all = new Map<string, Transaction>()
   private readonly open = new Set<Transaction>()
+  private readonly expiry: IdExpiry
   private timeoutCheckMs = 0
-  private expirationCheckMs = 0
-  /** By the later clock. */
-  private loadedMs = 0
 
   constructor(config: TransactionsConfig, host: TransactionsHost) {
     this.config = config
     this.host = host
+    this.expiry = new IdExpiry(config, this.all)
   }
 
   get nextDueMs(): number {
     const timeouts = this.open.size > 0 ? this.timeoutCheckMs : Infinity
-    return Math.min(timeouts, this.all.size > 0 ? this.expirationCheckMs : Infinity)
+    return Math.min(timeouts, this.all.size > 0 ? this.expiry.dueMs : Infinity)
   }
 
   replay(key: Uint8Array, value: Uint8Array | null): void {
@@ -110,8 +110,7 @@ class Shard implements TransactionShard {
   loaded(nowMs: number, wallMs = nowMs): Decision {
     const out = this.decision(nowMs, wallMs)
     this.timeoutCheckMs = nowMs + this.config.timeoutCheckMs
-    this.expirationCheckMs = nowMs + this.config.expirationCheckMs
-    this.loadedMs = out.dateMs
+    this.expiry.loaded(out)
     for (const transaction of this.open) {
       transaction.knownSince(nowMs)
       // The markers of the coordinator before may be missing.
@@ -151,22 +150,8 @@ class Shard implements TransactionShard {
       this.timeoutCheckMs = nowMs + this.config.timeoutCheckMs
       for (const transaction of this.open) this.checkOpen(transaction, out)
     }
-    if (nowMs >= this.expirationCheckMs) {
-      this.expirationCheckMs = nowMs + this.config.expirationCheckMs
-      for (const transaction of this.all.values()) if (!transaction.isOpen) this.expire(transaction, out)
-    }
+    this.expiry.tick(out)
     return out
-  }
-
-  /**
-   * Removes a transactional id that has expired. One that seems to have expired before this coordinator loaded it is dated anew, because the clock of the one
-   * before may have been late, as with committed offsets.
-   */
-  private expire({ transactionalId, log }: Transaction, out: Out): void {
-    const { expirationMs } = this.config
-    if (out.ageOf(log.lastUpdateMs) < expirationMs) return
-    const isSeen = this.loadedMs - log.lastUpdateMs < expirationMs
-    out.record({ transactionalId, state: isSeen ? null : { ...log, lastUpdateMs: out.dateMs } })
   }
 
   transactions(): Iterable<TransactionView> {

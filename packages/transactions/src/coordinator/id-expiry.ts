@@ -1,0 +1,63 @@
+import { LIMITS } from '@millrace/base'
+import type { TransactionsConfig } from './requests.ts'
+import type { Transaction } from './transaction.ts'
+import type { TransactionRecord } from './transaction-record.ts'
+
+/** What the expiry needs of a decision. */
+interface DatedDecision {
+  readonly nowMs: number
+  readonly dateMs: number
+  ageOf(dateMs: number): number
+  record(record: TransactionRecord): void
+}
+
+/** Removes the transactional ids that have expired. A check of many ids takes several ticks, and stays due until it is finished. */
+export class IdExpiry {
+  dueMs = 0
+  private readonly config: TransactionsConfig
+  private readonly all: ReadonlyMap<string, Transaction>
+  /** By the later clock. */
+  private loadedMs = 0
+  /** The ids that the check under way has not seen yet. */
+  private left: Iterator<Transaction, undefined> | null = null
+
+  constructor(config: TransactionsConfig, all: ReadonlyMap<string, Transaction>) {
+    this.config = config
+    this.all = all
+  }
+
+  loaded({ nowMs, dateMs }: DatedDecision): void {
+    this.dueMs = nowMs + this.config.expirationCheckMs
+    this.loadedMs = dateMs
+  }
+
+  tick(out: DatedDecision): void {
+    if (out.nowMs < this.dueMs) return
+    this.left ??= this.all.values()
+    for (
+      let looks = 0, changes = 0;
+      looks < LIMITS.offsetExpiryLooks && changes < LIMITS.offsetExpiryChanges;
+      looks++
+    ) {
+      const { value: transaction } = this.left.next()
+      if (transaction === undefined) {
+        this.left = null
+        this.dueMs = out.nowMs + this.config.expirationCheckMs
+        return
+      }
+      if (this.expire(transaction, out)) changes++
+    }
+  }
+
+  /**
+   * Returns whether it wrote a record. An id that seems to have expired before this coordinator loaded it is dated anew, because the clock of the one
+   * before may have been late, as with committed offsets.
+   */
+  private expire({ transactionalId, log, isOpen }: Transaction, out: DatedDecision): boolean {
+    const { expirationMs } = this.config
+    if (isOpen || out.ageOf(log.lastUpdateMs) < expirationMs) return false
+    const isSeen = this.loadedMs - log.lastUpdateMs < expirationMs
+    out.record({ transactionalId, state: isSeen ? null : { ...log, lastUpdateMs: out.dateMs } })
+    return true
+  }
+}

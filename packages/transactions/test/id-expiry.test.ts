@@ -1,0 +1,16 @@
+import { overrideLimits } from '@millrace/base'
+import { expect, test } from 'vitest'
+import { CONFIG, Coordinator, SECOND } from './coordinator.ts'
+
+test('many transactional ids expire in several ticks, which are due at once', () => {
+  using _ = overrideLimits({ offsetExpiryChanges: 10 })
+  const { machine, nowMs } = new Coordinator()
+  machine.loaded(nowMs)
+  const request = { kind: 'initProducer', producerId: -1, producerEpoch: -1, timeoutMs: SECOND } as const
+  for (let id = 0; id < 25; id++) machine.handle({ ...request, transactionalId: `job-${id}`, reply: () => {} }, nowMs)
+  const laterMs = nowMs + CONFIG.expirationMs
+  const records: number[] = []
+  while (machine.nextDueMs <= laterMs) records.push(machine.tick(laterMs).records.length)
+  expect(records).toEqual([10, 10, 5])
+  expect([...machine.transactions()]).toEqual([])
+})
