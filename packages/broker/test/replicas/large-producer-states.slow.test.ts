@@ -103,6 +103,21 @@ describe('a partition with many producers and aborted transactions', () => {
     expect(read(SEGMENT)).toBeLessThan(2 * INTERVAL_BYTES)
   })
 
+  it('reads a part of its segment after a kill, also if its timestamps do not rise', () => {
+    const node = start({ indexIntervalBytes: 0 })
+    const records = [{ timestamp: 1, key: null, value: null }]
+    for (const count of [5000, 1]) {
+      node.world.run(30_000_000)
+      const offsets = Array.from({ length: count }, (_, at) => node.log.endOffset + at)
+      for (const baseOffset of offsets) node.log.append([encodeBatch(records, { baseOffset, leaderEpoch: 0 })], 1)
+      node.world.until(() => node.log.durableEnd === node.log.endOffset)
+    }
+    node.world.kill()
+    const read = watchReads(node, 'read')
+    expect(restart(node).endOffset).toBe(5001)
+    expect(read(SEGMENT)).toBeLessThan(node.log.sizeBytes / 3)
+  })
+
   it('has snapshots that are much smaller than its many segments', () => {
     const node = start({ segmentBytes: 2000 })
     abort(node, 600, () => 7)

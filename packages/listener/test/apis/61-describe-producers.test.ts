@@ -57,3 +57,13 @@ test('DescribeProducers returns an error for followers, partitions of other brok
     ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
   ])
 })
+
+test('DescribeProducers lists at most 10,000 producers of a partition, and says so', () => {
+  const { broker, connect } = harness()
+  const [replica] = broker.topic('t') as [FakeReplica]
+  replica.producers = Array.from({ length: 10_001 }, () => PRODUCER)
+  const { topics } = connect().ask(DescribeProducersApi, 0, { topics: [{ name: 't', partitionIndexes: [0] }] })
+  const { errorCode, errorMessage, activeProducers } = topics[0]!.partitions[0]!
+  expect([errorCode, activeProducers.length]).toEqual([ErrorCode.NONE, 10_000])
+  expect(errorMessage).toContain('more than 10000 producers')
+})

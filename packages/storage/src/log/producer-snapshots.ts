@@ -126,9 +126,11 @@ export class ProducerSnapshots {
     const restore = new StateRestore({ log, observer, files, remove: (gone) => this.remove(gone) })
     const load = (): void =>
       restore.run((error) => {
+        if (error !== null) return done(error)
         this.restored(restore)
-        if (error === null) this.tidy()
-        done(error)
+        if (this.isDue) this.take(log.endOffset)
+        this.tidy()
+        done(null)
       })
     const gone = files.all.filter(({ endOffset }) => endOffset > trusted)
     if (gone.length === 0) return load()

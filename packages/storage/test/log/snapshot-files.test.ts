@@ -1,0 +1,34 @@
+import { expect, it } from 'vitest'
+import { snapshotFileName, snapshotOfName } from '../../src/disk/file-names.ts'
+import { SnapshotFiles } from '../../src/log/snapshot-files.ts'
+
+const endsOf = (files: readonly { endOffset: number }[]): number[] => files.map(({ endOffset }) => endOffset)
+
+it('old snapshots are thinned out, and no gap is much longer than the log after it', () => {
+  const files = new SnapshotFiles()
+  for (let endOffset = 1; endOffset <= 2000; endOffset++) {
+    files.add({ endOffset, since: null, bytes: 1 })
+    files.delete(files.needless(0, endOffset))
+  }
+  const ends = endsOf(files.all)
+  expect(ends.length).toBeLessThan(15)
+  expect(ends.slice(-2)).toEqual([1999, 2000])
+  expect(ends.filter((end, at) => end - (ends[at - 1] ?? 0) > Math.max(1, 4 * (2000 - end)))).toEqual([])
+})
+
+it('a snapshot below the start of the log stays while an increment needs it', () => {
+  const files = new SnapshotFiles()
+  files.reset(
+    [10, 20, 30, 40, 50].map((endOffset) => ({ endOffset, since: endOffset % 30 === 10 ? null : endOffset - 10 })),
+  )
+  expect(endsOf(files.needless(25, 0))).toEqual([])
+  expect(endsOf(files.needless(45, 0))).toEqual([30, 20, 10])
+  expect(endsOf(files.needless(0, 50))).toEqual([30, 20])
+})
+
+it('the name of an increment ends like those that earlier releases remove at their start', () => {
+  const name = snapshotFileName({ endOffset: 42, since: 17 })
+  expect(name).toBe('00000000000000000042.17.snapshot.new')
+  expect(snapshotOfName(name)).toEqual({ endOffset: 42, since: 17 })
+  expect(snapshotOfName('00000000000000000042.42.snapshot.new')).toBeNull()
+})
