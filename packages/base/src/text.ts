@@ -1,3 +1,5 @@
+import { detachedText } from './detached.ts'
+
 // This package is compiled without the types of Node and browsers, so the class that all of them have is declared here, as far as it is used.
 declare const TextDecoder: new (label: string, options?: { fatal: true }) => { decode(bytes: Uint8Array): string }
 
@@ -31,14 +33,11 @@ export function decodeText(bytes: Uint8Array): string {
   }
 }
 
-/**
- * The beginning of a text that others have sent, to be kept. V8's `slice` refers to the whole text, which would stay in memory as long as its part. A character that
- * does not fit completely is left out.
- */
+/** The beginning of a text that others have sent, to be kept. A character that does not fit completely is left out. */
 export function beginningOf(text: string, length: number): string {
   if (text.length <= length) return text
   const units = text.slice(0, length)
-  return Array.from(/[\uD800-\uDBFF]$/.test(units) ? units.slice(0, -1) : units).join('')
+  return detachedText(/[\uD800-\uDBFF]$/.test(units) ? units.slice(0, -1) : units)
 }
 
 /** What a terminal would obey instead of showing it, such as colours, a new title or another direction of writing. */

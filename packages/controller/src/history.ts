@@ -1,4 +1,4 @@
-import { firstIndex } from '@millrace/base'
+import { firstIndex, DETACHED_OVERHEAD_BYTES, detachedBytes } from '@millrace/base'
 
 /** A committed entry, as it is sent to brokers. */
 export interface CommittedEntry {
@@ -20,10 +20,8 @@ export class History {
   }
 
   push({ index, term, payload }: CommittedEntry): void {
-    // A small payload is copied. Otherwise it would keep the memory of the whole message that contained it.
-    const lean = payload.buffer.byteLength > payload.length * 2 ? payload.slice() : payload
-    this.entries.push({ index, term, payload: lean })
-    this.bytes += payload.length
+    this.entries.push({ index, term, payload: detachedBytes(payload) })
+    this.bytes += payload.length + DETACHED_OVERHEAD_BYTES
     if (this.bytes > this.maxBytes && this.entries.length > 1) this.trim()
   }
 
@@ -64,7 +62,7 @@ export class History {
     let dropped = 0
     while (this.bytes > this.maxBytes / 2 && dropped < this.entries.length - 1) {
       const entry = this.entries[dropped++] as CommittedEntry
-      this.bytes -= entry.payload.length
+      this.bytes -= entry.payload.length + DETACHED_OVERHEAD_BYTES
       this.base = entry.index
     }
     this.entries = this.entries.slice(dropped)

@@ -1,8 +1,8 @@
-import { assert, type Entry } from '@millrace/base'
+import { assert, type Entry, DETACHED_OVERHEAD_BYTES, detachedBytes } from '@millrace/base'
 
 /**
  * The newest entries of a log, in memory. `push` adds at the end, `truncateFrom` removes there, and `shrinkTo` removes
- * the oldest ones. The size is the payload bytes plus a fixed number per entry.
+ * the oldest ones. The size is the memory that they take.
  */
 export class EntryTail {
   #entries: Entry[] = []
@@ -29,8 +29,9 @@ export class EntryTail {
       this.length === 0 || last?.index === entry.index - 1,
       `entry ${entry.index} cannot follow entry ${last?.index}`,
     )
-    this.#entries.push(entry)
-    this.#bytes += entryBytes(entry)
+    const payload = detachedBytes(entry.payload)
+    this.#entries.push(payload === entry.payload ? entry : { ...entry, payload })
+    this.#bytes += memoryBytes(entry)
   }
 
   get(index: number): Entry | null {
@@ -56,14 +57,14 @@ export class EntryTail {
   /** Removes the entries from this index on. */
   truncateFrom(index: number): void {
     while (this.length > 0 && (this.#entries.at(-1) as Entry).index >= index)
-      this.#bytes -= entryBytes(this.#entries.pop() as Entry)
+      this.#bytes -= memoryBytes(this.#entries.pop() as Entry)
     if (this.length === 0) this.clear()
   }
 
   /** Removes the oldest entries until at most `maxBytes` remain, but none above `index`. */
   shrinkTo(maxBytes: number, index: number): void {
     while (this.length > 0 && this.#bytes > maxBytes && this.firstIndex <= index) {
-      this.#bytes -= entryBytes(this.#entries[this.#head] as Entry)
+      this.#bytes -= memoryBytes(this.#entries[this.#head] as Entry)
       this.#head++
     }
     if (this.length === 0) this.clear()
@@ -80,7 +81,11 @@ export class EntryTail {
   }
 }
 
-/** The size of an entry in all byte limits. An entry without payload counts as well. */
+function memoryBytes(entry: Entry): number {
+  return entry.payload.length + DETACHED_OVERHEAD_BYTES
+}
+
+/** The size of an entry in the limits of messages. An entry without payload counts as well. */
 export function entryBytes(entry: Entry): number {
   return entry.payload.length + 32
 }

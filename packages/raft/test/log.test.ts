@@ -4,8 +4,9 @@ import { EntryTail, type Entry } from '../src/index.ts'
 import { RaftLog } from '../src/log.ts'
 import { bytes } from '../src/model/voters-codec.ts'
 
+/** As in a node, the payload is a view of a larger buffer. */
 function entry(index: number, term: number): Entry {
-  return { index, term, kind: 'data', payload: bytes(`entry ${index}`) }
+  return { index, term, kind: 'data', payload: bytes(`an entry ${index}`).subarray(3) }
 }
 
 function emptyLog(maxTailBytes = 1_000_000): RaftLog {
@@ -120,6 +121,13 @@ describe('the entry tail', () => {
     expect([tail.firstIndex, tail.length]).toEqual([299, 1])
     tail.truncateFrom(299)
     expect([tail.firstIndex, tail.length, tail.bytes]).toEqual([0, 0, 0])
+  })
+
+  it('keeps no more of a buffer than the payload, and counts what a small entry takes', () => {
+    const tail = new EntryTail()
+    tail.push(entry(1, 1))
+    expect(tail.get(1)?.payload.buffer.byteLength).toBe('entry 1'.length)
+    expect(tail.bytes).toBeGreaterThan(200)
   })
 
   it('returns at least one entry, however large, and null for entries that it does not have', () => {

@@ -1,3 +1,5 @@
+import { detachedText } from '@millrace/base'
+
 /** A sample in Prometheus's text format, with the values of its labels in their order. */
 export interface Sample {
   readonly labels: readonly string[]
@@ -17,7 +19,7 @@ export function* samplesOf(text: string, name: string): Generator<Sample, void, 
     const end = text.indexOf('\n', at)
     const line = text.slice(at, end === -1 ? undefined : end)
     const value = Number(line.slice(line.lastIndexOf(' ') + 1))
-    const labels = Array.from(line.matchAll(LABEL), ([, label = '']) => unescaped(label))
+    const labels = Array.from(line.matchAll(LABEL), ([, label = '']) => detachedText(unescaped(label)))
     const suffix = /^\w*/.exec(line.slice(name.length))?.[0] ?? ''
     yield { labels, value, ...(suffix !== '' && { suffix }) }
   }

@@ -1,4 +1,4 @@
-import { ErrorCode, type Timer, type World } from '@millrace/base'
+import { ErrorCode, type Timer, type World, detachedText } from '@millrace/base'
 import {
   ApiVersionsApi,
   SaslAuthenticateApi,
@@ -133,7 +133,7 @@ export class Login {
     )
     this.expiresUs = clock.monotonicUs() + lifetimeMs * 1000
     this.isLoggedIn = true
-    connection.caller = { principal: { type: 'User', name: user }, host: connection.caller.host }
+    connection.caller = { principal: { type: 'User', name: detachedText(user) }, host: connection.caller.host }
     connection.maxRequestBytes = Infinity
     respond({ ...RESPONSE, authBytes: answer, sessionLifetimeMs: lifetimeMs === Infinity ? 0 : Math.floor(lifetimeMs) })
   }

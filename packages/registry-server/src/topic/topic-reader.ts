@@ -1,4 +1,4 @@
-import { doubled, ErrorCode, isRetriable, type Logger, MillraceError } from '@millrace/base'
+import { doubled, ErrorCode, isRetriable, type Logger, MillraceError, detachedBytes } from '@millrace/base'
 import { type Client, type ConsumedRecord, type Consumer, KafkaError } from '@millrace/client'
 import { type Clock, pause, pauseAfter, unlessAborted } from './clock.ts'
 import type { BrokenListener, LoggedRecord } from './registry-log.ts'
@@ -251,10 +251,9 @@ const UTF8 = new TextDecoder('utf-8', { fatal: true })
 /** Throws an error that says what is wrong. */
 function readRecord({ offset, key, value }: ConsumedRecord): LoggedRecord {
   if (key === null) throw new Error('the record has no key')
-  // The bytes are a view of the fetched ones, which would stay in memory with them.
   return {
     offset,
-    keyBytes: key.slice(),
+    keyBytes: detachedBytes(key),
     key: decodeKey(key),
     // Karapace deletes with an empty value instead of none.
     value: value === null || value.length === 0 ? null : JSON.parse(UTF8.decode(value)),

@@ -1,0 +1,15 @@
+// A view keeps its whole buffer in memory, and a part of a text the whole text. So whoever keeps a part of a message or a file detaches it first.
+
+/** What an object with detached bytes takes in memory besides the bytes themselves. A limit for many small ones must count it. */
+export const DETACHED_OVERHEAD_BYTES = 256
+
+/** The same bytes in a buffer that holds nothing else; they are copied unless they have one. `slice` does not do that: for a `Buffer` it returns a view. */
+export function detachedBytes(bytes: Uint8Array): Uint8Array {
+  return bytes.byteLength === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes)
+}
+
+/** The same text without a reference to the one from which it was cut. */
+export function detachedText(text: string): string {
+  // V8 copies both parts of a concatenation when it is sliced.
+  return ` ${text}`.slice(1)
+}
