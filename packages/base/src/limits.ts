@@ -134,7 +134,7 @@ export const LIMIT_TABLE = {
   lagOffsetsPerTurn: limit(500, 1),
 
   // The controller and Raft.
-  /** The payload of the newest Raft entries, which stay in memory. */
+  /** The memory for the newest Raft entries. */
   raftTailBytes: limit(8 * MIB, 1),
   /** The entries in one message to a Raft follower. */
   raftAppendBytes: limit(256 * KIB, 1),
@@ -142,11 +142,13 @@ export const LIMIT_TABLE = {
   raftInflightAppends: limit(16, 1),
   /** The entries that are read from the Raft store at once. */
   raftReadBytes: limit(MIB, 1),
+  /** The changes that the Raft store keeps in memory and in its log file, before it sorts them into a table. */
+  raftStoreBufferBytes: limit(8 * MIB, 64 * KIB),
   /** The part of a snapshot in one message to a controller. */
   snapshotChunkBytes: limit(256 * KIB, 256),
   /** The decisions of one turn are split into several Raft entries above this size. */
   metadataEntryBytes: limit(MIB, 1),
-  /** The committed entries that a controller keeps for brokers. A broker that is further behind gets a snapshot. */
+  /** The memory for the committed entries that a controller keeps for brokers. A broker that is further behind gets a snapshot. */
   metadataHistoryBytes: limit(16 * MIB, 1),
   /** The metadata in one message to a broker. Heartbeats use the same connection and must not wait long. */
   metadataFrameBytes: limit(128 * KIB, 256),
@@ -178,8 +180,8 @@ export const LIMIT_TABLE = {
   fetchSessionPartitions: limit(300_000, 1),
   /** A batch that decompresses to more is validated on another thread, so that it does not delay other clients. */
   syncDecompressedBytes: limit(128 * KIB, 64),
-  /** The topics whose parsed settings are cached. */
-  cachedTopicSettings: limit(10_000, 1),
+  /** The clients whose traffic is counted apart. They choose their ids, so there can be any number of them. */
+  trafficClients: limit(500, 1),
 } as const satisfies Record<string, Limit>
 
 /** The name of an internal limit. */

@@ -46,6 +46,15 @@ it('compares what nodes count with what they had counted, also after one has sta
   ])
 })
 
+it('keeps one reading a minute, however often people look', async () => {
+  let nowMs = 0
+  const get = (): Promise<string> => Promise.resolve(metrics({ written: nowMs, requests: 1 }))
+  const meter = new TrafficMeter({ get }, () => nowMs)
+  const starts = new Set<number>()
+  for (; nowMs <= 1_200_000; nowMs += 5_000) starts.add(nowMs - (await meter.read([1])).spanMs)
+  expect([...starts]).toEqual(Array.from({ length: 11 }, (_, minute) => minute * 60_000))
+})
+
 it('names a node that does not answer, and shows the others', async () => {
   const get = (node: number): Promise<string> =>
     node === 1 ? Promise.resolve(metrics({ written: 9, requests: 1 })) : Promise.reject(new Error('refused'))

@@ -60,6 +60,8 @@ export class StandardAuthorizer implements Authorizer {
   private readonly shared = new Map<string, Decisions>()
   /** What all kept decisions take, as an estimate. */
   private bytes = 0
+  /** Of the rules by which they were decided. */
+  private version = Number.NaN
 
   constructor(acls: Acls, { superUsers, allowWithoutRules }: StandardAuthorizerOptions) {
     this.acls = acls
@@ -105,9 +107,9 @@ export class StandardAuthorizer implements Authorizer {
     if (known !== undefined && known.version === this.acls.version) return known
     const principal = nameOf(caller)
     const key = `${caller.host} ${principal}`
+    if (this.version !== this.acls.version) this.dropAll()
     let decisions = this.shared.get(key)
-    if (decisions === undefined || decisions.version !== this.acls.version) {
-      if (decisions !== undefined) this.drop(key, decisions)
+    if (decisions === undefined) {
       decisions = new Decisions(known?.isSuperUser ?? this.superUsers.has(principal), this.acls.version)
       this.shared.set(key, decisions)
       this.bytes += decisions.bytes
@@ -138,6 +140,11 @@ export class StandardAuthorizer implements Authorizer {
       if (this.bytes <= MAX_BYTES) return
       if (one !== decisions) this.drop(key, one)
     }
+  }
+
+  private dropAll(): void {
+    for (const [key, decisions] of this.shared) this.drop(key, decisions)
+    this.version = this.acls.version
   }
 
   /** Connections may still refer to these decisions, so their memory is freed here. */

@@ -189,6 +189,17 @@ describe('the memory for decisions has a limit', () => {
     for (const one of callers) expect(authorizer.isAllowed(one, READ, TOPIC, 'a')).toBe(true)
   })
 
+  test('and a change of the rules frees that of callers who are gone', () => {
+    const table = tableOf([])
+    const authorizer = new StandardAuthorizer(table, { superUsers: [], allowWithoutRules: false })
+    authorizer.isAllowed(ANN, READ, TOPIC, 'a')
+    const before = authorizer.keptBytes
+    authorizer.isAllowed(caller('bob'), READ, TOPIC, 'a')
+    table.add(rule('allow User:ann READ topic a'))
+    expect(authorizer.isAllowed(ANN, READ, TOPIC, 'a')).toBe(true)
+    expect(authorizer.keptBytes).toBe(before)
+  })
+
   test('and the connections of one principal from one address share it', () => {
     const authorizer = create()
     authorizer.isAllowed(caller('ann'), READ, TOPIC, 'a')

@@ -1,5 +1,5 @@
 import type { Done } from '@millrace/base'
-import { MemoryLogger } from '@millrace/host'
+import { MemoryLogger, SeededRandom } from '@millrace/host'
 import { baseOffset, nextOffset, setBaseOffset, splitBatches } from '@millrace/records'
 import { LeaderFrame } from '@millrace/rpc'
 import type { LogSlice } from '@millrace/storage'
@@ -294,6 +294,32 @@ describe('what a follower gets', () => {
     }
     expect([...drain().sent]).toEqual([[39, [0]]])
     expect(partitions.flatMap(({ late }) => late)).toHaveLength(16)
+  })
+
+  it('is read only a little ahead, however many partitions are behind and whatever is acknowledged', () => {
+    const { queue, session } = sending()
+    const random = new SeededRandom('read ahead')
+    const first = new Partition()
+    first.append(3, 200_000)
+    const partitions = Array.from({ length: 100 }, () => {
+      const partition = Object.assign(new Partition(), { prompt: false, batches: first.batches, cachedFrom: 3 })
+      partition.log.endOffset = 3
+      return partition
+    })
+    const sessions = partitions.map((partition, at) => session(partition, at))
+    for (const one of sessions) queue.add(one)
+    let mostHeld = 0
+    for (let step = 0; step < 500; step++) {
+      for (const { late } of partitions) if (random.below(2) === 0) late.pop()?.()
+      for (const one of sessions) if (random.below(20) === 0) queue.acked(one, one.next)
+      queue.fill(new OutgoingFrame())
+      mostHeld = Math.max(
+        mostHeld,
+        sessions.reduce((sum, { slice }) => sum + (slice?.bytes ?? 0), 0),
+      )
+    }
+    expect(sessions.filter(({ next }) => next < 3)).toEqual([])
+    expect(mostHeld).toBeLessThan(WINDOW_BYTES)
   })
 
   it('contains records from disk for at most half of the window', () => {

@@ -6,6 +6,7 @@ import { type Answered, checkAnswer } from './check-answer.ts'
 import type { Cluster } from './cluster.ts'
 import type { ConnectionPool } from './connection-pool.ts'
 import type { Connection, Versioned } from './connection.ts'
+import { IdleNames } from './idle-names.ts'
 
 /** The coordinator of a group, with the address that it advertises. */
 export interface Coordinator {
@@ -40,6 +41,8 @@ export type Question<T> = (
 const KINDS = { group: 0, 'transactional id': 1 } as const
 /** From this version on one request can have several groups, in another field. */
 const MANY_KEYS = 4
+/** The coordinator of a group that was not mentioned for this long may be forgotten. */
+const IDLE_MS = 60_000
 
 /** Another broker coordinates the group, or soon will: the request is sent again there. */
 export const COORDINATOR_ERRORS: ReadonlySet<number> = new Set([
@@ -54,6 +57,7 @@ export class Coordinators {
   private readonly pool: ConnectionPool
   private readonly kind: keyof typeof KINDS
   private readonly known = new Map<string, Coordinator>()
+  private readonly idle = new IdleNames(IDLE_MS, (groupId) => this.known.delete(groupId))
 
   constructor(cluster: Cluster, pool: ConnectionPool, kind: keyof typeof KINDS = 'group') {
     this.cluster = cluster
@@ -64,6 +68,7 @@ export class Coordinators {
   /** Stores a coordinator that is known from another answer. */
   learn(groupId: string, coordinator: Coordinator): void {
     this.known.set(groupId, coordinator)
+    this.idle.used(groupId, this.cluster.world.now())
   }
 
   /**
@@ -134,6 +139,7 @@ export class Coordinators {
 
   private async find(groupId: string): Promise<Coordinator> {
     const known = this.known.get(groupId)
+    this.idle.used(groupId, this.cluster.world.now())
     if (known !== undefined) return known
     const keyType = KINDS[this.kind]
     const answer = await this.cluster.sendToAny(
@@ -149,7 +155,7 @@ export class Coordinators {
     checkAnswer(found, `coordinator of ${this.kind} ${groupId}`)
     const { nodeId, host, port } = found as typeof answer
     const coordinator = { id: nodeId, host, port }
-    this.known.set(groupId, coordinator)
+    this.learn(groupId, coordinator)
     return coordinator
   }
 }

@@ -2,6 +2,7 @@ import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import type { MetadataResponse } from '@millrace/protocol'
 import { KafkaError } from '../errors.ts'
 import type { ClientWorld } from '../world.ts'
+import { IdleNames } from './idle-names.ts'
 
 /** The metadata of a partition. */
 export interface PartitionMetadata {
@@ -34,6 +35,8 @@ export type MetadataTopic = MetadataResponse['topics'][number]
 const OLD_METADATA_MS = 2_000
 /** How many ids are kept for a name. The metadata of a broker is never so many deletions old. */
 const MOST_IDS = 10
+/** A topic whose metadata was not requested for a day is not in use. */
+const IDLE_MS = 86_400_000
 
 /**
  * What the brokers have said about topics. Each broker learns of changes at its own time, so an answer may be older than the one before: it undoes
@@ -48,6 +51,9 @@ export class KnownTopics {
   private readonly ids = new Map<string, readonly string[]>()
   /** Topics without an id whose last answers seemed to be older than what was known: since when. */
   private readonly olderSince = new Map<string, number>()
+  private readonly idle = new IdleNames(IDLE_MS, (name) => {
+    for (const byName of [this.topics, this.missing, this.ids, this.olderSince]) byName.delete(name)
+  })
 
   constructor(world: Pick<ClientWorld, 'now'>) {
     this.world = world
@@ -66,6 +72,7 @@ export class KnownTopics {
   /** Takes over the answer about a topic. Returns its error, unless that says that there is no such topic. */
   learn(topic: MetadataTopic): KafkaError | null {
     const name = topic.name ?? ''
+    this.idle.used(name, this.world.now())
     if (topic.errorCode === ErrorCode.NONE) this.update(name, toMetadata(topic, this.world.now()))
     else if (topic.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) this.remove(name)
     else return new KafkaError(topic.errorCode as ErrorCode, `topic ${name}`)

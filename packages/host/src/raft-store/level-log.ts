@@ -1,4 +1,4 @@
-import { IoError } from '@millrace/base'
+import { IoError, LIMITS } from '@millrace/base'
 import type { Entry } from '@millrace/base'
 import { Level } from 'level'
 import { ioError } from '../io-error.ts'
@@ -15,7 +15,7 @@ export const STATE_KEY = Buffer.from('s')
 
 const ENCODINGS = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const
 /** No compression, because entries are small and the log is short. */
-const OPTIONS = { ...ENCODINGS, compression: false, writeBufferSize: 8 * 1024 * 1024 } as const
+const OPTIONS = { ...ENCODINGS, compression: false } as const
 const ENTRIES_AT_ONCE = 256
 const READ_AHEAD_BYTES = 1024 * 1024
 /** Trimmed entries are deleted in steps of this number, so that a write never waits for long. */
@@ -43,7 +43,11 @@ export class LevelLog {
 
   /** Opens the database, or creates it if `create` is set. Rejects with `LogDamaged` if LevelDB cannot read it, else with `IoError`. */
   static async open(path: string, create: boolean): Promise<LevelLog> {
-    const level = new Level<Buffer, Buffer>(path, { ...OPTIONS, createIfMissing: create })
+    const level = new Level<Buffer, Buffer>(path, {
+      ...OPTIONS,
+      writeBufferSize: LIMITS.raftStoreBufferBytes,
+      createIfMissing: create,
+    })
     try {
       await level.open()
     } catch (error) {

@@ -1,4 +1,3 @@
-import { LIMITS } from '@millrace/base'
 import { brokerConfigValue, effectiveTopicConfig, layered } from '@millrace/settings'
 import type { Properties, TopicConfig } from '@millrace/settings'
 import type { ProduceRules } from '@millrace/records'
@@ -13,10 +12,6 @@ export interface TopicSettings {
   readonly rulesWithoutZstd: ProduceRules
 }
 
-interface CachedTopic extends TopicSettings {
-  readonly overrides: Properties
-}
-
 /**
  * The settings in force: those of a topic or this broker, then the cluster-wide ones, then server.properties, then the
  * defaults. They are parsed when they change and not for each request. The cluster image replaces the settings of a
@@ -27,7 +22,8 @@ export class EffectiveSettings {
   private brokerOverrides: Properties | null = null
   private clusterOverrides: Properties | null = null
   private properties: Properties = new Map()
-  private readonly topics = new Map<string, CachedTopic>()
+  /** By the overrides of a topic, so an entry goes with them. All topics without overrides share one. */
+  private topics = new WeakMap<Properties, TopicSettings>()
 
   constructor(context: BrokerContext) {
     this.context = context
@@ -36,13 +32,12 @@ export class EffectiveSettings {
   topic(name: string): TopicSettings {
     this.refresh()
     const overrides = this.context.image.configs({ kind: 'topic', name })
-    const cached = this.topics.get(name)
-    if (cached !== undefined && cached.overrides === overrides) return cached
-    if (this.topics.size >= LIMITS.cachedTopicSettings) this.topics.clear()
+    const cached = this.topics.get(overrides)
+    if (cached !== undefined) return cached
     const config = effectiveTopicConfig(overrides, this.properties)
     const rules = rulesOf(config)
-    const parsed = { overrides, config, rules, rulesWithoutZstd: { ...rules, zstdAllowed: false } }
-    this.topics.set(name, parsed)
+    const parsed = { config, rules, rulesWithoutZstd: { ...rules, zstdAllowed: false } }
+    this.topics.set(overrides, parsed)
     return parsed
   }
 
@@ -65,7 +60,7 @@ export class EffectiveSettings {
     if (brokerOverrides === this.brokerOverrides && clusterOverrides === this.clusterOverrides) return
     this.brokerOverrides = brokerOverrides
     this.clusterOverrides = clusterOverrides
-    this.topics.clear()
+    this.topics = new WeakMap()
     this.properties = layered(brokerOverrides, clusterOverrides, config.properties)
   }
 }

@@ -1,9 +1,5 @@
+import { LIMITS } from '@millrace/base'
 import { ClientTraffic } from './counts.ts'
-
-/** Clients choose their ids, so there can be any number of them. */
-const MOST_CLIENTS = 500
-/** So many are merged at a time. */
-const MERGED = MOST_CLIENTS / 4
 
 /** The traffic of the busiest clients. The others are counted together, and each one begins anew when it comes again. */
 export class ClientTable {
@@ -15,7 +11,7 @@ export class ClientTable {
   find(user: string, clientId: string): ClientTraffic {
     const known = this.users.get(user)?.get(clientId)
     if (known !== undefined) return known
-    if (this.size >= MOST_CLIENTS) this.mergeQuietest()
+    if (this.size >= LIMITS.trafficClients) this.mergeQuietest()
     const client = new ClientTraffic(user, clientId)
     const own = this.users.get(user)
     if (own === undefined) this.users.set(user, new Map([[clientId, client]]))
@@ -32,14 +28,15 @@ export class ClientTable {
   private mergeQuietest(): void {
     const all = Array.from(this.users.values(), (clients) => [...clients.values()]).flat()
     all.sort((one, other) => one.activity - other.activity)
-    for (const quiet of all.slice(0, MERGED)) {
+    const quietest = all.slice(0, Math.ceil(all.length / 4))
+    for (const quiet of quietest) {
       this.others.merge(quiet)
       const clients = this.users.get(quiet.user) as Map<string, ClientTraffic>
       clients.delete(quiet.clientId)
       if (clients.size === 0) this.users.delete(quiet.user)
     }
     this.others.activity = 1
-    this.size -= MERGED
+    this.size -= quietest.length
     // A client that was busy long ago makes room for one that is busy now.
     for (const client of all) client.activity /= 2
   }

@@ -92,7 +92,6 @@ export class Traffic {
   /** Call it from time to time. */
   removeDeleted(): void {
     const { topics } = this.broker.image
-    if (this.byTopic.size <= topics.size) return
     for (const id of this.byTopic.keys()) if (!topics.has(id)) this.byTopic.delete(id)
   }
 

@@ -28,6 +28,12 @@ export class ClientLimits {
     limits.set(clientId, value)
   }
 
+  /** Whether an entry exists that these clients share. */
+  has({ user, clientId }: Pick<ClientLimit, 'user' | 'clientId'>): boolean {
+    const partsOf = (name: string | null): readonly Part[] => (name === null ? [undefined] : [name, null])
+    return partsOf(user).some((one) => partsOf(clientId).some((other) => this.byUser.get(one)?.has(other)))
+  }
+
   find(user: string, clientId: string): ClientLimit | null {
     for (const userPart of [user, null, undefined]) {
       const limits = this.byUser.get(userPart)

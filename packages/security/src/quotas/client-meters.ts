@@ -43,7 +43,7 @@ export class ClientMeters<Usage> {
     return this.meters.values()
   }
 
-  /** The quotas have changed. What clients have used before still counts. */
+  /** The quotas have changed. What clients have used before still counts, if they still have a limit. */
   setQuotas(quotas: Iterable<ClientQuota>): void {
     this.version++
     this.limits = new ClientLimits()
@@ -52,6 +52,7 @@ export class ClientMeters<Usage> {
       const user = typeof entity.ip === 'string' ? plainAddress(entity.ip) : entity.ip === null ? null : entity.user
       if (value !== undefined) this.limits.set(user, entity.clientId, value)
     }
+    for (const [key, meter] of this.meters) if (!this.limits.has(meter)) this.remove(key)
   }
 
   /** The meter that counts for a client; null if the client has no limit. */

@@ -44,6 +44,22 @@ describe('the meters of a quota', () => {
     expect(before?.limit).toBe(50)
   })
 
+  it('are removed with their limit, unless a default takes its place', () => {
+    const [ofUser, ofId] = [quota({ user: 'alice' }, 100), quota({ clientId: 'app' }, 100)]
+    const all = meters(ofUser, ofId, quota({ user: 'bob', clientId: 'web' }, 100))
+    for (const [user, clientId] of [
+      ['alice', 'x'],
+      ['carol', 'app'],
+      ['bob', 'web'],
+    ] as const)
+      all.find(user, clientId, 0)
+    const names = (): string[] => [...all.all].map(({ user, clientId }) => `${user} ${clientId}`)
+    all.setQuotas([quota({ user: null }, 5), ofId])
+    expect(names()).toEqual(['alice null', 'null app'])
+    all.setQuotas([])
+    expect(names()).toEqual([])
+  })
+
   it('are removed when they are idle for an hour', () => {
     const all = meters(quota({ user: null }, 100))
     const alice = all.find('alice', 'app', 0)

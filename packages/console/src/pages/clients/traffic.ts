@@ -5,6 +5,8 @@ import type { ConsoleCluster, NodeEndpoints } from '../../cluster.ts'
 const PREFIX = 'millrace_traffic_client'
 /** The time for which rates are told. */
 const SPAN_MS = 600_000
+/** Between two readings that are kept for comparison. Each has all clients of all nodes. */
+const KEPT_MS = SPAN_MS / 10
 /** Between two readings. Several people who look at once cause no more. */
 const PAUSE_MS = 5_000
 /** A page does not wait longer for nodes that have much to tell. The next look shows it. */
@@ -91,9 +93,17 @@ export class TrafficMeter {
         }
     }
     await Promise.all(Array.from({ length: AT_ONCE }, ask))
+    if (!this.needsLast()) this.readings.pop()
     this.readings.push({ atMs, nodes: found, silent })
     this.dueMs = atMs + Math.max(PAUSE_MS, REST * (this.nowMs() - atMs))
     while ((this.readings[1]?.atMs ?? Infinity) <= atMs - SPAN_MS) this.readings.shift()
+  }
+
+  /** Whether later readings may be compared with the last one. */
+  private needsLast(): boolean {
+    const [before, last] = this.readings.slice(-2)
+    if (before === undefined || last === undefined) return true
+    return last.atMs - before.atMs >= KEPT_MS || [...last.nodes.keys()].some((node) => !before.nodes.has(node))
   }
 
   private traffic(): Traffic {

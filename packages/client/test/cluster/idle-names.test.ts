@@ -1,0 +1,25 @@
+import { ErrorCode, ZERO_UUID } from '@millrace/base'
+import { expect, it } from 'vitest'
+import { IdleNames } from '../../src/cluster/idle-names.ts'
+import { KnownTopics, type MetadataTopic } from '../../src/cluster/known-topics.ts'
+
+it('a name is forgotten once when it has been idle, and never while it is used', () => {
+  const forgotten: string[] = []
+  const names = new IdleNames(100, (name) => forgotten.push(name))
+  names.used('gone', 0)
+  for (let nowMs = 0; nowMs < 1_000; nowMs += 90) names.used('busy', nowMs)
+  names.used('busy', 5_000)
+  expect(forgotten).toEqual(['gone'])
+})
+
+it('a client keeps nothing of a topic for which it has not asked for days', () => {
+  let nowMs = 0
+  const topics = new KnownTopics({ now: () => nowMs })
+  const learn = (name: string, errorCode: number = ErrorCode.NONE): unknown =>
+    topics.learn({ name, errorCode, topicId: ZERO_UUID, partitions: [] } as unknown as MetadataTopic)
+  learn('old')
+  learn('deleted', ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+  nowMs = 2 * 86_400_000
+  learn('new')
+  expect([topics.get('old'), topics.missingForMs('deleted'), topics.get('new')?.name]).toEqual([undefined, 0, 'new'])
+})
