@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn, type StdioOptions } from 'node:child_process'
-import { once } from 'node:events'
+import { on, once } from 'node:events'
 import { closeSync, openSync } from 'node:fs'
 
 /** A program that tests start, kill and start again. */
@@ -27,6 +27,16 @@ export class KillableProcess {
     const gone = once(child, 'exit')
     child.kill(signal)
     if (signal === 'SIGKILL' || signal === 'SIGTERM') await gone
+  }
+
+  /** Sends a message over the channel to the process, and resolves with the field `answerField` of the next message that has one. */
+  async ask<T>(message: object, answerField: string): Promise<T> {
+    const { child } = this
+    if (child === null || !this.running) throw new Error('the process is not running')
+    const answers = on(child, 'message', { close: ['exit'] })
+    child.send(message)
+    for await (const [answer] of answers) if (answerField in answer) return answer[answerField] as T
+    throw new Error('the process has ended before it answered')
   }
 
   protected spawn([program, ...args]: readonly [string, ...string[]], stdio: StdioOptions): ChildProcess {

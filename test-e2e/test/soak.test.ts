@@ -1,0 +1,32 @@
+// The small form of `npm run e2e -- soak`, which also measures memory.
+import { availableParallelism } from 'node:os'
+import { expect, it } from 'vitest'
+import { hasProc } from '../src/cluster/proc.ts'
+import { Churn } from '../src/soak/churn.ts'
+import { leftovers } from '../src/soak/leftovers.ts'
+import { SoakCluster } from '../src/soak/soak-cluster.ts'
+import { type Point, trendOf } from '../src/soak/trend.ts'
+
+const LIVES = 4
+const EXPIRY_MS = 600_000
+
+it.skipIf(!hasProc)(
+  'no folder, descriptor, group, producer or metric is left of things that came and went',
+  { timeout: 2 * EXPIRY_MS },
+  async () => {
+    await using cluster = await SoakCluster.start()
+    await new Churn(cluster, availableParallelism()).run(({ lives }) => lives >= LIVES)
+    expect(await leftovers(cluster, EXPIRY_MS)).toEqual({})
+  },
+)
+
+it.each([
+  ['noise', 'flat', (minute: number) => 100 + ((minute * 7919) % 9)],
+  ['a high sawtooth', 'flat', (minute: number) => 100 + 50 * (minute % 10)],
+  ['a cache that fills', 'settles', (minute: number) => Math.min(20 * minute, 400)],
+  ['a node that takes over a job', 'steps', (minute: number) => (minute < 55 ? 100 : 150)],
+  ['a leak below a sawtooth', 'grows', (minute: number) => minute + 50 * (minute % 4)],
+])('the trend of %s is "%s"', (_, verdict, valueAt) => {
+  const points = Array.from({ length: 80 }, (__, minute): Point => [minute, valueAt(minute)])
+  expect(trendOf(points, 10).verdict).toBe(verdict)
+})
