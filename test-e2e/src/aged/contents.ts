@@ -56,7 +56,7 @@ export interface PartitionEnd {
 
 export class Contents {
   readonly sizes: Sizes
-  /** The time of all records but those of `history`, which are older. Their producers have not expired. */
+  /** When `history` ends and the other topics were written. Their producers have not expired. */
   readonly recentMs = Date.now() - HOUR_MS
 
   constructor(sizes: Sizes) {

@@ -74,11 +74,17 @@ function writeProfiles(log: LogFiles, contents: Contents): void {
   log.close(NO_PRODUCERS)
 }
 
-function writeClicks(log: LogFiles, { recentMs: timestamp, clicks, clickProducer: producerId }: Contents): void {
-  const batch = encodeBatch([{ timestamp, key: null, value: new Uint8Array(CLICK_BYTES) }], { leaderEpoch: 0 })
-  for (let sequence = 0; sequence < clicks; sequence++) appendAs(log, batch, producerId, sequence)
+function writeClicks(log: LogFiles, { recentMs, clicks, clickProducer: producerId }: Contents): void {
+  const batch = encodeBatch([{ timestamp: recentMs, key: null, value: new Uint8Array(CLICK_BYTES) }])
+  const header = { leaderEpoch: 0, lastOffsetDelta: 0, recordCount: 1, producerId, producerEpoch: 0 }
+  for (let baseSequence = 0; baseSequence < clicks; baseSequence++) {
+    const times = { baseTimestamp: recentMs + baseSequence, maxTimestamp: recentMs + baseSequence }
+    writeBatchHeader(batch, { ...header, ...times, baseOffset: log.endOffset, baseSequence })
+    log.append(batch)
+  }
+  const last = { sequence: clicks - 1, offset: log.endOffset - 1, timestamp: recentMs + clicks - 1 }
   const snapshot = new Snapshot(1)
-  snapshot.addProducer({ producerId, sequence: clicks - 1, offset: log.endOffset - 1, timestamp, coordinatorEpoch: -1 })
+  snapshot.addProducer({ ...last, producerId, coordinatorEpoch: -1 })
   log.close(snapshot.finish())
 }
 
