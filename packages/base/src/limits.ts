@@ -92,8 +92,14 @@ export const LIMIT_TABLE = {
   parallelLogs: limit(16, 1),
   /** Parallel syncs of segments. Reads and the journal's writes need the disk and the thread pool, too. */
   parallelSyncs: limit(2, 1),
-  /** How many old segments retention reads in advance to find their newest records. */
-  retentionReadAhead: limit(16, 1),
+  /** The steps of background work in one turn of the event loop, such as segments or batches. Its time usually ends a turn earlier. */
+  backgroundSteps: limit(50_000, 1),
+  /** Background work decompresses a batch of up to this size within its turn. Another thread would cost a turn for each batch. */
+  backgroundInflateBytes: limit(MIB, 0),
+  /** The segments of a log whose files are renamed in one turn, to remove them. */
+  removedSegments: limit(64, 1),
+  /** The folder of a deleted log is removed file by file if it has more than this many. */
+  removedFolderFiles: limit(256, 0),
   /** Bytes that are read at once to look at the records of a segment. */
   recordChunkBytes: limit(512 * KIB, 512),
   /** Bytes that compaction collects before it writes them. */

@@ -74,7 +74,8 @@ export interface Disk {
   open(path: string, how: OpenHow, done: Done<File>): void
   /** The same synchronously, for an append that needs a new file at once. Throws `IoError`. */
   openNow(path: string, how: OpenHow): File
-  list(path: string, done: Done<readonly DirEntry[]>): void
+  /** A large folder takes long. `progressed` may be called meanwhile, whenever the disk has answered for a part of it. */
+  list(path: string, done: Done<readonly DirEntry[]>, progressed?: () => void): void
   /** Creates the folder and its parents. Succeeds if it exists. */
   mkdir(path: string, done: Done<void>): void
   /** Replaces an existing file at `to`. Lost in a power cut until `syncDir` of the folder. */
@@ -128,6 +129,8 @@ export interface File {
   /** Writes everything that was appended or truncated before to the disk. After an error every later sync fails too. */
   sync(done: Done<void>): void
   close(done: Done<void>): void
+  /** Frees the descriptor within the call, and ignores errors. Only for a file that was opened with `read`. */
+  closeNow?(): void
 }
 
 export interface Listener {

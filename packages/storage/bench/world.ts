@@ -102,3 +102,23 @@ export async function measure(what: string, bytes: number, run: () => Promise<vo
 export function percentile(sorted: readonly number[], share: number): number {
   return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * share))] ?? Number.NaN
 }
+
+/** Runs and prints wall time, and the processor time of this thread: in all, and for the longest turn of the event loop. */
+export async function watchTurns(what: string, run: () => unknown): Promise<void> {
+  const cpuMs = (): number => (process.threadCpuUsage().user + process.threadCpuUsage().system) / 1000
+  const [startMs, firstMs] = [performance.now(), cpuMs()]
+  let [lastMs, longestMs] = [firstMs, 0]
+  const look = (): void => {
+    const nowMs = cpuMs()
+    longestMs = Math.max(longestMs, nowMs - lastMs)
+    lastMs = nowMs
+  }
+  const timer = setInterval(look, 1)
+  await run()
+  look()
+  clearInterval(timer)
+  const [wall, cpu, longest] = [performance.now() - startMs, lastMs - firstMs, longestMs].map((ms) =>
+    ms.toFixed(0).padStart(7),
+  )
+  process.stdout.write(`${what.padEnd(32)} ${wall} ms ${cpu} ms CPU ${longest} ms longest turn\n`)
+}

@@ -216,7 +216,7 @@ export interface PartitionLog {
   truncate(offset: number): void
   /** Removes all records and continues at `offset`. A follower does this if its leader's log start is above its own end. */
   restart(offset: number): void
-  /** Moves `logStart` up (DeleteRecords, or the leader's log start); removes whole segments below it. */
+  /** Moves `logStart` up (DeleteRecords, or the leader's log start). Removes whole segments below it; if they are many, most of them in the background. */
   advanceLogStart(offset: number): void
   /** The largest known epoch at or below `epoch`, and its end offset; null if there is none. */
   epochEnd(epoch: number): EpochEnd | null
@@ -244,6 +244,11 @@ export interface RetentionOptions {
   readonly rightMs?: ((shownMs: number) => number) | undefined
   /** Whether the replica leads. Others keep what their leader has. Default true. */
   readonly isLeader?: boolean
+  /**
+   * With this function the call takes only a moment. If it leaves work, `again` is called in a later turn, and should repeat the call. Without
+   * it the call reads the age of all expired segments itself.
+   */
+  readonly again?: () => void
 }
 
 /** The present internal state of a log, for checks in tests and the simulator. */

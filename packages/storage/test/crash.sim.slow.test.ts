@@ -2,11 +2,13 @@ import { overrideLimits } from '@millrace/base'
 import { describe, expect, inject, it } from 'vitest'
 import { LargeBatchList, MANY_SNAPSHOTS } from './batch-list.ts'
 import { Life } from './life.ts'
+import { shortTurnsFor } from './log-fixture.ts'
 
 describe('a log with random operations and crashes', () => {
   const seeds = 3 * inject('depth')
   const first = Number(process.env['MILLRACE_SEED'] ?? 1)
   it.each(Array.from({ length: seeds }, (_, i) => first + i))('keeps all durable records, seed %i', (seed) => {
+    using _ = shortTurnsFor(seed)
     const life = new Life(seed)
     life.live(250)
     expect(life.crashes).toBeGreaterThan(0)

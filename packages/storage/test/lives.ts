@@ -3,6 +3,7 @@ import { parseArgs } from 'node:util'
 import { overrideLimits } from '@millrace/base'
 import { LargeBatchList, MANY_SNAPSHOTS } from './batch-list.ts'
 import { Life } from './life.ts'
+import { shortTurnsFor } from './log-fixture.ts'
 import { CompactionLife } from './compaction/compaction-life.ts'
 
 const STEPS = 250
@@ -55,6 +56,7 @@ for (let seed = first; lives === 0 || Date.now() - begun < seconds * 1000; seed+
   for (const [kind, live] of Object.entries(KINDS)) {
     const story: string[] = []
     try {
+      using _ = shortTurnsFor(seed)
       live(seed, story)
     } catch (error) {
       process.stdout.write(`${story.slice(-TOLD).join('\n')}\n\n${(error as Error).stack}\n`)

@@ -1,4 +1,4 @@
-import { type Codec, type IoError, type Uuid } from '@millrace/base'
+import { type Codec, type IoError, overrideLimits, type Uuid } from '@millrace/base'
 import { encodeBatch, setBaseOffset, setLeaderEpoch, splitBatches, baseOffset } from '@millrace/records'
 import {
   DEFAULT_LOG_CONFIG,
@@ -19,6 +19,12 @@ export const SMALL: LogConfig = {
   segmentBytes: 4096,
   indexIntervalBytes: 256,
   fileDeleteDelayMs: 1000,
+}
+
+/** For odd seeds of a random test: background work pauses after very few steps, so that anything can happen between them. */
+export function shortTurnsFor(seed: number): Disposable {
+  const few = 1 + (seed % 3)
+  return overrideLimits(seed % 2 === 0 ? {} : { backgroundSteps: few, removedSegments: few, removedFolderFiles: 0 })
 }
 
 /** Records the events of a log. */

@@ -284,7 +284,11 @@ export class BrokerReplica implements Replica, LogEvents, GuardedLogOwner {
   applyRetention(nowMs: number, rightMs?: (shownMs: number) => number): void {
     if (this.ended !== ErrorCode.NONE) return
     const before = this.log.logStart
-    const options = { rightMs, isLeader: this.machine.role === 'leader' }
+    const options = {
+      rightMs,
+      isLeader: this.machine.role === 'leader',
+      again: () => this.applyRetention(nowMs, rightMs),
+    }
     this.guardedLog.change(() => this.log.applyRetention(this.machine.highWatermark, nowMs, options))
     if (this.log.logStart > before) this.step({ kind: 'logStart', offset: this.log.logStart })
   }

@@ -1,5 +1,4 @@
 import nodeFs from 'node:fs'
-import type { Dirent } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { type DirEntry, type Disk, type Done, type File, IoError, type OpenHow, type Volume } from '@millrace/base'
@@ -56,10 +55,10 @@ export class NodeDisk implements Disk {
     }
   }
 
-  list(path: string, done: Done<readonly DirEntry[]>): void {
-    nodeFs.readdir(path, { withFileTypes: true }, (error, found) => {
+  list(path: string, done: Done<readonly DirEntry[]>, progressed?: () => void): void {
+    nodeFs.readdir(path, (error, found) => {
       if (error !== null) done(ioError(path, error), [])
-      else new Listing(path, found, done).start()
+      else new Listing(path, found.sort(), done, progressed).start()
     })
   }
 
@@ -130,17 +129,20 @@ function failure(path: string, error: unknown): ReturnType<typeof ioError> | nul
   return error === null || error === undefined ? null : ioError(path, error)
 }
 
-/** One call of `list`: reads sizes and times of all entries and sorts them by name. Entries that are deleted meanwhile are left out. */
+/** One call of `list`: reads sizes and times of all entries, in the order of their names. Entries that are deleted meanwhile are left out. */
 class Listing {
   private readonly path: string
-  private readonly found: Dirent[]
+  private readonly found: readonly string[]
   private readonly done: Done<readonly DirEntry[]>
-  private readonly entries: DirEntry[] = []
+  private readonly progressed: (() => void) | undefined
+  private readonly entries: (DirEntry | null)[] = []
   private asked = 0
   private answered = 0
   private failed: unknown = null
 
-  constructor(path: string, found: Dirent[], done: Done<readonly DirEntry[]>) {
+  // oxlint-disable-next-line max-params -- the arguments of `list`, and the names.
+  constructor(path: string, found: readonly string[], done: Done<readonly DirEntry[]>, progressed?: () => void) {
+    this.progressed = progressed
     this.path = path
     this.found = found
     this.done = done
@@ -152,13 +154,16 @@ class Listing {
   }
 
   private askNext(): void {
-    const { name } = this.found[this.asked++] as Dirent
+    const at = this.asked++
+    const name = this.found[at] as string
+    this.entries.push(null)
     nodeFs.stat(join(this.path, name), (error, stats) => {
       if (error === null) {
         const kind = stats.isDirectory() ? 'directory' : 'file'
-        this.entries.push({ name, kind, size: kind === 'file' ? stats.size : 0, modifiedMs: Math.floor(stats.mtimeMs) })
+        this.entries[at] = { name, kind, size: kind === 'file' ? stats.size : 0, modifiedMs: Math.floor(stats.mtimeMs) }
       } else if (error.code !== 'ENOENT') this.failed = error
       this.answered++
+      this.progressed?.()
       if (this.asked < this.found.length) this.askNext()
       else if (this.answered === this.found.length) this.finish()
     })
@@ -166,7 +171,7 @@ class Listing {
 
   private finish(): void {
     if (this.failed !== null) return this.done(ioError(this.path, this.failed), [])
-    this.entries.sort((a, b) => (a.name < b.name ? -1 : 1))
-    this.done(null, this.entries)
+    const entries = this.entries.filter((entry) => entry !== null)
+    this.done(null, entries)
   }
 }

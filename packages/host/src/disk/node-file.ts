@@ -1,5 +1,6 @@
 import {
   type close,
+  closeSync,
   fstatSync,
   type ftruncateSync,
   type read,
@@ -130,7 +131,17 @@ export class NodeFile implements File {
   close(done: Done<void>): void {
     if (this.closing !== null) return void setImmediate(() => done(closedError(this.path)))
     this.closing = done
-    if (this.inFlight === 0) this.closeNow()
+    if (this.inFlight === 0) this.release()
+  }
+
+  closeNow(): void {
+    if (this.closing !== null || this.inFlight > 0) return this.close(() => undefined)
+    this.closing = () => undefined
+    try {
+      closeSync(this.fd)
+    } catch {
+      // The descriptor is free even so, and nothing was written.
+    }
   }
 
   private overwriteRefusal(): IoError | null {
@@ -196,11 +207,11 @@ export class NodeFile implements File {
 
   private ended(): void {
     this.inFlight--
-    if (this.closing !== null && this.inFlight === 0) this.closeNow()
+    if (this.closing !== null && this.inFlight === 0) this.release()
   }
 
   /** Called only when no other call uses the descriptor: the system may give its number to another file at once. */
-  private closeNow(): void {
+  private release(): void {
     const done = this.closing as Done<void>
     this.calls.close(this.fd, (error) => done(error === null || error === undefined ? null : ioError(this.path, error)))
   }

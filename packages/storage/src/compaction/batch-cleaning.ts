@@ -45,13 +45,13 @@ export class KeyIndexing implements BatchVisitor {
   }
 
   header(batch: Uint8Array): boolean {
-    if (lastOffset(batch, 0) < this.from) return false
     if (baseOffset(batch, 0) >= this.below) {
       this.full = true
       return false
     }
     if (isControl(batch, 0)) this.transactions.foundMarker(batch)
-    else this.transactions.foundBatch(batch)
+    if (lastOffset(batch, 0) < this.from) return false
+    if (!isControl(batch, 0)) this.transactions.foundBatch(batch)
     if (!isControl(batch, 0) && recordCount(batch, 0) > 0 && this.transactions.outcomeOf(batch) === 'committed')
       return true
     this.map.latest = lastOffset(batch, 0)

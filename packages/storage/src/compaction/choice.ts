@@ -1,5 +1,6 @@
-import { IoError, LIMITS, LONG_MAX } from '@millrace/base'
+import { IoError, LIMITS, LONG_MAX, type Steps } from '@millrace/base'
 import { BATCH_HEADER_BYTES, maxTimestamp } from '@millrace/records'
+import { indexAt } from '../segment/lookup.ts'
 import type { Segment } from '../segment/segment.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
 
@@ -12,6 +13,18 @@ export interface CompactionPlan {
   readonly segments: readonly Segment[]
   readonly end: number
   readonly dirtyRatio: number
+}
+
+/** Reads the timestamps for `min.compaction.lag.ms` in steps, so that `compactionPlans` finds them in memory. */
+export function* readAges(logs: Iterable<SegmentedLog>): Steps {
+  for (const log of logs) {
+    const { config, segments, cleanedEnd, services } = log
+    if (config.minCompactionLagMs <= 0 || !config.cleanupPolicy.includes('compact')) continue
+    for (const segment of segments.slice(indexAt(segments, cleanedEnd), -1)) {
+      if (!segment.removed) segment.largestTimestampNow(services.world.disk)
+      yield
+    }
+  }
 }
 
 /** The logs that need compaction, the one with the largest dirty part first. */

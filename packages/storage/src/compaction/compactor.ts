@@ -5,7 +5,7 @@ import { PacedTurns } from '../disk/paced-turns.ts'
 import { LogDamage } from '../segment/segment-file.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
 import type { LogServices } from '../log/services.ts'
-import { type CompactionPlan, compactionPlans } from './choice.ts'
+import { type CompactionPlan, compactionPlans, readAges } from './choice.ts'
 import { CompactionPass, type Compacted } from './pass.ts'
 
 /** Compacts the logs of one directory, one at a time. */
@@ -41,6 +41,14 @@ export class Compactor {
   }
 
   private begin(settings: CompactionSettings): void {
+    const { world, background } = this.services
+    if (this.services.failed !== null || this.ended) return this.rest()
+    const turns = new PacedTurns(world, background, this.turns?.bytesPerSecond ?? settings.bytesPerSecond)
+    this.turns = turns
+    background.run(readAges(this.logs()), () => this.choose(settings, turns))
+  }
+
+  private choose(settings: CompactionSettings, turns: PacedTurns): void {
     const { world } = this.services
     if (this.services.failed !== null || this.ended) return this.rest()
     const nowMs = settings.nowMs?.() ?? world.clock.wallMs()
@@ -48,9 +56,8 @@ export class Compactor {
     this.counts.looked(plans, world.clock.wallMs())
     const plan = plans.find(({ log }) => !this.failed.has(log))
     if (plan === undefined) return this.rest()
-    this.turns = new PacedTurns(world, this.turns?.bytesPerSecond ?? settings.bytesPerSecond)
     const beganUs = world.clock.monotonicUs()
-    const pass = new CompactionPass(plan, this.turns, { keyMapBytes: settings.keyMapBytes, nowMs })
+    const pass = new CompactionPass(plan, turns, { keyMapBytes: settings.keyMapBytes, nowMs })
     inOrder([(ended) => this.settle(plan, ended), (ended) => pass.run(ended)], (error) => {
       if (error !== null) this.passFailed(plan.log, error)
       else this.passed(plan.log, pass.did, world.clock.monotonicUs() - beganUs)
@@ -113,7 +120,7 @@ class Counts implements CompactionCounts {
   private waiting = new Map<SegmentedLog, number>()
 
   get waitingSinceMs(): number | null {
-    return this.waiting.size === 0 ? null : Math.min(...this.waiting.values())
+    return this.waiting.size === 0 ? null : [...this.waiting.values()].reduce((a, b) => Math.min(a, b))
   }
 
   /** Call this with all logs that need compaction now. */

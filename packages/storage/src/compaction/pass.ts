@@ -73,8 +73,7 @@ export class CompactionPass {
 
   private readonly alive = (): boolean => {
     const { log } = this.plan
-    const usable = !log.closed && log.quarantined === null && log.services.failed === null
-    return usable && !this.turns.ended && log.generation === this.generation
+    return log.isUsable && !this.turns.ended && log.generation === this.generation
   }
 
   /** Waits for the check that the first read makes after a crash: it compares the files with what they were before the crash. */
@@ -87,10 +86,13 @@ export class CompactionPass {
   private index(done: Done<void>): void {
     const { segments, dirtyFrom, end } = this.plan
     const visitor = new KeyIndexing(this.map, dirtyFrom, end, this.transactions)
-    const dirty = segments.filter((_, at) => (segments[at + 1]?.baseOffset ?? end) > dirtyFrom)
+    // Of the clean part only the markers count: one of them may be the last of its producer.
+    const needed = segments.filter(
+      ({ hasMarkers }, at) => hasMarkers || (segments[at + 1]?.baseOffset ?? end) > dirtyFrom,
+    )
     const one = (segment: Segment, ended: Done<void>): void =>
       this.visit(segment, visitor, this.alive, (error) => ended(segment.removed && this.alive() ? null : error))
-    eachLimited(dirty, 1, one, done)
+    eachLimited(needed, 1, one, done)
   }
 
   // oxlint-disable-next-line max-params -- a segment, its visitor, a condition and the callback.
@@ -139,6 +141,7 @@ export class CompactionPass {
     const cleaned = (): void => {
       this.transactions = cleaning.transactions
       this.hasUnread = cleaning.hasUnread
+      for (const source of sources) source.hasMarkers = fresh.hasMarkers
       done(null)
     }
     const again = (): void => this.rewrite(sources, done)

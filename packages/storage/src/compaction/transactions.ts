@@ -19,9 +19,9 @@ import type { BatchObserver } from '../types.ts'
  */
 export class CompactedTransactions {
   private readonly observer: BatchObserver | null
-  /** Where the last marker of each producer is, in the dirty part of the log. */
+  /** Where the last marker of each producer is, in the part of the log that is compacted. */
   private readonly lastMarkers: Map<number, number>
-  /** Where the last batch of each producer ends there, markers apart. */
+  /** Where the last batch of each producer ends in the dirty part, markers apart. */
   private readonly lastBatches: Map<number, number>
   /** The producers with remaining records since their last marker. */
   private readonly withRecords: Set<number>
@@ -45,7 +45,7 @@ export class CompactedTransactions {
     return this.observer.isAborted(producerId(batch, 0), baseOffset(batch, 0)) ? 'aborted' : 'committed'
   }
 
-  /** The first reading of the dirty part has come to a marker. */
+  /** The first reading has come to a marker. */
   foundMarker(batch: Uint8Array): void {
     this.lastMarkers.set(producerId(batch, 0), baseOffset(batch, 0))
   }

@@ -39,10 +39,17 @@ export class ExpectedLog {
     return this.checkpoints.logStarts !== null || (this.changes?.beginning ?? null) !== null
   }
 
-  /** Whether the files are as long as at the clean stop: an incomplete copy to another disk, or a repair of the file system, can shorten them. */
+  /**
+   * Whether the files are as long as at the clean stop: an incomplete copy to another disk, or a repair of the file system, can shorten them. Files
+   * of segments below the log start may be left over.
+   */
   hasSameSize(segments: readonly SegmentFiles[]): boolean {
     const size = this.checkpoints.sizes.get(this.name)
-    return size === undefined || size === segments.reduce((sum, segment) => sum + segment.size, 0)
+    if (size === undefined) return true
+    let found = segments.reduce((sum, segment) => sum + segment.size, 0)
+    for (let at = 0; found > size && (segments[at + 1]?.baseOffset ?? Infinity) <= this.logStart; at++)
+      found -= (segments[at] as SegmentFiles).size
+    return found === size
   }
 
   /**

@@ -10,6 +10,7 @@ import type {
   OpenedLogs,
   PartitionLog,
 } from '../types.ts'
+import { BackgroundWork } from '../disk/background-work.ts'
 import { DiskSpace } from '../disk/disk-space.ts'
 import { journalFileName, PARTITION_METADATA } from '../disk/file-names.ts'
 import { FileRemover } from '../disk/file-remover.ts'
@@ -55,6 +56,7 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
   readonly files: OpenFiles
   readonly indexes: IndexCache
   readonly tails: TailCache
+  readonly background: BackgroundWork
   readonly newestRecords = new NewestRecords()
   readonly scheduler: SyncScheduler
   readonly space: DiskSpace
@@ -81,6 +83,7 @@ class FileLogDirectory implements LogDirectory, FolderServices, OpeningDirectory
     this.disk = this.watch === null ? host.disk : new WatchedDisk(host.disk, this.watch, isSyncAwaited)
     const world = Object.create(host, { disk: { value: this.disk } }) as World
     this.world = world
+    this.background = new BackgroundWork(world)
     this.options = options
     this.path = options.path
     this.directoryId = options.directoryId

@@ -1,10 +1,12 @@
 import { type DirEntry, type Done, IoError, readSmallFile, type Uuid, type World } from '@millrace/base'
+import type { BackgroundWork } from '../disk/background-work.ts'
 import type { FlushMode } from '../types.ts'
 import { DELETED_FILE, LEADER_EPOCHS, PARTITION_METADATA, QUARANTINED, segmentFileName } from '../disk/file-names.ts'
 import type { FileRemover } from '../disk/file-remover.ts'
 import { reportForeign } from '../disk/foreign-files.ts'
 import type { OpenFiles } from '../disk/open-files.ts'
-import { type FolderListing, holdsNothing, readListing } from '../segment/folder-listing.ts'
+import { type FolderListing, holdsNothing, listingOf, readListing, segmentsOf } from '../segment/folder-listing.ts'
+import { indexAt } from '../segment/lookup.ts'
 import { Segment } from '../segment/segment.ts'
 import type { LogChanges } from '../journal/changes.ts'
 import type { SettledLog } from '../journal/settled-file.ts'
@@ -24,6 +26,7 @@ export interface OpeningRequest {
   readonly world: World
   readonly files: OpenFiles
   readonly remover: FileRemover
+  readonly background: BackgroundWork
   readonly flushMode: FlushMode
   /** The last process had everything below the high watermark on disk. */
   readonly wasSynced: boolean
@@ -93,11 +96,12 @@ class Opening {
       if (error?.code === 'EACCES' && this.request.clean && !this.isMentioned)
         return this.done(null, { kind: 'foreign', reason: 'it cannot be read', isUnreadable: true })
       if (error !== null) return this.failed(error)
-      this.listing = readListing(this.folder, entries)
-      if (this.isSettled()) return this.openSettled()
-      readSmallFile(disk, `${this.folder}/${PARTITION_METADATA}`, (unread, bytes) => {
-        if (unread !== null) return this.failed(unread)
-        this.identify(bytes, entries)
+      this.request.background.run(listingOf(this.folder, entries), (listing) => {
+        this.listing = listing
+        if (this.isSettled()) return this.openSettled()
+        readSmallFile(disk, `${this.folder}/${PARTITION_METADATA}`, (unread, bytes) =>
+          unread === null ? this.identify(bytes, entries) : this.failed(unread),
+        )
       })
     })
   }
@@ -218,15 +222,14 @@ class Opening {
    * the names of the others were on disk, and a power cut would bring the old names back.
    */
   private dropBelow(logStart: number, next: (segments: Segment[]) => void): void {
-    const { world, remover } = this.request
-    const { segments } = this.listing
-    const first = segments.findIndex((_, at) => (segments[at + 1]?.baseOffset ?? Number.POSITIVE_INFINITY) > logStart)
-    const left = segments.slice(Math.max(first, 0)).map((files) => new Segment(files))
-    if (first <= 0) return next(left)
-    world.disk.syncDir(this.folder, (error) => {
-      if (error !== null) return this.failed(error)
-      for (const files of segments.slice(0, first)) remover.removeLater(new Segment(files).paths, 0)
-      next(left)
+    const { world, remover, background } = this.request
+    background.run(segmentsOf(this.listing), (all) => {
+      const first = indexAt(all, logStart)
+      if (first === 0) return next(all)
+      world.disk.syncDir(this.folder, (error) => {
+        if (error !== null) return this.failed(error)
+        background.run(remover.removeInSteps(all.splice(0, first).flatMap(({ paths }) => paths)), () => next(all))
+      })
     })
   }
 

@@ -206,7 +206,7 @@ export class DirectoryOpening {
     const { directory, options } = this
     const folder = `${options.path}/${entry}`
     const name = folderName(topic, partition)
-    const { world, files, remover } = directory
+    const { world, files, remover, background } = directory
     const known = options.known ?? ((): boolean => true)
     const changes = (topicId: Uuid, of: number): LogChanges | null =>
       this.journal?.changes.get(logKey(topicId, of)) ?? null
@@ -216,7 +216,7 @@ export class DirectoryOpening {
     const settled = this.journal?.settled.get(name) ?? null
     let opened: OpenedFolder = { kind: 'unfinished' }
     const open: Step = (ended) =>
-      openFolder({ ...request, checkpoints: this.found, settled, clean: this.clean }, (error, found) => {
+      openFolder({ ...request, background, checkpoints: this.found, settled, clean: this.clean }, (error, found) => {
         opened = found
         ended(error)
       })

@@ -1,8 +1,12 @@
-import { IoError, type Timer, type World } from '@millrace/base'
+import { type DirEntry, type Done, IoError, LIMITS, type Steps, type Timer, type World } from '@millrace/base'
 import { isOwn } from '../segment/folder-listing.ts'
 import type { DiskSpace } from './disk-space.ts'
 import { DELETED_FILE, isDeletedFolder } from './file-names.ts'
+import { attempted, eachLimited } from './flow.ts'
 import { reportForeign } from './foreign-files.ts'
+
+/** Syncs need the disk and the thread pool, too, and must not wait behind thousands of removals. */
+const PARALLEL_REMOVALS = 3
 
 /**
  * Removes renamed files and folders after a delay, so that reads under way can finish. While the disk is full they are removed at once.
@@ -12,6 +16,8 @@ export class FileRemover {
   private readonly world: World
   private readonly space: DiskSpace
   private readonly waiting = new Map<Timer, readonly string[]>()
+  private due: (readonly string[])[] = []
+  private isRemoving = false
   private ended = false
 
   constructor(world: World, space: DiskSpace) {
@@ -24,6 +30,18 @@ export class FileRemover {
     const delayUs = this.space.full ? 0 : delayMs * 1000
     const timer = this.world.timers.after(delayUs, () => this.removeAll(timer))
     this.waiting.set(timer, paths)
+  }
+
+  /** Removes files whose names may be used again before their turn comes, so it renames them first, if it can. */
+  *removeInSteps(paths: Iterable<string>): Steps {
+    const renamed: string[] = []
+    for (const path of paths) {
+      const refused = attempted(() => this.renameAway(path, DELETED_FILE))
+      if (refused === null) renamed.push(path + DELETED_FILE)
+      else this.remove(path, () => undefined)
+      yield
+    }
+    this.removeLater(renamed, 0)
   }
 
   /** Removes everything at once, because the disk is full. */
@@ -42,30 +60,49 @@ export class FileRemover {
   }
 
   private removeAll(timer: Timer): void {
-    const paths = this.waiting.get(timer) ?? []
+    this.due.push(this.waiting.get(timer) ?? [])
     this.waiting.delete(timer)
-    for (const path of paths)
-      if (isDeletedFolder(path.slice(path.lastIndexOf('/') + 1))) this.removeFolder(path)
-      else this.remove(path)
+    if (!this.isRemoving) this.removeDue()
   }
 
-  private removeFolder(path: string): void {
+  private removeDue(): void {
+    const paths = this.due.flat()
+    this.due = []
+    this.isRemoving = paths.length > 0
+    const one = (path: string, done: Done<void>): void =>
+      isDeletedFolder(path.slice(path.lastIndexOf('/') + 1)) ? this.removeFolder(path, done) : this.remove(path, done)
+    if (this.isRemoving) eachLimited(paths, PARALLEL_REMOVALS, one, () => this.removeDue())
+  }
+
+  private removeFolder(path: string, done: Done<void>): void {
+    if (this.ended) return done(null)
     this.world.disk.list(path, (error, entries) => {
-      if (error !== null) return this.removed(path, error)
-      const foreign = entries.filter((entry) => !isOwn(entry)).map(({ name }) => name)
-      if (foreign.length === 0) return this.remove(path)
-      reportForeign(this.world.log, path, foreign, 'the log in this folder was deleted')
-      for (const { name } of entries.filter(isOwn)) this.remove(`${path}/${name}`)
+      if (error !== null) return this.removed(path, error, done)
+      // The removal of a folder begins that of all its files at once.
+      if (entries.length <= LIMITS.removedFolderFiles && entries.every(isOwn)) return this.remove(path, done)
+      const foreign: string[] = []
+      const one = (entry: DirEntry, ended: Done<void>): void => {
+        if (this.ended || isOwn(entry)) return this.remove(`${path}/${entry.name}`, ended)
+        foreign.push(entry.name)
+        ended(null)
+      }
+      eachLimited(entries, PARALLEL_REMOVALS, one, () => {
+        if (foreign.length === 0) return this.remove(path, done)
+        reportForeign(this.world.log, path, foreign, 'the log in this folder was deleted')
+        done(null)
+      })
     })
   }
 
-  private remove(path: string): void {
-    this.world.disk.remove(path, (error) => this.removed(path, error))
+  private remove(path: string, done: Done<void>): void {
+    if (this.ended) done(null)
+    else this.world.disk.remove(path, (error) => this.removed(path, error, done))
   }
 
-  private removed(path: string, error: IoError | null): void {
-    if (error === null || error.code === 'ENOENT') return
-    this.world.log.warn({ path, error }, 'cannot remove a deleted file; the next start tries again')
+  private removed(path: string, error: IoError | null, done: Done<void>): void {
+    if (error !== null && error.code !== 'ENOENT')
+      this.world.log.warn({ path, error }, 'cannot remove a deleted file; the next start tries again')
+    done(null)
   }
 
   /** Frees the name of a file at once, and removes the file soon. Throws `IoError`. */

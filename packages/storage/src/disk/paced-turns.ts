@@ -1,30 +1,29 @@
 import type { Timer, World } from '@millrace/base'
+import type { BackgroundWork } from './background-work.ts'
 
-/** The longest turn, so that other work is not delayed. */
-const TURN_US = 2000
-
-/** Divides long work in the background into short turns, and limits the bytes that it reads and writes per second. */
+/** The turns of one background job, with a limit on the bytes that it reads and writes per second. */
 export class PacedTurns {
   bytesPerSecond: number
   private readonly world: World
-  private beganUs: number
+  private readonly background: BackgroundWork
   /** The time at which the bytes so far are within the rate. */
   private freeUs = 0
   private waiting: { readonly timer: Timer; readonly go: () => void } | null = null
   private over = false
 
-  constructor(world: World, bytesPerSecond: number) {
+  constructor(world: World, background: BackgroundWork, bytesPerSecond: number) {
     this.world = world
+    this.background = background
     this.bytesPerSecond = bytesPerSecond
-    this.beganUs = world.clock.monotonicUs()
   }
 
   get ended(): boolean {
     return this.over
   }
 
-  get exhausted(): boolean {
-    return this.world.clock.monotonicUs() - this.beganUs > TURN_US
+  /** Ask before each step. If the answer is no, go on with `next`. */
+  mayContinue(): boolean {
+    return this.background.mayContinue()
   }
 
   /** Counts bytes that were read or written. */
@@ -34,13 +33,9 @@ export class PacedTurns {
 
   /** Continues in a later turn, as soon as the rate allows it. */
   next(go: () => void): void {
-    const wait = this.over ? 0 : Math.max(0, this.freeUs - this.world.clock.monotonicUs())
-    const begin = (): void => {
-      this.waiting = null
-      this.beganUs = this.world.clock.monotonicUs()
-      go()
-    }
-    this.waiting = { timer: this.world.timers.after(Math.ceil(wait), begin), go: begin }
+    const wait = this.over ? 0 : this.freeUs - this.world.clock.monotonicUs()
+    if (wait <= 0) this.background.later(go)
+    else this.waiting = { timer: this.world.timers.after(Math.ceil(wait), () => this.wake()), go }
   }
 
   /** Applies at once: bytes that were spent at the earlier rate do not count. */
@@ -60,7 +55,8 @@ export class PacedTurns {
   private wake(): void {
     const { waiting } = this
     if (waiting === null) return
+    this.waiting = null
     waiting.timer.cancel()
-    this.waiting = { timer: this.world.timers.after(0, waiting.go), go: waiting.go }
+    this.background.later(waiting.go)
   }
 }

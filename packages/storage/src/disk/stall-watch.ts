@@ -20,7 +20,8 @@ export interface DiskCall<T> {
   readonly path: string
   /** What a sync has to write. */
   readonly bytes?: number
-  run(done: Done<T>): void
+  /** A call that consists of many small ones reports each of them with `progressed`, and is overdue only if they stop. */
+  run(done: Done<T>, progressed: () => void): void
 }
 
 export interface StallWatchOptions {
@@ -118,7 +119,7 @@ export class StallWatch {
     this.running.add(pending)
     this.counts[kind]++
     this.scheduleTick()
-    pending.call.run((error, value) => {
+    const ended: Done<unknown> = (error, value) => {
       if (!this.running.delete(pending)) return
       this.counts[kind]--
       this.answeredTick = this.ticks
@@ -126,7 +127,8 @@ export class StallWatch {
       if (next !== undefined && this.queues[kind].delete(next)) this.begin(next)
       if (this.stalled && this.overdue() === null) this.recovered()
       pending.done(error, value)
-    })
+    }
+    pending.call.run(ended, () => (pending.beganTick = this.ticks))
   }
 
   private scheduleTick(): void {

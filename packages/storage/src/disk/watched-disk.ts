@@ -35,7 +35,7 @@ export class WatchedDisk implements Disk {
   }
 
   list(path: string, done: Done<readonly DirEntry[]>): void {
-    this.awaited(path, (ended) => this.disk.list(path, ended), done)
+    this.awaited(path, (ended, progressed) => this.disk.list(path, ended, progressed), done)
   }
 
   mkdir(path: string, done: Done<void>): void {
@@ -63,7 +63,7 @@ export class WatchedDisk implements Disk {
     this.awaited(path, (ended) => this.disk.volume(path, ended), done)
   }
 
-  private awaited<T>(path: string, run: (done: Done<T>) => void, done: Done<T>): void {
+  private awaited<T>(path: string, run: DiskCall<T>['run'], done: Done<T>): void {
     this.watch.run({ kind: 'awaited', path, run }, done)
   }
 
@@ -137,6 +137,11 @@ class WatchedFile implements File {
       earlier?.()
       close()
     }
+  }
+
+  closeNow(): void {
+    if (this.file.closeNow === undefined || this.calls > 0 || this.watch.stalled) this.close(() => undefined)
+    else this.file.closeNow()
   }
 
   private run<T>(call: DiskCall<T>, done: Done<T>): void {

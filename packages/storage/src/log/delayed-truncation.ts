@@ -1,4 +1,4 @@
-import type { Done } from '@millrace/base'
+import { type Done, LIMITS } from '@millrace/base'
 import { attempted, type Step } from '../disk/flow.ts'
 import type { Segment } from '../segment/segment.ts'
 import type { SegmentedLog } from './partition-log.ts'
@@ -62,26 +62,30 @@ export class DelayedTruncation {
     const mark = ++this.entries
     return (error) => {
       if (error !== null) return
-      const { services } = this.log
-      const attempt: Step = (ended) => ended(this.isDue(mark) ? attempted(() => this.carryOut()) : null)
-      services.untilRoom(attempt)((failed) => failed !== null && services.fail(failed))
+      this.attempt(mark)
     }
+  }
+
+  private attempt(mark: number): void {
+    const { services } = this.log
+    const step: Step = (ended) => ended(this.isDue(mark) ? attempted(() => this.carryOut(mark)) : null)
+    services.untilRoom(step)((failed) => failed !== null && services.fail(failed))
   }
 
   private isDue(mark: number): boolean {
-    const { closed, quarantined, services } = this.log
-    return mark === this.entries && !closed && quarantined === null && services.failed === null
+    return mark === this.entries && this.log.isUsable
   }
 
-  /** Cuts, removes and renames the files. May run again after a failure. */
-  private carryOut(): void {
+  /** Cuts, removes and renames the files. May run again after a failure, and goes on in later turns if many segments are gone. */
+  private carryOut(mark: number): void {
     const { log } = this
     // New segments may get the names of removed ones. So forget each of those at once: in another attempt its name may be that of a new one.
     if (this.emptied) log.truncation.freeNames(this.lowest as number)
-    for (let segment = this.gone[0]; segment !== undefined; segment = this.gone[0]) {
+    for (const segment of this.gone.slice(0, LIMITS.removedSegments)) {
       log.truncation.discard(segment)
       this.gone.shift()
     }
+    if (this.gone.length > 0) return log.services.background.later(() => this.attempt(mark))
     // The files of dropped segments keep their names for a while, and a clean stop may leave them.
     for (const segment of [...log.truncation.dropped, ...log.segments])
       if (segment.hasDelayedTruncation) this.cutFiles(segment)

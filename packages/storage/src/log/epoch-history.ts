@@ -1,4 +1,4 @@
-import { assert } from '@millrace/base'
+import { assert, firstIndex } from '@millrace/base'
 import { leaderEpoch, nextOffset } from '@millrace/records'
 import type { EpochStart } from '../types.ts'
 import type { EpochEnd } from '../types.ts'
@@ -66,8 +66,7 @@ export class EpochHistory {
 
   /** The largest known epoch at or below `epoch`, and the offset at which the next one begins. */
   epochEnd(epoch: number, endOffset: number): EpochEnd | null {
-    let at = this.starts.length - 1
-    while (at >= 0 && (this.starts[at] as EpochStart).epoch > epoch) at--
+    const at = firstIndex(this.starts.length, (one) => (this.starts[one] as EpochStart).epoch > epoch) - 1
     const found = this.starts[at]
     if (found === undefined) return null
     return { epoch: found.epoch, endOffset: this.starts[at + 1]?.startOffset ?? endOffset }
@@ -76,14 +75,8 @@ export class EpochHistory {
   /** The epoch that wrote the record at `offset`; -1 where that is not known. */
   epochAt(offset: number): number {
     const { starts } = this
-    let low = 0
-    let high = starts.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if ((starts[middle] as EpochStart).startOffset <= offset) low = middle + 1
-      else high = middle
-    }
-    return starts[low - 1]?.epoch ?? -1
+    const next = firstIndex(starts.length, (at) => (starts[at] as EpochStart).startOffset > offset)
+    return starts[next - 1]?.epoch ?? -1
   }
 
   /** Compares the leader epoch of a batch, which the CRC does not cover, with this history. Null if they agree or the epoch is unknown. */

@@ -1,3 +1,4 @@
+import type { Done } from '@millrace/base'
 import { codec, InvalidBatch, isLogAppendTime, maxTimestamp, recordCount, RecordReader } from '@millrace/records'
 import { PacedTurns } from '../disk/paced-turns.ts'
 import type { BatchWork } from '../segment/record-reader.ts'
@@ -6,42 +7,38 @@ import type { Segment } from '../segment/segment.ts'
 import { LogDamage } from '../segment/segment-file.ts'
 import type { SegmentedLog } from './partition-log.ts'
 
-const BYTES_PER_SECOND = 64 * 1024 * 1024
-
 /**
  * Reads the records of segments to find the newest timestamp, one segment of a directory at a time. Batch headers have it, too, but earlier
  * versions did not check it for compressed batches, and some producers sent wrong values.
  */
 export class NewestRecords {
-  private readonly waiting = new Map<Segment, SegmentedLog>()
-  private reading = false
+  private readonly waiting: (() => void)[] = []
 
   /** Finds the newest timestamp in the background, and sets `segment.newestRecord`. */
-  find(log: SegmentedLog, segment: Segment): void {
-    if (this.waiting.has(segment) || segment.newestRecord?.size === segment.size) return
-    this.waiting.set(segment, log)
-    if (!this.reading) this.next()
+  find(log: SegmentedLog, segment: Segment, done: Done<void>): void {
+    const read = (): void =>
+      readNewest(log, segment, (error) => {
+        this.waiting.shift()
+        this.waiting[0]?.()
+        done(error)
+      })
+    if (this.waiting.push(read) === 1) read()
   }
+}
 
-  private next(): void {
-    const [first] = this.waiting
-    this.reading = first !== undefined
-    if (first === undefined) return
-    const [segment, log] = first
-    const { world } = log.services
-    const { size } = segment
-    const { generation } = log
-    const alive = (): boolean =>
-      !segment.removed && !log.closed && log.quarantined === null && log.generation === generation
-    const visitor = new NewestRecord()
-    const turns = new PacedTurns(world, BYTES_PER_SECOND)
-    visitBatches({ world, turns, path: segment.logPath, size, visitor, alive }, (error) => {
-      this.waiting.delete(segment)
-      if (error === null) segment.newestRecord = { timestamp: visitor.timestamp, size }
-      else if (error instanceof LogDamage && alive()) log.damaged(error)
-      this.next()
-    })
-  }
+/** There is no limit on the rate: retention must keep up with any rate at which the records once came. */
+function readNewest(log: SegmentedLog, segment: Segment, done: Done<void>): void {
+  const { world, background } = log.services
+  const size = segment.size - segment.delayedBytes
+  const { generation } = log
+  const alive = (): boolean => !segment.removed && log.isUsable && log.generation === generation
+  const visitor = new NewestRecord()
+  const turns = new PacedTurns(world, background, Number.POSITIVE_INFINITY)
+  visitBatches({ world, turns, path: segment.logPath, size, visitor, alive }, (error) => {
+    if (error === null && alive()) segment.newestRecord = { timestamp: visitor.timestamp, size }
+    else if (error instanceof LogDamage && alive()) log.damaged(error)
+    done(error)
+  })
 }
 
 /** Finds the largest timestamp of all records; -1 if none has one. */

@@ -161,6 +161,10 @@ export class SegmentedLog implements PartitionLog {
     return this.truncation.mayBeUndone && this.services.failed === null
   }
 
+  get isUsable(): boolean {
+    return !this.closed && this.quarantined === null && this.services.failed === null
+  }
+
   get inspection(): LogInspection {
     return this
   }
@@ -202,7 +206,7 @@ export class SegmentedLog implements PartitionLog {
     const isLowered = isKnown && config.retentionBytes >= 0 && (before < 0 || config.retentionBytes < before)
     if (isLowered && this.services.space.full) this.mustShrink = true
     this.config = config
-    if (this.quarantined === null && this.services.failed === null && !this.closed) this.writer.completeIndexes()
+    if (this.isUsable) this.writer.completeIndexes()
   }
 
   attach(events: LogEvents): void {
@@ -335,7 +339,7 @@ export class SegmentedLog implements PartitionLog {
   }
 
   close(done: Done<void>): void {
-    const settled = this.quarantined === null && this.services.failed === null && !this.closed
+    const settled = this.isUsable
     const finish: Done<void> = (error) => {
       this.release()
       done(error)

@@ -24,7 +24,7 @@ export class ProducerSnapshots {
   outdated = false
   private readonly log: SegmentedLog
   private readonly files = new SnapshotFiles()
-  /** The names of files that must be removed, and could not be for lack of a resource. */
+  /** The names of files that must be removed, and could not be yet: a resource was missing, or they are too many for one turn. */
   private readonly refused = new Set<string>()
   private write: SnapshotWrite | null = null
   /** A snapshot was left out, and the next append makes up for it. */
@@ -197,7 +197,7 @@ export class ProducerSnapshots {
     const now = needless.slice(0, LIMITS.producerSnapshotRemovals)
     if (!this.removeNeedless(now) || now.length === needless.length) return
     this.isTidying = true
-    log.services.world.timers.after(0, () => {
+    log.services.background.later(() => {
       this.isTidying = false
       this.tidy()
     })
@@ -249,7 +249,9 @@ export class ProducerSnapshots {
   }
 
   private removeRefused(): void {
+    let left = LIMITS.removedSegments
     for (const name of this.refused) {
+      if (left-- === 0) return this.log.services.background.later(() => this.retryRemoval())
       this.removeFile(name)
       this.refused.delete(name)
     }

@@ -10,6 +10,7 @@ import {
   nextOffset,
   restOfGap,
 } from '@millrace/records'
+import { indexAfter, indexAt } from '../segment/lookup.ts'
 import type { LogSlice, ReadMemory } from '../types.ts'
 import { attempted } from '../disk/flow.ts'
 import { headerProblem } from '../segment/batch-walk.ts'
@@ -274,7 +275,7 @@ export class LogReads {
 
   private nextSegment(request: ReadRequest, segment: Segment): void {
     const { segments } = this.log
-    const next = segments[segments.indexOf(segment) + 1]
+    const next = segments[indexAfter(segments, segment.baseOffset)]
     if (segment.delayedBytes > 0)
       return this.refuse(
         request,
@@ -307,14 +308,7 @@ const NOTHING: LogSlice = { parts: [], bytes: 0, nextOffset: -1 }
 
 /** The last segment that begins at or below the offset. */
 export function segmentAt(segments: readonly Segment[], offset: number): Segment {
-  let low = 0
-  let high = segments.length - 1
-  while (low < high) {
-    const middle = (low + high + 1) >>> 1
-    if ((segments[middle] as Segment).baseOffset <= offset) low = middle
-    else high = middle - 1
-  }
-  return segments[low] as Segment
+  return segments[indexAt(segments, offset)] as Segment
 }
 
 /** Whether a search for the offset needs no read of the index file. The newest entries are in memory also when the file is not. */

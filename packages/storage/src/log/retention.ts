@@ -1,6 +1,6 @@
-import { LIMITS } from '@millrace/base'
+import { type Done, type Steps } from '@millrace/base'
 import type { RetentionOptions } from '../types.ts'
-import { attempted } from '../disk/flow.ts'
+import { attempted, eachLimited } from '../disk/flow.ts'
 import type { Segment } from '../segment/segment.ts'
 import { Unreadable } from '../segment/segment-file.ts'
 import type { SegmentedLog } from './partition-log.ts'
@@ -15,6 +15,9 @@ const LOWERED = 'retention.bytes, which was lowered to make room on the full dis
 /** The setting by which a segment is deleted; null if all of its records are below the log start. */
 type Reason = 'retention.ms' | 'retention.bytes' | typeof LOWERED | null
 
+/** `unread`: the segment is expired by its batch headers, but its records must confirm that. */
+type Age = 'young' | 'expired' | 'unread'
+
 /**
  * Deletes the oldest segments of a log: those below the log start and, with the delete policy, those that exceed `retention.bytes` or whose
  * newest record is older than `retention.ms`. Deletes only whole segments below the high watermark, and stops at the first one that must
@@ -22,21 +25,32 @@ type Reason = 'retention.ms' | 'retention.bytes' | typeof LOWERED | null
  *
  * The rest has at least `retention.bytes`, with one exception. On a full disk nothing can be appended that would take the place of a large segment, so
  * lowering the setting would free nothing. Then a leader also deletes segments while the log is more than twice as large as it should be.
+ *
+ * The age of a segment is in its files. If reading them takes more than a turn, a *survey* does it in the background, and the next check
+ * finds the results in memory.
  */
 export class LogRetention {
   private readonly log: SegmentedLog
   private warnedMs = Number.NEGATIVE_INFINITY
   private rightMs = (shownMs: number): number => shownMs
   private makesRoom = false
+  private again: (() => void) | undefined
+  private isSurveying = false
 
   constructor(log: SegmentedLog) {
     this.log = log
   }
 
   /** Returns the log's start afterwards. Throws `IoError`. */
-  apply(highWatermark: number, nowMs: number, { rightMs, isLeader = true }: RetentionOptions = {}): number {
+  apply(highWatermark: number, nowMs: number, { rightMs, isLeader = true, again }: RetentionOptions = {}): number {
     const { log } = this
-    const { full } = log.services.space
+    const { space, background } = log.services
+    if (again !== undefined && !background.mayContinue()) {
+      background.later(again)
+      return log.logStart
+    }
+    const { full } = space
+    this.again = again
     this.rightMs = rightMs ?? ((shownMs) => shownMs)
     log.mustShrink &&= full
     this.makesRoom = log.mustShrink && isLeader
@@ -69,6 +83,8 @@ export class LogRetention {
     const deletes = config.cleanupPolicy.includes('delete')
     let excess = deletes && config.retentionBytes >= 0 ? log.sizeBytes - config.retentionBytes : -1
     const reasons: Reason[] = []
+    let reads = 0
+    const mayRead = (): boolean => this.again === undefined || reads++ === 0 || services.background.mayContinue()
     for (const segment of segments) {
       const successor = segments[reasons.length + 1]
       const end = successor?.baseOffset ?? log.endOffset
@@ -77,14 +93,21 @@ export class LogRetention {
       if ((successor !== undefined || services.space.full) && end <= log.logStart) reasons.push(null)
       else if (excess >= 0 && excess >= segment.size) reasons.push('retention.bytes')
       else if (this.makesRoom && excess > config.retentionBytes) reasons.push(LOWERED)
-      else if (deletes && config.retentionMs >= 0 && this.isExpired(segment, nowMs)) reasons.push('retention.ms')
+      else if (deletes && config.retentionMs >= 0 && this.isExpired(segment, nowMs, mayRead))
+        reasons.push('retention.ms')
       else break
       excess -= segment.size
     }
     return reasons
   }
 
-  private isExpired(segment: Segment, nowMs: number): boolean {
+  private isExpired(segment: Segment, nowMs: number, mayRead: () => boolean): boolean {
+    const age = segment.lastTimestamp !== null || mayRead() ? this.ageOf(segment, nowMs) : null
+    if (age === null || age === 'unread') this.survey(segment, nowMs)
+    return age === 'expired'
+  }
+
+  private ageOf(segment: Segment, nowMs: number): Age {
     const { config, services } = this.log
     const { disk } = services.world
     const isOld = (timeMs: number): boolean => nowMs - this.rightMs(timeMs) > config.retentionMs
@@ -92,14 +115,16 @@ export class LogRetention {
     // If the records have no timestamps, use the time of the last write.
     if (!isOld(largest >= 0 ? largest : segment.modifiedMs)) {
       if (largest > nowMs && isOld(segment.modifiedMs)) this.warnOfFuture(largest, nowMs)
-      return false
+      return 'young'
     }
     // The index has no checksum, so confirm its timestamp with the log before records are deleted.
-    if (!isOld(this.lastTimestamp(segment))) return false
-    if (!segment.compressed || isOld(segment.modifiedMs)) return true
-    // The headers are old, but the file was written recently. Check the records themselves.
-    const newest = this.newestRecord(segment, largest, nowMs)
-    return newest !== null && isOld(newest)
+    if (!isOld(this.lastTimestamp(segment))) return 'young'
+    const { compressed, modifiedMs, newestRecord, size } = segment
+    if (!compressed || isOld(modifiedMs)) return 'expired'
+    // The headers are old, but the file was written recently. Check the records themselves, unless the file will be old soon, or is growing.
+    if (newestRecord?.size === size)
+      return newestRecord.timestamp >= 0 && isOld(newestRecord.timestamp) ? 'expired' : 'young'
+    return modifiedMs - largest <= TOLERANCE_MS || nowMs - modifiedMs <= TOLERANCE_MS ? 'young' : 'unread'
   }
 
   /** Infinity if the segment cannot be read. That is damage: otherwise the log would grow for ever without a word. */
@@ -113,23 +138,33 @@ export class LogRetention {
     }
   }
 
-  /** The timestamp of a segment's newest record; null while it is not known. */
-  private newestRecord(segment: Segment, largest: number, nowMs: number): number | null {
-    const { newestRecord, size, modifiedMs } = segment
-    if (newestRecord?.size === size) return newestRecord.timestamp >= 0 ? newestRecord.timestamp : modifiedMs
-    const isCurrent = modifiedMs - largest <= TOLERANCE_MS
-    const isWritten = nowMs - modifiedMs <= TOLERANCE_MS
-    if (!isCurrent && !isWritten) this.findNewestFrom(segment, nowMs)
-    return null
+  /** Finds the ages of the segments from `first` up to a young one, and then asks for another check. */
+  private survey(first: Segment, nowMs: number): void {
+    if (this.isSurveying) return
+    this.isSurveying = true
+    const { log } = this
+    const { background, newestRecords } = log.services
+    const read = (segment: Segment, done: Done<void>): void =>
+      segment.removed ? done(null) : newestRecords.find(log, segment, done)
+    const ended: Done<void> = (error) => {
+      this.isSurveying = false
+      if (error === null && log.isUsable && this.again !== undefined) background.later(this.again)
+    }
+    const work = this.findUnread(log.segments.slice(log.segments.indexOf(first)), nowMs)
+    background.later(() => background.run(work, (unread) => eachLimited(unread, 1, read, ended)))
   }
 
-  private findNewestFrom(first: Segment, nowMs: number): void {
-    const { segments, config, services } = this.log
-    const from = segments.indexOf(first)
-    for (const segment of segments.slice(from, from + LIMITS.retentionReadAhead)) {
-      const largest = segment.largestTimestampNow(services.world.disk)
-      if (largest >= 0 && nowMs - largest > config.retentionMs) services.newestRecords.find(this.log, segment)
+  private *findUnread(segments: readonly Segment[], nowMs: number): Steps<Segment[]> {
+    const unread: Segment[] = []
+    for (const segment of segments) {
+      if (segment.removed) continue
+      if (!this.log.isUsable || segment.size === 0 || segment.delayedBytes > 0) break
+      const age = this.log.config.retentionMs < 0 ? 'young' : this.ageOf(segment, nowMs)
+      if (age === 'young') break
+      if (age === 'unread') unread.push(segment)
+      yield
     }
+    return unread
   }
 
   private logDeletion(reasons: readonly Reason[]): void {

@@ -1,5 +1,6 @@
 import { type Done, IoError, isShortage } from '@millrace/base'
 import { baseOffset, lastOffset, nextOffset, recordCount } from '@millrace/records'
+import { indexAfter, indexAt } from '../segment/lookup.ts'
 import type { TimestampHit } from '../types.ts'
 import { attempted } from '../disk/flow.ts'
 import type { VisitBatch, WalkEnd, WalkRequest } from '../segment/batch-walk.ts'
@@ -24,6 +25,9 @@ interface Query {
   /** How often an index may still be rebuilt. */
   rebuildsLeft: number
 }
+
+/** Whether a search can do without reading a segment that has this largest timestamp. */
+type Skips = (segment: Segment, max: number) => boolean
 
 /** The search of one segment for a query. */
 interface Part {
@@ -85,27 +89,54 @@ export class LogSearch {
 
   /** The largest timestamp of the log. With `exact`, records below the log start do not count, which takes a walk through the first segment. */
   private largest(exact: boolean, done: Done<number>): void {
-    const next = (at: number, known: number): void => {
-      const segment = this.log.segments[at]
-      if (segment === undefined) return done(null, known)
+    const { log } = this
+    const isDivided = (segment: Segment): boolean => exact && segment.baseOffset < log.logStart
+    let known = -1
+    const skips: Skips = (segment, max) => {
+      if (!isDivided(segment)) known = Math.max(known, max)
+      return !isDivided(segment)
+    }
+    const read = (segment: Segment | null): void => {
+      if (segment === null) return done(null, known)
       const took: Done<number> = (error, max) => {
-        if (segment.removed && !this.log.closed) return next(0, -1)
+        if (segment.removed && !log.closed) return this.largest(exact, done)
         if (error !== null) return done(error, -1)
-        next(this.after(segment), Math.max(known, max))
+        known = Math.max(known, max)
+        this.skip(segment, skips, read)
       }
-      if (exact && segment.baseOffset < this.log.logStart) this.visibleMax(segment, took)
+      if (isDivided(segment)) this.visibleMax(segment, took)
       else this.segmentMax(segment, took)
     }
-    next(0, -1)
+    this.skip(null, skips, read)
+  }
+
+  /**
+   * Passes over the segments after `last` whose index is enough to rule them out, in background turns. `found` gets the next other one, or
+   * null at the end. Begins at the log start if `last` is null or was removed.
+   */
+  private skip(last: Segment | null, skips: Skips, found: (segment: Segment | null) => void): void {
+    const { segments, logStart, services, closed } = this.log
+    if (closed) return found(null)
+    let at = last === null || last.removed ? indexAt(segments, logStart) : indexAfter(segments, last.baseOffset)
+    for (let skipped = last; ; skipped = segments[at++] as Segment) {
+      const segment = segments[at]
+      if (segment === undefined) return found(null)
+      if (!services.background.mayContinue()) return services.background.later(() => this.skip(skipped, skips, found))
+      const max = this.indexedMax(segment)
+      if (max === null || !skips(segment, max)) return found(segment)
+    }
+  }
+
+  /** The largest timestamp of a segment; null if its batches must be read for that. */
+  private indexedMax(segment: Segment): number | null {
+    if (segment.size === 0) return -1
+    const max = !segment.writable || segment.awake ? segment.largestTimestampNow(this.log.services.world.disk) : -1
+    return max >= 0 ? max : null
   }
 
   private segmentMax(segment: Segment, done: Done<number>): void {
-    if (segment.size === 0) return done(null, -1)
-    const { disk } = this.log.services.world
-    if (!segment.writable || segment.awake) {
-      const max = segment.largestTimestampNow(disk)
-      if (max >= 0) return done(null, max)
-    }
+    const indexed = this.indexedMax(segment)
+    if (indexed !== null) return done(null, indexed)
     let max = -1
     const visit: VisitBatch = (bytes, at) => {
       max = Math.max(max, newestOf(bytes, at))
@@ -148,7 +179,7 @@ export class LogSearch {
       if (isOvertaken()) this.search(timestamp, done)
       else done(error, hit)
     }
-    this.searchFrom(0, { timestamp, done: answer, rebuildsLeft: MAX_REBUILDS })
+    this.searchAfter(null, { timestamp, done: answer, rebuildsLeft: MAX_REBUILDS })
   }
 
   /** Returns a function that says whether records were removed at either end of the log since, so that a result may be wrong. */
@@ -158,30 +189,27 @@ export class LogSearch {
     return () => (log.generation !== generation || log.logStart !== logStart) && !log.closed
   }
 
-  private searchFrom(at: number, query: Query): void {
-    const segment = this.log.segments[at]
-    if (segment === undefined) return query.done(null, null)
+  private searchAfter(last: Segment | null, query: Query): void {
+    const isOlder: Skips = (_, max) => max < query.timestamp
+    this.skip(last, isOlder, (segment) => (segment === null ? query.done(null, null) : this.searchFrom(segment, query)))
+  }
+
+  private searchFrom(segment: Segment, query: Query): void {
     this.segmentMax(segment, (error, max) => {
       if (error !== null || segment.removed) return this.stopped(segment, error, query)
-      if (max < query.timestamp) return this.searchFrom(this.after(segment), query)
+      if (max < query.timestamp) return this.searchAfter(segment, query)
       const done: Done<TimestampHit | null> = (failed, hit) => {
         if (failed !== null || segment.removed) return this.stopped(segment, failed, query)
-        if (hit === null) return this.searchFrom(this.after(segment), query)
+        if (hit === null) return this.searchAfter(segment, query)
         query.done(null, hit)
       }
       this.searchSegment({ segment, query, done })
     })
   }
 
-  /** The number of the next segment. Older ones may have been removed meanwhile. */
-  private after(segment: Segment): number {
-    const at = this.log.segments.findIndex(({ baseOffset }) => baseOffset > segment.baseOffset)
-    return at < 0 ? this.log.segments.length : at
-  }
-
   /** Ends the search with an error, or begins it again if the segment was removed meanwhile. */
   private stopped(segment: Segment, error: IoError | null, query: Query): void {
-    if (segment.removed && !this.log.closed) this.searchFrom(0, query)
+    if (segment.removed && !this.log.closed) this.searchAfter(null, query)
     else query.done(error, null)
   }
 

@@ -1,4 +1,5 @@
 import type { Done, IoError, World } from '@millrace/base'
+import type { BackgroundWork } from '../disk/background-work.ts'
 import type { FlushMode } from '../types.ts'
 import type { DiskSpace } from '../disk/disk-space.ts'
 import type { FileRemover } from '../disk/file-remover.ts'
@@ -18,6 +19,7 @@ export interface LogServices {
   readonly files: OpenFiles
   readonly indexes: IndexCache
   readonly tails: TailCache
+  readonly background: BackgroundWork
   readonly newestRecords: NewestRecords
   readonly scheduler: SyncScheduler
   readonly space: DiskSpace

@@ -1,4 +1,4 @@
-import { type Done, type IoError, isShortage } from '@millrace/base'
+import { type Done, type IoError, isShortage, LIMITS } from '@millrace/base'
 import { encodeGap } from '@millrace/records'
 import { DELETED_FILE } from '../disk/file-names.ts'
 import { attempted, inOrder } from '../disk/flow.ts'
@@ -19,6 +19,7 @@ export class LogTruncation {
   private carried = 0
   /** Truncations that the journal does not have yet. */
   private unjournaled = 0
+  private hasMoreToDrop = false
 
   constructor(log: SegmentedLog) {
     this.log = log
@@ -65,7 +66,7 @@ export class LogTruncation {
     const keep = log.segments.findLastIndex((segment, at) => at === 0 || segment.baseOffset < offset)
     const last = log.segments[keep] as Segment
     if (log.writer.writtenEnd < offset) log.writer.writeOut()
-    const waits = this.mustWaitForJournal(last, offset)
+    const waits = log.segments.length - 1 - keep > LIMITS.removedSegments || this.mustWaitForJournal(last, offset)
     const cut = log.guardDamage(() => last.truncateAt(log.sources, offset, waits))
     // The batch in which the log starts goes, too, so nothing is left.
     if (cut.endOffset < log.logStart && (cut.gapEpoch ?? -1) < 0) return this.restart(log.logStart)
@@ -241,11 +242,20 @@ export class LogTruncation {
     this.moveStart(Math.min(offset, log.endOffset))
     const { journal, space } = log.services
     // With a journal nothing was left over before, unless a segment without records became the last but one on a full disk.
-    if (log.sync.mayRevive || (log.logStart === before && journal !== null && !space.full)) return
+    if (log.logStart > before || journal === null || space.full) this.dropBelowStart()
+  }
+
+  /** Drops only a few segments. The next ones follow when the files of these are renamed. */
+  private dropBelowStart(): void {
+    const { log } = this
+    const { journal, space } = log.services
+    if (log.sync.mayRevive) return
+    const room = LIMITS.removedSegments - this.dropped.size
     const keepsUnsynced = journal === null && !space.full
     const isKept = (segment: Segment, next?: Segment): boolean =>
       (next?.baseOffset ?? Infinity) > log.logStart || (keepsUnsynced && segment.unsynced)
-    const count = log.segments.findIndex((segment, at) => isKept(segment, log.segments[at + 1]))
+    const count = log.segments.findIndex((segment, at) => at >= room || isKept(segment, log.segments[at + 1]))
+    this.hasMoreToDrop = count >= room
     if (count > 0) this.dropOldest(count)
   }
 
@@ -283,7 +293,7 @@ export class LogTruncation {
   /** A delayed truncation is done to the files, so that dropped segments are not needed any more. */
   carriedOut(): void {
     this.carried++
-    if (this.dropped.size > 0) this.renameLater([...this.dropped])
+    if (this.dropped.size > 0 || this.hasMoreToDrop) this.renameLater([...this.dropped])
   }
 
   private renameLater(dropped: readonly Segment[]): void {
@@ -297,6 +307,7 @@ export class LogTruncation {
         const mustStay = log.closed || this.isDelayed || carried !== this.carried
         ended(mustStay ? null : attempted(() => this.renameDropped(dropped)))
       },
+      (ended: Done<void>) => ended(this.hasMoreToDrop && log.isUsable ? attempted(() => this.dropBelowStart()) : null),
     ]
     services.untilRoom((ended) => inOrder(steps, ended))((error) => {
       // If the directory was closed meanwhile, the next start still finds the segments and removes them.

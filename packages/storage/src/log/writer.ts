@@ -1,4 +1,4 @@
-import { assert, type File, IoError, LIMITS } from '@millrace/base'
+import { assert, type File, IoError, LIMITS, type Steps } from '@millrace/base'
 import { baseOffset, leaderEpoch, maxTimestamp, nextOffset } from '@millrace/records'
 import { attempted } from '../disk/flow.ts'
 import { Segment } from '../segment/segment.ts'
@@ -299,15 +299,23 @@ export class LogWriter implements DelayedLog {
    * tools need.
    */
   completeIndexes(): void {
+    const { active, segments, services } = this.log
+    if (active.index.isLost) this.spill(active)
+    const lost = segments.filter((segment) => segment.index.isLost && segment !== active)
+    if (lost.length > 0) services.background.run(this.replaceIndexes(lost))
+  }
+
+  private *replaceIndexes(segments: readonly Segment[]): Steps {
     const { log } = this
-    const { indexes } = log.services
-    for (const segment of log.segments) {
-      if (!segment.index.isLost) continue
-      if (segment === log.active || segment.size <= LIMITS.smallSegmentBytes) this.spill(segment)
+    for (const segment of segments) {
+      if (!log.isUsable) return
+      if (segment.removed || !segment.index.isLost) continue
+      if (segment.size <= LIMITS.smallSegmentBytes) this.spill(segment)
       else
-        indexes.rebuildLater(segment, log.config.indexIntervalBytes, (error) => {
+        log.services.indexes.rebuildLater(segment, log.config.indexIntervalBytes, (error) => {
           if (error instanceof LogDamage && !segment.removed && !log.closed) log.damaged(error)
         })
+      yield
     }
   }
 

@@ -1,4 +1,4 @@
-import type { DirEntry } from '@millrace/base'
+import { allSteps, type DirEntry, type Steps } from '@millrace/base'
 import {
   baseOffsetOfMark,
   baseOffsetOfName,
@@ -15,16 +15,18 @@ import {
   type SnapshotName,
   snapshotOfName,
 } from '../disk/file-names.ts'
-import type { SegmentFiles } from './segment.ts'
+import { Segment, type SegmentFiles } from './segment.ts'
 
 export type RescuedFile = RescuedName & { readonly size: number }
+
+const UNFINISHED = [PROVISIONAL_FILE, CLEANED_FILE, '.tmp']
 
 /** What a partition's folder holds. */
 export interface FolderListing {
   /** By base offset. */
   readonly segments: readonly SegmentFiles[]
   readonly snapshots: readonly SnapshotName[]
-  /** Names of deleted and temporary files that an earlier process left. */
+  /** Names of deleted files that an earlier process left. */
   readonly leftovers: readonly string[]
   /** Names of files that never became part of the log. They are renamed before removal, because the same names may be used again. */
   readonly provisional: readonly string[]
@@ -43,47 +45,51 @@ export interface FolderListing {
 
 /** Sorts the files of a partition's folder. */
 export function readListing(folder: string, entries: readonly DirEntry[]): FolderListing {
-  const sizes = new Map(entries.filter(isOwn).map((entry) => [entry.name, entry]))
+  return allSteps(listingOf(folder, entries))
+}
+
+/** The same in steps, because a folder can have hundreds of thousands of files. */
+export function* listingOf(folder: string, entries: readonly DirEntry[]): Steps<FolderListing> {
+  const files = new Map<string, DirEntry>()
+  const foreign: string[] = []
+  for (const entry of entries) {
+    if (isOwn(entry)) files.set(entry.name, entry)
+    else foreign.push(entry.name)
+    yield
+  }
   const segments: SegmentFiles[] = []
   let rescued: RescuedFile | null = null
-  for (const { name, size, modifiedMs } of sizes.values()) {
+  const [snapshots, swaps]: [SnapshotName[], number[]] = [[], []]
+  const [leftovers, provisional]: [string[], string[]] = [[], []]
+  for (const { name, size, modifiedMs } of files.values()) {
+    const [baseOffset, snapshot, swap] = [baseOffsetOfName(name), snapshotOfName(name), baseOffsetOfMark(name)]
     const named = rescuedOfName(name)
     if (named !== null) rescued = { ...named, size }
-    const baseOffset = baseOffsetOfName(name)
-    if (baseOffset === null) continue
-    const indexBytes = sizes.get(segmentFileName(baseOffset, 'index'))?.size ?? null
-    const timeIndexBytes = sizes.get(segmentFileName(baseOffset, 'timeindex'))?.size ?? null
-    segments.push({ baseOffset, folder, size, indexBytes, timeIndexBytes, modifiedMs })
+    else if (baseOffset !== null) {
+      const indexBytes = files.get(segmentFileName(baseOffset, 'index'))?.size ?? null
+      const timeIndexBytes = files.get(segmentFileName(baseOffset, 'timeindex'))?.size ?? null
+      segments.push({ baseOffset, folder, size, indexBytes, timeIndexBytes, modifiedMs })
+    } else if (snapshot !== null) snapshots.push(snapshot)
+    else if (swap !== null) swaps.push(swap)
+    else if (name.endsWith(DELETED_FILE)) leftovers.push(name)
+    else if (UNFINISHED.some((suffix) => name.endsWith(suffix)) || isIndexWithoutLog(name, files))
+      provisional.push(name)
+    yield
   }
   segments.sort((a, b) => a.baseOffset - b.baseOffset)
-  const leftovers = [...sizes.keys()].filter((name) => name.endsWith(DELETED_FILE) || name.endsWith('.tmp'))
-  const provisional = [...sizes.keys()].filter(
-    (name) =>
-      (name.endsWith(PROVISIONAL_FILE) && snapshotOfName(name) === null) ||
-      name.endsWith(CLEANED_FILE) ||
-      isIndexWithoutLog(name, sizes),
-  )
-  const swaps = [...sizes.keys()].map(baseOffsetOfMark).filter((base) => base !== null)
-  const snapshots = [...sizes.keys()].map(snapshotOfName).filter((snapshot) => snapshot !== null)
-  const [quarantined, hasMetadata, hasPurgeMark] = [
-    // Only a repair puts rescued records back, so the log must not be used without one.
-    sizes.has(QUARANTINED) || rescued !== null,
-    sizes.has(PARTITION_METADATA),
-    sizes.has(PURGE_MARK),
-  ]
-  const foreign = entries.filter((entry) => !isOwn(entry)).map(({ name }) => name)
-  return {
-    segments,
-    snapshots,
-    leftovers,
-    provisional,
-    swaps,
-    quarantined,
-    rescued,
-    hasMetadata,
-    hasPurgeMark,
-    foreign,
+  // Only a repair puts rescued records back, so the log must not be used without one.
+  const quarantined = files.has(QUARANTINED) || rescued !== null
+  const marks = { quarantined, hasMetadata: files.has(PARTITION_METADATA), hasPurgeMark: files.has(PURGE_MARK) }
+  return { segments, snapshots, leftovers, provisional, swaps, rescued, foreign, ...marks }
+}
+
+export function* segmentsOf(listing: FolderListing): Steps<Segment[]> {
+  const segments: Segment[] = []
+  for (const files of listing.segments) {
+    segments.push(new Segment(files))
+    yield
   }
+  return segments
 }
 
 /** Whether an entry of a partition's folder is a file of its log. */

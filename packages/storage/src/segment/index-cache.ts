@@ -17,7 +17,7 @@ export class IndexCache {
   /** Least recently used first, with the size of each. */
   private readonly loaded = new Map<Segment, number>()
   private readonly loading = new Map<Segment, Done<void>[]>()
-  private readonly lost = new Map<Segment, Done<void>>()
+  private readonly lost = new Map<Segment, { readonly intervalBytes: number; readonly done: Done<void> }>()
   private usedBytes = 0
   rebuilds = 0
 
@@ -50,24 +50,23 @@ export class IndexCache {
     this.share(segment, done, (ended) => this.rebuildNow(segment, intervalBytes, MAX_ATTEMPTS, ended))
   }
 
-  /** Rebuilds the indexes of many segments in the background, one after another. */
+  /** Rebuilds the indexes of many segments in the background, one after another. `done` is not called for a segment that is removed before its turn. */
   rebuildLater(segment: Segment, intervalBytes: number, done: Done<void>): void {
     if (this.lost.has(segment)) return
-    this.lost.set(segment, done)
-    if (this.lost.size === 1) this.rebuildNext(intervalBytes)
+    this.lost.set(segment, { intervalBytes, done })
+    if (this.lost.size === 1) this.rebuildNext()
   }
 
-  private rebuildNext(intervalBytes: number): void {
-    const [next] = this.lost
-    if (next === undefined) return
-    const [segment, done] = next
-    const ended: Done<void> = (error) => {
+  private rebuildNext(): void {
+    for (const [segment, { intervalBytes, done }] of this.lost) {
+      if (!segment.removed)
+        return this.rebuild(segment, intervalBytes, (error) => {
+          done(error)
+          this.lost.delete(segment)
+          this.rebuildNext()
+        })
       this.lost.delete(segment)
-      done(error)
-      this.rebuildNext(intervalBytes)
     }
-    if (segment.removed) ended(null)
-    else this.rebuild(segment, intervalBytes, ended)
   }
 
   private share(segment: Segment, done: Done<void>, run: (ended: Done<void>) => void): void {

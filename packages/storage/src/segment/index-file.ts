@@ -184,6 +184,8 @@ export function withFile<T>(disk: Disk, path: string, how: 'read' | 'append' | '
   try {
     return use(file)
   } finally {
-    file.close(() => undefined)
+    // Thousands of such uses can follow each other, faster than the thread pool closes files.
+    if (how === 'read' && file.closeNow !== undefined) file.closeNow()
+    else file.close(() => undefined)
   }
 }

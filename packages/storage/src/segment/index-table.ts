@@ -1,6 +1,8 @@
 import { readInt32, readInt64, writeInt32, writeInt64 } from '@millrace/records'
 
 const FIRST_CAPACITY = 16
+/** Shared, because each segment has several empty tables. */
+const NO_BYTES = new Uint8Array(0)
 
 /** Entries of one size in the format of Kafka's index files. */
 export class IndexTable {
@@ -8,7 +10,7 @@ export class IndexTable {
   count = 0
   private bytes: Uint8Array
 
-  constructor(width: number, bytes: Uint8Array = new Uint8Array(0)) {
+  constructor(width: number, bytes: Uint8Array = NO_BYTES) {
     this.width = width
     this.bytes = bytes
     this.count = Math.floor(bytes.length / width)
@@ -53,7 +55,7 @@ export class IndexTable {
 
   clear(): void {
     this.count = 0
-    this.bytes = new Uint8Array(0)
+    this.bytes = NO_BYTES
   }
 }
 

@@ -1,5 +1,13 @@
-import { type Done, type File, IoError, isShortage, LIMITS, type World } from '@millrace/base'
-import { BATCH_HEADER_BYTES, batchBytes, codec, crcMatches, recordsSection } from '@millrace/records'
+import { type Codec, type Done, type File, IoError, isShortage, LIMITS, type World } from '@millrace/base'
+import {
+  BATCH_HEADER_BYTES,
+  batchBytes,
+  codec,
+  crcMatches,
+  inflate,
+  InvalidBatch,
+  recordsSection,
+} from '@millrace/records'
 import type { PacedTurns } from '../disk/paced-turns.ts'
 import { headerProblem } from './batch-walk.ts'
 import { isLostFile, LogDamage, readSegment, Unreadable } from './segment-file.ts'
@@ -55,6 +63,17 @@ export function abandoned(path: string): IoError {
   return new IoError('ECLOSED', path, 'the compaction was cancelled')
 }
 
+/** Null if the result is large, or if anything fails: then another thread finds out why. */
+function inflateSmall(packing: Codec, section: Uint8Array): Uint8Array | null {
+  if (section.length > LIMITS.backgroundInflateBytes) return null
+  try {
+    return inflate(packing, section, LIMITS.backgroundInflateBytes)
+  } catch (error) {
+    if (error instanceof InvalidBatch || error instanceof RangeError) return null
+    throw error
+  }
+}
+
 class BatchReading {
   private readonly request: ReadRequest
   private readonly file: File
@@ -81,7 +100,7 @@ class BatchReading {
     for (;;) {
       if (!request.alive()) return this.done(abandoned(request.path))
       if (request.visitor.full || this.position + this.at === request.size) return this.done(null)
-      if (request.turns.exhausted) return request.turns.next(() => this.run())
+      if (!request.turns.mayContinue()) return request.turns.next(() => this.run())
       const size = this.wholeBatch()
       if (size <= 0) return this.fill(-size)
       const batch = this.buffer.subarray(this.at, this.at + size)
@@ -125,6 +144,8 @@ class BatchReading {
     const section = recordsSection(batch, 0)
     if (packing === null || packing === 'none')
       return this.work(visitor.records(batch, packing === null ? null : section))
+    const small = inflateSmall(packing, section)
+    if (small !== null) return this.work(visitor.records(batch, small))
     world.compute.inflate(packing, section, INFLATE_LIMIT_BYTES, (error, inflated) => {
       // A lack of memory says nothing about the batch. If it counted as invalid, its keys would never be indexed.
       if (error !== null && isShortage(error)) this.done(error)
@@ -138,7 +159,7 @@ class BatchReading {
     for (;;) {
       const ended = this.attempt(() => work.advance(STRIDE))
       if (ended !== false) return ended === true
-      if (!turns.exhausted) continue
+      if (turns.mayContinue()) continue
       turns.next(() => this.resume(work))
       return false
     }

@@ -1,9 +1,10 @@
 import { type Disk, type Done, type File, IoError, isShortage } from '@millrace/base'
 import {
-  BATCH_HEADER_BYTES,
   baseOffset,
+  BATCH_HEADER_BYTES,
   batchBytes,
   codec,
+  isControl,
   isGap,
   lastOffset,
   leaderEpoch,
@@ -76,6 +77,11 @@ export class Segment implements FileOwner {
   hasDelayedTruncation = false
   /** It may have compressed batches: one was appended, or another process wrote the file. */
   compressed = true
+  /** It may have transaction markers. */
+  hasMarkers = true
+  /** The result of `lastTimestampNow`; null until it has succeeded. */
+  lastTimestamp: number | null = null
+  private indexedTimestamp: { readonly timestamp: number; readonly version: number } | null = null
   /** The largest record timestamp, found when the segment had `size` bytes; null until `NewestRecords` has read it. */
   newestRecord: { readonly timestamp: number; readonly size: number } | null = null
   /** The largest timestamp of the first batch, from which the segment's age is measured; -1 for none. */
@@ -101,6 +107,7 @@ export class Segment implements FileOwner {
     const segment = new Segment({ baseOffset, folder, ...NO_INDEXES, size: 0, modifiedMs: nowMs })
     segment.awake = true
     segment.compressed = false
+    segment.hasMarkers = false
     segment.index.forget()
     return segment
   }
@@ -138,6 +145,8 @@ export class Segment implements FileOwner {
   added(bytes: Uint8Array, at: number, size: number, indexIntervalBytes: number): void {
     if (this.size === 0) this.firstTimestamp = maxTimestamp(bytes, at)
     this.compressed ||= codec(bytes, at) !== 'none'
+    this.hasMarkers ||= isControl(bytes, at)
+    this.lastTimestamp = null
     this.index.add(this.indexed(bytes, at, this.size, size), indexIntervalBytes)
     this.size += size
   }
@@ -184,6 +193,8 @@ export class Segment implements FileOwner {
         return false
       })
     })
+    this.lastTimestamp = null
+    this.newestRecord = null
     if (!delayed) this.trimIndex(from.disk)
     this.index.unload()
     this.awake = true
@@ -301,12 +312,17 @@ export class Segment implements FileOwner {
   /** The largest timestamp in the index, read synchronously; -1 if the index has none. */
   largestTimestampNow(disk: Disk): number {
     if (this.awake) return this.index.maxTimestamp
-    const last = attempt(() => this.index.times.lastNow(disk))
-    return last === null || last.count === 0 || !this.isPlausibleTime(last) ? -1 : last.int64(0, 0)
+    const { version, times } = this.index
+    if (this.indexedTimestamp?.version === version) return this.indexedTimestamp.timestamp
+    const last = attempt(() => times.lastNow(disk))
+    if (last === null || last.count === 0 || !this.isPlausibleTime(last)) return -1
+    this.indexedTimestamp = { timestamp: last.int64(0, 0), version }
+    return this.indexedTimestamp.timestamp
   }
 
   /** The largest timestamp of the last batches, read synchronously from the log; infinity if that fails, -1 if they have none. Throws `Unreadable`. */
   lastTimestampNow(disk: Disk): number {
+    if (this.lastTimestamp !== null) return this.lastTimestamp
     const last = attempt(() => this.index.offsets.lastNow(disk))
     try {
       return withFile(disk, this.logPath, 'read', (file) => {
@@ -318,7 +334,8 @@ export class Segment implements FileOwner {
           largest = Math.max(largest, maxTimestamp(bytes, at))
           return true
         })
-        return end.why === 'end' ? largest : Number.POSITIVE_INFINITY
+        if (end.why === 'end') this.lastTimestamp = largest
+        return this.lastTimestamp ?? Number.POSITIVE_INFINITY
       })
     } catch (error) {
       if (!(error instanceof IoError) || error instanceof Unreadable) throw error

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { type Done, LONG_MAX } from '@millrace/base'
+import { type Done, LONG_MAX, overrideLimits } from '@millrace/base'
 import { encodeMarker, splitBatches } from '@millrace/records'
 import type { LogConfig, LogDirectoryOptions, PartitionLog, TimestampHit } from '../../src/index.ts'
 import type { SegmentedLog } from '../../src/log/partition-log.ts'
@@ -127,6 +127,8 @@ export class CompactionLife {
 
   /** Does `count` random steps, then looks at everything once more. */
   live(count: number): void {
+    // Only batches that go to another thread can be too large for a narrow world.
+    using _ = overrideLimits(this.seed % 4 === 0 ? {} : { backgroundInflateBytes: 0 })
     const total = this.steps.reduce((sum, [weight]) => sum + weight, 0)
     for (let i = 0; i < count; i++) {
       let drawn = this.random.below(total)

@@ -1,4 +1,5 @@
 import { describe, expect, inject, it } from 'vitest'
+import { shortTurnsFor } from '../log-fixture.ts'
 import { CompactionLife } from './compaction-life.ts'
 
 describe('a compacted log', () => {
@@ -7,6 +8,7 @@ describe('a compacted log', () => {
   it.each(Array.from({ length: seeds }, (_, i) => first + i))(
     'has what its consumers must see, through deletions, truncations and crashes, seed %i',
     (seed) => {
+      using _ = shortTurnsFor(seed)
       const life = new CompactionLife(seed)
       life.live(100)
       expect(life.gone).toBeGreaterThan(0)

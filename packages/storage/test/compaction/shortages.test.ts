@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { IoError } from '@millrace/base'
+import { IoError, overrideLimits } from '@millrace/base'
 import type { LogDirectoryOptions, TimestampHit } from '../../src/index.ts'
 import { createLog, openDirectory } from '../log-fixture.ts'
 import { SimWorld } from '../sim-world.ts'
@@ -54,6 +54,7 @@ describe('compaction', () => {
 
   it('does not bring a deleted key back if there was no memory to decompress its tombstone', () => {
     const one = compactedLog()
+    using _ = overrideLimits({ backgroundInflateBytes: 0 })
     const { compute, timers } = one.world
     const { inflate } = compute
     one.write({ key: 'deleted', value: 'old' })

@@ -17,3 +17,17 @@ it('a log is compacted although the journal is never idle', () => {
   world.until(() => log.inspection.cleanedEnd > 0 || log.endOffset > 2_000)
   expect(log.inspection.cleanedEnd).toBeGreaterThan(0)
 })
+
+it('small compressed batches do not take a turn of a busy event loop each', () => {
+  const opened = openDirectory(new SimWorld(1))
+  const { world, directory } = opened
+  const { log } = createLog(opened, { ...COMPACTED, segmentBytes: 32 * 1024 })
+  for (let at = 0; log.inspection.segments.length === 1; at++)
+    log.append([keyedBatch({ at, records: [{ key: 'k', value: 'v' }], codec: 'lz4' })], 0)
+  settle(opened, log)
+  directory.compact(UNLIMITED)
+  let turns = 0
+  for (; directory.compaction.passes === 0 && world.step(); turns++) world.nowUs += 10_000
+  expect(directory.compaction.passes).toBe(1)
+  expect(turns).toBeLessThan(log.endOffset / 2)
+})

@@ -74,6 +74,18 @@ describe('compaction of a log with transactions', () => {
     expect(markersOf(compactAll())).toEqual(['3 commit', '4 commit'])
   })
 
+  it('removes such a marker also if its producer has written nothing since the last pass', () => {
+    for (const key of ['a', 'b', 'c']) {
+      write(key, 'first', 7)
+      end('commit', 7)
+    }
+    expect(markersOf(compactAll())).toEqual(['1 commit', '3 commit', '5 commit'])
+    for (const key of ['a', 'c']) write(key, 'second')
+    expect(markersOf(compactAll())).toEqual(['3 commit', '5 commit'])
+    write('b', 'second')
+    expect(markersOf(compactAll())).toEqual(['5 commit'])
+  })
+
   it('stops before the oldest open transaction', () => {
     for (let i = 0; i < 60; i++) write(`k${i % 2}`, 'x'.repeat(60))
     transactions.firstOpenOffset = log.endOffset

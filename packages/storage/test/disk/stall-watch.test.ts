@@ -53,6 +53,20 @@ describe('a directory', () => {
     ])
   })
 
+  it('is not stalled by the listing of a large folder while that makes progress', () => {
+    const { world, directory, log } = watched()
+    let progressed: (() => void) | undefined
+    Object.assign(world.disk, { list: (_path: string, _done: unknown, report: () => void) => (progressed = report) })
+    directory.delete(log)
+    for (let second = 0; second < 60; second++) {
+      world.run(SECOND)
+      progressed?.()
+    }
+    expect(directory.stalled).toBe(false)
+    world.run(10 * SECOND)
+    expect(directory.stalled).toBe(true)
+  })
+
   it('is stalled by a disk that hangs while nothing is written', () => {
     const { world, directory } = watched()
     world.disk.hangs = () => true

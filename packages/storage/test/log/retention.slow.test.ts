@@ -182,6 +182,16 @@ describe('delete retention', () => {
       expect(log.applyRetention(12, T0 + DAY + 3_600_000)).toBe(12)
     })
 
+    it('keeps up with a copied log, however many segments expire between two checks', () => {
+      const opened = openDirectory(new SimWorld(1))
+      const { log } = createLog(opened, { ...FOREVER, segmentBytes: 1, retentionMs: DAY })
+      for (let at = 0; at < 50; at++) log.append([batchAt({ at, codec: 'lz4', timestamp: T0 - WEEK })], T0)
+      const again = (): void => void log.applyRetention(50, T0 + 60_000, { again })
+      again()
+      opened.world.run(5_000_000)
+      expect(log.logStart).toBe(50)
+    })
+
     it('deletes old records after they were read', () => {
       const { opened, log } = wronglyOld(T0 - 2 * DAY)
       expect(log.applyRetention(12, T0 + 60_000)).toBe(0)

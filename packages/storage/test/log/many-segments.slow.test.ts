@@ -1,0 +1,107 @@
+import { overrideLimits } from '@millrace/base'
+import { beforeEach, describe, expect, it } from 'vitest'
+import type { LogConfig, OpenedLogs, PartitionLog, TimestampHit } from '../../src/index.ts'
+import { segmentFileName, snapshotFileName } from '../../src/disk/file-names.ts'
+import { BatchList } from '../batch-list.ts'
+import { batchAt, createLog, directoryOf, type Opened, openDirectory, Reports, SMALL } from '../log-fixture.ts'
+import { SimWorld } from '../sim-world.ts'
+
+const FIRST = 2 ** 33
+const T0 = 1_700_000_000_000
+const SEGMENTS = 200
+const END = FIRST + SEGMENTS
+const CONFIG: LogConfig = { ...SMALL, retentionMs: 1000 }
+
+/** Starts on the files of a stopped node that wrote one batch into each segment. */
+function aged(count = SEGMENTS): Opened & { log: PartitionLog } {
+  const first = openDirectory(new SimWorld(1))
+  const { disk } = first.world
+  createLog(first, CONFIG, FIRST)
+  first.world.ask<void>((done) => first.directory.close(done))
+  for (let at = 0; at < count; at++) {
+    const time = Buffer.alloc(12)
+    time.writeBigInt64BE(BigInt(T0 + at))
+    disk.put(`/data/topic-0/${segmentFileName(FIRST + at, 'log')}`, batchAt({ at: FIRST + at, timestamp: T0 + at }))
+    disk.put(`/data/topic-0/${segmentFileName(FIRST + at, 'index')}`, new Uint8Array(0))
+    disk.put(`/data/topic-0/${segmentFileName(FIRST + at, 'timeindex')}`, time)
+    disk.put(`/data/topic-0/${snapshotFileName({ endOffset: FIRST + at, since: null })}`, new BatchList().snapshot())
+  }
+  disk.put('/data/topic-0/leader-epoch-checkpoint', Buffer.from(`0\n1\n0 ${FIRST}\n`))
+  disk.put('/data/log-size-checkpoint', Buffer.from('0\n0\n'))
+  for (const name of ['recovery-point', 'replication'])
+    disk.put(`/data/${name}-offset-checkpoint`, Buffer.from(`0\n1\ntopic 0 ${FIRST + count}\n`))
+  const opened = openDirectory(new SimWorld(2, disk), { observe: () => new BatchList() })
+  const log = opened.found.logs[0] as PartitionLog
+  log.attach(new Reports())
+  log.configure(CONFIG)
+  return { ...opened, log }
+}
+
+/** Runs the action and ten seconds after it. Returns the most calls of the disk in one callback. */
+function mostCallsAtOnce(world: SimWorld, act: () => void): number {
+  let calls = 0
+  let most = 0
+  const count = (): undefined => void (most = Math.max(most, ++calls))
+  const remove = world.disk.remove.bind(world.disk)
+  world.disk.fault = count
+  world.disk.remove = (path, done) => count() ?? remove(path, done)
+  act()
+  for (const endUs = world.nowUs + 10_000_000; world.nowUs < endUs; world.step()) calls = 0
+  return most
+}
+
+const filesOf = (world: SimWorld): string[] => world.disk.paths().filter((path) => /\d{20}\./.test(path))
+
+it('a search by time passes thousands of segments, and reads their indexes only once', () => {
+  const { world, log } = aged(4000)
+  expect(world.ask<TimestampHit | null>((done) => log.maxTimestamp(done))?.offset).toBe(FIRST + 3999)
+  let calls = 0
+  world.disk.fault = () => void calls++
+  expect(world.ask<TimestampHit | null>((done) => log.offsetForTimestamp(T0 + 3998, done))?.offset).toBe(FIRST + 3998)
+  expect(calls).toBeLessThan(100)
+})
+
+describe('a log with many segments', () => {
+  beforeEach(() => {
+    const limits = overrideLimits({
+      backgroundSteps: 8,
+      removedSegments: 4,
+      mergedSegments: 4,
+      removedFolderFiles: 8,
+      producerSnapshotRemovals: 4,
+    })
+    return () => limits[Symbol.dispose]()
+  })
+
+  function retain({ log }: { log: PartitionLog }): void {
+    log.applyRetention(END, T0 + 60_000, { again: () => retain({ log }) })
+  }
+
+  it.each<[string, (one: ReturnType<typeof aged>) => void, number]>([
+    ['a search', ({ log }) => log.maxTimestamp(() => undefined), SEGMENTS],
+    ['retention', retain, 1],
+    ['DeleteRecords', ({ log }) => log.advanceLogStart(END - 2), 2],
+    ['a truncation', ({ log }) => log.truncate(FIRST + 1), 2],
+    ['a restart', ({ log }) => log.restart(END + 5), 1],
+    ['its deletion', ({ directory, log }) => directory.delete(log), 0],
+  ])('touches few files in each callback of %s', (_, act, left) => {
+    const one = aged()
+    expect(mostCallsAtOnce(one.world, () => act(one))).toBeLessThan(SEGMENTS / 2)
+    expect(filesOf(one.world).filter((path) => path.endsWith('.log'))).toHaveLength(left)
+    expect(filesOf(one.world).length).toBeLessThanOrEqual(4 * left)
+  })
+
+  it('is not read again after a clean stop in the middle of a long deletion', () => {
+    const { world, directory, log } = aged()
+    log.advanceLogStart(END - 2)
+    world.ask<void>((done) => directory.close(done))
+    world.kill()
+    const later = new SimWorld(3, world.disk)
+    const read: string[] = []
+    later.disk.fault = (operation, path) => void (operation === 'read' && path.endsWith('.log') && read.push(path))
+    const [found] = later.ask<OpenedLogs>((done) => directoryOf(later).open(done)).logs
+    later.run(1_000_000)
+    expect([found?.logStart, found?.endOffset, read]).toEqual([END - 2, END, []])
+    expect(filesOf(later).filter((path) => path.includes('.log'))).toHaveLength(2)
+  })
+})
