@@ -38,6 +38,8 @@ export interface RequestedChange {
   readonly revokesAcks?: boolean
   /** The leader is replaced because it lacks acknowledged records. */
   readonly outdated?: OutdatedLeader
+  /** The leader does not reach these replicas. One that is in the ELR takes over, if enough of them can be in sync without the leader. */
+  readonly resignsTo?: readonly number[]
   /** `preferred`: the first replica leads if it is in sync. `unclean`: any replica on an active broker may lead. */
   readonly election?: 'preferred' | 'unclean'
 }
@@ -189,6 +191,12 @@ function decide(partition: PartitionImage, requested: RequestedChange, rules: Ru
     (broker) => (partition.isr.includes(broker) || partition.elr.includes(broker)) && !untrusted.has(broker),
   )
   const base = { directories, fallback: null, lastKnownElr: [] }
+  const able = (requested.resignsTo ?? []).filter(
+    (broker) => partition.replicas.includes(broker) && alive(broker) && rules.hasRoom(broker, directoryOf(broker)),
+  )
+  const heir = able.find((broker) => partition.elr.includes(broker))
+  if (heir !== undefined && able.length >= neededInSync(partition, rules.minIsr))
+    return { ...base, isr: [heir], elr: elrOf(partition, [heir], complete, rules), leader: heir }
   if (isr.length > 0) {
     const leader = leaderWithin(partition, isr, requested)
     return { ...base, isr, elr: elrOf(partition, isr, complete, rules), leader }

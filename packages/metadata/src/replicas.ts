@@ -5,7 +5,7 @@ import type { MachineContext } from './machine.ts'
 import { succeeded } from './outcome.ts'
 import type { MetadataRecord, RecordValue } from './records.ts'
 import type { ResponseOf, RequestOf, Decision, IsrAnswer, IsrProposal } from './requests.ts'
-import { triedUntil } from './partition-change.ts'
+import { type RequestedChange, triedUntil } from './partition-change.ts'
 import { PartitionDecider } from './partition-decider.ts'
 
 /** Handles the ISR proposals of leaders, each separately. A proposal that equals the present ISR succeeds. */
@@ -24,15 +24,23 @@ export function alterPartitions(
     if (partition === null) return answer(item, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, null)
     const error = proposalProblem(decider, partition, item, brokerId)
     if (error !== ErrorCode.NONE) return answer(item, error, partition)
-    if (equals(partition, item)) return answer(item, ErrorCode.NONE, partition)
+    const requested = requestedBy(item, partition)
+    if (requested === null) return answer(item, ErrorCode.NONE, partition)
     if (decided.has(partition)) return answer(item, ErrorCode.INVALID_REQUEST, partition)
     decided.add(partition)
-    const record = decider.change(partition, { isr: item.isr.map((member) => member.brokerId) })
+    const record = decider.change(partition, requested)
     if (record === null) return answer(item, ErrorCode.NONE, partition)
     records.push(record)
     return answer(item, ErrorCode.NONE, after(partition, record.value as RecordValue<'partitionChange'>))
   })
   return { records, response }
+}
+
+/** Null if there is nothing to change. An offer to resign counts only for the state in which it was made. */
+function requestedBy(item: IsrProposal, partition: PartitionImage): RequestedChange | null {
+  const { isr, resignsTo = [], partitionEpoch } = item
+  if (!equals(partition, item)) return { isr: isr.map((member) => member.brokerId) }
+  return resignsTo.length > 0 && partitionEpoch === partition.partitionEpoch ? { resignsTo } : null
 }
 
 type IsrState = Pick<PartitionImage, 'isr' | 'leaderEpoch' | 'partitionEpoch'>

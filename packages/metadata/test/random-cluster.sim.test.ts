@@ -96,6 +96,7 @@ class World {
       [1, 'grow', () => this.grow()],
       [12, 'write', () => this.write()],
       [12, 'isr', () => this.alterIsr()],
+      [4, 'resign', () => this.resign()],
       [2, 'quarantine', () => this.quarantine()],
       [this.restarts.length > 0 ? 40 : 1, 'blank', () => this.blank()],
       [2, 'config', () => this.configure()],
@@ -258,6 +259,23 @@ class World {
     this.joined = isr
     if (answer.partitionEpoch !== partition.partitionEpoch)
       must(!stale && !oldMember, 'only a proposal with present epochs changes the ISR')
+  }
+
+  /** A leader offers its partition to any brokers; sometimes with an old epoch. */
+  resign(): void {
+    const partition = this.pick(this.partitions().filter(({ leader, elr }) => leader !== -1 && elr.length > 0))
+    if (partition === undefined) return
+    const { topic, isr, elr, leader } = partition
+    const resignsTo = [1, 2, 3, 4, 5, 6].filter((id) => id !== leader && this.chance(0.8))
+    const stale = this.chance(0.1)
+    const { topicId, leaderEpoch, partitionEpoch } = partition
+    const item = { topicId, partition: partition.partition, requestId: 9, leaderEpoch, resignsTo }
+    const members = isr.map((brokerId) => ({ brokerId, brokerEpoch: this.harness.epoch(brokerId) }))
+    const items = [{ ...item, isr: members, partitionEpoch: partitionEpoch - (stale ? 1 : 0) }]
+    this.harness.ask({ kind: 'alterPartitions', brokerId: leader, brokerEpoch: this.harness.epoch(leader), items })
+    const now = this.harness.partition(topic, partition.partition)
+    if (now.leader === leader) return
+    must(!stale && elr.includes(now.leader), 'only a present offer counts, and only for the ELR')
   }
 
   /** Reassigns a partition to any brokers, also to stopped or unknown ones, and during another reassignment. */

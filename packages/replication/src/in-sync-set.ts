@@ -44,13 +44,14 @@ export class InSyncSet {
     this.nextRequestId = nextRequestId
   }
 
-  propose(leaderEpoch: number, members: AlterPartition['isr']): AlterPartition {
+  propose(leaderEpoch: number, members: AlterPartition['isr'], resignsTo?: readonly number[]): AlterPartition {
     const isr = members.map((member) => member.brokerId)
     const request: AlterPartition = {
       requestId: this.nextRequestId(),
       leaderEpoch,
       partitionEpoch: this.partitionEpoch,
       isr: members,
+      ...(resignsTo && { resignsTo }),
     }
     const joining = isr.filter((id) => !this.committed.includes(id))
     this.pending = { request, isr, joining, state: 'sent' }

@@ -3,6 +3,7 @@ import { InSyncSet } from './in-sync-set.ts'
 import { divergence } from './log-prefix.ts'
 import { LogEndHistory } from './log-end-history.ts'
 import type { Replica } from './replica.ts'
+import { Resignation } from './resignation.ts'
 import type { FollowerSession } from './session.ts'
 import type {
   AlterPartition,
@@ -29,6 +30,7 @@ export class Leader {
   private readonly replica: Replica
   private state: PartitionState
   private readonly logEnds: LogEndHistory
+  private readonly resignation: Resignation
 
   constructor(replica: Replica, state: PartitionState) {
     this.replica = replica
@@ -37,6 +39,7 @@ export class Leader {
     this.epochStart = replica.log.endOffset
     this.isr = new InSyncSet(state.isr, state.partitionEpoch, replica.nextRequestId)
     this.followers = new Followers(replica)
+    this.resignation = new Resignation(replica)
     this.logEnds = new LogEndHistory(replica.lagTimeMaxUs)
     this.logEnds.record(replica.clock.nowUs, this.epochStart)
     // Only after an unclean election can the watermark be above what this leader holds.
@@ -196,6 +199,7 @@ export class Leader {
     this.send(this.isr.retryInDoubt(clock.nowUs))
     this.reconsider()
     if (mayShrink) this.shrink()
+    this.resign()
   }
 
   private updateCaughtUp(follower: FollowerSession): void {
@@ -283,17 +287,26 @@ export class Leader {
     if (!this.followers.all.some(lags)) return
     const out = new Set(this.followers.all.filter(lags).map((follower) => follower.brokerId))
     this.propose(this.isr.committed.filter((id) => !out.has(id)))
+    if (this.isr.committed.length - out.size < this.minInsyncReplicas) this.resignation.prepare()
+  }
+
+  private resign(): void {
+    if (!this.mayPropose()) return
+    if (this.enoughReplicas) return this.resignation.cancel()
+    const successors = this.resignation.tick(this.followers.all, this.minInsyncReplicas)
+    if (successors !== null) this.propose(this.isr.committed, successors)
   }
 
   private mayPropose(): boolean {
     return this.isr.pending === null && this.isr.backoff.retryAtUs <= this.replica.clock.nowUs
   }
 
-  private propose(isr: readonly number[]): void {
+  private propose(isr: readonly number[], resignsTo?: readonly number[]): void {
     this.send(
       this.isr.propose(
         this.epoch,
         isr.map((id) => ({ brokerId: id, brokerEpoch: this.brokerEpochOf(id) })),
+        resignsTo,
       ),
     )
     this.followers.updateMembership(this.isr)

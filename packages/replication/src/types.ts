@@ -87,6 +87,8 @@ export interface AlterPartition {
   readonly leaderEpoch: number
   readonly partitionEpoch: number
   readonly isr: readonly { readonly brokerId: number; readonly brokerEpoch: number }[]
+  /** The leader offers the partition to these followers, which it does not reach. `isr` is the present ISR. */
+  readonly resignsTo?: readonly number[]
 }
 
 export type AlterResult =

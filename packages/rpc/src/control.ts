@@ -128,6 +128,8 @@ export const AlterPartitionItem = proto('AlterPartitionItem', {
   leaderEpoch: field(4, sint32),
   partitionEpoch: field(5, sint32),
   isr: repeated(6, IsrMember),
+  /** The leader offers the partition to these followers, which it does not reach. `isr` is the present ISR, so older releases change nothing. */
+  resignsTo: repeated(7, sint32),
 })
 export type AlterPartitionItem = TypeOf<typeof AlterPartitionItem>
 export const AlterPartitionAnswer = proto('AlterPartitionAnswer', {

@@ -163,7 +163,7 @@ export function proto<F extends Fields>(name: string, fields: F): ProtoMessage<V
     for (const { key, tag, type, rule } of list) {
       const present = (value as Record<string, unknown>)[key]
       if (rule === 'repeated')
-        for (const item of present as readonly unknown[]) type.write(to.uint32((tag << 3) | type.wire), item)
+        for (const item of (present ?? EMPTY) as readonly unknown[]) type.write(to.uint32((tag << 3) | type.wire), item)
       else if (rule === 'optional' ? (present ?? null) !== null : !type.isFallback(present))
         type.write(to.uint32((tag << 3) | type.wire), present)
     }

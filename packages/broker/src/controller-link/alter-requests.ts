@@ -85,8 +85,16 @@ export class AlterRequests {
 }
 
 function itemOf({ replica, alter }: Request): AlterPartitionItem {
-  const { requestId, leaderEpoch, partitionEpoch, isr } = alter
-  return { topicId: replica.topicId, partition: replica.partition, requestId, leaderEpoch, partitionEpoch, isr }
+  const { requestId, leaderEpoch, partitionEpoch, isr, resignsTo = [] } = alter
+  return {
+    topicId: replica.topicId,
+    partition: replica.partition,
+    requestId,
+    leaderEpoch,
+    partitionEpoch,
+    isr,
+    resignsTo,
+  }
 }
 
 function resultOf({ error, isr, partitionEpoch, leaderEpoch }: AlterPartitionAnswer): AlterResult {

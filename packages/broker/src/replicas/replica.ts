@@ -33,6 +33,8 @@ import { TransactionalAppends } from './transactional-appends.ts'
 
 /** For so many ticks after an event a replica gets every tick. Longer than the longest delay of its machine's retries. */
 const BUSY_TICKS = 30
+const RESIGNS =
+  'this leader reaches too few followers: offering them the partition; check the network between the brokers'
 
 /** Takes replicas out of service that can't go on with their log. */
 export interface ReplicaOwner {
@@ -355,6 +357,7 @@ export class BrokerReplica implements Replica, LogEvents, GuardedLogOwner {
     if (machine.logStart > log.logStart && !truncates) guardedLog.change(() => log.advanceLogStart(machine.logStart))
     if (failWaitersOfEpoch !== null) this.produced.failAll(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     if (alter !== null) services.membership.alterRequests.ask(this, alter)
+    if (alter?.resignsTo) services.partitionLogger.warn({ ...this.fields(), followers: alter.resignsTo }, RESIGNS)
     for (const message of send) services.send(this, message)
     if (missingAtLeader !== null) services.membership.missingRecords.add(this, missingAtLeader)
     if (quarantine !== null) return this.owner.quarantine(this, quarantine)

@@ -38,6 +38,8 @@ export interface LastingPlan {
   readonly isKnown: boolean
   /** Whether the repair includes a restart. Otherwise the node must notice that it is well. */
   readonly restarts: boolean
+  /** Whether a cut from all nodes leaves out the active controller, which then takes the broker for healthy. */
+  readonly sparesController: boolean
 }
 
 /** Seeds take these in turn. */
@@ -49,8 +51,16 @@ const CASES: readonly Pick<LastingPlan, 'kind' | 'isActive'>[] = [
 /** A node does not use a disk again that has returned errors. */
 const NEEDS_RESTART: readonly LastingKind[] = ['syncs-fail', 'last-disk-fails']
 
+const CUTS_FROM_ALL: readonly LastingKind[] = ['cut-from-nodes', 'hears-no-node', 'reaches-no-node']
+
 /** The topic whose records are all checked. Each partition has three replicas and needs two, so one faulty node leaves enough. */
 export const ORDERS = { name: 'orders', partitions: 6, replicas: 3, minInSync: 2 } as const
+
+/** Every second cut of a broker from all nodes leaves it the controller. Such a plan needs controllers that are not brokers. */
+export function isControllerSpared(seed: number): boolean {
+  const { kind, isActive } = CASES[seed % CASES.length] as LastingPlan
+  return CUTS_FROM_ALL.includes(kind) && !isActive && Math.floor(seed / CASES.length) % 2 === 1
+}
 
 /** Turns a plan into one whose only fault is a lasting one. */
 export function withLastingFault(plan: Plan): Plan {
@@ -63,6 +73,7 @@ export function withLastingFault(plan: Plan): Plan {
     isBusy: draw.chance(15),
     isKnown: draw.chance(50),
     restarts: NEEDS_RESTART.includes(kind) || draw.chance(30),
+    sparesController: isControllerSpared(plan.seed),
   }
   const properties = {
     ...plan.properties,
@@ -96,9 +107,11 @@ export function withLastingFault(plan: Plan): Plan {
 }
 
 /** Describes the fault in one line. */
-export function tellLasting({ kind, isActive, isCold, isBusy, isKnown, restarts }: LastingPlan): string {
+export function tellLasting(plan: LastingPlan): string {
+  const { kind, isActive, isCold, isBusy, isKnown, restarts, sparesController } = plan
   return [
     `lasting ${kind} of ${isActive ? 'the active controller' : 'a broker'}`,
+    ...(sparesController ? ['except for its link to the controller'] : []),
     ...(isCold ? ['with cold caches'] : []),
     ...(isBusy ? ['under steady load'] : []),
     ...(isKnown ? ['first in the bootstrap list'] : []),

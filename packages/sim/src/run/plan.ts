@@ -9,6 +9,7 @@ import { drawAct, drawFaultSequence, type FaultSequenceOptions } from './fault-s
 import type { ForeignFile } from './foreign-files.ts'
 import { losesElection } from './real-clients.ts'
 import { drawOperation, type ScenarioName } from './scenarios.ts'
+import { isControllerSpared } from './lasting-plan.ts'
 import { scenarioOfMixed, varied } from './variations.ts'
 import { drawWrongClocks, hasGoodClocks } from './wrong-clocks.ts'
 import type { ProgramPlan } from '../workload/programs/plan.ts'
@@ -139,10 +140,15 @@ export function drawPlan(seed: number, scenario?: ScenarioName): Plan {
   return varied(drawBasicPlan(seed, scenario), scenario)
 }
 
+function shapesOf(seed: number, scenario?: ScenarioName): typeof SHAPES | undefined {
+  if (scenario === 'migration' && losesElection(seed)) return ONLY_THREE
+  if (scenario === 'lasting-fault' && isControllerSpared(seed)) return { one: 0, three: 0, five: 0, split: 100 }
+  return SHAPES_OF[scenario ?? 'random']
+}
+
 function drawBasicPlan(seed: number, scenario?: ScenarioName): Plan {
   const random = new SeededRandom(`plan/${seed}`)
-  const shapes = scenario === 'migration' && losesElection(seed) ? ONLY_THREE : SHAPES_OF[scenario ?? 'random']
-  const machines = drawNodes(new Draw(random.fork('nodes')), shapes)
+  const machines = drawNodes(new Draw(random.fork('nodes')), shapesOf(seed, scenario))
   const ids = machines.map(({ id }) => id)
   const corrections = scenario === undefined ? drawWrongClocks(new Draw(random.fork('clocks')), ids) : []
   const nodes = machines.map((machine) => {
