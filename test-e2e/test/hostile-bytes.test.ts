@@ -440,6 +440,7 @@ describe('the port for nodes', () => {
         processId: null,
         user: null,
         votersAt: null,
+        relayTo: null,
       })
       expect(await call(purpose === 'replication' ? 'Replication' : 'Control', [message(hello)])).toBe(
         FAILED_PRECONDITION,

@@ -163,6 +163,10 @@ export const LIMIT_TABLE = {
   /** How many preferred leaders are elected at a time; the others follow soon. */
   preferredElections: limit(1000, 1),
 
+  // Streams between brokers.
+  /** How long a stream may take to open before other brokers are asked to pass it on. */
+  relayAfterUs: limit(SECOND_US, 1),
+
   // The listener.
   /** A connection that holds no more than this goes on reading while the budget for requests is exhausted. */
   exemptRequestBytes: limit(32 * KIB, 64),

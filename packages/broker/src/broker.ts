@@ -20,6 +20,7 @@ import { brokerCounters, type BrokerStatus } from './metrics.ts'
 import { NodeStreams } from './node-streams/node-streams.ts'
 import { PartitionLogger } from './partition-logger.ts'
 import { PeriodicTasks, type PeriodicTasksParts } from './periodic-tasks.ts'
+import { acceptRelay } from './relay/relay.ts'
 import { Answers } from './replicas/answers.ts'
 import { FullDirectories } from './replicas/full-directories.ts'
 import { PendingReplicas } from './replicas/pending-replicas.ts'
@@ -203,6 +204,8 @@ class BrokerNode implements Broker, BrokerInspection {
 
   accept(hello: Hello, lane: Lane, stream: PeerStream): Accepted | Refusal {
     if (this.phase === 'stopped') return { refused: 'this broker stops' }
+    if (typeof hello.relayTo === 'number')
+      return acceptRelay({ world: this.context.world, membership: this.membership }, hello, lane, stream)
     if (hello.purpose === 'requests') return this.transactions.accept(hello, stream)
     if (hello.purpose === 'kafka' || hello.purpose === 'kafkaUser') return this.nodeStreams.accept(hello, stream)
     return hello.purpose === 'offsets' ? this.lags.accept(hello, stream) : this.streams.accept(hello, lane, stream)

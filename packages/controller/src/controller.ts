@@ -290,6 +290,7 @@ class ControllerNode implements Controller, QuorumListener {
       processId: null,
       user: null,
       votersAt: null,
+      relayTo: null,
     })
   }
 }

@@ -88,5 +88,7 @@ export const Hello = proto('Hello', {
   user: optional(14, HelloUser),
   /** raft: an entry of the log at which `voters` are in effect. Null from older releases, and if `blank`. */
   votersAt: optional(15, HelloPosition),
+  /** requests: the stream is to be passed on to this broker. A relay repeats it in its answer; older releases do not. */
+  relayTo: optional(16, sint32),
 })
 export type Hello = TypeOf<typeof Hello>

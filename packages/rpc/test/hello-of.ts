@@ -18,6 +18,7 @@ export function helloOf(fields: Partial<Hello>): Hello {
     processId: null,
     user: null,
     votersAt: null,
+    relayTo: null,
     ...fields,
   }
 }

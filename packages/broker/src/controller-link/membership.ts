@@ -224,6 +224,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
       processId: null,
       user: null,
       votersAt: null,
+      relayTo: null,
     }
   }
 

@@ -2,6 +2,7 @@ import type { Accepted, PeerHandler, PeerStream, Refusal, Uuid, World } from '@m
 import { Hello, OffsetsAnswer, OffsetsQuestion, RpcDecodeError } from '@millrace/rpc'
 import { peerAddressOf } from '../controller-link/listener-names.ts'
 import type { Membership } from '../controller-link/membership.ts'
+import { RoutedStream } from '../relay/routed-stream.ts'
 import type { ReplicaSlots } from '../replicas/replica-slots.ts'
 import { boundsOfLeader, type LogBounds } from './log-bounds.ts'
 
@@ -31,7 +32,7 @@ export function askLeader(
   partitions: readonly PartitionId[],
   { found, done }: { readonly found: BoundsFound; readonly done: () => void },
 ): () => void {
-  const { peers, timers, log } = world
+  const { timers, log } = world
   const hello = membership.replicationHello()
   const address = peerAddressOf(membership.image, leaderId)
   let over = false
@@ -65,7 +66,11 @@ export function askLeader(
     drained: () => {},
     closed: () => finish('closed'),
   }
-  stream = peers.open(address, 'control', Hello.encode({ ...hello, purpose: 'offsets' }), handler)
+  stream = new RoutedStream(
+    { world, membership },
+    { to: address, lane: 'control', hello: { ...hello, purpose: 'offsets' } },
+    handler,
+  )
   stream.send(OffsetsQuestion.encode({ partitions }))
   return () => end('given up')
 }

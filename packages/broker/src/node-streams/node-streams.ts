@@ -11,9 +11,10 @@ import {
   type Refusal,
   type World,
 } from '@millrace/base'
-import { Hello, type HelloUser } from '@millrace/rpc'
+import type { Hello, HelloUser } from '@millrace/rpc'
 import { peerAddressOf } from '../controller-link/listener-names.ts'
 import type { Membership } from '../controller-link/membership.ts'
+import { RoutedStream } from '../relay/routed-stream.ts'
 import { NodeStream } from './node-stream.ts'
 import { NodeStreamListener } from './node-stream-listener.ts'
 
@@ -72,12 +73,18 @@ export class NodeStreams implements ByteStreams {
   }
 
   private open({ to, purpose, user = null }: Destination, handler: ByteHandler): ByteStream {
-    const { timers, peers } = this.world
+    const { world, membership } = this
+    const { timers } = world
     const stream = new NodeStream({ remote: addressText(to), timers, handler })
-    const hello = this.membership.replicationHello()
+    const hello = membership.replicationHello()
     if (hello === null)
       timers.endOfTurn(() => stream.peer.closed('broken', 'this node is not registered at the controller'))
-    else stream.frames = peers.open(to, 'bulk', Hello.encode({ ...hello, purpose, user }), stream.peer)
+    else
+      stream.frames = new RoutedStream(
+        { world, membership },
+        { to, lane: 'bulk', hello: { ...hello, purpose, user } },
+        stream.peer,
+      )
     return stream
   }
 

@@ -5,6 +5,7 @@ import { decode, DecodeError, encodeToBytes } from '@millrace/schema'
 import { peerAddressOf } from '../controller-link/listener-names.ts'
 import type { Membership } from '../controller-link/membership.ts'
 import { TimeoutQueue } from '../coordinators/runtime/timeout-queue.ts'
+import { RoutedStream } from '../relay/routed-stream.ts'
 
 const TIMEOUT_MS = 10_000
 
@@ -35,6 +36,8 @@ export class BrokerRequests {
   /** Requests to this broker itself. */
   private readonly own: Connection['open'] = new Map()
   private readonly timeouts: TimeoutQueue
+  /** The newest request of each other broker. */
+  private readonly newest = new Map<number, { readonly incarnationId: string; readonly requestId: number }>()
   private nextId = 1
 
   constructor(world: World, membership: Membership, brokerId: number) {
@@ -126,7 +129,7 @@ export class BrokerRequests {
           }
           const serve = this.handlers.get(apiKey)
           const isOfOtherTopic = topics.some(({ name, id }) => (this.idOf(name) ?? id) !== id)
-          if (serve === undefined || isOfOtherTopic) respond(NOTHING)
+          if (!this.admit(hello, requestId) || serve === undefined || isOfOtherTopic) respond(NOTHING)
           else serve(apiVersion, body, respond)
         } catch (error) {
           if (!(error instanceof RpcDecodeError || error instanceof DecodeError)) throw error
@@ -141,6 +144,17 @@ export class BrokerRequests {
       closed: () => (isOpen = false),
     }
     return { hello: Hello.encode({ ...own, purpose: 'requests' }), handler }
+  }
+
+  /**
+   * False for a request that a later one has overtaken, as when its relay was paused. Its sender has given it up, and a late marker could end the next
+   * transaction of a producer that keeps its epoch.
+   */
+  private admit({ nodeId, incarnationId }: Hello, requestId: number): boolean {
+    const newest = this.newest.get(nodeId)
+    if (newest?.incarnationId === incarnationId && requestId < newest.requestId) return false
+    this.newest.set(nodeId, { incarnationId, requestId })
+    return true
   }
 
   /** All open requests fail. */
@@ -186,7 +200,8 @@ export class BrokerRequests {
       drained: () => {},
       closed: () => this.lost(brokerId, connection),
     }
-    const stream = this.world.peers.open(address, 'control', Hello.encode({ ...hello, purpose: 'requests' }), handler)
+    const destination = { to: address, lane: 'control', hello: { ...hello, purpose: 'requests' } } as const
+    const stream = new RoutedStream({ world: this.world, membership: this.membership }, destination, handler)
     const connection = { stream, target, open }
     this.connections.set(brokerId, connection)
     return connection

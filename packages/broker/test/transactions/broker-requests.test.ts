@@ -1,6 +1,8 @@
+import type { Accepted, PeerStream } from '@millrace/base'
 import { DirectNetwork, memoryWorld, MemoryLogger } from '@millrace/host'
 import { WriteTxnMarkersApi, type WriteTxnMarkersResponse } from '@millrace/protocol'
-import { Hello } from '@millrace/rpc'
+import { BrokerRequest, Hello } from '@millrace/rpc'
+import { encodeToBytes } from '@millrace/schema'
 import { testWorld } from '@millrace/virtual-world'
 import { expect, it } from 'vitest'
 import type { Membership } from '../../src/controller-link/membership.ts'
@@ -53,4 +55,20 @@ it('a request to this broker itself fails after ten seconds, too, and a later re
   world.time.pass(20)
   responses[1]?.({ markers: [] })
   expect(answers).toEqual([{ markers: [] }, null])
+})
+
+it('a request is not served after a later one of the same process, which took another route', () => {
+  const hello = helloOf({ purpose: 'requests', clusterId: 'c', nodeId: 2 })
+  const requests = new BrokerRequests(testWorld(), { replicationHello: () => hello } as Membership, 1)
+  let served = 0
+  requests.serve(WriteTxnMarkersApi, () => void served++)
+  const [apiKey, apiVersion] = [WriteTxnMarkersApi.key, WriteTxnMarkersApi.versions[1]]
+  const body = encodeToBytes(WriteTxnMarkersApi.request, apiVersion, { markers: [] })
+  const servedAfter = (incarnationId: string, requestId: number): number => {
+    const stream = { send: () => true } as unknown as PeerStream
+    const { handler } = requests.accept({ ...hello, incarnationId }, stream) as Accepted
+    handler.frame(BrokerRequest.encode({ requestId, apiKey, apiVersion, body, topics: [] }))
+    return served
+  }
+  expect([servedAfter('first', 8), servedAfter('first', 7), servedAfter('second', 1)]).toEqual([1, 1, 2])
 })

@@ -217,6 +217,7 @@ class QuorumNode implements Quorum {
       processId: this.#processId,
       user: null,
       votersAt: this.#member === null ? null : votersPosition(this.#member.driver.view),
+      relayTo: null,
     }
   }
 

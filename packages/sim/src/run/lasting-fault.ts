@@ -29,26 +29,19 @@ export class LastingFault {
   private readonly beyond: readonly SimNode[]
   private isOver = false
 
-  constructor(parts: FaultParts, victim: SimNode) {
+  constructor(parts: FaultParts, victim: SimNode, active: SimNode | undefined) {
     const others = parts.cluster.nodes.filter((node) => node !== victim)
-    const isOneLink = parts.plan.kind === 'cut-from-one-node'
+    const { kind, sparesController } = parts.plan
+    const isOneLink = kind === 'cut-from-one-node'
     this.parts = parts
     this.victim = victim
-    this.beyond = isOneLink ? [parts.draw.pick(others)] : others
-    this.healthy = others.filter((node) => !isOneLink || !this.beyond.includes(node))
+    this.beyond = isOneLink ? [parts.draw.pick(others)] : others.filter((node) => !sparesController || node !== active)
+    this.healthy = isOneLink || sparesController ? others.filter((node) => !this.beyond.includes(node)) : others
   }
 
   /** Whether the fault is a reason for this node to stop itself. */
   mayEnd(node: SimNode): boolean {
     return node === this.victim && OF_FAILED_CALLS.includes(this.parts.plan.kind)
-  }
-
-  /**
-   * Whether two brokers may serve that do not reach each other. No transaction succeeds then that has its coordinator on one and a partition on the other:
-   * the controller does not know of the cut.
-   */
-  get separatesBrokers(): boolean {
-    return this.parts.plan.kind === 'cut-from-one-node' && !this.isOver
   }
 
   inject(): void {

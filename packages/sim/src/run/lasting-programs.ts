@@ -96,7 +96,7 @@ export class LastingPrograms {
   }
 
   /** Begins a round, with new programs that know these brokers. */
-  beginRound(bootstrap: readonly SimNode[], { transacts }: { readonly transacts: boolean }): void {
+  beginRound(bootstrap: readonly SimNode[]): void {
     this.round++
     for (const partition of PARTITIONS)
       for (const what of ['writes', 'reads']) this.open.set(`old ${what} ${partition}`, '')
@@ -111,7 +111,7 @@ export class LastingPrograms {
         if (this.isOfRound(value) && unread.delete(partition) && unread.size === 0) return
     })
     this.attempt('group', bootstrap, (client) => this.join(client))
-    if (transacts) this.attempt('transaction', bootstrap, (client) => this.transact(client))
+    this.attempt('transaction', bootstrap, (client) => this.transact(client))
     this.attempt('new topic', bootstrap, (client) =>
       client.admin.createTopic({ name: `new-${++this.count}`, partitions: 1, replicationFactor: 2 }),
     )

@@ -84,7 +84,7 @@ export class LastingRun {
     if (plan.isBusy)
       for (const { machine } of this.brokers)
         machine.storage.ail({ affects: (path) => path.includes('journal'), extraUs: 1_500 * STEADY_MS })
-    return new LastingFault({ plan, cluster, network: bench.network, judge, draw: this.draw }, victim)
+    return new LastingFault({ plan, cluster, network: bench.network, judge, draw: this.draw }, victim, this.active())
   }
 
   private choose(): SimNode {
@@ -112,7 +112,7 @@ export class LastingRun {
   private async round(invariant: string, bootstrap: readonly SimNode[]): Promise<void> {
     const { bench, story } = this.parts
     const sinceUs = bench.schedule.nowUs
-    await this.act(() => this.programs.beginRound(bootstrap, { transacts: this.fault?.separatesBrokers !== true }))
+    await this.act(() => this.programs.beginRound(bootstrap))
     await this.wait(invariant, () => this.programs.missing)
     story.tell('programs', `the round took ${(bench.schedule.nowUs - sinceUs) / S} s`)
   }

@@ -1,0 +1,46 @@
+import type { Accepted, Lane, PeerHandler, PeerStream, Refusal, World } from '@millrace/base'
+import { Hello } from '@millrace/rpc'
+import { peerAddressOf } from '../controller-link/listener-names.ts'
+import type { Membership } from '../controller-link/membership.ts'
+
+export interface RelayParts {
+  readonly world: World
+  readonly membership: Pick<Membership, 'image' | 'replicationHello'>
+}
+
+/**
+ * Passes a stream on to the broker `hello.relayTo`, which its opener does not reach. The first frame in each direction is the hello of that end, so the
+ * other broker sees an ordinary stream and may run any release. Both streams end together.
+ *
+ * Nothing is paused here: the protocols that use a relay have windows of their own, or wait for answers.
+ */
+// oxlint-disable-next-line max-params -- the parts, and the parameters of `AcceptPeer`.
+export function acceptRelay(parts: RelayParts, hello: Hello, lane: Lane, inbound: PeerStream): Accepted | Refusal {
+  const { world, membership } = parts
+  const { clusterId, nodeId, incarnationId, relayTo } = hello
+  const own = membership.replicationHello()
+  if (own === null) return { refused: 'this broker is not registered yet' }
+  if (clusterId !== own.clusterId) return { refused: `another cluster: ${clusterId}` }
+  if (membership.image.brokers.get(nodeId)?.incarnationId !== incarnationId)
+    return { refused: `this process of broker ${nodeId} is not registered` }
+  const address = peerAddressOf(membership.image, relayTo ?? -1)
+  if (address === null) return { refused: `broker ${relayTo} is not registered` }
+  let outbound: PeerStream | null = null
+  const back = (bytes: Uint8Array): void => void inbound.sendParts([bytes])
+  const fromTarget: PeerHandler = {
+    opened: back,
+    frame: back,
+    drained: () => {},
+    closed: (_, detail) => inbound.close(`the stream from the relay to broker ${relayTo} has ended: ${detail}`),
+  }
+  const handler: PeerHandler = {
+    opened: () => {},
+    frame: (bytes) => {
+      if (outbound === null) outbound = world.peers.open(address, lane, Uint8Array.from(bytes), fromTarget)
+      else outbound.sendParts([bytes])
+    },
+    drained: () => {},
+    closed: (_, detail) => outbound?.close(`the stream from broker ${nodeId} to its relay has ended: ${detail}`),
+  }
+  return { hello: Hello.encode({ ...own, purpose: hello.purpose, relayTo }), handler }
+}

@@ -1,0 +1,37 @@
+import { type ErrorCode, type Reply, TRANSACTION_STATE_TOPIC } from '@millrace/base'
+import type { InitProducerIdAnswer, TransactionRequest } from '@millrace/transactions'
+import { batchOf } from '../cluster.ts'
+import type { VirtualCluster } from '../virtual-cluster.ts'
+
+const transactionalId = 'x'
+
+/** Broker 1 coordinates a producer, and `leader` leads the topic `t`. */
+export async function producerIn(cluster: VirtualCluster, leader: number) {
+  await cluster.topic(TRANSACTION_STATE_TOPIC, [[1]])
+  await cluster.topic('t', [[leader]])
+  const { transactions } = cluster.broker(1).context
+  const ask = (request: (reply: Reply<InitProducerIdAnswer>) => TransactionRequest) =>
+    cluster.answer<InitProducerIdAnswer>((answered) =>
+      transactions.ask({
+        transactionalId,
+        request,
+        answered,
+        failed: (error) => answered({ error, producerId: -1, producerEpoch: -1 }),
+      }),
+    )
+  const nobody = { producerId: -1, producerEpoch: -1 }
+  const init = () => ask((reply) => ({ kind: 'initProducer', transactionalId, ...nobody, timeoutMs: 60_000, reply }))
+  await init()
+  await cluster.pass(500)
+  const { producerId, producerEpoch } = await init()
+  const batch = batchOf(['a'], undefined, { producerId, producerEpoch, baseSequence: 0, transactional: true })
+  const end = { transactionalId, producerId, producerEpoch, commit: true, raisesEpoch: true }
+  return {
+    write: (broker: number) =>
+      cluster.answer<ErrorCode>((answered) =>
+        cluster.named(broker, 't').transactions.append(batch, -1, answered, { transactionalId, raisesEpoch: true }),
+      ),
+    commit: async () => (await ask((reply) => ({ kind: 'endTransaction', ...end, reply }))).error,
+    view: () => transactions.view(transactionalId),
+  }
+}
