@@ -1,7 +1,7 @@
 import { type Address, ErrorCode, errorName, type MillraceError, type Uuid, type World } from '@millrace/base'
 import { createImage, type FollowedImage, type OfflineDirectory } from '@millrace/metadata'
-import { PROTOCOL_VERSION } from '@millrace/rpc'
-import type { BrokerFrame, DamagedPartition, DirectoryStamp, Heartbeat, Hello, Register, TypeOf } from '@millrace/rpc'
+import { Hello, PROTOCOL_VERSION } from '@millrace/rpc'
+import type { BrokerFrame, DamagedPartition, DirectoryStamp, Heartbeat, Register, TypeOf } from '@millrace/rpc'
 import type { BrokerCounters } from '../metrics.ts'
 import type { PartitionLogger } from '../partition-logger.ts'
 import type { BrokerConfig, ControllerLink, ForwardRequest } from '../types.ts'
@@ -209,22 +209,13 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
   hello(): Hello {
     const { nodeId, incarnationId } = this.config
     return {
+      ...Hello.fallback,
       purpose: 'broker',
       clusterId: this.clusterId ?? '',
       nodeId,
       incarnationId,
       brokerEpoch: this.brokerEpoch,
       version: PROTOCOL_VERSION,
-      blank: false,
-      voters: [],
-      leaderId: null,
-      term: 0,
-      address: null,
-      controllers: [],
-      processId: null,
-      user: null,
-      votersAt: null,
-      relayTo: null,
     }
   }
 
