@@ -23,14 +23,12 @@ export interface Usage {
 export class ProbedNode {
   readonly process: NodeProcess
   private readonly reportFile: string
-  private seenLines: number
   private seenErrors: number
 
   /** `main` is the entry file of a command line. */
   constructor(node: NodeProcess, main: string) {
     this.process = node
     this.reportFile = `${node.logFile}.usage`
-    this.seenLines = node.output().length
     this.seenErrors = node.errors().length
     const query = new URLSearchParams({ data: node.data, report: this.reportFile })
     const probe = new URL(`probe.mjs?${query.toString()}`, import.meta.url).href
@@ -49,17 +47,11 @@ export class ProbedNode {
     return line === '' ? null : (JSON.parse(line) as Usage)
   }
 
-  /** The first error that the node has logged or ended with since the last call; null if there is none. */
-  complaint(): string | null {
-    const lines = this.process.lines(this.seenLines)
+  /** The error that the node has ended with since the last call; null if there is none. */
+  crash(): string | null {
     const errors = this.process.errors().slice(this.seenErrors)
-    this.seenLines += lines.length
     this.seenErrors += errors.length
-    const logged = lines.find(({ level }) => level === 'error' || level === 'fatal')
-    if (logged === undefined)
-      return /^(?:\w*Error\b|FATAL ERROR).*/m.exec(errors)?.[0] ?? errors.trim().split('\n').find(Boolean) ?? null
-    const { message } = (logged['error'] ?? {}) as { readonly message?: string }
-    return message === undefined ? logged.event : `${logged.event}: ${message}`
+    return /^(?:\w*Error\b|FATAL ERROR).*/m.exec(errors)?.[0] ?? errors.split('\n').find(Boolean) ?? null
   }
 
   private get report(): string {

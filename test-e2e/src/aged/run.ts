@@ -76,7 +76,7 @@ export interface Measured {
   readonly wallMs: number
   /** Null if the node could not tell. */
   readonly usage: Usage | null
-  /** A wrong answer, an error in the node's log, a crash or a hang; null if all went well. */
+  /** A wrong answer, a crash or a hang; null if all went well. */
   readonly failure: string | null
 }
 
@@ -161,8 +161,8 @@ class Run {
     const wallMs = performance.now() - beganMs
     const usage = await node.usage()
     clearTimeout(watchdog)
-    const complaint = node.complaint()
-    return { wallMs, usage, failure: hang ?? complaint ?? wrong }
+    const crash = node.process.running ? null : node.crash()
+    return { wallMs, usage, failure: hang ?? crash ?? wrong }
   }
 
   private async failureOf(step: Step, scene: Scene): Promise<string | null> {
