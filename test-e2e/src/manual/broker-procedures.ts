@@ -96,7 +96,7 @@ export const BROKERS: readonly Procedure[] = [
     run: async (site) => {
       await site.node(3).kill('SIGKILL')
       rmSync(site.node(3).data, { recursive: true })
-      await site.run('operating', 'millrace cluster drain 1 --remove', { '1': '3' })
+      await site.run('operating', 'millrace cluster drain 1 --remove', { '1': '3' }, 'Broker 3 is not registered')
       expect(await site.holders()).toEqual([1, 2, 4])
       expect(await voters(site)).toEqual([1, 2])
     },

@@ -1,5 +1,5 @@
 // Disks and logs that are added, lost, full or damaged, and restarts.
-import { cpSync, readFileSync, renameSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
+import { appendFileSync, cpSync, readFileSync, renameSync, rmSync, statfsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'vitest'
 import { waitFor } from '../cluster/cluster-view.ts'
@@ -118,8 +118,10 @@ export const DISKS: readonly Procedure[] = [
         await site.start(1)
         await site.whole()
         const other = join(small, 'of-another-program')
-        // The node writes, too, so leave it a little.
-        writeFileSync(other, new Uint8Array(statfsSync(small).bavail * statfsSync(small).bsize - 10_000_000))
+        // The node writes, too, so fill it in pieces, and leave a little.
+        const free = (): number => statfsSync(small).bavail * statfsSync(small).bsize
+        do appendFileSync(other, new Uint8Array(500_000))
+        while (free() > 10_000_000)
         await waitFor('others that lead', 60_000, async () => {
           const { partitions } = await site.client.admin.describeTopic(TOPIC)
           return partitions.every(({ leader, isr }) => leader !== 1 && !isr.includes(1)) ? true : null
