@@ -1,4 +1,4 @@
-import { LIMITS, RateLimitedLog } from '@millrace/base'
+import { LIMITS, RateLimitedLog, retains } from '@millrace/base'
 import type { Address, ByteStream, Done, Listener, Timer, World } from '@millrace/base'
 import type { BrokerContext, BrokerListenerConfig } from '@millrace/broker'
 import { createAuthorizer } from '@millrace/security'
@@ -74,6 +74,12 @@ export class ServingListener implements KafkaListener, ConnectionHost {
     this.log = new RateLimitedLog(world.log, world.clock)
     const settings = new EffectiveSettings(broker)
     this.requestBudget = new RequestBudget(requestBudgetOf(broker, settings))
+    // Each connection may have a request, and one chunk that arrived before it stopped reading.
+    retains('the requests that have not started', () => ({
+      views: [...this.connections].flatMap(({ frames }) => frames.views),
+      limitBytes: this.requestBudget.limit + this.connections.size * LIMITS.exemptRequestBytes,
+      spareBuffers: 2 * this.connections.size,
+    }))
     this.wheel = new TimingWheel(world.clock, world.timers)
     this.services = {
       broker,

@@ -1,4 +1,4 @@
-import { type Clock, LIMITS, type Logger, type Timer, type Timers } from '@millrace/base'
+import { type Clock, LIMITS, type Logger, retains, type Timer, type Timers } from '@millrace/base'
 import type { LogSlice } from '@millrace/storage'
 import type { OutgoingFrame } from './leader-frame.ts'
 import type { LogDirectory } from '../directories/log-directory.ts'
@@ -68,6 +68,10 @@ export class SendQueue {
 
   constructor(parts: SendQueueParts) {
     this.parts = parts
+    retains('the send queue', () => {
+      const views = this.catchUps.flatMap(({ slice }) => slice?.parts ?? [])
+      return { views, limitBytes: catchUpWindowBytes(), spareBuffers: this.reads.size * Math.ceil(mostReads()) }
+    })
   }
 
   get inFlightBytes(): number {

@@ -44,9 +44,9 @@ export class Connection implements ByteHandler, BudgetWaiter {
   lastActiveUs: number
   /** When bytes last arrived. */
   arrivedUs = 0
+  readonly frames: FrameAssembler
   private readonly stream: ByteStream
   private readonly host: ConnectionHost
-  private readonly frames: FrameAssembler
   private readonly pending: PendingRequests
   private readonly holds: Holds
   private readonly progress = new ReadProgress()

@@ -69,6 +69,11 @@ export class FrameAssembler {
     return this.unreadBytes + (this.partial?.length ?? 0) + (this.whole?.length ?? 0)
   }
 
+  /** The memory itself. */
+  get views(): readonly Uint8Array[] {
+    return [...this.chunks, this.partial, this.whole].filter((view) => view !== null)
+  }
+
   /** Whether a part of a frame has arrived. */
   get hasPartialFrame(): boolean {
     return this.lengthBytes > 0 || this.unreadBytes > 0 || this.whole !== null

@@ -1,4 +1,4 @@
-import { type Clock, LIMITS } from '@millrace/base'
+import { type Clock, LIMITS, retains } from '@millrace/base'
 
 /** A buffer holds one piece of a partition, and the part of an index interval that is read before it. */
 export const bufferBytes = (): number => Math.ceil(LIMITS.fetchPieceBytes * (1 + 1 / 16))
@@ -37,6 +37,11 @@ export class BufferPool {
     this.clock = clock
     this.maxBuffers = options.maxBuffers ?? LIMITS.fetchBuffers
     this.onReturn = options.onReturn
+    retains('the buffers for fetches', () => ({
+      views: [...this.free, ...this.borrowed.keys()],
+      limitBytes: this.maxBuffers * bufferBytes(),
+      spareBuffers: 0,
+    }))
   }
 
   /** How many buffers can be borrowed now. */

@@ -4,6 +4,7 @@ import { CONTROLLER_BUGS } from './controller-bugs.ts'
 import { FETCH_SESSION_BUGS } from './fetch-session-bugs.ts'
 import { GROUP_BUGS } from './group-bugs.ts'
 import { IDENTITY_BUGS } from './identity-bugs.ts'
+import { LIMIT_BUGS } from './limit-bugs.ts'
 import { MIGRATION_BUGS } from './migration-bugs.ts'
 import { PRODUCER_BUGS } from './producer-bugs.ts'
 import { RAFT_BUGS } from './raft-bugs.ts'
@@ -26,6 +27,7 @@ export const BUG_GROUPS: ReadonlyMap<string, readonly PlantedBug[]> = new Map([
   ['client', CLIENT_BUGS],
   ['migration', MIGRATION_BUGS],
   ['resilience', RESILIENCE_BUGS],
+  ['limits', LIMIT_BUGS],
 ])
 
 /** All planted bugs. */

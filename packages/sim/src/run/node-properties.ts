@@ -25,6 +25,7 @@ export function propertiesOf(
     `CONTROLLER://${host}:${changes.controllerPort(id)}`,
     ...(node.broker ? [`PLAINTEXT://${host}:9092`] : []),
   ]
+  const budget = plan.limits?.requestBudgetBytes
   const settings: Record<string, string> = {
     'process.roles': roles.join(','),
     'node.id': String(id),
@@ -40,6 +41,7 @@ export function propertiesOf(
     'min.insync.replicas': String(minInSync),
     'offsets.topic.replication.factor': String(replicas),
     'changes.topic.enable': 'false',
+    ...(budget === undefined ? {} : { 'queued.max.request.bytes': String(budget) }),
     ...plan.properties,
   }
   const logDirs = changes.logDirs(id)

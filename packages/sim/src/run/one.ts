@@ -7,6 +7,7 @@ import type { RunReport } from './report.ts'
 import { runPlan } from './run.ts'
 import type { ScenarioName } from './scenarios.ts'
 import { shrink } from './shrink.ts'
+import { tellLimits } from './small-limits.ts'
 import { printLine } from './story.ts'
 
 /** Runs a seed and prints its plan, what happened, and the result. Returns true if no invariant was violated. */
@@ -63,6 +64,7 @@ export function describePlan(plan: Plan): string {
     `faults until ${plan.horizonUs / 1e6} s${plan.lost.length > 0 ? `, then without node ${plan.lost.join(', ')}` : ''}`,
     ...(hasCaseTwins(plan) ? ['topics have names that differ only in case, and disks ignore case'] : []),
     ...(plan.lasting === undefined ? [] : [tellLasting(plan.lasting)]),
+    ...(plan.limits === undefined ? [] : [tellLimits(plan.limits)]),
     `network ${JSON.stringify(plan.network)}`,
     `disk ${JSON.stringify(plan.disk)}`,
     ...plan.acts.map((act) => `${(act.atUs / 1e6).toFixed(6).padStart(11)}  ${tellAct(act)}`),

@@ -10,6 +10,7 @@ import type { ForeignFile } from './foreign-files.ts'
 import { losesElection } from './real-clients.ts'
 import { drawOperation, type ScenarioName } from './scenarios.ts'
 import { isControllerSpared } from './lasting-plan.ts'
+import { type SmallLimits, withSmallLimits } from './small-limits.ts'
 import { scenarioOfMixed, varied } from './variations.ts'
 import { drawWrongClocks, hasGoodClocks } from './wrong-clocks.ts'
 import type { ProgramPlan } from '../workload/programs/plan.ts'
@@ -75,6 +76,8 @@ export interface Plan {
   readonly holdsBack?: true
   /** A fault of one node that lasts until the others have shown that they work without it. Absent in plans without one. */
   readonly lasting?: LastingPlan
+  /** Absent in plans with the limits of production. */
+  readonly limits?: SmallLimits
   /** Nodes that stay down after the faults have ended. The cluster must work without them. */
   readonly lost: readonly number[]
 }
@@ -137,7 +140,7 @@ const SHAPES_OF: Partial<Record<ScenarioName | 'random', typeof SHAPES>> = {
 /** Creates the random plan of a seed. With a scenario its faults are only that one, again and again. */
 export function drawPlan(seed: number, scenario?: ScenarioName): Plan {
   if (scenario === 'mixed') return drawPlan(seed, scenarioOfMixed(seed))
-  return varied(drawBasicPlan(seed, scenario), scenario)
+  return withSmallLimits(varied(drawBasicPlan(seed, scenario), scenario))
 }
 
 function shapesOf(seed: number, scenario?: ScenarioName): typeof SHAPES | undefined {

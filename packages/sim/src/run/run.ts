@@ -1,3 +1,4 @@
+import { overrideLimits } from '@millrace/base'
 import { loadInside } from '@millrace/server'
 import { heldBackWork } from '../user/held-back.ts'
 import { movingTopics } from '../user/moving-topics.ts'
@@ -6,6 +7,7 @@ import { brokersOf } from './real-clients.ts'
 import type { RunReport } from './report.ts'
 import type { ScenarioName } from './scenarios.ts'
 import { Simulation } from './simulation.ts'
+import { tableValues } from './small-limits.ts'
 
 /** Options of a run. */
 export interface RunOptions {
@@ -20,9 +22,15 @@ export function runSeed(seed: number, scenario?: ScenarioName): Promise<RunRepor
 
 /** Runs a plan: first load and faults, then recovery without faults, then a read of everything. Resolves at the end, or when an invariant is violated. */
 export async function runPlan(plan: Plan, options: RunOptions = {}): Promise<RunReport> {
-  if (plan.lasting !== undefined) return new Simulation(plan, async () => undefined).run(options.storyLines ?? 0)
-  if (plan.holdsBack === true) return new Simulation(plan, heldBackWork(plan.seed)).run(options.storyLines ?? 0)
-  if (plan.isMoving !== true) return new Simulation(plan).run(options.storyLines ?? 0)
+  using _ = overrideLimits(tableValues(plan.limits))
+  const simulation = await simulationOf(plan)
+  return await simulation.run(options.storyLines ?? 0)
+}
+
+async function simulationOf(plan: Plan): Promise<Simulation> {
+  if (plan.lasting !== undefined) return new Simulation(plan, async () => undefined)
+  if (plan.holdsBack === true) return new Simulation(plan, heldBackWork(plan.seed))
+  if (plan.isMoving !== true) return new Simulation(plan)
   await loadInside()
-  return new Simulation(plan, movingTopics(plan.seed, brokersOf(plan))).run(options.storyLines ?? 0)
+  return new Simulation(plan, movingTopics(plan.seed, brokersOf(plan)))
 }

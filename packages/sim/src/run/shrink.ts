@@ -5,8 +5,8 @@ import { CALM_DISK, CALM_NETWORK, type Plan } from './plan.ts'
 export type StillFails = (plan: Plan) => Promise<boolean>
 
 /**
- * Reduces a plan that violates an invariant: a shorter time, fewer kinds of faults, a network and a disk without faults, fewer clients and topics, fewer
- * programs with fewer steps, then fewer faults (ddmin). A step is kept only if the same invariant is still violated. `atUs` is when it was violated.
+ * Reduces a plan that violates an invariant: a shorter time, fewer kinds of faults, a network and a disk without faults, fewer small limits, fewer clients and
+ * topics, fewer programs with fewer steps, then fewer faults (ddmin). A step is kept only if the same invariant is still violated. `atUs` is when it was violated.
  */
 export async function shrink(plan: Plan, atUs: number, stillFails: StillFails): Promise<Plan> {
   let best = plan
@@ -22,6 +22,7 @@ export async function shrink(plan: Plan, atUs: number, stillFails: StillFails): 
   await attempt({ ...best, network: CALM_NETWORK })
   await attempt({ ...best, disk: CALM_DISK })
   await attempt({ ...best, nodes: best.nodes.map((node) => ({ ...node, driftPpm: 0, wallOffsetMs: 0 })) })
+  await ddmin(Object.entries(best.limits ?? {}), (kept) => attempt({ ...best, limits: Object.fromEntries(kept) }))
   await reduceClients(() => best, attempt)
   await reducePrograms(() => best, attempt)
   const acts = await ddmin(best.acts, (kept) => attempt({ ...best, acts: kept }))

@@ -12,6 +12,7 @@ import {
 } from '@millrace/virtual-world'
 import { ClusterIds } from '../invariants/cluster-ids.ts'
 import { createInvariants, type Invariants } from '../invariants/invariants.ts'
+import { LimitChecks } from '../invariants/limit-checks.ts'
 import { LastingRun } from './lasting-run.ts'
 import type { Workload } from '../workload/types.ts'
 import { type UserLoadParts, UserWorkload } from '../user/user-workload.ts'
@@ -68,6 +69,7 @@ export class Simulation implements NodeWatcher {
   private readonly story: Story
   private readonly rarePaths = new RarePaths()
   private readonly judge: Judge
+  private readonly limits: LimitChecks
   /** The node of each running process. */
   private readonly processes = new Map<Life, number>()
   private readonly losses: AcceptedLosses
@@ -86,6 +88,7 @@ export class Simulation implements NodeWatcher {
     this.faultBudget = createFaultBudget(this.faultBudgetOptions())
     this.story = new Story(() => schedule.nowUs)
     this.judge = new Judge(schedule, () => this.afterEvent())
+    this.limits = new LimitChecks(schedule, (violation) => this.judge.broken(violation), plan.limits?.stackFrames)
     this.cluster = new Cluster(
       plan.nodes.map(({ id }) => this.newNode(id)),
       { schedule, network: this.network, faultBudget: this.faultBudget },
@@ -140,6 +143,7 @@ export class Simulation implements NodeWatcher {
   }
 
   async run(storyLines: number): Promise<RunReport> {
+    using _ = this.limits.watch()
     const started = performance.now()
     const rejected = (reason: unknown): void => this.judge.rejected(reason)
     process.on('unhandledRejection', rejected)
@@ -212,6 +216,7 @@ export class Simulation implements NodeWatcher {
   private afterEvent(): void {
     const node = this.processes.get(this.schedule.lastLife as Life)
     if (node !== undefined) this.invariants.nodeRan(node)
+    this.limits.afterEvent()
   }
 
   /** The nodes that may stay down. The others must have everything that is committed, and the cluster must have formed, which needs all voters. */
@@ -268,7 +273,7 @@ export class Simulation implements NodeWatcher {
   spawned(node: SimNode, life: Life, world: World): World {
     this.story.tell(hostOf(node.id), `${life.name} starts`)
     this.processes.set(life, node.id)
-    return this.invariants.nodeSpawned(node.id, life.name, world)
+    return this.invariants.nodeSpawned(node.id, life.name, this.limits.spawned(life, world))
   }
 
   started(node: SimNode, running: Node): void {

@@ -35,7 +35,8 @@ export function simulate({
 /** Finds the first seed whose plan has so many nodes with both roles, because its faults must fit the nodes. */
 function planFor(seed: number, nodes: number, faults: boolean): Plan {
   for (let from = seed * 1_000; ; from++) {
-    const plan = drawPlan(from)
+    // Small limits are made for the small records of the simulator's own clients.
+    const plan = { ...drawPlan(from), limits: {} }
     if (plan.nodes.length !== nodes || plan.nodes.some(({ broker, controller }) => !broker || !controller)) continue
     const clients = { count: 0, topics: [] }
     return faults

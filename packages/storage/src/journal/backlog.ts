@@ -1,4 +1,5 @@
-import { LIMITS, type Timer, type World } from '@millrace/base'
+import { LIMITS, type Retained, type Timer, type World } from '@millrace/base'
+import type { Pending } from './group.ts'
 
 /** An entry without its batches. */
 const ENTRY_BYTES = 256
@@ -53,4 +54,14 @@ export class JournalBacklog {
     const event = `the disk of ${path} does not keep up: producers wait until it has written their records; check the disk and its load`
     this.world.log.warn({ path, bytes }, event)
   }
+}
+
+/**
+ * The memory of entries that wait. Only producers are held back: each leader may fill its window, and the first slabs are shared with the
+ * tail cache. The spare buffers are for those who were admitted before the backlog was too large, and for coordinators.
+ */
+export function retainedBy(pending: readonly Pending[]): Retained {
+  const views = pending.flatMap(({ slab, batches }) => (slab === null ? batches : [slab.bytes]))
+  const limitBytes = LIMITS.journalBacklogBytes + LIMITS.tailCacheBytes + 4 * LIMITS.replicationWindowBytes
+  return { views, limitBytes, spareBuffers: 32 }
 }

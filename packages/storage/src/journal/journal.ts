@@ -1,9 +1,9 @@
-import { type Done, IoError, isShortage, LIMITS, type Timer, type World } from '@millrace/base'
+import { type Done, IoError, isShortage, LIMITS, retains, type Timer, type World } from '@millrace/base'
 import { nextOffset } from '@millrace/records'
 import type { DiskSpace } from '../disk/disk-space.ts'
 import { inOrder } from '../disk/flow.ts'
 import type { Chunk, TailCache } from '../segment/tail-cache.ts'
-import { JournalBacklog } from './backlog.ts'
+import { JournalBacklog, retainedBy } from './backlog.ts'
 import { JournalCheckpoints } from './checkpoints.ts'
 import { JournalFiles } from './files.ts'
 import { headerBytes, type JournalOp, JOURNAL_ID_BYTES } from './format.ts'
@@ -81,6 +81,7 @@ export class Journal {
     this.checkpoints = new JournalCheckpoints({ timers: world.timers, run: checkpoint, firstPending })
     this.backlog = new JournalBacklog(world, path, options.caughtUp)
     world.random.fill(this.id)
+    retains('the journal', () => retainedBy(this.pending))
   }
 
   /** Opens the first file. Reuses the files that an earlier journal left in these slots. Call it before any other method. */

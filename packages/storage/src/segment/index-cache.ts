@@ -1,4 +1,4 @@
-import { type Disk, type Done, type File, IoError, isShortage, tryAppend } from '@millrace/base'
+import { type Disk, type Done, type File, IoError, isShortage, retains, tryAppend } from '@millrace/base'
 import { lastOffset, maxTimestamp } from '@millrace/records'
 import { eachLimited } from '../disk/flow.ts'
 import type { IndexFile } from './index-file.ts'
@@ -24,6 +24,10 @@ export class IndexCache {
   constructor(disk: Disk, limitBytes: number) {
     this.disk = disk
     this.limitBytes = limitBytes
+    retains('the index cache', () => {
+      const tables = [...this.loaded.keys()].flatMap(({ index }) => [index.offsets.loaded, index.times.loaded])
+      return { views: tables.flatMap((table) => (table ? [table.content] : [])), limitBytes, spareBuffers: 2 }
+    })
   }
 
   /** Marks the segment's indexes as recently used. */

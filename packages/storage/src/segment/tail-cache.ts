@@ -1,4 +1,4 @@
-import { gatherInto } from '@millrace/base'
+import { gatherInto, retains } from '@millrace/base'
 import { BATCH_HEADER_BYTES, baseOffset, batchBytes, isGap, nextOffset } from '@millrace/records'
 import type { LogSlice, ReadMemory } from '../types.ts'
 
@@ -59,6 +59,11 @@ export class TailCache {
   constructor(limitBytes: number) {
     this.limitBytes = limitBytes
     this.slabBytes = Math.min(SLAB_BYTES, Math.floor(limitBytes / LEAST_SLABS))
+    retains('the tail cache', () => {
+      const slabs = this.current === null ? [...this.free] : [...this.free, this.current]
+      for (const chunk of this.queue) if (chunk !== null && chunk.slab !== slabs.at(-1)) slabs.push(chunk.slab)
+      return { views: slabs.map(({ bytes }) => bytes), limitBytes, spareBuffers: 0 }
+    })
   }
 
   /** Allocated memory, used or not. */

@@ -1,0 +1,25 @@
+import { describe, expect, it } from 'vitest'
+import { LIMIT_TABLE, LIMITS, overrideLimits } from '../src/index.ts'
+
+describe('the internal limits', () => {
+  it('are whole numbers that can be made smaller', () => {
+    const wrong = Object.entries(LIMIT_TABLE).filter(
+      ([, { value, least }]) => !Number.isInteger(value) || !Number.isInteger(least) || least > value,
+    )
+    expect(wrong).toEqual([])
+  })
+
+  it('have other values until the override is disposed', () => {
+    {
+      using _outer = overrideLimits({ openFiles: 3, parallelLogs: 2 })
+      overrideLimits({ openFiles: 5 })[Symbol.dispose]()
+      expect(LIMITS).toMatchObject({ openFiles: 3, parallelLogs: 2 })
+    }
+    expect(LIMITS.openFiles).toBe(LIMIT_TABLE.openFiles.value)
+  })
+
+  it('stay as they are if a value is below the least one', () => {
+    expect(() => overrideLimits({ parallelLogs: 2, openFiles: 0 })).toThrow('openFiles must be at least 1, not 0')
+    expect(LIMITS.parallelLogs).toBe(LIMIT_TABLE.parallelLogs.value)
+  })
+})
