@@ -1,4 +1,4 @@
-import { firstIndex, DETACHED_OVERHEAD_BYTES, detachedBytes } from '@millrace/base'
+import { DETACHED_OVERHEAD_BYTES, detachedBytes, firstIndex, retains } from '@millrace/base'
 
 /** A committed entry, as it is sent to brokers. */
 export interface CommittedEntry {
@@ -17,6 +17,11 @@ export class History {
 
   constructor(maxBytes: number) {
     this.maxBytes = maxBytes
+    retains('the history of the metadata', () => ({
+      views: this.entries.map(({ payload }) => payload),
+      limitBytes: maxBytes,
+      spareBuffers: 1,
+    }))
   }
 
   push({ index, term, payload }: CommittedEntry): void {

@@ -1,14 +1,26 @@
-import { assert, type Entry, DETACHED_OVERHEAD_BYTES, detachedBytes } from '@millrace/base'
+import { assert, DETACHED_OVERHEAD_BYTES, detachedBytes, type Entry, LIMITS, retains } from '@millrace/base'
 
 /**
  * The newest entries of a log, in memory. `push` adds at the end, `truncateFrom` removes there, and `shrinkTo` removes
  * the oldest ones. The size is the memory that they take.
  */
 export class EntryTail {
-  #entries: Entry[] = []
-  /** The position of the first entry. The slots before it are free; they are removed when they are more than half. */
+  #entries: (Entry | null)[] = []
+  /** The position of the first entry. The slots before it are null; they are removed when they are more than half. */
   #head = 0
   #bytes = 0
+  /** The entries above this index had to stay at the last `shrinkTo`, whatever their size. */
+  #neededAbove = 0
+
+  constructor() {
+    retains('the Raft entries', () => ({
+      views: this.#entries.flatMap((entry) =>
+        entry !== null && entry.index <= this.#neededAbove ? [entry.payload] : [],
+      ),
+      limitBytes: LIMITS.raftTailBytes,
+      spareBuffers: 0,
+    }))
+  }
 
   get bytes(): number {
     return this.#bytes
@@ -56,6 +68,7 @@ export class EntryTail {
 
   /** Removes the entries from this index on. */
   truncateFrom(index: number): void {
+    this.#neededAbove = Math.min(this.#neededAbove, index - 1)
     while (this.length > 0 && (this.#entries.at(-1) as Entry).index >= index)
       this.#bytes -= memoryBytes(this.#entries.pop() as Entry)
     if (this.length === 0) this.clear()
@@ -63,9 +76,10 @@ export class EntryTail {
 
   /** Removes the oldest entries until at most `maxBytes` remain, but none above `index`. */
   shrinkTo(maxBytes: number, index: number): void {
+    this.#neededAbove = index
     while (this.length > 0 && this.#bytes > maxBytes && this.firstIndex <= index) {
       this.#bytes -= memoryBytes(this.#entries[this.#head] as Entry)
-      this.#head++
+      this.#entries[this.#head++] = null
     }
     if (this.length === 0) this.clear()
     else if (this.#head > 64 && this.#head * 2 > this.#entries.length) {
@@ -75,6 +89,7 @@ export class EntryTail {
   }
 
   clear(): void {
+    this.#neededAbove = 0
     this.#entries = []
     this.#head = 0
     this.#bytes = 0

@@ -13,4 +13,20 @@ export const LIMIT_BUGS: readonly PlantedBug[] = [
       '',
     ]),
   ),
+  withSmall(
+    'metadataHistoryBytes',
+    bug('the history of the metadata keeps a large buffer for each small entry', [
+      'controller/src/history.ts',
+      'payload: detachedBytes(payload)',
+      'payload: Buffer.concat([payload], 65_536).subarray(0, payload.length)',
+    ]),
+  ),
+  withSmall(
+    'raftTailBytes',
+    bug('Raft entries that were removed from memory stay in their array', [
+      'raft/src/entry-tail.ts',
+      'this.#entries[this.#head++] = null',
+      'this.#head++',
+    ]),
+  ),
 ]
