@@ -68,9 +68,10 @@ export class SendQueue {
 
   constructor(parts: SendQueueParts) {
     this.parts = parts
+    // The reads that had begun when the window became full wait, and so do those that had begun when its reserve did.
     retains('the send queue', () => {
       const views = this.catchUps.flatMap(({ slice }) => slice?.parts ?? [])
-      return { views, limitBytes: catchUpWindowBytes(), spareBuffers: this.reads.size * Math.ceil(mostReads()) }
+      return { views, limitBytes: catchUpWindowBytes(), spareBuffers: 2 * this.reads.size * Math.ceil(mostReads()) }
     })
   }
 

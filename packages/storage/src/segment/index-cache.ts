@@ -24,9 +24,10 @@ export class IndexCache {
   constructor(disk: Disk, limitBytes: number) {
     this.disk = disk
     this.limitBytes = limitBytes
+    // The newest indexes stay whatever their size, and a truncation may load larger ones for a segment that is counted already.
     retains('the index cache', () => {
       const tables = [...this.loaded.keys()].flatMap(({ index }) => [index.offsets.loaded, index.times.loaded])
-      return { views: tables.flatMap((table) => (table ? [table.content] : [])), limitBytes, spareBuffers: 2 }
+      return { views: tables.flatMap((table) => (table ? [table.content] : [])), limitBytes, spareBuffers: 8 }
     })
   }
 

@@ -1,4 +1,4 @@
-import type { Disk, File } from '@millrace/base'
+import { detachedBytes, type Disk, type File } from '@millrace/base'
 import { attempted } from '../disk/flow.ts'
 import { IndexTable } from './index-table.ts'
 
@@ -173,7 +173,7 @@ export class IndexFile {
     this.exists = true
     this.uncut = false
     this.fileCount = this.tail.count
-    this.loaded = this.tail
+    this.loaded = new IndexTable(this.width, detachedBytes(this.tail.content))
     this.tail = new IndexTable(this.width)
   }
 }
