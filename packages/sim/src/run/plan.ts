@@ -5,6 +5,7 @@ import { type Act, type ActKind, FAULT_KINDS } from './act.ts'
 import type { TransactionsShape, WorkloadOptions, WorkloadRates } from '../workload/shape.ts'
 import type { LastingPlan } from './lasting-plan.ts'
 import { CALM_DISK, CALM_NETWORK } from './calm.ts'
+import { drawDisk, drawNetwork } from './fault-rates.ts'
 import { drawAct, drawFaultSequence, type FaultSequenceOptions } from './fault-sequence.ts'
 import type { ForeignFile } from './foreign-files.ts'
 import { losesElection } from './real-clients.ts'
@@ -372,31 +373,6 @@ function transactionProperties(nodes: readonly NodePlan[]): Readonly<Record<stri
 function drawCompaction(draw: Draw): Readonly<Record<string, string>> {
   if (!draw.chance(30)) return { 'log.cleaner.enable': 'false' }
   return { 'log.cleaner.enable': 'true', 'log.cleaner.min.cleanable.ratio': '1', 'log.cleaner.backoff.ms': '700' }
-}
-
-function drawNetwork(draw: Draw): NetworkFaults {
-  return {
-    delayMinUs: draw.pick([50, 200, 1_000, 10_000]),
-    delayMeanUs: draw.pick([200, 1_000, 5_000, 30_000]),
-    breakPer10k: draw.rate(60, 50),
-    retransmitPer10k: draw.rate(50, 1_000),
-    retransmitMeanUs: draw.pick([10_000, 200_000, 200_000, 1_000_000]),
-    deliverAfterBreakPercent: draw.between(0, 100),
-  }
-}
-
-function drawDisk(draw: Draw): DiskFaults {
-  return {
-    delayMinUs: draw.pick([20, 100, 1_000]),
-    delayMeanUs: draw.pick([100, 1_000, 8_000]),
-    slowPer100k: draw.rate(60, 300),
-    readErrorPer100k: draw.rate(75, 30),
-    writeErrorPer100k: draw.rate(75, 30),
-    syncErrorPer100k: draw.rate(75, 30),
-    fullPer100k: draw.rate(75, 30),
-    survivesPercent: draw.between(0, 100),
-    garbagePercent: draw.pick([0, 10, 50]),
-  }
 }
 
 /** In a quarter of the runs one node stays down after the faults have ended. */
