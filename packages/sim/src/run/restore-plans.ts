@@ -43,8 +43,11 @@ export function withRestores(plan: Plan): Plan {
 function allButOne(draw: Draw, brokers: readonly number[]): Act[] {
   const intact = draw.pick(brokers)
   const others = brokers.filter((id) => id !== intact)
+  // The controller notices a power cut late. So the intact broker leaves the ISR first, and no replica is known to be complete after the restores.
+  const cut: Act[] = draw.chance(75) ? [{ kind: 'power-cut', atUs: RESTORE_US - 1, forUs: S / 2, nodes: others }] : []
   return [
-    { kind: 'kill', atUs: RESTORE_US - draw.pick([1, 1, 100_000]), forUs: draw.between(S / 2, 6 * S), nodes: [intact] },
+    { kind: 'kill', atUs: RESTORE_US - 1, forUs: draw.between(S / 2, 6 * S), nodes: [intact] },
+    ...cut,
     ...others.map(restart),
     ...others.map((node): Act => ({ ...restore(draw, node), intact })),
   ]
