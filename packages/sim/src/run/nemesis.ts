@@ -75,7 +75,9 @@ export class Nemesis {
     schedule.note(did ? act.kind : 'in vain')
     if (!did) return
     const isMissed = act.kind === 'unmount' && plan.mounts !== undefined
-    if ((OF_THE_DISK.includes(act.kind) || isMissed) && 'node' in act) this.touched.add(act.node)
+    // The files of the journal may not fit together in a backup that was made file by file.
+    const isMixed = act.kind === 'restore' && act.copyUs !== undefined
+    if ((OF_THE_DISK.includes(act.kind) || isMissed || isMixed) && 'node' in act) this.touched.add(act.node)
     this.done.set(act.kind, (this.done.get(act.kind) ?? 0) + 1)
     tell(tellAct(act))
   }

@@ -116,7 +116,15 @@ const CLIENTS_OF: Partial<Record<ScenarioName, Partial<ClientsPlan>>> = {
   'unclean-elections': { rates: { thinkMeanUs: 100_000, adminMeanUs: 500_000, reassigns: true } },
   'damaged-files': {
     count: 4,
-    rates: { thinkMeanUs: 60_000, adminMeanUs: 400_000, moveMeanUs: 200_000, pauseMeanUs: 0, crashMeanUs: 0, deletingPercent: 0, groups: 0 },
+    rates: {
+      thinkMeanUs: 60_000,
+      adminMeanUs: 400_000,
+      moveMeanUs: 200_000,
+      pauseMeanUs: 0,
+      crashMeanUs: 0,
+      deletingPercent: 0,
+      groups: 0,
+    },
   },
   'restored-backups': { rates: { thinkMeanUs: 100_000 } },
   // Offsets of a group without members expire.
