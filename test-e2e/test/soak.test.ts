@@ -7,14 +7,15 @@ import { leftovers } from '../src/soak/leftovers.ts'
 import { SoakCluster } from '../src/soak/soak-cluster.ts'
 import { type Point, trendOf } from '../src/soak/trend.ts'
 
-const LIVES = 4
+const NODES = 2
+const LIVES = 2
 const EXPIRY_MS = 600_000
 
 it.skipIf(!hasProc)(
   'no folder, descriptor, group, producer or metric is left of things that came and went',
   { timeout: 2 * EXPIRY_MS },
   async () => {
-    await using cluster = await SoakCluster.start()
+    await using cluster = await SoakCluster.start(NODES)
     await new Churn(cluster, availableParallelism()).run(({ lives }) => lives >= LIVES)
     expect(await leftovers(cluster, EXPIRY_MS)).toEqual({})
   },

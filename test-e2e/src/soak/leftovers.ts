@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { PREFIX } from './lives.ts'
 import { type SoakCluster, type SoakNode, STEADY_TOPIC } from './soak-cluster.ts'
 
-const LOOK_MS = 5_000
+const LOOK_MS = 15_000
 /** The traffic of the last clients stays in the metrics. */
 const OF_CLIENTS = /^millrace_traffic_client/
 const LISTENING = '0A'

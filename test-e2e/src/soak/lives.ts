@@ -49,7 +49,7 @@ const SESSION_MS = 20_000
 /** A topic is written, changed, and deleted while a group has an offset for it. */
 async function topic({ operator, cluster, name }: Life): Promise<void> {
   const { admin } = operator
-  await admin.createTopic({ name, partitions: 2, replicationFactor: 3 }).catch(unless('TOPIC_ALREADY_EXISTS'))
+  await admin.createTopic({ name, partitions: 2 }).catch(unless('TOPIC_ALREADY_EXISTS'))
   await using client = cluster.client({ clientId: name })
   await client.producer().sendAll([0, 1].map((partition) => ({ topic: name, partition, value: VALUE })))
   await admin.alterTopicConfigs(name, { 'retention.ms': '20000' })

@@ -62,7 +62,7 @@ export interface Usage extends Memory {
   readonly disk: number
 }
 
-/** Three real nodes with logins, ACLs, a console and a schema registry, which forget quickly what is no longer used. */
+/** Real nodes with logins, ACLs, a console and a schema registry, which forget quickly what is no longer used. */
 export class SoakCluster {
   readonly nodes: readonly SoakNode[]
   private readonly processes: ProcessCluster
@@ -72,13 +72,14 @@ export class SoakCluster {
     this.nodes = nodes
   }
 
-  static async start(): Promise<SoakCluster> {
-    const processes = await ProcessCluster.prepare(3, [...FEW_INTERNAL_PARTITIONS, ...SHORT_LIVES, ...PATIENCE], PROBED)
+  static async start(count = 3): Promise<SoakCluster> {
+    const lines = [...FEW_INTERNAL_PARTITIONS, ...SHORT_LIVES, ...PATIENCE, `default.replication.factor=${count}`]
+    const processes = await ProcessCluster.prepare(count, lines, PROBED)
     const cluster = new SoakCluster(processes, await Promise.all(processes.nodes.map(addServices)))
     try {
       await processes.startAll()
       await using client = cluster.client()
-      await client.admin.createTopic({ name: STEADY_TOPIC, partitions: 3, replicationFactor: 3 })
+      await client.admin.createTopic({ name: STEADY_TOPIC, partitions: 3 })
     } catch (error) {
       await processes.stop()
       throw error
