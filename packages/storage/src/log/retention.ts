@@ -111,7 +111,11 @@ export class LogRetention {
     const { config, services } = this.log
     const { disk } = services.world
     const isOld = (timeMs: number): boolean => nowMs - this.rightMs(timeMs) > config.retentionMs
-    const largest = segment.largestTimestampNow(disk)
+    // The last batches of a segment that is too small for an index entry are all of them, so one file tells its age.
+    const isTiny = segment.index.offsets.count === 0 && segment.size <= config.indexIntervalBytes
+    const last = isTiny && isOld(segment.modifiedMs) ? this.lastTimestamp(segment) : -1
+    if (last === Number.POSITIVE_INFINITY) return 'young'
+    const largest = last >= 0 ? last : segment.largestTimestampNow(disk)
     // If the records have no timestamps, use the time of the last write.
     if (!isOld(largest >= 0 ? largest : segment.modifiedMs)) {
       if (largest > nowMs && isOld(segment.modifiedMs)) this.warnOfFuture(largest, nowMs)
