@@ -260,7 +260,7 @@ export interface RaftStoreState {
 
 /** Raft's log and hard state. Writes complete in order. Each one is atomic, and on disk when `done` is called. */
 export interface RaftStore {
-  /** The disk is full, and writes wait until there is space. They do not fail. */
+  /** Disk space, file handles or memory are missing, and writes wait for them. They do not fail. */
   readonly waitsForRoom: boolean
   load(done: Done<RaftStoreState>): void
   write(change: RaftWrite, done: Done<void>): void

@@ -1,7 +1,7 @@
 import { mkdirSync, rmSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Done, Entry, RaftStore, RaftStoreState } from '@millrace/base'
-import { expect, it } from 'vitest'
+import type { Done, Entry, RaftStore, RaftStoreState, Timers } from '@millrace/base'
+import { expect, it, vi } from 'vitest'
 import { LevelStoreFactory, MemoryLogger, SystemClock, SystemTimers } from '../src/index.ts'
 import { temporaryFolder } from './contracts.ts'
 
@@ -9,42 +9,53 @@ const ask = <T>(call: (done: Done<T>) => void): Promise<T> =>
   new Promise((resolve, reject) => call((error, value) => (error === null ? resolve(value) : reject(error))))
 const entry = (index: number): Entry => ({ index, term: 1, kind: 'data', payload: new Uint8Array(10) })
 
+/** Timers without the second between two attempts. */
+function withoutDelays(): Timers {
+  const timers = new SystemTimers(new SystemClock())
+  return { after: (_us, run) => timers.after(0, run), endOfTurn: (run) => timers.endOfTurn(run) }
+}
+
 interface Batching {
   batch(steps: unknown): Promise<void>
 }
 
-it('a write waits while the disk is full, and is complete when there is space again', async () => {
+it.each([
+  ['No space left on device', 'is full; writing waits', 'has space again'],
+  ['Too many open files', 'lacks file handles', 'file handles again'],
+  ['Cannot allocate memory', 'lacks memory', 'memory again'],
+])('a write waits during a shortage, and is complete after it: %s', async (problem, began, ended) => {
   const folder = temporaryFolder()
   const log = new MemoryLogger()
-  // Timers without the second between two attempts.
-  const clock = new SystemClock()
-  const timers = new SystemTimers(clock)
-  const immediate = {
-    after: (_us: number, run: () => void) => timers.after(0, run),
-    endOfTurn: timers.endOfTurn.bind(timers),
-  }
-  const stores = new LevelStoreFactory({ timers: immediate, log })
+  const stores = new LevelStoreFactory({ timers: withoutDelays(), log })
   const path = join(folder.path, 'raft')
   const store = await ask<RaftStore>((done) => stores.open(path, done))
   await ask<void>((done) => store.write({ token: 1, append: [entry(1)] }, done))
   // The next attempt opens the database again, as a new object whose writes succeed.
   const inner = (store as unknown as { log: Batching }).log
   let refused = 0
-  inner.batch = () =>
-    Promise.reject(new Error(`IO error: ${path}/log-1/000003.log: No space left on device ${++refused}`))
+  inner.batch = () => Promise.reject(new Error(`IO error: ${path}/log-1/000003.log: ${problem} ${++refused}`))
   const [written] = await Promise.all([
     ask<void>((done) => store.write({ token: 2, append: [entry(2), entry(3)] }, done)).then(() => store.waitsForRoom),
     ask<readonly Entry[]>((done) => store.read(1, 3, 1000, done)),
   ])
   expect([refused, written]).toEqual([1, false])
-  expect(log.lines.map(({ event }) => event)).toEqual([
-    'the disk of the metadata log is full; writing waits until space is freed',
-    'the disk of the metadata log has space again; writing continues',
-  ])
+  expect(log.lines.map(({ event }) => event)).toEqual([expect.stringContaining(began), expect.stringContaining(ended)])
   await ask<void>((done) => store.close(done))
   const next = await ask<RaftStore>((done) => stores.open(path, done))
   expect(await ask<RaftStoreState>((done) => next.load(done))).toMatchObject({ lastIndex: 3, damage: null })
   await ask<void>((done) => next.close(done))
+  folder.remove()
+})
+
+it('a read waits for a file handle', async () => {
+  const folder = temporaryFolder()
+  const stores = new LevelStoreFactory({ timers: withoutDelays(), log: new MemoryLogger() })
+  const store = await ask<RaftStore>((done) => stores.open(join(folder.path, 'raft'), done))
+  await ask<void>((done) => store.write({ token: 1, append: [entry(1)] }, done))
+  const { log } = store as unknown as { log: { read(): Promise<unknown> } }
+  vi.spyOn(log, 'read').mockRejectedValueOnce(new Error('IO error: 000005.ldb: Too many open files'))
+  expect(await ask<readonly Entry[]>((done) => store.read(1, 1, 1000, done))).toMatchObject([{ index: 1 }])
+  await ask<void>((done) => store.close(done))
   folder.remove()
 })
 

@@ -11,7 +11,7 @@ const PROBE_TICKS = 8
 const SNAPSHOT_TICKS = 8
 
 export interface DiskWatchHooks {
-  /** Whether writes wait because the disk is full. */
+  /** Whether writes wait for disk space, file handles or memory. */
   isFull(): boolean
   /** Makes a synced write that changes nothing. */
   probe(): void
@@ -97,10 +97,13 @@ export class DiskWatch {
     const { log } = this.#world
     const fields = { path: this.#path }
     this.stalled = stalled
+    const problem = this.#hooks.isFull()
+      ? 'is full, or the process lacks file handles or memory'
+      : 'hangs or is very slow'
     if (stalled)
       log.warn(
         fields,
-        `the disk of the metadata log ${this.#hooks.isFull() ? 'is full' : 'hangs or is very slow'}: this node is the active controller only if no other one can be. Check the disk`,
+        `the disk of the metadata log ${problem}: this node is the active controller only if no other one can be. Check the disk`,
       )
     else log.info(fields, 'the disk of the metadata log is well again: this node can be the active controller')
     this.#hooks.changed(stalled)

@@ -51,7 +51,7 @@ export class MemberLog {
     this.#store.write({ ...change, token: this.#writes }, done)
   }
 
-  /** Whether writes are waiting because the disk is full. */
+  /** Whether writes are waiting for disk space, file handles or memory. */
   get waitsForRoom(): boolean {
     return this.#store.waitsForRoom
   }

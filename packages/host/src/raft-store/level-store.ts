@@ -1,4 +1,4 @@
-import { assert, IoError } from '@millrace/base'
+import { assert, IoError, isShortage } from '@millrace/base'
 import type { Done, Entry, HardState, Logger, RaftStore, RaftStoreState, RaftWrite, Timers } from '@millrace/base'
 import { answer } from '../answer.ts'
 import { closedError } from '../io-error.ts'
@@ -21,8 +21,23 @@ export interface OpenedStore {
   readonly logger: Logger
 }
 
-/** Interval between attempts to write while the disk is full. */
+/** Interval between attempts to write during a shortage. */
 const RETRY_US = 1_000_000
+
+/** What the log says when a shortage begins, and when it is over. */
+type ShortageEvents = readonly [began: string, ended: string]
+const NO_SPACE: ShortageEvents = [
+  'the disk of the metadata log is full; writing waits until space is freed',
+  'the disk of the metadata log has space again; writing continues',
+]
+const NO_HANDLES: ShortageEvents = [
+  'the metadata log waits, because the system lacks file handles: raise LimitNOFILE or "ulimit -n", and fs.file-max if the whole machine has none left',
+  'the metadata log has got file handles again; writing continues',
+]
+const NO_MEMORY: ShortageEvents = [
+  'the metadata log waits, because the system lacks memory: free some, or give the node more',
+  'the metadata log has got memory again; writing continues',
+]
 
 /**
  * Raft's log and hard state in LevelDB. The file `quorum-state` shows whether the log has lost entries.
@@ -32,12 +47,12 @@ const RETRY_US = 1_000_000
  * has the sequence number of the file, or the next one. If it has a lower one, acknowledged writes were lost, for example by a disk that ignored a
  * sync. This check costs a second, cheap sync per round.
  *
- * On a full disk a round is repeated until there is space. LevelDB's own log may then end with an incomplete record, and
+ * Without disk space, file handles or memory a round is repeated until it succeeds. LevelDB's own log may then end with an incomplete record, and
  * everything written after it would be lost, so the database is closed and opened again before the next attempt.
  */
 export class LevelStore implements RaftStore {
   private readonly path: string
-  waitsForRoom = false
+  private shortage: ShortageEvents | null = null
   private log: LevelLog
   private readonly file: QuorumStateFile
   private readonly timers: Timers
@@ -74,6 +89,10 @@ export class LevelStore implements RaftStore {
     this.damage = opened.state.damage
   }
 
+  get waitsForRoom(): boolean {
+    return this.shortage !== null
+  }
+
   load(done: Done<RaftStoreState>): void {
     this.whenWritten((error) => {
       const { firstIndex, lastIndex, lastTerm } = this.extent
@@ -95,17 +114,21 @@ export class LevelStore implements RaftStore {
       this.ends.delete(end)
       done(error, entries)
     }
-    this.whenWritten((error) => {
+    const attempt = (error: IoError | null): void => {
       if (error !== null) return finish(error, [])
       if (isAbsent()) return finish(absent(this.path, from), [])
       const reading = this.log.read(from, end, maxBytes)
       this.reading.add(reading)
       answer(reading, this.path, (failure, entries) => {
         this.reading.delete(reading)
+        // LevelDB may have to open a file.
+        if (failure !== null && this.waitsAfter(writeFailure(this.path, failure)))
+          return void this.timers.after(RETRY_US, () => this.whenWritten(attempt))
         // The entries may have been trimmed or truncated while they were being read.
         finish(failure !== null && isAbsent() ? absent(this.path, from) : failure, entries ?? [])
       })
-    })
+    }
+    this.whenWritten(attempt)
   }
 
   close(done: Done<void>): void {
@@ -180,24 +203,25 @@ export class LevelStore implements RaftStore {
       this.mustReopen = false
       await this.file.write(state)
       this.durable = state
-      if (this.waitsForRoom)
-        this.logger.info({ path: this.path }, 'the disk of the metadata log has space again; writing continues')
-      this.waitsForRoom = false
+      if (this.shortage !== null) this.logger.info({ path: this.path }, this.shortage[1])
+      this.shortage = null
       return true
     } catch (error) {
       const failure = writeFailure(this.path, error)
-      if (failure.code === 'ENOSPC' && this.closing === null) return this.waitForRoom(failure)
+      if (this.waitsAfter(failure)) return false
       // What is on disk now is unknown, so nothing more may be written. The next start checks it.
       this.failed = failure
       return true
     }
   }
 
-  private waitForRoom({ message }: IoError): false {
-    const event = 'the disk of the metadata log is full; writing waits until space is freed'
-    if (!this.waitsForRoom) this.logger.error({ path: this.path, reason: message }, event)
-    this.waitsForRoom = true
-    return false
+  /** Whether the failure is a shortage, so that the call must be repeated. */
+  private waitsAfter({ code, message }: IoError): boolean {
+    if (!isShortage({ code }) || this.closing !== null) return false
+    const events = code === 'ENOSPC' ? NO_SPACE : code === 'EMFILE' ? NO_HANDLES : NO_MEMORY
+    if (events !== this.shortage) this.logger.error({ path: this.path, reason: message }, events[0])
+    this.shortage = events
+    return true
   }
 
   /** Rejects if the database has lost acknowledged writes. */
