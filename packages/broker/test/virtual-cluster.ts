@@ -167,6 +167,15 @@ export class VirtualCluster {
     await drive(this.schedule, { untilUs: this.schedule.nowUs + ms * 1000 })
   }
 
+  /** One turn of a starved process that has this broker and the controller: it handles only what has become due while it did not run. */
+  async starve(id: number, ms: number): Promise<void> {
+    this.machine(id).hardware.stall(ms * 1000)
+    this.schedule.pause(this.controllerLife)
+    await this.pass(ms)
+    this.schedule.resume(this.controllerLife)
+    await this.pass(0)
+  }
+
   /** Passes time until the condition holds. Returns false if it does not within a minute. */
   async until(condition: () => boolean): Promise<boolean> {
     const untilUs = this.schedule.nowUs + 60_000_000

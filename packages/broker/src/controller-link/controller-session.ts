@@ -11,6 +11,7 @@ import {
 import { BrokerFrame, ControllerFrame, Hello, type Heartbeat, type Register, RpcDecodeError } from '@millrace/rpc'
 import { Backoff } from '../backoff.ts'
 import { type KnownController, KnownControllers, type KnownControllersConfig } from './known-controllers.ts'
+import { afterTicks } from './tick-timeout.ts'
 
 export type ControllerFrameOf<K extends ControllerFrame['kind']> = Extract<ControllerFrame, { kind: K }>
 /** Frames that the controller sends on an active session, without those that the session handles itself. */
@@ -76,6 +77,8 @@ export class ControllerSession {
   private retryTimer: Timer | null = null
   private registerTimer: Timer | null = null
   private heartbeatTimer: Timer | null = null
+  /** Runs while the last heartbeat that a silent controller gets is unanswered. */
+  private silenceTimer: Timer | null = null
   private heartbeatWanted = false
   private sent = 0
   /** When the unanswered heartbeats were sent, the oldest first. */
@@ -112,6 +115,12 @@ export class ControllerSession {
 
   get active(): boolean {
     return this.phase === 'active'
+  }
+
+  /** Whether this controller answers heartbeats, and knows no other one. */
+  hasOnlyController(id: number): boolean {
+    const isAnswered = this.target === id && this.confirmedUs > Number.NEGATIVE_INFINITY
+    return isAnswered && this.controllers.all.every((controller) => controller.id === id)
   }
 
   start(): void {
@@ -176,7 +185,7 @@ export class ControllerSession {
 
   private waitFor(timeoutUs: number): void {
     this.registerTimer?.cancel()
-    this.registerTimer = this.world.timers.after(timeoutUs, () => {
+    this.registerTimer = afterTicks(this.world.timers, timeoutUs, () => {
       this.log.warn({ controller: this.target }, 'controller does not answer: trying the next one')
       this.failures++
       this.disconnect('no answer')
@@ -223,7 +232,7 @@ export class ControllerSession {
       this.log.error({ controller: this.target, error }, 'cannot decode a message from the controller: reconnecting')
       return this.restart('protocol violation')
     }
-    this.silentHeartbeats = 0
+    this.endSilence()
     if (frame.kind === 'notLeader') this.notLeader(frame)
     else if (frame.kind === 'registered') this.registered(frame)
     else if (frame.kind === 'registrationRefused') this.refused(frame)
@@ -320,11 +329,21 @@ export class ControllerSession {
     this.send({ kind: 'heartbeat', ...this.handler.heartbeat() })
   }
 
-  /** Looks for another controller before a silent one would fence this broker. Counts heartbeats, not time, so that a late timer counts as one. */
+  /** Looks for another controller before a silent one would fence this broker. Counts heartbeats and ticks, so that a late timer counts as one. */
   private heartbeatDue(): void {
-    this.silentHeartbeats++
-    const limit = Math.max(1, Math.round(this.config.sessionTimeoutMs / 4 / this.handler.heartbeatMs()))
-    if (this.silentHeartbeats <= limit) return this.sendHeartbeat()
+    const heartbeatMs = this.handler.heartbeatMs()
+    if (++this.silentHeartbeats >= Math.round(this.config.sessionTimeoutMs / 4 / heartbeatMs))
+      this.silenceTimer ??= afterTicks(this.world.timers, heartbeatMs * 1000, () => this.silent())
+    this.sendHeartbeat()
+  }
+
+  private endSilence(): void {
+    this.silentHeartbeats = 0
+    this.silenceTimer?.cancel()
+    this.silenceTimer = null
+  }
+
+  private silent(): void {
     this.log.warn(
       { controller: this.target, heartbeats: this.silentHeartbeats },
       'controller does not answer heartbeats: reconnecting',
@@ -348,7 +367,7 @@ export class ControllerSession {
     this.sent = 0
     this.unansweredUs = []
     this.confirmedUs = Number.NEGATIVE_INFINITY
-    this.silentHeartbeats = 0
+    this.endSilence()
     this.confirmingHeartbeat = 0
     if (wasActive) this.handler.lost()
   }

@@ -111,7 +111,8 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
     this.quarantines = new QuarantineReports({ timers, metadata, sendFrame, brokerEpoch })
     this.missingRecords = new MissingRecords(image, partitionLogger, () => session.heartbeatSoon())
     this.outOfRangeCheck = new OutOfRangeCheck(clock, session)
-    this.pauseDetector = new PauseDetector(clock, log, config.sessionTimeoutMs, () => session.paused())
+    const isAlone = (): boolean => image.brokers.size === 1 && session.hasOnlyController(config.nodeId)
+    this.pauseDetector = new PauseDetector(clock, log, config.sessionTimeoutMs, () => session.paused(), isAlone)
     this.failures = new BrokerFailures({
       clock,
       image,

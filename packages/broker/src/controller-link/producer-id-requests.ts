@@ -1,5 +1,6 @@
 import { ErrorCode, type Timer, type Timers } from '@millrace/base'
 import type { BrokerFrame, ControllerFrame } from '@millrace/rpc'
+import { afterTicks } from './tick-timeout.ts'
 
 type Reply = Extract<ControllerFrame, { kind: 'producerIds' }>
 type Done = (error: ErrorCode, first: number, count: number) => void
@@ -29,7 +30,7 @@ export class ProducerIdRequests {
     const brokerEpoch = parts.brokerEpoch()
     if (!parts.sendFrame({ kind: 'allocateProducerIds', requestId, brokerEpoch }))
       return void parts.timers.after(0, () => done(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, -1, 0))
-    const timer = parts.timers.after(TIMEOUT_US, () => this.fail(requestId))
+    const timer = afterTicks(parts.timers, TIMEOUT_US, () => this.fail(requestId))
     this.pending.set(requestId, { done, timer })
   }
 

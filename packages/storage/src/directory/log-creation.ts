@@ -1,4 +1,4 @@
-import { replaceSmallFile, type Done } from '@millrace/base'
+import { type Disk, type Done, type File, type IoError, replaceSmallFile, type Uuid } from '@millrace/base'
 import type { BatchObserver, CreateLog } from '../types.ts'
 import {
   folderName,
@@ -67,17 +67,15 @@ function fillFolder(
   const isShortened = partitionOfMarkedFolder(folder.slice(services.path.length + 1))?.isShortened === true
   const segment = Segment.empty(folder, startOffset, world.clock.wallMs())
   segment.writable = true
-  const makeSegment = (ended: Done<void>): void =>
-    world.disk.open(`${folder}/${segmentFileName(startOffset, 'log')}`, 'create', (error, file) => {
-      if (error !== null) return ended(error)
-      files.keep(segment, file)
-      ended(attempted(() => segment.index.spill(world.disk)))
-    })
+  const makeSegment = (): void => {
+    files.keep(segment, world.disk.openNow(`${folder}/${segmentFileName(startOffset, 'log')}`, 'create'))
+    segment.index.spill(world.disk)
+  }
   const steps = [
     ...(isShortened ? [replaceSmallFile(world.disk, folder, TOPIC_NAME, new TextEncoder().encode(topic))] : []),
-    makeSegment,
-    // This also syncs the folder, and with it the segment's name.
-    replaceSmallFile(world.disk, folder, PARTITION_METADATA, encodePartitionMetadata(topicId)),
+    (ended: Done<void>) => ended(attempted(makeSegment)),
+    (ended: Done<void>) => writeMetadata(world.disk, folder, topicId, ended),
+    (ended: Done<void>) => world.disk.syncDir(folder, ended),
     syncNames,
   ]
   inOrder(steps, (error) => {
@@ -86,6 +84,26 @@ function fillFolder(
     // Nobody may try again. A folder without its metadata would stay until the next start. If it can't be removed, that start moves it aside.
     claims.abandon(folderName(topic, partition), folder, () => done(error, NO_LOG))
   })
+}
+
+/**
+ * Like `replaceSmallFile`, but waits only for the sync. A directory has few calls in flight, and each takes a turn of the event loop: a busy
+ * node would need minutes for a hundred logs.
+ */
+// oxlint-disable-next-line max-params -- a folder, its topic and a callback.
+function writeMetadata(disk: Disk, folder: string, topicId: Uuid, done: Done<void>): void {
+  const path = `${folder}/${PARTITION_METADATA}`
+  let file: File
+  try {
+    file = disk.openNow(`${path}.tmp`, 'create')
+  } catch (error) {
+    return done(error as IoError)
+  }
+  const end: Done<void> = (error) =>
+    file.close((unclosed) => done(error ?? unclosed ?? attempted(() => disk.renameNow(file.path, path))))
+  const refused = attempted(() => file.appendNow([encodePartitionMetadata(topicId)]))
+  if (refused === null) file.sync(end)
+  else end(refused)
 }
 
 function newLog(services: CreationServices, request: CreateLog, segment: Segment): SegmentedLog {
