@@ -54,7 +54,10 @@ describe('a broker whose disk hangs', () => {
       await cluster.until(() => cluster.directories(2)[0]?.state === 'stalled')
       await cluster.pass(500)
       cluster.ail(2, null)
-      await cluster.pass(17_000)
+      await cluster.pass(12_000)
+      expect(cluster.controller.image.brokers.get(2)?.fullDirectories).toEqual([])
+      await cluster.until(() => cluster.controller.partition('both').isr.length === 2)
+      await cluster.pass(100)
       expect(await cluster.produce(1, 'both')).toBe(NONE)
     }
   })

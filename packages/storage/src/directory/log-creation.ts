@@ -7,7 +7,7 @@ import {
   segmentFileName,
   TOPIC_NAME,
 } from '../disk/file-names.ts'
-import { attempted, inOrder, type Step } from '../disk/flow.ts'
+import { attempted, eachLimited, inOrder, type Step } from '../disk/flow.ts'
 import { Segment } from '../segment/segment.ts'
 import { journalKey } from '../journal/format.ts'
 import { EpochHistory } from '../log/epoch-history.ts'
@@ -71,12 +71,12 @@ function fillFolder(
     files.keep(segment, world.disk.openNow(`${folder}/${segmentFileName(startOffset, 'log')}`, 'create'))
     segment.index.spill(world.disk)
   }
+  const syncFolder: Step = (ended) => world.disk.syncDir(folder, ended)
   const steps = [
     ...(isShortened ? [replaceSmallFile(world.disk, folder, TOPIC_NAME, new TextEncoder().encode(topic))] : []),
     (ended: Done<void>) => ended(attempted(makeSegment)),
     (ended: Done<void>) => writeMetadata(world.disk, folder, topicId, ended),
-    (ended: Done<void>) => world.disk.syncDir(folder, ended),
-    syncNames,
+    (ended: Done<void>) => eachLimited([syncFolder, syncNames], 2, (sync, synced) => sync(synced), ended),
   ]
   inOrder(steps, (error) => {
     if (error === null) return done(null, newLog(services, request, segment))
@@ -99,8 +99,11 @@ function writeMetadata(disk: Disk, folder: string, topicId: Uuid, done: Done<voi
   } catch (error) {
     return done(error as IoError)
   }
-  const end: Done<void> = (error) =>
-    file.close((unclosed) => done(error ?? unclosed ?? attempted(() => disk.renameNow(file.path, path))))
+  const end: Done<void> = (error) => {
+    // The sync has reported all errors of the write.
+    file.close(() => undefined)
+    done(error ?? attempted(() => disk.renameNow(file.path, path)))
+  }
   const refused = attempted(() => file.appendNow([encodePartitionMetadata(topicId)]))
   if (refused === null) file.sync(end)
   else end(refused)
