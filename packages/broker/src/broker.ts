@@ -3,6 +3,7 @@ import { type ClusterImage, leaderlessPartitions, originOf } from '@millrace/met
 import { firstProducerId } from '@millrace/settings'
 import type { PartitionMessage } from '@millrace/replication'
 import type { Hello } from '@millrace/rpc'
+import type { DiskReport } from './controller-link/disk-report.ts'
 import type { CollectedChanges } from './controller-link/image-changes.ts'
 import { Membership, type MembershipParts } from './controller-link/membership.ts'
 import { ProducerIdBlocks } from './controller-link/producer-id-blocks.ts'
@@ -164,7 +165,7 @@ class BrokerNode implements Broker, BrokerInspection {
       roomChanged: () => fullDirectories.check(),
       caughtUp: () => this.pending.resume(),
     })
-    const diskReport = {
+    const diskReport: DiskReport = {
       damaged: directories.damaged,
       offlineDirectories: () => directories.offline,
       fullDirectories: () => fullDirectories.reported,

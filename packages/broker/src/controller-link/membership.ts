@@ -1,7 +1,7 @@
 import { type Address, ErrorCode, errorName, type MillraceError, type Uuid, type World } from '@millrace/base'
-import { createImage, type FollowedImage, type OfflineDirectory } from '@millrace/metadata'
+import { createImage, type FollowedImage } from '@millrace/metadata'
 import { Hello, PROTOCOL_VERSION } from '@millrace/rpc'
-import type { BrokerFrame, DamagedPartition, DirectoryStamp, Heartbeat, Register, TypeOf } from '@millrace/rpc'
+import type { BrokerFrame, Heartbeat, Register } from '@millrace/rpc'
 import type { BrokerCounters } from '../metrics.ts'
 import type { PartitionLogger } from '../partition-logger.ts'
 import type { BrokerConfig, ControllerLink, ForwardRequest } from '../types.ts'
@@ -13,6 +13,7 @@ import {
   type ControllerSessionHandler,
   type SessionFrame,
 } from './controller-session.ts'
+import { type DiskReport, offlineOf } from './disk-report.ts'
 import { Forwards } from './forwards.ts'
 import { CollectedChanges } from './image-changes.ts'
 import { ImageFeed } from './image-feed.ts'
@@ -37,16 +38,6 @@ export interface MembershipParts {
   readonly partitionLogger: PartitionLogger
   /** Asks for a run of the turn's stages, one of which flushes `alterRequests`. */
   schedule(): void
-}
-
-/** What the controller is told about this broker's disks. Read for every registration and heartbeat. */
-export interface DiskReport {
-  /** Partitions that lost records, as recovery found at the start. */
-  readonly damaged: readonly TypeOf<typeof DamagedPartition>[]
-  readonly usedProducerIds?: { readonly next: number }
-  offlineDirectories(): readonly OfflineDirectory[]
-  fullDirectories(): readonly Uuid[]
-  stamps(): readonly DirectoryStamp[]
 }
 
 /** How the broker reacts to its controller. */
@@ -223,7 +214,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
   register(): Register {
     const { config, disks, feed } = this
     feed.restart()
-    const offline = this.offline()
+    const offline = offlineOf(this.disks)
     return {
       brokerId: config.nodeId,
       incarnationId: config.incarnationId,
@@ -252,15 +243,7 @@ export class Membership implements ControllerSessionHandler, ControllerLink {
       missingAtLeaders: this.missingRecords.list(),
       stamps: this.disks?.stamps() ?? [],
       fullDirectories: this.disks?.fullDirectories() ?? [],
-      ...this.offline(),
-    }
-  }
-
-  private offline(): Pick<Heartbeat, 'offlineDirectories' | 'offlinePaths'> {
-    const offline = this.disks?.offlineDirectories() ?? []
-    return {
-      offlineDirectories: offline.map(({ directoryId }) => directoryId),
-      offlinePaths: offline.map(({ path }) => path),
+      ...offlineOf(this.disks),
     }
   }
 

@@ -1,0 +1,22 @@
+import type { Uuid } from '@millrace/base'
+import type { OfflineDirectory } from '@millrace/metadata'
+import type { DamagedPartition, DirectoryStamp, Heartbeat, TypeOf } from '@millrace/rpc'
+
+/** What the controller is told about this broker's disks. Read for every registration and heartbeat. */
+export interface DiskReport {
+  /** Partitions that lost records, as recovery found at the start. */
+  readonly damaged: readonly TypeOf<typeof DamagedPartition>[]
+  readonly usedProducerIds?: { readonly next: number }
+  offlineDirectories(): readonly OfflineDirectory[]
+  fullDirectories(): readonly Uuid[]
+  stamps(): readonly DirectoryStamp[]
+}
+
+/** The offline directories, as registrations and heartbeats name them. */
+export function offlineOf(disks: DiskReport | null): Pick<Heartbeat, 'offlineDirectories' | 'offlinePaths'> {
+  const offline = disks?.offlineDirectories() ?? []
+  return {
+    offlineDirectories: offline.map(({ directoryId }) => directoryId),
+    offlinePaths: offline.map(({ path }) => path),
+  }
+}
