@@ -17,6 +17,19 @@ const SMALL_STACK_PERCENT = 50
 /** A node needs about 70. */
 const STACK_FRAMES = 128
 const LEAST_REQUEST_BUDGET = 1024
+/**
+ * The steady load of a lasting fault sends records faster than the slowed journal can write them one by one. So these plans keep the limits
+ * on what shares one write.
+ */
+const FOR_STEADY_LOAD: ReadonlySet<string> = new Set<keyof SmallLimits>([
+  'journalGroupEntries',
+  'journalGroupBytes',
+  'journalBacklogBytes',
+  'replicationWindowBytes',
+  'pendingRequests',
+  'pendingRequestBytes',
+  'requestBudgetBytes',
+])
 
 /** Gives half of all plans small limits. Each limit has random numbers of its own, so a new row of the table leaves the others as they are. */
 export function withSmallLimits(plan: Plan): Plan {
@@ -26,6 +39,7 @@ export function withSmallLimits(plan: Plan): Plan {
   const percent = draw.pick(SHARES_PERCENT)
   const rows = { ...LIMIT_TABLE, requestBudgetBytes: { value: Infinity, least: LEAST_REQUEST_BUDGET } }
   const values = Object.entries(rows).flatMap(([name, { value, least }]) => {
+    if (plan.lasting?.isBusy === true && FOR_STEADY_LOAD.has(name)) return []
     const own = drawOf(name)
     return own.chance(percent) ? [[name, drawSmall(own, least, Math.min(value / 2, largestOf(name)))]] : []
   })
