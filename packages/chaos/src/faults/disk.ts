@@ -45,8 +45,11 @@ export class ImageDisk {
       const ballast = join(this.folder, 'ballast')
       rmSync(ballast, { force: true })
       if (!full) return
-      const { bavail, bsize } = statfsSync(this.folder)
-      await run(['fallocate', '--length', String(bavail * bsize - SPARE_BYTES), ballast])
+      const free = (): number => statfsSync(this.folder).bavail * statfsSync(this.folder).bsize
+      await run(['fallocate', '--length', String(free() - SPARE_BYTES), ballast]).catch((error: unknown) => {
+        // The node may have taken the spare room meanwhile. Then the ballast is shorter, and the disk is full all the same.
+        if (free() > SPARE_BYTES) throw error
+      })
     })
   }
 
