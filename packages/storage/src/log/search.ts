@@ -195,12 +195,18 @@ export class LogSearch {
   }
 
   private searchFrom(segment: Segment, query: Query): void {
+    const { size } = segment
+    // Records that the segment has got meanwhile come before those of the next one.
+    const goOn = (): void =>
+      segment.size > size && segment !== this.log.active
+        ? this.searchFrom(segment, query)
+        : this.searchAfter(segment, query)
     this.segmentMax(segment, (error, max) => {
       if (error !== null || segment.removed) return this.stopped(segment, error, query)
-      if (max < query.timestamp) return this.searchAfter(segment, query)
+      if (max < query.timestamp) return goOn()
       const done: Done<TimestampHit | null> = (failed, hit) => {
         if (failed !== null || segment.removed) return this.stopped(segment, failed, query)
-        if (hit === null) return this.searchAfter(segment, query)
+        if (hit === null) return goOn()
         query.done(null, hit)
       }
       this.searchSegment({ segment, query, done })

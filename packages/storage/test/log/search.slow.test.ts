@@ -115,6 +115,21 @@ describe('a search by time', () => {
     }
   })
 
+  it('does not skip records that a segment gets while it is read, before the next one begins', () => {
+    const before = openDirectory(new SimWorld(1))
+    createLog(before).log.append([batchAt({ at: 0, timestamp: T0 })], T0)
+    before.world.ask<void>((done) => before.directory.close(done))
+    const { world, found } = openDirectory(new SimWorld(2, before.world.disk))
+    const log = found.logs[0] as PartitionLog
+    log.configure(SMALL)
+    const hit = world.ask<TimestampHit | null>((done) => {
+      log.offsetForTimestamp(T0 + 5, done)
+      for (const at of [1, 2])
+        world.timers.after(0, () => log.append([batchAt({ at, bytes: 3000, timestamp: T0 + 10 })], T0))
+    })
+    expect(hit?.offset).toBe(1)
+  })
+
   it('of an empty log, or one without timestamps, finds nothing', () => {
     const opened = openDirectory(new SimWorld(1))
     const { log } = createLog(opened)
