@@ -91,6 +91,8 @@ export class DelayedTruncation {
       if (segment.hasDelayedTruncation) this.cutFiles(segment)
     for (const segment of log.segments) if (segment.provisional) this.publish(segment)
     const end = this.lowest as number
+    // A checkpoint that was written meanwhile has the former start, and no journal corrects it.
+    if (log.services.journal === null && (this.formerStart ?? 0) > log.logStart) log.sync.checkpointLowered()
     this.lowest = null
     this.emptied = false
     this.formerStart = null

@@ -72,8 +72,8 @@ export class LogSync implements SyncTarget {
     if (this.log.services.journal === null) this.log.services.scheduler.syncSoon(this)
   }
 
-  /** The high watermark in the checkpoint is above the log's end. The checkpoint is written again before the next durable report. */
-  highWatermarkLowered(): void {
+  /** The high watermark or the log start in the checkpoint is too high. The checkpoint is written again before the next durable report. */
+  checkpointLowered(): void {
     this.checkpointTooHigh = true
   }
 

@@ -224,7 +224,7 @@ export class LogTruncation {
     log.reads.forgetPlaces()
     if (offset < log.highWatermark) {
       log.highWatermark = offset
-      log.sync.highWatermarkLowered()
+      log.sync.checkpointLowered()
     }
     log.sync.truncated()
   }

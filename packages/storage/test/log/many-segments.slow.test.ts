@@ -91,6 +91,25 @@ describe('a log with many segments', () => {
     expect(filesOf(one.world).length).toBeLessThanOrEqual(4 * left)
   })
 
+  it('without a journal has a lower log start on disk before it reports records after a restart', () => {
+    using _ = overrideLimits({ removedSegments: 1 })
+    const opened = openDirectory(new SimWorld(1), { flushMode: 'pagecache', backgroundFlushMs: 100 })
+    const { world, directory } = opened
+    const { log, reports } = createLog(opened, { ...SMALL, segmentBytes: 1 }, 1000)
+    for (let at = 1000; at < 1040; at++) log.append([batchAt({ at })], T0)
+    world.run(2_000_000)
+    world.ask<void>((done) => directory.checkpoint(done))
+    // A sync ends before all files are renamed.
+    world.disk.fault = (operation) => void (operation === 'rename' && (world.nowUs += 10_000))
+    log.restart(5)
+    world.until(() => !log.truncating)
+    log.append([batchAt({ at: 5, epoch: 1 })], T0)
+    world.until(() => reports.durableEnd === 6)
+    world.kill()
+    const [found] = openDirectory(new SimWorld(2, world.disk), { flushMode: 'pagecache' }).found.logs
+    expect([found?.logStart, found?.endOffset, found?.highWatermark]).toEqual([5, 6, 5])
+  })
+
   it('is not read again after a clean stop in the middle of a long deletion', () => {
     const { world, directory, log } = aged()
     log.advanceLogStart(END - 2)
