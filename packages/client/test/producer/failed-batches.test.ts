@@ -32,7 +32,9 @@ describe('a producer whose batch is refused', () => {
     Object.assign(topic.partitions[0] as object, { leader: 2, epoch: 1 })
     await sendNumbered(producer, 1, 1)
     expect(cluster.values(TOPIC)).toEqual(numbered(2))
-    expect(cluster.seen.filter(({ api }) => api === ProduceApi.name).map(({ broker }) => broker)).toEqual([1, 1, 2])
+    // The old leader is asked again if the backoff ends before the metadata has arrived.
+    const asked = cluster.seen.filter(({ api }) => api === ProduceApi.name).map(({ broker }) => broker)
+    expect(asked.join('')).toMatch(/^11+2$/)
   })
 
   it('uses the new leader in the error response without another look-up', async () => {
