@@ -18,6 +18,20 @@ export interface Expiry {
   readonly areMany: boolean
   /** The largest timestamp of the producers' batches so far. */
   readonly logTimeMs: number
+  /** The lowest `recentOffset` of the pass before. */
+  readonly recentFrom: number
+}
+
+/**
+ * The offset of a producer's last batch if the log has not gone on for the expiration time since; else Infinity. All later batches are recent, too. A
+ * snapshot has only their own timestamps, which do not show that.
+ */
+export function recentOffset(rows: ProducerRows, row: number, expiry: Expiry): number {
+  return rows.count(row) === 0 || seemsOld(rows, row, expiry) ? Infinity : rows.lastOffset(row)
+}
+
+function seemsOld(rows: ProducerRows, row: number, { logTimeMs, expirationMs }: Expiry): boolean {
+  return logTimeMs - rows.double(row, LOG_TIME_MS) >= expirationMs
 }
 
 /**
@@ -29,12 +43,12 @@ export interface Expiry {
  * for the grace time.
  */
 export function hasExpired(rows: ProducerRows, row: number, expiry: Expiry): boolean {
-  const { nowMs, expirationMs, isRestored, areMany, logTimeMs } = expiry
+  const { nowMs, expirationMs, isRestored, areMany, recentFrom } = expiry
   const ageMs = nowMs - rows.double(row, LAST_WRITE_MS)
   if (ageMs < 0 || (isRestored && ageMs >= expirationMs)) {
     rows.setDouble(row, LAST_WRITE_MS, nowMs)
     return false
   }
   if (ageMs >= expirationMs) return true
-  return areMany && ageMs >= GRACE_MS && logTimeMs - rows.double(row, LOG_TIME_MS) >= expirationMs
+  return areMany && ageMs >= GRACE_MS && seemsOld(rows, row, expiry) && rows.lastOffset(row) < recentFrom
 }

@@ -150,6 +150,11 @@ export class ProducerRows {
     return this.count(row) === 0 ? -1 : this.sequenceAt(row, this.integer(row, NEWEST))
   }
 
+  /** The last offset of this epoch; -1 when there is none. */
+  lastOffset(row: number): number {
+    return this.count(row) === 0 ? -1 : this.offsetAt(row, this.integer(row, NEWEST))
+  }
+
   sequenceAt(row: number, slot: number): number {
     return this.integer(row, SEQUENCES + slot)
   }

@@ -11,7 +11,7 @@ import type {
 import { EndedTransactions } from './ended-transactions.ts'
 import type { FirstBatches } from './first-batches.ts'
 import { OpenTransactions } from './open-transactions.ts'
-import { FEW_PRODUCERS, hasExpired, NOT_DATED } from './producer-ages.ts'
+import { FEW_PRODUCERS, hasExpired, NOT_DATED, recentOffset } from './producer-ages.ts'
 import {
   CHANGED_AT,
   EPOCH,
@@ -72,6 +72,8 @@ export class ProducerStates {
   private logTimeMs = -1
   /** Since the last `expire` producers were read from a snapshot or from the log, or have lost their latest batches. */
   private isRestored = false
+  /** As far as the last `expire` could tell, the batches from this offset on are recent. */
+  private recentFrom = 0
 
   /** Starts without producers; the log begins at `startOffset`. */
   constructor(startOffset = 0) {
@@ -257,11 +259,13 @@ export class ProducerStates {
   *expireInSteps(nowMs: number, expirationMs: number, first: FirstBatches | null = null): Steps<number> {
     const { table } = this
     this.logTimeMs = Math.min(this.logTimeMs, nowMs)
-    const { isRestored, logTimeMs } = this
-    const expiry = { nowMs, expirationMs, isRestored, logTimeMs, areMany: table.size > FEW_PRODUCERS }
+    const { isRestored, logTimeMs, recentFrom } = this
+    const expiry = { nowMs, expirationMs, isRestored, logTimeMs, recentFrom, areMany: table.size > FEW_PRODUCERS }
     this.isRestored = false
     let expired = 0
+    let lowestRecent = Infinity
     for (let row = table.size - 1; row >= 0; row = Math.min(row, table.size) - 1) {
+      lowestRecent = Math.min(lowestRecent, recentOffset(table, row, expiry))
       if (hasExpired(table, row, expiry) && this.isIdle(row)) {
         first?.expired(table.double(row, ID))
         this.forget(row)
@@ -271,6 +275,7 @@ export class ProducerStates {
       yield
       expiry.isRestored ||= this.isRestored
     }
+    this.recentFrom = lowestRecent
     return expired
   }
 
@@ -336,7 +341,7 @@ export class ProducerStates {
   lastOffset(producerId: number): number | null {
     const { table } = this
     const row = table.rowOf(producerId)
-    return row < 0 || table.count(row) === 0 ? null : table.offsetAt(row, table.slot(row, 0))
+    return row < 0 || table.count(row) === 0 ? null : table.lastOffset(row)
   }
 
   /** All producers; those with an open transaction come first, the oldest one first. Do not change the state during the iteration. */

@@ -92,6 +92,15 @@ describe('of the many producers in an old log', () => {
     expect(sizeAfter(month({ timestampOf }), 60)).toBe(3000)
   })
 
+  test('a replica that loads them detects the retry of one that wrote an old timestamp after current ones', () => {
+    const states = month({ isLeader: true })
+    const last = batch({ producerId: 3000, baseOffset: 3000, maxTimestamp: NOW - 7 * DAY_MS })
+    states.appended(last)
+    const loaded = ProducerStates.load(states.snapshot(crc32c), 3001, crc32c)
+    expect(sizeAfter(loaded, 60)).toBeLessThanOrEqual(101)
+    expect(loaded.check(last, 'client').outcome).toBe('duplicate')
+  })
+
   test('one step expires only some', () => {
     using _ = overrideLimits({ producerStepEntries: 100 })
     const states = month()
