@@ -227,12 +227,13 @@ export class ProducerStates {
   truncate(endOffset: number): boolean {
     assert(this.encoder === null, 'a snapshot must be given up before a truncation')
     this.dropStaged()
+    const undoesAbort = this.aborted.entryFrom(endOffset) < this.aborted.end
     this.aborted.truncate(endOffset)
     this.changesFrom = Math.min(this.changesFrom, endOffset)
     if (endOffset < this.undoLog.floor) {
       // If there are no producers now, there were none below `endOffset` either, or they have expired. Reading a long
-      // log again would find nothing.
-      const unknown = this.table.size === 0
+      // log again would find nothing. But aborted records must not become visible because their marker is gone.
+      const unknown = this.table.size === 0 && !undoesAbort
       this.table.clear()
       this.open.clear()
       if (!unknown) this.aborted.clear()

@@ -258,6 +258,15 @@ describe('a truncation', () => {
     expect(states.size).toBe(0)
   })
 
+  test('of the marker of an expired producer needs a rebuild, because its transaction is open again', () => {
+    const states = following([{ transactional: true }])
+    states.appended(marker({ baseOffset: 1, aborts: true }), NOW)
+    states.committedUpTo(2)
+    expect(states.expire(NOW + 100, 100)).toBe(1)
+    const loaded = ProducerStates.load(states.snapshot(crc32c), 2, crc32c)
+    expect([states.truncate(1), loaded.truncate(1)]).toEqual([false, false])
+  })
+
   test('to the high watermark needs no rebuild', () => {
     const states = following(six)
     states.committedUpTo(3)
