@@ -6,7 +6,7 @@ import { type AgedRun, type Life, runAged } from '../src/aged/run.ts'
 import { CLI } from '../src/cluster/node-program.ts'
 
 /** The last segments are larger than what a start may read of them. */
-const SIZES = { ...sizesAt(0.002), lastSegmentBytes: 20 * MIB }
+const SIZES = { ...sizesAt(0.002), lastSegmentBytes: 20 * MIB, appendedBytes: MIB / 2 }
 
 describe('a node with an aged log directory', () => {
   let run: AgedRun

@@ -11,6 +11,8 @@ export interface Sizes {
   readonly keys: number
   /** The last segment of each partition of `clicks`, the topic that is being written at the kill. */
   readonly lastSegmentBytes: number
+  /** What the node appends to each of them before the kill. */
+  readonly appendedBytes: number
 }
 
 export const MIB = 1024 * 1024
@@ -24,6 +26,7 @@ export function sizesAt(scale: number): Sizes {
     abortedTransactions: scaled(2_000_000, COMMIT_EVERY),
     keys: scaled(20_000_000, KEYS_IN_BATCH * UPDATE_EVERY),
     lastSegmentBytes: scaled(256 * MIB, CLICK_BYTES),
+    appendedBytes: scaled(32 * MIB, CLICK_BYTES),
   }
 }
 

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MILLRACE } from '../cluster/node-program.ts'
 import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../cluster/process-cluster.ts'
-import { CLICKS, Contents, FIRST_OFFSET, type Sizes } from './contents.ts'
+import { CLICK_BYTES, CLICKS, Contents, FIRST_OFFSET, type Sizes } from './contents.ts'
 import { buildDirectory } from './directory.ts'
 import { ProbedNode, type Usage } from './probed-node.ts'
 import { READING_STEPS } from './reading-steps.ts'
@@ -42,10 +42,10 @@ async function start(scene: Scene): Promise<void> {
   }
 }
 
-/** Adds an eighth to the last segments, and goes on until the node is killed. */
+/** Goes on in the background until the node is killed. */
 async function writeUntilKill(scene: Scene): Promise<void> {
   const { written, contents } = scene
-  const enough = written.clicks + contents.clicks / 8
+  const enough = written.clicks + contents.sizes.appendedBytes / CLICK_BYTES
   while (written.clicks < enough) await click(scene, written.clicks)
   const goOn = async (): Promise<never> => {
     for (;;) await click(scene, written.clicks)
