@@ -1,5 +1,5 @@
 import { ErrorCode, type IoError } from '@millrace/base'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { bigBatch } from './cluster.ts'
 import { VirtualCluster } from './virtual-cluster.ts'
 
@@ -42,6 +42,30 @@ describe('a broker whose disk hangs', () => {
     cluster.ail(1, HANGS)
     expect(await cluster.produce(2, 't')).toBe(NONE)
     expect([await isTrustedAfter(18_000), await isTrustedAfter(4_000)]).toEqual([false, true])
+  })
+
+  it('creates a log in the assigned directory, if that recovers while the broker is fenced', async () => {
+    const cluster = await started('assigned', [1, 2])
+    const { controller } = cluster
+    cluster.moreLogDirs = [MORE]
+    await restart(cluster, 2)
+    const { epoch, directories } = controller.image.brokers.get(2)!
+    const unfit = (fullDirectories: readonly string[]) => {
+      const same = { fenced: -1, shuttingDown: -1, directories: null, offlineDirectories: null, stamps: null }
+      controller.commit([
+        { name: 'brokerChange', value: { ...same, brokerId: 2, brokerEpoch: epoch, fullDirectories } },
+      ])
+    }
+    // Without its heartbeats the broker stays fenced.
+    const heartbeats = vi.spyOn(controller as unknown as { heartbeat(): void }, 'heartbeat').mockReturnValue()
+    controller.fence(2)
+    unfit(directories.slice(0, 1))
+    controller.createTopic('new', [[1, 2]])
+    await cluster.pass(200)
+    unfit([])
+    heartbeats.mockRestore()
+    expect(await cluster.until(() => controller.partition('new').isr.length === 2)).toBe(true)
+    expect(cluster.named(2, 'new').directory.directoryId).toBe(controller.partition('new').directories[1])
   })
 
   it('returns without the longer wait if a partition has too few replicas in sync without it', async () => {

@@ -1,12 +1,5 @@
 import type { Uuid } from '@millrace/base'
-import {
-  type ClusterImage,
-  directoryFor,
-  isElectedUncleanly,
-  neededInSync,
-  type PartitionImage,
-  UNASSIGNED,
-} from '@millrace/metadata'
+import { type ClusterImage, isElectedUncleanly, neededInSync, type PartitionImage } from '@millrace/metadata'
 import type { BrokerState, PartitionState } from '@millrace/replication'
 
 /** The committed metadata of a partition in the form that its machine takes. */
@@ -63,11 +56,4 @@ export function hasAcceptedLoss(image: PartitionImage, nodeId: number, since: nu
 /** The directory that the metadata assigns to this broker's replica; null if the broker may choose. */
 export function assignedDirectory({ replicas, directories }: PartitionImage, nodeId: number): Uuid | null {
   return directories[replicas.indexOf(nodeId)] ?? null
-}
-
-/** The same, or the one that the controller will assign if the partition was created while this broker was away. */
-export function futureDirectory(image: PartitionImage, nodeId: number, { brokers }: ClusterImage): Uuid | null {
-  const assigned = assignedDirectory(image, nodeId)
-  const broker = brokers.get(nodeId)
-  return assigned === UNASSIGNED && broker !== undefined ? directoryFor(broker, image.partition) : assigned
 }

@@ -5,7 +5,7 @@ import type { DirectoryStamps } from '../directories/directory-stamps.ts'
 import type { LogDirectories } from '../directories/log-directories.ts'
 import type { FoundLog, LogDirectory } from '../directories/log-directory.ts'
 import type { BrokerConfig } from '../types.ts'
-import { assignedDirectory, futureDirectory, hasAcceptedLoss, isReliedOn } from './partition-state.ts'
+import { assignedDirectory, hasAcceptedLoss, isReliedOn } from './partition-state.ts'
 import type { BrokerReplica, ReplicaOwner } from './replica.ts'
 import { ReplicaFactory } from './replica-factory.ts'
 import { ReplicaReports } from './replica-reports.ts'
@@ -213,7 +213,7 @@ export class ReplicaSet implements ReplicaOwner {
 
   private create(slot: ReplicaSlot): void {
     const { topic, topicId, partition } = slot.image
-    const directory = this.directories.choose(futureDirectory(slot.image, this.nodeId, this.services.membership.image))
+    const directory = this.directories.choose(assignedDirectory(slot.image, this.nodeId))
     if (directory === null) {
       slot.phase = 'offline'
       return
@@ -314,6 +314,8 @@ export class ReplicaSet implements ReplicaOwner {
     if (slot.found === null) slot.quarantine = null
     this.reports.done(slot.image)
     if (leader === -1 || (leader === this.nodeId && slot.found !== null)) return
+    // The controller assigns a directory when it unfences this broker. Its choice cannot be foreseen: a disk may fill or recover until then.
+    if (slot.found === null && assignedDirectory(slot.image, this.nodeId) === UNASSIGNED) return
     if (slot.found === null || !isElectedUncleanly(slot.image)) return this.replace(slot)
     const { leaderEpoch } = slot.image
     this.services.world.timers.after(KEPT_AFTER_UNCLEAN_ELECTION_US, () => {
