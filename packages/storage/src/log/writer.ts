@@ -8,6 +8,9 @@ import { type AppendRun, type Incoming, planRuns, shouldRoll } from './append-pl
 import { DelayedAppends, type DelayedLog } from './delayed-appends.ts'
 import type { SegmentedLog } from './partition-log.ts'
 
+/** A look at the indexes of this many segments takes a few milliseconds at most, and needs no background work. */
+const FEW_SEGMENTS = 500
+
 /**
  * Appends batches to one log. There is no work per record, and only the tail cache copies the bytes. With a journal the file of the last
  * segment may lack recent appends (`DelayedLogs`), so call `writeOut` before you read or change that file.
@@ -301,22 +304,26 @@ export class LogWriter implements DelayedLog {
   completeIndexes(): void {
     const { active, segments, services } = this.log
     if (active.index.isLost) this.spill(active)
-    const lost = segments.filter((segment) => segment.index.isLost && segment !== active)
-    if (lost.length > 0) services.background.run(this.replaceIndexes(lost))
+    const older = segments.slice(0, -1)
+    const suspects = older.length > FEW_SEGMENTS ? older : older.filter(({ index }) => index.isLost)
+    if (suspects.length > 0) services.background.run(this.replaceIndexes(suspects))
   }
 
   private *replaceIndexes(segments: readonly Segment[]): Steps {
     const { log } = this
     for (const segment of segments) {
       if (!log.isUsable) return
-      if (segment.removed || !segment.index.isLost) continue
-      if (segment.size <= LIMITS.smallSegmentBytes) this.spill(segment)
-      else
-        log.services.indexes.rebuildLater(segment, log.config.indexIntervalBytes, (error) => {
-          if (error instanceof LogDamage && !segment.removed && !log.closed) log.damaged(error)
-        })
+      if (!segment.removed && segment.index.isLost) this.replaceIndex(segment)
       yield
     }
+  }
+
+  private replaceIndex(segment: Segment): void {
+    const { log } = this
+    if (segment.size <= LIMITS.smallSegmentBytes) return this.spill(segment)
+    log.services.indexes.rebuildLater(segment, log.config.indexIntervalBytes, (error) => {
+      if (error instanceof LogDamage && !segment.removed && !log.closed) log.damaged(error)
+    })
   }
 
   /**

@@ -1,7 +1,8 @@
 import { overrideLimits } from '@millrace/base'
-import { beforeEach, describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it, vi } from 'vitest'
 import type { LogConfig, OpenedLogs, PartitionLog, TimestampHit } from '../../src/index.ts'
 import { segmentFileName, snapshotFileName } from '../../src/disk/file-names.ts'
+import { SegmentIndex } from '../../src/segment/segment-index.ts'
 import { BatchList } from '../batch-list.ts'
 import { batchAt, createLog, directoryOf, type Opened, openDirectory, Reports, SMALL } from '../log-fixture.ts'
 import { SimWorld } from '../sim-world.ts'
@@ -59,6 +60,21 @@ it('a search by time passes thousands of segments, and reads their indexes only 
   world.disk.fault = () => void calls++
   expect(world.ask<TimestampHit | null>((done) => log.offsetForTimestamp(T0 + 3998, done))?.offset).toBe(FIRST + 3998)
   expect(calls).toBeLessThan(100)
+})
+
+it('new settings look for missing indexes in steps, and create them', () => {
+  const { world, directory } = aged(600)
+  world.ask<void>((done) => directory.close(done))
+  const path = `/data/topic-0/${segmentFileName(FIRST + 598, 'index')}`
+  world.disk.drop(path)
+  const opened = openDirectory(new SimWorld(3, world.disk))
+  using _ = overrideLimits({ backgroundSteps: 8 })
+  opened.world.run(1_000_000)
+  using looks = vi.spyOn(SegmentIndex.prototype, 'isLost', 'get')
+  opened.found.logs[0]?.configure(CONFIG)
+  expect(looks.mock.calls.length).toBeLessThan(20)
+  opened.world.run(1_000_000)
+  expect(filesOf(opened.world)).toContain(path)
 })
 
 describe('a log with many segments', () => {
