@@ -35,6 +35,8 @@ export const PAYMENTS = 'payments'
 export const PROFILES = 'profiles'
 export const CLICKS = 'clicks'
 export const CLICK_PARTITIONS = [0, 1, 2, 3] as const
+/** This partition of `clicks` begins with a record dated in the future, so its time index does not grow. */
+export const FUTURE_PARTITION = 3
 
 /** Where every log begins. */
 export const FIRST_OFFSET = 5_000_000_000
@@ -48,7 +50,7 @@ export const KEYS_IN_BATCH = 1000
 export const UPDATE_EVERY = 20
 export const CLICK_BYTES = 16 * 1024
 
-const HOUR_MS = 3_600_000
+export const HOUR_MS = 3_600_000
 const AGE_MS = 2 * 365 * 24 * HOUR_MS
 
 export interface PartitionEnd {

@@ -45,7 +45,7 @@ function replaceLogs(data: string, contents: Contents): Map<string, number> {
     const folder = join(data, `${topic}-${partition}`)
     for (const name of readdirSync(folder)) if (name !== 'partition.metadata') rmSync(join(folder, name))
     const log = new LogFiles(folder)
-    LOG_WRITERS[topic]?.(log, contents)
+    LOG_WRITERS[topic]?.(log, contents, partition)
     topicBytes.set(topic, (topicBytes.get(topic) ?? 0) + log.sizeBytes)
     return { name: `${topic} ${partition}`, log }
   })

@@ -109,7 +109,7 @@ class SegmentIndexes {
     writeFileSync(join(folder, fileName(this.baseOffset, 'index')), offsets)
     writeFileSync(join(folder, fileName(this.baseOffset, 'timeindex')), times)
     // Retention also looks at the time of the last write.
-    const written = new Date(this.newest[0])
+    const written = new Date(Math.min(this.newest[0], Date.now()))
     if (this.position > 0) utimesSync(join(folder, fileName(this.baseOffset, 'log')), written, written)
   }
 

@@ -5,7 +5,9 @@ import {
   CLICKS,
   type Contents,
   FIRST_OFFSET,
+  FUTURE_PARTITION,
   HISTORY,
+  HOUR_MS,
   KEYS_IN_BATCH,
   PAYMENTS,
   PROFILES,
@@ -19,7 +21,7 @@ const KEYS_IN_SEGMENT = 2_000_000
 const NO_PRODUCERS = new Snapshot().finish()
 
 /** By topic. */
-export const LOG_WRITERS: Readonly<Record<string, (log: LogFiles, contents: Contents) => void>> = {
+export const LOG_WRITERS: Readonly<Record<string, (log: LogFiles, contents: Contents, partition: number) => void>> = {
   [HISTORY]: writeHistory,
   [PAYMENTS]: writePayments,
   [PROFILES]: writeProfiles,
@@ -74,11 +76,17 @@ function writeProfiles(log: LogFiles, contents: Contents): void {
   log.close(NO_PRODUCERS)
 }
 
-function writeClicks(log: LogFiles, { recentMs, clicks, clickProducer: producerId }: Contents): void {
+function writeClicks(
+  log: LogFiles,
+  { recentMs, clicks, clickProducer: producerId }: Contents,
+  partition: number,
+): void {
   const batch = encodeBatch([{ timestamp: recentMs, key: null, value: new Uint8Array(CLICK_BYTES) }])
   const header = { leaderEpoch: 0, lastOffsetDelta: 0, recordCount: 1, producerId, producerEpoch: 0 }
   for (let baseSequence = 0; baseSequence < clicks; baseSequence++) {
-    const times = { baseTimestamp: recentMs + baseSequence, maxTimestamp: recentMs + baseSequence }
+    const isFuture = partition === FUTURE_PARTITION && baseSequence === 0
+    const timestamp = recentMs + (isFuture ? 24 * HOUR_MS : baseSequence)
+    const times = { baseTimestamp: timestamp, maxTimestamp: timestamp }
     writeBatchHeader(batch, { ...header, ...times, baseOffset: log.endOffset, baseSequence })
     log.append(batch)
   }

@@ -1,6 +1,6 @@
 // The tables of `npm run e2e -- aged`.
 import { markdownTable } from '../report/markdown-table.ts'
-import { CLICK_PARTITIONS, CLICKS, MIB } from './contents.ts'
+import { CLICK_PARTITIONS, CLICKS, FUTURE_PARTITION, MIB } from './contents.ts'
 import type { Usage } from './probed-node.ts'
 import type { AgedRun, Life, Measured } from './run.ts'
 
@@ -12,9 +12,15 @@ export function bytesRead({ readBytes }: Usage): number {
   return Object.values(readBytes).reduce((sum, bytes) => sum + bytes, 0)
 }
 
-/** The most that was read of one of the partitions that were being written at the kill. */
+/** The most that was read of one of the partitions that were being written at the kill, and whose timestamps rise. */
 export function bytesReadOfWritten({ readBytes }: Usage): number {
-  return Math.max(...CLICK_PARTITIONS.map((partition) => readBytes[`${CLICKS}-${partition}`] ?? 0))
+  const rising = CLICK_PARTITIONS.filter((partition) => partition !== FUTURE_PARTITION)
+  return Math.max(...rising.map((partition) => readBytes[`${CLICKS}-${partition}`] ?? 0))
+}
+
+/** The same for the partition with a record dated in the future. */
+function bytesReadOfFuture({ readBytes }: Usage): number {
+  return readBytes[`${CLICKS}-${FUTURE_PARTITION}`] ?? 0
 }
 
 /** One line of progress. */
@@ -59,6 +65,7 @@ const SUMMARY: readonly Row[] = [
   ['… memory', ofStart('after a clean stop', ({ residentBytes }) => mebibytes(residentBytes))],
   ...startRows('after a kill'),
   ['… of a partition that was being written', ofStart('after a kill', (usage) => mebibytes(bytesReadOfWritten(usage)))],
+  ['… if its timestamps do not rise', ofStart('after a kill', (usage) => mebibytes(bytesReadOfFuture(usage)))],
   ['longest stall', ofLargest('stallMs', (ms, step) => `${count(ms)} ms (${step})`)],
   ['most memory', ofLargest('peakBytes', mebibytes)],
   ['failed steps', ({ steps }) => `${steps.filter(({ failure }) => failure !== null).length} of ${steps.length}`],
