@@ -3,6 +3,7 @@ import type { TopicLife } from '@millrace/history'
 import type { BrokerInspection, ReplicaInspection } from '@millrace/broker'
 import { type ClusterImage, minInsyncReplicas, type PartitionImage } from '@millrace/metadata'
 import type { NodeView } from '@millrace/server'
+import { DISK_FAILED } from '@millrace/virtual-world'
 import { COMPACTED_TOPIC } from '../workload/compacted/compacted-topic.ts'
 import { CoordinatedTransactions, type EndedTransaction } from './coordinated-transactions.ts'
 import type { Denial } from './denials.ts'
@@ -203,7 +204,7 @@ export class ClusterInvariants implements Invariants {
     if (seen < watch.replicas.size) this.detach(watch)
     const { quarantined = null } = watch.compacted?.log ?? {}
     demand(
-      compacted !== null || quarantined === null || this.options.damaged(node),
+      compacted !== null || quarantined === null || this.options.damaged(node) || metFailedDisk(quarantined),
       'QuarantineHasCause',
       () => `${watch.life} ${COMPACTED_TOPIC} was quarantined: ${quarantined}`,
     )
@@ -275,7 +276,7 @@ export class ClusterInvariants implements Invariants {
       if (!doubt) continue
       this.rules.counts.quarantines++
       demand(
-        mirror.damaged || known.model.uncleanEpoch >= 0,
+        mirror.damaged || known.model.uncleanEpoch >= 0 || metFailedDisk(replica.log.quarantined),
         'QuarantineHasCause',
         () => `${known.name} was quarantined: ${replica.log.quarantined ?? 'its state machine asked for it'}`,
       )
@@ -377,4 +378,9 @@ export class ClusterInvariants implements Invariants {
     for (const model of this.partitions.values())
       if (!this.topics.isOver(model.state.topicId)) checkQuiet(model, this.rules.limited(model.state.topic))
   }
+}
+
+/** A read cannot tell a failed disk from a bad sector, so it may quarantine a log before a write takes the directory offline. */
+function metFailedDisk(reason: string | null): boolean {
+  return reason?.includes(DISK_FAILED) === true
 }

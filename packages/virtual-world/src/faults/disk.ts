@@ -1,6 +1,9 @@
 import { IoError, type IoErrorCode, type Random } from '@millrace/base'
 import type { Ailment, DiskFaults, FaultBudget, Schedule } from '../interfaces.ts'
 
+/** The message of every error in a broken folder. */
+export const DISK_FAILED = 'the disk has failed'
+
 /** The kinds of calls that have separate fault rates. */
 export type Operation = 'read' | 'append' | 'sync' | 'open'
 
@@ -109,6 +112,6 @@ class BrokenFolders {
 
   check(path: string): void {
     for (const folder of this.paths)
-      if (path === folder || path.startsWith(`${folder}/`)) throw new IoError('EIO', path, 'the disk has failed')
+      if (path === folder || path.startsWith(`${folder}/`)) throw new IoError('EIO', path, DISK_FAILED)
   }
 }
