@@ -50,6 +50,20 @@ export async function readCommitted(
   return { values, next, lastStableOffset, highWatermark }
 }
 
+/** Like {@link readCommitted}, but reads on after a short answer that has only markers and aborted records. */
+export async function readNextValues(
+  client: SimClient,
+  view: PartitionView,
+  from: number,
+): Promise<CommittedAnswer | null> {
+  for (let position = from; ;) {
+    const read = await readCommitted(client, view, position)
+    if (read === null || read.values.length > 0) return read
+    if (read.next === position || read.next >= read.lastStableOffset) return read
+    position = read.next
+  }
+}
+
 /** The batches in an answer that a reader of committed records uses. */
 interface CommittedBatches {
   readonly committed: readonly Uint8Array[]

@@ -3,7 +3,7 @@ import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import { OffsetFetchApi } from '@millrace/protocol'
 import type { SimClient } from '../client.ts'
 import { Coordinator } from '../groups/coordinator.ts'
-import { readCommitted } from './committed-reads.ts'
+import { readNextValues } from './committed-reads.ts'
 import { ask, TransactionalProducer, type TransactionalStyle } from './transactional-producer.ts'
 import { TransactionalRole } from './transactional-role.ts'
 
@@ -56,7 +56,7 @@ export class Copier extends TransactionalRole {
     for (const [partition, position] of positions.entries()) {
       const from = client.view.find(TRANSFERS_TOPIC, partition)
       const to = client.view.find(COPIES_TOPIC, partition)
-      const read = from && (await readCommitted(client, from, Math.max(0, position)))
+      const read = from && (await readNextValues(client, from, Math.max(0, position)))
       if (to === null || read === null || read.values.length === 0) continue
       const writes = read.values.map(({ value }) => ({ topic: COPIES_TOPIC, partition, value, offset: -1 }))
       transaction.writes.push(...writes)
