@@ -238,6 +238,7 @@ describe('a forwarded request', () => {
           requestId: 1,
           leaderEpoch: partition.leaderEpoch,
           partitionEpoch: partition.partitionEpoch,
+          resignsTo: [],
           isr: [
             { brokerId: 2, brokerEpoch: two.epoch },
             { brokerId: 1, brokerEpoch: one.epoch },
@@ -488,7 +489,7 @@ describe('preferred leaders', () => {
     one.heartbeat()
     const { topicId, leaderEpoch, partitionEpoch } = cluster.partition('t')
     const isr = [one, two].map(({ id, epoch }) => ({ brokerId: id, brokerEpoch: epoch }))
-    const items = [{ topicId, partition: 0, requestId: 1, leaderEpoch, partitionEpoch, isr }]
+    const items = [{ topicId, partition: 0, requestId: 1, leaderEpoch, partitionEpoch, isr, resignsTo: [] }]
     two.send({ kind: 'alterPartitions', brokerEpoch: two.epoch, items })
     cluster.time.pass(1000)
     expect(cluster.partition('t').leader).toBe(2)

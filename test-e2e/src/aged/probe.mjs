@@ -38,7 +38,8 @@ function report() {
 const entries = new Map()
 
 function opened(path, fd) {
-  if (!String(path).startsWith(data)) return void entries.delete(fd)
+  entries.delete(fd)
+  if (!String(path).startsWith(data)) return
   entries.set(fd, path.slice(data.length).split('/', 1)[0])
   // Until now the node has loaded its code.
   if (lastTick === null) tick()

@@ -30,7 +30,7 @@ export class KillableProcess {
   }
 
   /** Sends a message over the channel to the process, and resolves with the field `answerField` of the next message that has one. */
-  async ask<T>(message: object, answerField: string): Promise<T> {
+  async exchange<T>(message: object, answerField: string): Promise<T> {
     const { child } = this
     if (child === null || !this.running) throw new Error('the process is not running')
     const answers = on(child, 'message', { close: ['exit'] })

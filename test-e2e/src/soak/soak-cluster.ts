@@ -117,7 +117,7 @@ export class SoakCluster {
   }
 
   async usage({ process }: SoakNode, question: Question = {}): Promise<Usage> {
-    const memory = await process.ask<Memory>(question, 'memory')
+    const memory = await process.exchange<Memory>(question, 'memory')
     return { ...memory, descriptors: descriptors(process.pid), disk: bytesIn(process.data) }
   }
 

@@ -137,7 +137,9 @@ class Simulation {
     const members = partition.replicas.filter((one) => one === id || this.random.below(2) === 0)
     const { topicId, leaderEpoch, partitionEpoch } = partition
     const isr = members.map((brokerId) => ({ brokerId, brokerEpoch: node.image.brokers.get(brokerId)?.epoch ?? -1 }))
-    const items = [{ topicId, partition: partition.partition, requestId: 1, leaderEpoch, partitionEpoch, isr }]
+    const items = [
+      { topicId, partition: partition.partition, requestId: 1, leaderEpoch, partitionEpoch, isr, resignsTo: [] },
+    ]
     node.send({ kind: 'alterPartitions', brokerEpoch: node.epoch, items })
   }
 

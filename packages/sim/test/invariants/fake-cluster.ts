@@ -425,6 +425,7 @@ export class FakeCluster {
     isr?: number[]
     elr?: number[]
     leaderRecovery?: 0 | 1
+    doubtEpoch?: number
   }): void {
     this.partitionEpoch++
     this.commit([
@@ -440,6 +441,7 @@ export class FakeCluster {
           ...UNCHANGED,
           isr: change.isr ?? null,
           elr: change.elr ?? null,
+          doubtEpoch: change.doubtEpoch ?? 0,
         },
       },
     ])
