@@ -145,11 +145,11 @@ describe('an answer has a limit, and clients ask again for the rest', () => {
       txnStartOffset: -1,
       batches: [],
     }
-    for (const replica of broker.topic('t', 4)) replica.producers = many(producer, 20_000)
-    const asked = [{ name: 't', partitionIndexes: [0, 1, 2, 3] }]
+    for (const replica of broker.topic('t', 6)) replica.producers = many(producer, 10_000)
+    const asked = [{ name: 't', partitionIndexes: [0, 1, 2, 3, 4, 5] }]
     const { topics } = connect().ask(DescribeProducersApi, 0, { topics: asked })
     const errors = topics[0]?.partitions.map(({ errorCode }) => errorCode)
-    expect(errors).toEqual([ErrorCode.NONE, ...many(ErrorCode.NOT_LEADER_OR_FOLLOWER, 3)])
+    expect(errors).toEqual([...many(ErrorCode.NONE, 3), ...many(ErrorCode.NOT_LEADER_OR_FOLLOWER, 3)])
   })
 
   describe('in DescribeConfigs, whose documentation is a thousand times larger than a name,', () => {
