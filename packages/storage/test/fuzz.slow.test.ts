@@ -93,7 +93,7 @@ describe('files that were changed at random', () => {
 
   it('in the journal give all durable records, all but the last write, or an IoError', () => {
     const outcomes = new Set<string>()
-    for (let seed = 1; seed <= 40 * DEPTH || (outcomes.size < 3 && seed <= 200); seed++) {
+    for (let seed = 1; seed <= 40 * DEPTH || (outcomes.size < 3 && seed <= 2000); seed++) {
       const random = new TestRandom(seed)
       const opened = openDirectory(new SimWorld(seed), { journalFileBytes: 32 * 1024 })
       const { log, reports } = createLog(opened)
