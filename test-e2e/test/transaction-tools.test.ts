@@ -20,7 +20,12 @@ describe.skipIf(!hasKafka)('kafka-transactions', () => {
   const producers: Producer[] = []
 
   beforeAll(async () => {
-    cluster = await createTestCluster({ nodes: 1, properties: { 'transaction.state.log.num.partitions': '1' } })
+    const properties = {
+      'transaction.state.log.num.partitions': '1',
+      // Each check writes an open transaction again, also one that a test has removed from the log.
+      'transaction.abort.timed.out.transaction.cleanup.interval.ms': '3600000',
+    }
+    cluster = await createTestCluster({ nodes: 1, properties })
     await cluster.client.admin.createTopic({ name: TOPIC, partitions: 2 })
   })
 
@@ -106,6 +111,6 @@ describe.skipIf(!hasKafka)('kafka-transactions', () => {
     await forget('young')
     const args = ['transaction', 'abort', '--topic', `${TOPIC}:1`, '-b', cluster.bootstrap.join(',')]
     await expect(execute(process.execPath, [CLI, ...args])).rejects.toThrow(/too young.*\n.*15m/)
-    expect(await tool('describe-producers', '--topic', TOPIC, '--partition', '1')).toMatch(/\s\d+\s*$/)
+    expect(await tool('describe-producers', '--topic', TOPIC, '--partition', '1')).toMatch(/\s\d+\s*$/m)
   })
 })
