@@ -123,9 +123,9 @@ export class LevelStore implements RaftStore {
         this.reading.delete(reading)
         // LevelDB may have to open a file.
         if (failure !== null && this.waitsAfter(writeFailure(this.path, failure)))
-          return void this.timers.after(RETRY_US, () => this.whenWritten(attempt))
+          this.timers.after(RETRY_US, () => this.whenWritten(attempt))
         // The entries may have been trimmed or truncated while they were being read.
-        finish(failure !== null && isAbsent() ? absent(this.path, from) : failure, entries ?? [])
+        else finish(failure !== null && isAbsent() ? absent(this.path, from) : failure, entries ?? [])
       })
     }
     this.whenWritten(attempt)
