@@ -9,7 +9,7 @@ import type { ProcessCluster } from './process-cluster.ts'
 /** The first release. Its nodes cannot replace a voter while they run. */
 export const FIRST_RELEASE = '95b6782'
 /** The commits whose clients, programs and data must work with every later version. */
-const RELEASES = [FIRST_RELEASE, 'bfbfe45b'] as const
+const RELEASES = [FIRST_RELEASE, 'bfbfe45b', '3521d7e3'] as const
 
 const root = join(import.meta.dirname, '../../..')
 
