@@ -64,8 +64,10 @@ type Source = (path: string) => string
 const present: Source = (path) => readFileSync(join(root, path), 'utf8')
 
 const FIRST_PROGRAM = 'test-e2e/test/programs/first-program.ts'
-/** Where both releases have it. */
-const RELEASED_FIRST_PROGRAM = 'test-e2e/src/first-program.ts'
+/** Files that a release has at another path. */
+const MOVED: Record<string, Record<string, string>> = {
+  bfbfe45b: { [FIRST_PROGRAM]: 'test-e2e/src/first-program.ts' },
+}
 
 /** Compiles the program of `first-program.ts`, and a file that imports every package. */
 async function compile(project: string, scope: string, source: Source): Promise<void> {
@@ -233,7 +235,7 @@ process.stdout.write(String([style.includes('@media'), script.includes('addEvent
   it.runIf(from === 'tarballs').each(releases.filter((release) => release !== FIRST_RELEASE))(
     'runs the programs of release %s',
     async (release) => {
-      const source: Source = (path) => releasedFile(release, path === FIRST_PROGRAM ? RELEASED_FIRST_PROGRAM : path)
+      const source: Source = (path) => releasedFile(release, MOVED[release]?.[path] ?? path)
       await compile(project, scope, source)
       expect(await run(project, 'node', ['program.js'])).toMatch(/read 20 orders/)
       expect(await runExamples({ project, scope, source })).toEqual(EXAMPLE_LINES)
