@@ -1,3 +1,4 @@
+import { allSteps } from '@millrace/base'
 import { evenBytes } from './even-bytes.ts'
 import { evenLeaders, evenReplicas } from './even-out.ts'
 import {
@@ -8,7 +9,7 @@ import {
   type PlannedBroker,
   type PlannedPartition,
 } from './layout.ts'
-import { finish, inSteps, type Steps } from './steps.ts'
+import { inSteps, type Steps } from './steps.ts'
 
 /** The new assignment of a partition, the preferred leader first. */
 export interface PlannedMove extends PlannedPartition {
@@ -38,7 +39,7 @@ export interface Plan {
  * more replicas in one rack than before. Brokers that are not registered any more lose their replicas. A second plan for the result has no moves.
  */
 export function planBalance(brokers: readonly PlannedBroker[], partitions: readonly PlannedPartition[]): Plan {
-  return finish(balanceSteps(brokers, partitions))
+  return allSteps(balanceSteps(brokers, partitions))
 }
 
 /** `planBalance` in small steps. */
@@ -62,7 +63,7 @@ export function planDrain(
   brokers: readonly PlannedBroker[],
   partitions: readonly PlannedPartition[],
 ): Plan {
-  return finish(drainSteps(drained, brokers, partitions))
+  return allSteps(drainSteps(drained, brokers, partitions))
 }
 
 /** `planDrain` in small steps. */
