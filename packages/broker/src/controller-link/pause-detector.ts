@@ -52,8 +52,7 @@ export class PauseDetector {
   private paused(pausedUs: number): void {
     this.pauses++
     const pausedMs = Math.round(pausedUs / 1000)
-    if (this.isAlone())
-      return this.log.warn({ pausedMs }, 'this node was paused, and goes on because it is the only one')
+    if (this.isAlone()) return this.log.warn({ pausedMs }, 'this node was paused: serving, because it is the only node')
     if (!this.unconfirmed)
       this.log.warn({ pausedMs }, 'this node was paused: not serving until the controller confirms its broker epoch')
     this.unconfirmed = true

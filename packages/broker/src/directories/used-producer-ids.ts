@@ -56,7 +56,7 @@ export class UsedProducerIds {
         written.set(directory, next)
         this.write(directory)
       } else if (error.code !== 'ENOSPC')
-        world.log.warn({ directory: path, error }, `cannot write ${NAME}; trying again when the metadata change`)
+        world.log.warn({ directory: path, error }, `cannot write ${NAME}; retrying at the next metadata change`)
       if (writing.size === 0) this.ended?.()
     })
   }

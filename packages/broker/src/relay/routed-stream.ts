@@ -108,7 +108,7 @@ export class RoutedStream implements PeerStream {
     const route = peers.open(address, lane, request, {
       opened: (answer) => {
         if (isRelay(answer)) route.send(Hello.encode(hello))
-        else route.close('this broker is no relay')
+        else route.close('this broker does not support relaying')
       },
       frame: (bytes) => {
         if (this.chosen === route) return this.handler.frame(bytes)

@@ -32,11 +32,11 @@ const NO_SPACE: ShortageEvents = [
 ]
 const NO_HANDLES: ShortageEvents = [
   'the metadata log waits, because the system lacks file handles: raise LimitNOFILE or "ulimit -n", and fs.file-max if the whole machine has none left',
-  'the metadata log has got file handles again; writing continues',
+  'the metadata log has file handles again; writing continues',
 ]
 const NO_MEMORY: ShortageEvents = [
   'the metadata log waits, because the system lacks memory: free some, or give the node more',
-  'the metadata log has got memory again; writing continues',
+  'the metadata log has memory again; writing continues',
 ]
 
 /**
