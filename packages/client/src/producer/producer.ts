@@ -127,7 +127,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
    * resolves with its result. When it fails, or a record does, the transaction is aborted and the error thrown. Transactions run one after the other.
    *
    * Rejects with `KafkaError` PRODUCER_FENCED if a newer producer has the `transactionalId`. Only an error with `maybeCommitted` leaves open whether the
-   * transaction was committed, because its coordinator could not be reached for longer than `transactionTimeoutMs`.
+   * transaction was committed, because its coordinator could not be reached for longer than `transactionTimeoutMs`, or until the producer was fenced.
    */
   async transaction<T>(
     work: (transaction: Transaction<K, V>) => T | Promise<T>,

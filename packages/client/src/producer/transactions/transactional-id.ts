@@ -102,6 +102,8 @@ export class TransactionalId implements ProducerIds {
   private readonly asked = new Set<Promise<void>>()
   /** The end that was asked for last, if its answer is missing. */
   private unanswered: 'commit' | 'abort' | null = null
+  /** How often the commit of the last transaction was sent. If more than once, a refusal does not prove that none was carried out. */
+  private commitsSent = 0
   /** Whether the commit without an answer was carried out, until `begin` has told it. */
   private settled: boolean | null = null
   private fenced: KafkaError | null = null
@@ -139,6 +141,7 @@ export class TransactionalId implements ProducerIds {
     if (!this.isUnused) await this.init()
     this.isBegun = false
     this.isBroken = false
+    this.commitsSent = 0
     this.added.clear()
     const { settled } = this
     this.settled = null
@@ -182,8 +185,10 @@ export class TransactionalId implements ProducerIds {
     if (!NOT_OPEN.has(errorCode)) checkAnswer({ errorCode }, this.name)
     if (outcome === 'commit') {
       await this.end('abort').catch(() => undefined)
-      if (this.fenced !== null) throw this.fenced
-      return false
+      if (this.fenced === null) return false
+      // The coordinator tells a fenced producer nothing about its transactions.
+      if (this.commitsSent > 1) this.unanswered = 'commit'
+      throw this.fencedError()
     }
     // Only the coordinator knows whether a timeout has raised the epoch, or another producer.
     if (OUTDATED.has(errorCode)) await this.init()
@@ -242,7 +247,11 @@ export class TransactionalId implements ProducerIds {
     // After the transaction timeout the cluster decides by itself.
     const timeoutMs = committed ? Math.max(retryTimeoutMs, this.place.timeoutMs) : retryTimeoutMs
     return this.ask(async (connection) => {
+      if (committed) this.commitsSent++
       const answer = await connection.send(protocol.endTxn, { transactionalId, ...producer, committed })
+      // It may have been carried out, which only a repetition can tell.
+      if (committed && answer.errorCode === ErrorCode.UNKNOWN_SERVER_ERROR)
+        throw Object.assign(new KafkaError(answer.errorCode, this.name), { retriable: true })
       if (isRetriableCode(answer.errorCode)) checkAnswer(answer, this.name)
       return answer
     }, this.rules(timeoutMs))

@@ -100,7 +100,7 @@ export class Transactions<K, V> {
         return await this.attempt(work, consumers, signal)
       } catch (error) {
         if (tries >= retries || !isRetriable(error) || isUndecided(error) || this.closed || signal?.aborted === true) {
-          if (isUndecided(error)) this.undecided = [...consumers]
+          if (isUndecided(error) && this.parts.id.isUndecided) this.undecided = [...consumers]
           else for (const consumer of consumers) consumer.aborted()
           throw error
         }
@@ -130,7 +130,8 @@ export class Transactions<K, V> {
       return result
     } catch (error) {
       for (const consumer of transaction.consumers) consumers.add(consumer)
-      throw isUndecided(error) ? error : await this.abort(transaction, error)
+      // An error with `maybeCommitted` that the function throws is about a transaction of another producer.
+      throw this.parts.id.isUndecided ? error : await this.abort(transaction, error)
     } finally {
       this.current = null
       signal?.removeEventListener('abort', stop)

@@ -1,6 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 import {
   AddPartitionsToTxnApi,
+  type Api,
   EndTxnApi,
   type EndTxnRequest,
   FindCoordinatorApi,
@@ -16,6 +17,7 @@ import type { Producer } from '../../../src/index.ts'
 import { answerAll, produced } from '../../fake-answers.ts'
 import { FakeCluster } from '../../fake-cluster.ts'
 import { ScriptedGroup } from '../../group/scripted-group.ts'
+import { failureOf } from '../../promises.ts'
 
 const ALWAYS = Number.POSITIVE_INFINITY
 /** The fields of a coordinator in older versions of the answer. */
@@ -70,6 +72,9 @@ function producerOf(cluster: FakeCluster): Producer {
     .producer({ transactionalId: 'x', transactionTimeoutMs: 500, lingerMs: 0 })
 }
 
+const patientProducer = (cluster: FakeCluster): Producer =>
+  cluster.client().producer({ transactionalId: 'x', lingerMs: 0 })
+const refusal = (errorCode: number) => ({ throttleTimeMs: 0, errorCode, producerId: -1, producerEpoch: -1 })
 const requests = <Q>(cluster: FakeCluster, api: { readonly name: string }): Q[] =>
   cluster.seen.filter((one) => one.api === api.name).map(({ request }) => request as Q)
 const epochs = (cluster: FakeCluster): number[] =>
@@ -122,6 +127,38 @@ describe('a transaction', () => {
     isLost = false
     await producer.transaction((tx) => tx.send({ topic: 't', value: 'b' }))
     expect(new Set(ends(cluster))).toEqual(new Set(['commit 0', 'commit 1']))
+  })
+
+  it('asks again when the answer to the commit does not tell what has happened', async () => {
+    await using cluster = await coordinating(2)
+    first(cluster, () => cluster.script(EndTxnApi, () => refusal(ErrorCode.UNKNOWN_SERVER_ERROR)))
+    await patientProducer(cluster).transaction((tx) => tx.send({ topic: 't', value: 'a' }))
+    expect(ends(cluster)).toEqual(['commit 0', 'commit 0'])
+  })
+
+  it.each([true, false])('may be committed when its producer is fenced, if an answer was lost (%s)', async (isLost) => {
+    await using cluster = await coordinating(2)
+    const producer = patientProducer(cluster)
+    await producer.transaction(() => undefined)
+    for (const api of [EndTxnApi, InitProducerIdApi] as Api[])
+      first(cluster, () => cluster.script(api, () => refusal(ErrorCode.PRODUCER_FENCED), ALWAYS))
+    if (isLost) first(cluster, () => cluster.script(EndTxnApi, () => 'close'))
+    const failure = () => failureOf(producer.transaction((tx) => tx.send({ topic: 't', value: 'a' })))
+    const [last, next] = [await failure(), await failure()]
+    expect([last.codeName, next.codeName]).toEqual(['PRODUCER_FENCED', 'PRODUCER_FENCED'])
+    expect(['maybeCommitted' in last, 'maybeCommitted' in next]).toEqual([isLost, false])
+  })
+
+  it('is aborted when its function fails because a transaction of another producer may be committed', async () => {
+    await using cluster = await coordinating(2)
+    const producer = patientProducer(cluster)
+    const failed = producer.transaction(async (tx) => {
+      await tx.send({ topic: 't', value: 'a' })
+      throw Object.assign(new Error('no answer to the other commit'), { maybeCommitted: true })
+    })
+    await expect(failed).rejects.toThrow('the other commit')
+    await producer.transaction((tx) => tx.send({ topic: 't', value: 'b' }))
+    expect(ends(cluster)).toEqual(['abort 0', 'commit 1'])
   })
 
   /** Runs a transaction whose commit gets no answer. Returns what its consumer is told, and lets later commits get answers. */
