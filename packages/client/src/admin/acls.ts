@@ -2,7 +2,7 @@ import { argument } from '@millrace/base'
 import { CreateAclsApi, DeleteAclsApi, DescribeAclsApi } from '@millrace/protocol'
 import { checkAnswer } from '../cluster/check-answer.ts'
 import { check } from '../options.ts'
-import { argumentsOf, options as limits } from './arguments.ts'
+import { argumentsOf, notIgnored, options as limits } from './arguments.ts'
 import type { AdminCalls, CallOptions } from './calls.ts'
 import { all, changed, outcomeOf } from './outcomes.ts'
 
@@ -185,13 +185,17 @@ const fields = {
   operation: oneOf(...OPERATIONS.slice(2)),
   permission: oneOf('deny', 'allow'),
 }
-const acl = objectOf<NewAcl>("an ACL, as in { resourceType: 'topic', resourceName, principal, operation }", {
-  ...fields,
-  patternType: optional(fields.patternType),
-  host: optional(text),
-  permission: optional(fields.permission),
-})
-const filter = objectOf<AclFilter>('a filter', {
+const acl = objectOf<NewAcl>(
+  "an ACL, as in { resourceType: 'topic', resourceName, principal, operation }",
+  {
+    ...fields,
+    patternType: optional(fields.patternType),
+    host: optional(text),
+    permission: optional(fields.permission),
+  },
+  notIgnored(/permission|deny|pattern|host/i, 'permission, patternType and host'),
+)
+const filterFields = {
   resourceType: optional(oneOf(...RESOURCES.slice(1))),
   resourceName: optional(text),
   patternType: optional(oneOf(...PATTERNS.slice(1))),
@@ -199,12 +203,16 @@ const filter = objectOf<AclFilter>('a filter', {
   host: optional(text),
   operation: optional(fields.operation),
   permission: optional(fields.permission),
-})
+}
+const filter = objectOf<AclFilter>('a filter', filterFields)
+const strictFilter = objectOf<AclFilter>('a filter', filterFields, notIgnored(/./, Object.keys(fields).join(', ')))
 /** A filter without values would delete all ACLs, which is seldom what a program means. */
 const narrowFilter: argument.Kind = {
   ...filter,
   expected: "a filter with at least one value; { resourceType: 'any' } selects all ACLs",
   fits: (value) => filter.fits(value) && Object.values(value as object).some((one) => one !== undefined),
+  // An unknown name may stand for a missing value.
+  parts: (value, at) => (Object.keys(fields).every((name) => name in value) ? filter : strictFilter).parts?.(value, at),
 }
 
 const ACLS = {

@@ -37,6 +37,12 @@ export function either(expected: string, one: argument.Kind, other: argument.Kin
   }
 }
 
+/** Refuses unknown properties with such names, because without them a change would concern more than the program means. */
+export function notIgnored(names: RegExp, known: string): argument.UnknownNames {
+  const refused = { why: 'without it the call would change something else than was meant.', fix: `Use ${known}.` }
+  return { refusal: (name) => (names.test(name) ? refused : null) }
+}
+
 export const texts = listOf(text, 'a list of texts')
 const brokerIds = listOf(whole, 'a list of broker ids')
 const assignments = optional(listOf(brokerIds, 'a list with the broker ids of each partition'))
@@ -167,14 +173,18 @@ export const GROUPS = {
   copyOffsets: argumentsOf({ groupId, offsets: offsetCopies, options }),
   resetOffsets: argumentsOf({
     groupId,
-    reset: objectOf<OffsetReset>("an object such as { to: 'earliest' }", {
-      to: either(
-        '"earliest", "latest" or { timestamp }',
-        oneOf('earliest', 'latest'),
-        objectOf<{ readonly timestamp: number }>('{ timestamp }', { timestamp: wholeFrom(0) }),
-      ),
-      topics: optional(texts),
-    }),
+    reset: objectOf<OffsetReset>(
+      "an object such as { to: 'earliest' }",
+      {
+        to: either(
+          '"earliest", "latest" or { timestamp }',
+          oneOf('earliest', 'latest'),
+          objectOf<{ readonly timestamp: number }>('{ timestamp }', { timestamp: wholeFrom(0) }),
+        ),
+        topics: optional(texts),
+      },
+      notIgnored(/topic|partition/i, 'topics, a list of names; for single partitions there is alterOffsets'),
+    ),
     options,
   }),
   deleteOffsets: argumentsOf({ groupId, partitions, options }),

@@ -102,7 +102,8 @@ export class AdminCall {
         if (failure !== undefined) throw failure
       })
     } catch (error) {
-      for (const at of items.keys()) if (!outcomes.has(at)) outcomes.set(at, error as Error)
+      for (const at of items.keys())
+        if (isRetriable(error) ? !outcomes.has(at) : isOpen(at)) outcomes.set(at, error as Error)
     }
     if (this.rules.signal.aborted) throw new ClosedError(`${what}: the client was closed`)
     return items.map((_, at) => outcomes.get(at) as Outcome<R>)

@@ -3,6 +3,7 @@ import { ConsumerGroupDescribeApi, DescribeGroupsApi } from '@millrace/protocol'
 import { type Answered, checkAnswer } from '../cluster/check-answer.ts'
 import type { Connection } from '../cluster/connection.ts'
 import type { Coordinator, Coordinators, Question } from '../cluster/coordinators.ts'
+import { KafkaError } from '../errors.ts'
 import type { AdminCall } from './calls.ts'
 import { fromClassicGroup, fromConsumerGroup, type GroupDescription } from './group-descriptions.ts'
 import { type Outcome, outcomeOf } from './outcomes.ts'
@@ -37,12 +38,21 @@ export async function askEach<T>(
     for (const [groupId, outcome] of found) if (!isRetriable(outcome)) answers.set(groupId, outcome)
     throw temporary
   }
-  const asking = coordinators.ask(what, groupIds, ask, { rules, answers })
-  const failure = await asking.then(
-    () => null,
-    (error: Error) => error,
-  )
-  if (rules.signal.aborted && failure !== null) throw failure
+  const failureOf = (ids: readonly string[], timeoutMs: number): Promise<Error | null> =>
+    coordinators.ask(what, ids, ask, { rules: { ...rules, timeoutMs }, answers }).then(
+      () => null,
+      (error: Error) => (rules.signal.aborted ? Promise.reject(error) : error),
+    )
+  const failure = await failureOf(groupIds, rules.timeoutMs)
+  const open = new Set(groupIds.filter((groupId) => !answers.has(groupId)))
+  // No coordinator is asked while that of one group is refused or missing, so each group is asked for alone.
+  if (failure instanceof KafkaError && open.size > 1)
+    await Promise.all(
+      [...open].map(async (groupId) => {
+        const own = await failureOf([groupId], failure.retriable ? 0 : rules.timeoutMs)
+        if (own !== null) answers.set(groupId, own)
+      }),
+    )
   return groupIds.map((groupId) => answers.get(groupId) ?? (failure as Error))
 }
 

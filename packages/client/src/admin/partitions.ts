@@ -103,7 +103,7 @@ const NO_REPLICA: ReadonlySet<number> = new Set([
 
 /** The partitions of all topics that need an election. */
 export async function electable(call: AdminCall, election: Election): Promise<readonly TopicPartition[]> {
-  const topics = await call.cluster.allTopics()
+  const topics = await call.cluster.allTopics(call.rules)
   return topics.flatMap(({ name, partitions }) =>
     partitions
       .filter(({ leader, replicas }) => (election === 'preferred' ? leader !== replicas[0] : leader < 0))

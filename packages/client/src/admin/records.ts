@@ -200,6 +200,15 @@ function atLeaders<I extends TopicPartition, R>(
   ask: (connection: Connection, asked: readonly I[]) => Promise<readonly Outcome<R>[]>,
 ): Promise<readonly Outcome<R>[]> {
   const { cluster, rules } = call
+  /** The ids that their topics had when a request got no answer. Requests have only names, so the next one could change another topic. */
+  const unanswered = new Map<I, string>()
+  const askOnce = (connection: Connection, asked: readonly I[]): Promise<readonly Outcome<R>[]> => {
+    const ids = asked.map(({ topic }) => cluster.known(topic)?.topicId ?? ZERO_UUID)
+    return ask(connection, asked).catch((error: unknown) => {
+      for (const [at, one] of asked.entries()) unanswered.set(one, ids[at] as string)
+      throw error
+    })
+  }
   return call.each(what, items, async (open) => {
     const unknown = new Map<string, Error>()
     await Promise.all(
@@ -211,7 +220,7 @@ function atLeaders<I extends TopicPartition, R>(
     const found = new Map<I, Outcome<R>>()
     const led: I[] = []
     for (const one of open) {
-      const error = unknown.get(one.topic) ?? missing(call, one)
+      const error = unknown.get(one.topic) ?? replaced(call, one, unanswered.get(one)) ?? missing(call, one)
       if (error === null) led.push(one)
       else found.set(one, error)
     }
@@ -219,7 +228,7 @@ function atLeaders<I extends TopicPartition, R>(
       [...Map.groupBy(led, ({ topic, partition }) => cluster.leader(topic, partition))].map(async ([leader, asked]) => {
         const outcomes = await call
           .connection(leader)
-          .then((connection) => ask(connection, asked))
+          .then((connection) => askOnce(connection, asked))
           .catch((error: Error) => asked.map(() => error))
         for (const [at, one] of asked.entries()) found.set(one, outcomes[at] as Outcome<R>)
       }),
@@ -228,6 +237,13 @@ function atLeaders<I extends TopicPartition, R>(
     if (moved.length > 0) await cluster.refresh([...new Set(moved)]).catch(() => undefined)
     return open.map((one) => found.get(one) as Outcome<R>)
   })
+}
+
+/** An error if another topic has the name of the one with this id now. */
+function replaced({ cluster }: AdminCall, place: TopicPartition, topicId = ZERO_UUID): KafkaError | null {
+  if (!cluster.isReplaced({ topic: place.topic, topicId })) return null
+  const why = 'the topic was deleted and created again, so the request was not repeated'
+  return Object.assign(new KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, textOf(place), why), { retriable: false })
 }
 
 /** Why a partition of a known topic can't be asked; null if it has a leader. */

@@ -152,7 +152,7 @@ export class ScramAdmin {
 const KNOWN_WITH = 'producer.id.first'
 
 async function checkImports(call: AdminCall): Promise<void> {
-  await call.cluster.refreshBrokers()
+  await call.retrying('brokers', () => call.cluster.refreshBrokers())
   const name = String(call.cluster.brokerIds[0])
   const [settings] = await describeConfigs(call, [{ type: 'broker', name }], { documentation: false })
   if (settings instanceof Error) throw settings

@@ -54,10 +54,26 @@ export async function createTopics(
     const answers = new Map(answer.topics.map((topic) => [topic.name, topic]))
     return open.map(({ name }) => changed(answers.get(name), `topic ${name}`))
   }
-  const outcomes = await call.change('creation of topics', topics, attempt, ErrorCode.TOPIC_ALREADY_EXISTS)
+  const isDone = async ({ code }: KafkaError, topic: NewTopic): Promise<boolean> =>
+    !validateOnly && code === ErrorCode.TOPIC_ALREADY_EXISTS && !(await hasOtherPartitions(call, topic))
+  const outcomes = await call.change('creation of topics', topics, attempt, isDone)
   const created = topics.filter((_, at) => !(outcomes[at] instanceof Error))
   if (!validateOnly) await waitForPropagation(call, new Map(created.map(({ name }) => [name, 1])))
   return outcomes
+}
+
+/** Whether the topic that exists cannot be the one that was asked for. */
+async function hasOtherPartitions(
+  { cluster }: AdminCall,
+  { name, partitions, assignments }: NewTopic,
+): Promise<boolean> {
+  const wanted = assignments?.length || (partitions ?? -1)
+  if (wanted < 0) return false
+  const existing = await cluster.refresh([name]).then(
+    () => cluster.known(name),
+    () => null,
+  )
+  return existing !== null && existing.partitions.length !== wanted
 }
 
 function creation({ name, partitions, replicationFactor, assignments, configs }: NewTopic) {
@@ -109,7 +125,7 @@ export async function createPartitions(
     return [changed(results[0], `topic ${name}`, checkTopicAnswer)]
   }
   const outcomes = await call.change(`partitions of topic ${name}`, [name], attempt, async ({ code }) => {
-    if (code !== ErrorCode.INVALID_PARTITIONS) return false
+    if (validateOnly || code !== ErrorCode.INVALID_PARTITIONS) return false
     return (await call.cluster.topicWith(total - 1, name, call.rules.signal)).partitions.length === total
   })
   if (!validateOnly && !(outcomes[0] instanceof Error)) await waitForPropagation(call, new Map([[name, total]]))

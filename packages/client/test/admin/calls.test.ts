@@ -5,7 +5,9 @@ import {
   APIS,
   ApiVersionsApi,
   AddRaftVoterApi,
+  CreateAclsApi,
   CreateTopicsApi,
+  DeleteAclsApi,
   DeleteGroupsApi,
   DeleteRecordsApi,
   DeleteTopicsApi,
@@ -19,7 +21,7 @@ import { pbkdf2Sync } from 'node:crypto'
 import { describe, expect, it } from 'vitest'
 import { BatchError, type CallOptions, type Client, type KafkaError, TimeoutError } from '../../src/index.ts'
 import { FakeCluster } from '../fake-cluster.ts'
-import { within } from '../promises.ts'
+import { failureOf, within } from '../promises.ts'
 
 const ALWAYS = 1_000
 
@@ -81,6 +83,37 @@ describe('a call with several items', () => {
     cluster.topic('b')
     await cluster.client().admin.createTopics([{ name: 'a' }, { name: 'b' }])
     expect(cluster.count(CreateTopicsApi)).toBe(2)
+  })
+
+  it.each([
+    ['nothing was to be changed', { name: 'a' }, { validateOnly: true }],
+    ['the topic that exists is another one', { name: 'a', partitions: 12 }, {}],
+  ])('does not take a lost answer for a success if %s', async (_why, topic, options) => {
+    await using cluster = await FakeCluster.with('a')
+    cluster.script(CreateTopicsApi, () => 'close')
+    cluster.script(CreateTopicsApi, () => created({ a: ErrorCode.TOPIC_ALREADY_EXISTS }))
+    const error = await batchError(cluster.client().admin.createTopics([topic], options))
+    expect(codes(error)).toEqual(['TOPIC_ALREADY_EXISTS'])
+  })
+
+  it('has the error that has ended it, not a temporary one from before', async () => {
+    await using cluster = await FakeCluster.with('a')
+    const partitionResult = [{ partitionId: 0, errorCode: ErrorCode.NOT_CONTROLLER, errorMessage: null }]
+    const answer = { throttleTimeMs: 0, errorCode: 0, replicaElectionResults: [{ topic: 'a', partitionResult }] }
+    cluster.script(ElectLeadersApi, () => answer)
+    cluster.script(ElectLeadersApi, () => ({ ...answer, errorCode: ErrorCode.CLUSTER_AUTHORIZATION_FAILED }))
+    const electing = cluster.client().admin.electLeaders('preferred', [{ topic: 'a', partition: 0 }])
+    expect(codes(await batchError(electing))).toEqual(['CLUSTER_AUTHORIZATION_FAILED'])
+  })
+
+  it('deletes no records of the next topic of the name when the answer was lost', async () => {
+    await using cluster = await FakeCluster.with('a')
+    const topics = [{ name: 'a', partitions: [{ partitionIndex: 0, lowWatermark: 1, errorCode: 0 }] }]
+    cluster.script(DeleteRecordsApi, () => (cluster.topic('a'), 'close'))
+    cluster.script(DeleteRecordsApi, () => ({ throttleTimeMs: 0, topics }))
+    const error = await batchError(cluster.client().admin.deleteRecordsOf([{ topic: 'a', partition: 0, before: -1 }]))
+    expect(codes(error)).toEqual(['UNKNOWN_TOPIC_ID'])
+    expect(cluster.count(DeleteRecordsApi)).toBe(1)
   })
 
   it('has the answers of the brokers that run when another does not answer', async () => {
@@ -149,6 +182,15 @@ describe('the limits of a call', () => {
     },
   )
 
+  it('end one that still looks for its partitions or a broker', async () => {
+    await using cluster = await FakeCluster.start()
+    const { admin } = cluster.client()
+    cluster.script(MetadataApi, () => 'silence', ALWAYS)
+    const limits = { timeoutMs: 20 }
+    for (const call of [() => admin.electLeaders('preferred', undefined, limits), () => admin.scram.import([], limits)])
+      await expect(within(2_000, call())).rejects.toBeInstanceOf(TimeoutError)
+  })
+
   it('end it after a time, and the connection remains', async () => {
     await using cluster = await FakeCluster.start()
     const { admin } = cluster.client({ requestTimeoutMs: 60_000, retryTimeoutMs: 60_000 })
@@ -196,6 +238,20 @@ describe('the admin', () => {
     const partitions = results.map((_, partition) => ({ topic: 'orders', partition }))
     const { outcomes } = await batchError(cluster.client().admin.electLeaders('preferred', partitions))
     expect(outcomes).toEqual([expect.any(Error), false, true])
+  })
+
+  it('refuses an unknown name without which a change would concern more, or do the opposite', async () => {
+    await using cluster = await FakeCluster.start()
+    const { acls, groups } = cluster.client({ retryTimeoutMs: 0 }).admin
+    for (const api of [CreateAclsApi, DeleteAclsApi, FindCoordinatorApi] as Api[]) cluster.script(api, () => 'close')
+    const acl = { resourceType: 'topic', resourceName: 'a', principal: 'User:ann', operation: 'read' }
+    const calls = [
+      acls.delete([{ user: 'ann' } as never]),
+      acls.create([{ ...acl, permissionType: 'deny' } as never]),
+      groups.resetOffsets('billing', { to: 'latest', topic: 'a' } as never),
+    ]
+    expect(await Promise.all(calls.map(failureOf))).toMatchObject(calls.map(() => ({ code: 'CONFIG_INVALID' })))
+    expect(cluster.seen).toEqual([])
   })
 
   it('salts passwords and never sends them', async () => {

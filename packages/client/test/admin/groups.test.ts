@@ -84,6 +84,23 @@ function older(cluster: FakeCluster, versions: Readonly<Record<number, number>>)
 const OFFSET = { topic: TOPIC, partition: 0, offset: 7 }
 
 describe('the group admin', () => {
+  it('has the offsets of a group, although the coordinator of another one is not told', async () => {
+    await using cluster = await FakeCluster.start()
+    const none = { nodeId: 0, host: '', port: 0, errorCode: 0, errorMessage: null }
+    const coordinators = [{ ...none, key: 'secret', errorCode: ErrorCode.GROUP_AUTHORIZATION_FAILED }]
+    const refused = { throttleTimeMs: 0, ...none, coordinators }
+    cluster.script(
+      FindCoordinatorApi,
+      ({ request }) => (request.coordinatorKeys[0] === GROUP ? 'pass' : refused),
+      ALWAYS,
+    )
+    cluster.coordinateGroups()
+    cluster.script(OffsetFetchApi, () => fetchAnswer([[0, 7]]))
+    await expect(cluster.client().admin.groups.offsetsOfAll([GROUP, 'secret'])).rejects.toMatchObject({
+      outcomes: [[OFFSET], { codeName: 'GROUP_AUTHORIZATION_FAILED' }],
+    })
+  })
+
   it('looks up the coordinator only once', async () => {
     await using cluster = await FakeCluster.start(3)
     coordinate(cluster, () => 2)
