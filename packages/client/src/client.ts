@@ -14,7 +14,7 @@ import { PROCESS } from './process-world.ts'
 import type { ProducerOptions } from './producer/options.ts'
 import { Producer } from './producer/producer.ts'
 import type { Data } from './records/record.ts'
-import { refusedSecurity, SASL_OPTION, TLS_OPTION } from './security/options.ts'
+import { NONE, refusedSecurity, SASL_OPTION, TLS_OPTION } from './security/options.ts'
 import { loginOf, type SaslOptions } from './security/sasl.ts'
 import { tlsConnector, type TlsOptions } from './security/tls.ts'
 import type { ClientMetrics } from './telemetry/metrics.ts'
@@ -198,9 +198,9 @@ export function createClientIn(world: ClientWorld, options: ClientOptions): Clie
     retryBackoffMs: 50,
     retryBackoffMaxMs: 1_000,
     telemetry: new Telemetry(),
-    // Some programs give null or an empty text for "none".
-    tls: tls ? tlsConnector(tls === true ? {} : tls) : null,
-    login: sasl ? loginOf(sasl) : null,
+    // Some programs give null, an empty text or PLAINTEXT for "none".
+    tls: tls && !NONE.has(tls) ? tlsConnector(tls === true ? {} : tls) : null,
+    login: sasl && !NONE.has(sasl) ? loginOf(sasl) : null,
     tracing: options.openTelemetry === undefined ? null : new Tracing(options.openTelemetry, given.clientId),
   }
   return new Client(cluster, options.signal)

@@ -211,6 +211,12 @@ describe('a wrong argument', () => {
   })
 })
 
+it('PLAINTEXT as tls or sasl means none', async () => {
+  await using cluster = await FakeCluster.start()
+  const { admin } = cluster.client({ tls: loose('PLAINTEXT'), sasl: loose('PLAINTEXT') })
+  expect(await admin.listTopics()).toEqual([])
+})
+
 describe('an unknown option', () => {
   it.each([
     { ssl: true },

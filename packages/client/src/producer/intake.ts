@@ -1,7 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { TopicMetadata } from '../cluster/known-topics.ts'
-import { KafkaError, sendError, TimeoutError } from '../errors.ts'
+import { AbortError, KafkaError, sendError, TimeoutError } from '../errors.ts'
 import { approximateBytes, ownRecord } from '../records/encoder.ts'
 import type { ProducerRecord } from '../records/record.ts'
 import { before } from '../retry.ts'
@@ -242,6 +242,7 @@ export class ProducerIntake {
 
   private fail({ waiter, place, track }: Accepted, error: Error): void {
     if (track !== null) track.ended = true
+    if (!(error instanceof AbortError)) this.parts.cluster.options.telemetry.counts.produceErrors++
     waiter.failed(place, sendError(error, false))
   }
 

@@ -141,7 +141,11 @@ export class ProducerSender {
   /** Fails all waiting batches. Those in flight get their answer. */
   discard(error: () => Error): void {
     for (const queue of [...this.queues.values()].flat())
-      for (const batch of queue.clear()) this.finish(batch, () => batch.fail(error()))
+      for (const batch of queue.clear()) {
+        const failure = error()
+        this.report({ queue, batch }, failure)
+        this.finish(batch, () => batch.fail(failure))
+      }
   }
 
   /** Fails all waiting batches. Those in flight fail when their connection is closed. */

@@ -46,6 +46,18 @@ describe('the lag of a member', () => {
   })
 })
 
+describe('the counter of produce errors', () => {
+  it('has the records that were given up before they were sent', async () => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    const client = cluster.client()
+    const producer = client.producer({ lingerMs: 60_000, partitioner: ({ value }) => Number(value) })
+    const waiting = producer.send({ topic: TOPIC, value: '0' }).catch(() => undefined)
+    await expect(producer.send({ topic: TOPIC, value: '1' })).rejects.toThrow('it has partitions 0 to 0')
+    await Promise.all([producer.close({ timeoutMs: 0 }), waiting])
+    expect(client.metrics().produceErrors).toBe(2)
+  })
+})
+
 describe('the channels', () => {
   it('tell each answer, and each connection that was opened or lost', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
