@@ -1,36 +1,122 @@
 import { expect, test } from 'vitest'
+import { LOADS } from '../src/versus/loads.ts'
 import { picture } from '../src/versus/picture.ts'
-import { type Result, tables } from '../src/versus/report.ts'
+import { entrantsOf, type Plan, plays } from '../src/versus/plan.ts'
+import { tables } from '../src/versus/report.ts'
+import { nameOf, type Outcome, type Result, type Window } from '../src/versus/results.ts'
+import { COLUMNS, type Flush, type SystemName, SYSTEMS } from '../src/versus/systems.ts'
+import { tracedMs } from '../src/versus/usage.ts'
 
-const LATENCIES = { slow: { medianMs: 1, worstMs: 4 }, busy: { medianMs: 3, worstMs: 9 } }
-const COMMON = { nodes: 3, flush: 'durable', startMs: 1_500, peakMegabytes: 600 } as const
+const WINDOW = { seconds: 1, requests: 100, producedBytes: 1e6, medianMs: 2, p99Ms: 10, cpuMs: 1_000, compilerMs: 0 }
+const PLAN: Plan = {
+  nodes: 3,
+  systems: SYSTEMS,
+  columns: COLUMNS,
+  loads: LOADS,
+  seconds: 4,
+  rounds: 3,
+  failovers: 3,
+  backlogRecords: 300_000,
+  profiles: undefined,
+}
+
+function rounds(speeds: readonly number[], window: Partial<Window> = {}): Outcome {
+  return { rounds: speeds.map((done) => ({ ...WINDOW, done, ...window })) }
+}
+
+function result(system: SystemName, flush: Flush, loads: Result['loads']): Result {
+  return { system, flush, nodes: 3, loads, startMs: 1_500, peakMegabytes: 600, failoversMs: [150, 170, 900] }
+}
+
+const COUNTS = {
+  done: 1_600,
+  requests: 100,
+  producedBytes: 1e6,
+  systemCalls: null,
+  contextSwitches: 1_200,
+  allocatedBytes: 5e6,
+  writtenBytes: 6e6,
+  diskBytes: 6.5e6,
+}
 
 const RESULTS: readonly Result[] = [
-  {
-    ...COMMON,
-    system: 'Millrace',
-    failoversMs: [150, 170, 900],
-    rounds: [60_000, 90_000, 80_000].map((produced) => ({
-      produced,
-      produceCpu: 4,
-      consumed: 2 * produced,
-      consumeCpu: 1,
-      ...LATENCIES,
-    })),
-  },
-  { ...COMMON, system: 'limit', failoversMs: [], rounds: [{ produced: 120_000, produceCpu: 2, ...LATENCIES }] },
+  result('Kafka', 'page cache', {
+    bulk: rounds([40_000]),
+    zstd: rounds([9_990], { compilerMs: 200 }),
+    commits: rounds([1_000]),
+  }),
+  result('Kafka', 'durable', { bulk: rounds([10_000]) }),
+  result('before', 'durable', { bulk: rounds([20_000]) }),
+  result('Millrace', 'durable', {
+    bulk: { ...rounds([60_000, 100_000, 80_000]), counts: COUNTS },
+    zstd: rounds([9_990], { cpuMs: 1_500, p99Ms: 40 }),
+    commits: { rounds: [], failure: 'node 2 has ended:\n a | b' },
+  }),
 ]
 
-test('the tables have medians with their range, and a dash where a system has no figure', () => {
-  const [speed = '', others = ''] = tables(RESULTS).split('\n\n')
-  expect(speed).toContain('| produce, 3 nodes, durable | 80 (60–90) | 120 (120–120) | 4.00 (4.00–4.00) |')
-  expect(speed).toContain('| consume, 3 nodes, durable | 160 (120–180) | – | 1.00 (1.00–1.00) | – |')
-  expect(others).toContain('| Millrace, 3 nodes, durable | 1 / 4 | 3 / 9 | 600 | 1.5 | 170 |')
-  expect(others).toContain('| limit, 3 nodes, durable | 1 / 4 | 3 / 9 | 600 | 1.5 | – |')
+test("the first table has multiples of Kafka's figures for each column, and the version before in the first", () => {
+  const text = tables(RESULTS)
+  expect(text).toContain('| 3 nodes | before | defaults: only Millrace syncs | both sync |')
+  expect(text).toContain(
+    '| 1 KB, default batches | **0.50** / **2.00** / 1.00 | 2.00 / 0.50 / 1.00 | 8.00 / 0.13 / 1.00 |',
+  )
 })
 
-test('the picture has a bar for each figure, and the longest one for the highest', () => {
-  const bars = [...picture(RESULTS).matchAll(/<rect class="bar (own|least)" x="130" y="\d+" width="([\d.]+)"/g)]
-  const widths = bars.map(([, system, width]) => `${system} ${width}`)
-  expect(widths).toEqual(['own 143.3', 'least 215.0', 'own 215.0', 'least 107.5', 'own 215.0', 'own 215.0'])
+test('a rate that both keep is equal, and a Kafka that still compiles is marked', () => {
+  expect(tables(RESULTS)).toContain('| zstd, 10,000 records/s | – | = / **1.50** / **4.00** † | – |')
+  expect(tables(RESULTS)).toContain('† Kafka was not warm')
+})
+
+test('a failure is reported in the row of its load', () => {
+  expect(tables(RESULTS)).toContain('| offset commits | – | **failed** | **failed** |')
+  expect(tables(RESULTS)).toContain('| Millrace | failed (node 2 has ended: a b) |')
+})
+
+test('the other tables have medians, counts for each request, and a dash for what was not counted', () => {
+  const text = tables(RESULTS)
+  expect(text).toContain('| Millrace | 80,000 ± 25 % | 12.5 | 10,000 | 2.00 | 10.0 | 0 % | 3 |')
+  expect(text).toContain('| 1 KB, default batches | Millrace | 16.0 | – | 12.0 | 50.0 | 6.00 | 6.50 |')
+  expect(text).toContain('| Millrace | 600 | 1.5 | 170 |')
+})
+
+test('without Kafka there are no multiples', () => {
+  expect(tables(RESULTS.filter(({ system }) => system !== 'Kafka'))).not.toContain('multiples')
+})
+
+test('the picture scales each load by its highest figure, and shows what is lost or has failed', () => {
+  const svg = picture(RESULTS)
+  const panels = Array.from(svg.matchAll(/<g .*/g), ([panel]) =>
+    Array.from(panel.matchAll(/class="bar ?(\w*)" y="\d+" width="([\d.]+)"/g), ([, color, width]) =>
+      `${color} ${width}`.trim(),
+    ),
+  )
+  expect(panels[0]).toEqual(['75.0', 'earlier 37.5', 'own 150.0'])
+  expect(panels[4]).toEqual(['100.0', 'lost 150.0'])
+  expect(svg).toContain('>failed<')
+})
+
+test('the limit program plays only the loads of producers, and the backlog is read in one column', () => {
+  const entrants = entrantsOf(PLAN)
+  const loadsOf = (name: string): string[] =>
+    LOADS.filter((load) => entrants.some((one) => nameOf(one) === name && plays(one, load, PLAN))).map(
+      (load) => load.name,
+    )
+  expect(entrants.map(nameOf)).toEqual([
+    'Kafka',
+    'Kafka, synced',
+    'Millrace before',
+    'Millrace',
+    'Millrace, not synced',
+    'limit',
+  ])
+  expect(loadsOf('limit')).toEqual(['bulk', 'large', 'lz4', 'zstd', 'one-by-one'])
+  expect(loadsOf('Millrace')).toHaveLength(11)
+  expect(loadsOf('Kafka, synced')).not.toContain('backlog')
+})
+
+test("the time of V8's compilers is the sum of the phases that it reports", () => {
+  const trace = `[compiling method 0x1 <JSFunction f (sfi = 0x2)> (target MAGLEV), mode: ConcurrencyMode::kConcurrent]
+[completed compiling 0x1 <JSFunction f (sfi = 0x2)> (target MAGLEV) - took 0.250, 1.000, 0.250 ms]
+[completed compiling 0x3 <JSFunction (sfi = 0x4)> (target TURBOFAN_JS) OSR - took 0.500, 4.000, 0.000 ms]`
+  expect(tracedMs(trace)).toBe(6)
 })

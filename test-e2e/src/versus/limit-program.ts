@@ -16,9 +16,10 @@ import {
   type ProduceRequest,
 } from '@millrace/protocol'
 import { crcMatches } from '@millrace/records'
+import { USUAL_PARTITIONS } from './loads.ts'
 
 const FILE_BYTES = 256 << 20
-const PARTITIONS = 6
+
 /** `writev` takes no more. */
 const MOST_PIECES = 1_024
 const SYNCHRONOUS = 'rs+'
@@ -166,7 +167,7 @@ function metadata({ topics }: MetadataRequest): object {
       name,
       topicId: Buffer.from('the-only-topic!!').toString('base64url'),
       isInternal: false,
-      partitions: Array.from({ length: PARTITIONS }, (_, partitionIndex) => ({
+      partitions: Array.from({ length: USUAL_PARTITIONS }, (_, partitionIndex) => ({
         errorCode: 0,
         partitionIndex,
         leaderId: nodes[partitionIndex % nodes.length]?.id,

@@ -1,79 +1,105 @@
 import { BAR_STYLE } from '../report/bar-style.ts'
-import { bySetup, type Case, CASES, type Result, spreadOf } from './report.ts'
+import type { Load } from './loads.ts'
+import { figure, loadsOf } from './report.ts'
+import { bySize, type Figures, figuresOf, nameOf, type Result } from './results.ts'
 import { type SystemName, SYSTEMS } from './systems.ts'
 
-const WIDTH = 860
-const PANEL_WIDTH = 410
-const NAME_WIDTH = 130
-const BAR_WIDTH = 215
-const BAR_HEIGHT = 11
+const NAME_WIDTH = 200
+const PANEL_WIDTH = 220
+const BAR_WIDTH = 150
+const BAR_HEIGHT = 10
+const BAR_STEP = 12
 const ROW_GAP = 12
-const TITLE_HEIGHT = 34
-const LEGEND_HEIGHT = 30
+const HEAD_HEIGHT = 62
+const LEGEND_CHARACTER_WIDTH = 6
 
-const COLORS: Readonly<Record<SystemName, string>> = { Kafka: 'bar', Millrace: 'bar own', limit: 'bar least' }
+const COLORS: Readonly<Record<SystemName, string>> = {
+  Kafka: 'bar',
+  before: 'bar earlier',
+  Millrace: 'bar own',
+  limit: 'bar least',
+}
 const STYLE = `${BAR_STYLE}
+.earlier { fill: #aceebb }
 .least { fill: #d0d7de }
-@media (prefers-color-scheme: dark) { .least { fill: #373e47 } }`
+.lost { fill: #bf8700 }
+@media (prefers-color-scheme: dark) { .earlier { fill: #1b4721 } .least { fill: #373e47 } .lost { fill: #d29922 } }`
 
 interface Panel {
   readonly title: string
-  readonly value: Case['speed']
-  readonly text: (value: number) => string
+  readonly value: (figures: Figures) => number
+  readonly isWorse: (own: Figures, kafka: Figures) => boolean
 }
 
-/** Draws speed and processor time of each setup, as SVG. */
-export function picture(results: readonly Result[]): string {
-  const panels = CASES.flatMap(({ title, speed, cpu }): Panel[] => [
-    { title: `${title}: thousand records/s`, value: speed, text: (value) => (value / 1_000).toFixed(0) },
-    { title: `${title}: CPU s per GB (less is better)`, value: cpu, text: (value) => value.toFixed(2) },
+const PANELS: readonly Panel[] = [
+  {
+    title: 'done in a second',
+    value: ({ perSecond }) => perSecond,
+    isWorse: (own, kafka) => !own.keepsRate && own.perSecond < kafka.perSecond,
+  },
+  lessIsBetter('CPU for each: µs', ({ cpuMicroseconds }) => cpuMicroseconds),
+  lessIsBetter('99th percentile: ms', ({ p99Ms }) => p99Ms),
+]
+const WIDTH = NAME_WIDTH + PANELS.length * PANEL_WIDTH
+
+/** Draws all loads of the first column, on the largest cluster, as SVG. Each load has its own scale. */
+export function picture(all: readonly Result[]): string {
+  const [size = '', results = []] = bySize(all.toSorted((a, b) => b.nodes - a.nodes))[0] ?? []
+  const drawn = SYSTEMS.flatMap((system) => results.find((result) => result.system === system) ?? [])
+  const shapes = [
+    ...legend(drawn),
+    `<text class="title" x="${NAME_WIDTH - 10}" y="${HEAD_HEIGHT - 14}" text-anchor="end">${size}</text>`,
+    ...PANELS.map(({ title }, at) => `<text class="title" x="${leftOf(at)}" y="${HEAD_HEIGHT - 14}">${title}</text>`),
+  ]
+  let top = HEAD_HEIGHT
+  for (const load of loadsOf(drawn)) {
+    const players = drawn.filter(({ loads }) => load.name in loads)
+    const height = players.length * BAR_STEP
+    shapes.push(`<text x="${NAME_WIDTH - 10}" y="${top + height / 2 + 3}" text-anchor="end">${load.title}</text>`)
+    for (const [at, panel] of PANELS.entries())
+      shapes.push(`<g transform="translate(${leftOf(at)} ${top})">${bars(panel, load, players).join('')}</g>`)
+    top += height + ROW_GAP
+  }
+  const box = `width="${WIDTH}" height="${top}" viewBox="0 0 ${WIDTH} ${top}"`
+  const title = 'Apache Kafka and Millrace: speed, processor time and latency in each load'
+  return `<svg xmlns="http://www.w3.org/2000/svg" ${box} role="img">\n<title>${title}</title>\n<style>${STYLE}\n</style>\n${shapes.join('\n')}\n</svg>\n`
+}
+
+function lessIsBetter(title: string, value: Panel['value']): Panel {
+  return { title: `${title} (less is better)`, value, isWorse: (own, kafka) => value(own) > value(kafka) }
+}
+
+function leftOf(panel: number): number {
+  return NAME_WIDTH + panel * PANEL_WIDTH
+}
+
+function legend(drawn: readonly Result[]): readonly string[] {
+  const entries = drawn.map((result) => [
+    COLORS[result.system],
+    result.system === 'limit' ? 'the least work for any broker' : nameOf(result),
   ])
-  const drawn = panels.map((panel) => drawPanel(panel, results))
-  let top = LEGEND_HEIGHT
-  const placed: string[] = []
-  for (let at = 0; at < drawn.length; at += 2) {
-    const pair = drawn.slice(at, at + 2)
-    placed.push(
-      ...pair.map(
-        ({ shapes }, column) =>
-          `<g transform="translate(${column * (WIDTH - PANEL_WIDTH)} ${top})">\n${shapes.join('\n')}\n</g>`,
-      ),
-    )
-    top += Math.max(...pair.map(({ height }) => height)) + ROW_GAP
-  }
-  const legend = SYSTEMS.map((system, at) => {
-    const left = NAME_WIDTH + at * 100
-    const name = system === 'limit' ? 'the least work for any broker' : system
-    return `<rect class="${COLORS[system]}" x="${left}" y="4" width="11" height="11" rx="2"/><text class="small" x="${left + 16}" y="14">${name}</text>`
+  let next = NAME_WIDTH
+  return [...entries, ['bar lost', 'Millrace, worse than Kafka']].map(([color, name = '']) => {
+    const left = next
+    next += 32 + name.length * LEGEND_CHARACTER_WIDTH
+    return `<rect class="${color}" x="${left}" y="4" width="11" height="11" rx="2"/><text class="small" x="${left + 16}" y="14">${name}</text>`
   })
-  const size = `width="${WIDTH}" height="${top}" viewBox="0 0 ${WIDTH} ${top}"`
-  const title = 'Apache Kafka and Millrace: speed and processor time'
-  return `<svg xmlns="http://www.w3.org/2000/svg" ${size} role="img">\n<title>${title}</title>\n<style>${STYLE}\n</style>\n${[...legend, ...placed].join('\n')}\n</svg>\n`
 }
 
-function drawPanel(
-  { title, value, text }: Panel,
-  results: readonly Result[],
-): { readonly height: number; readonly shapes: readonly string[] } {
-  const medianOf = (result: Result): number | null => spreadOf(result, value)?.median ?? null
-  const most = Math.max(...results.map((result) => medianOf(result) ?? 0), Number.MIN_VALUE)
-  const shapes = [`<text class="title" x="0" y="20">${title}</text>`]
-  let top = TITLE_HEIGHT
-  for (const [setup, own] of bySetup(results)) {
-    const bars = own.flatMap((result) => {
-      const found = medianOf(result)
-      return found === null ? [] : [{ system: result.system, found }]
-    })
-    const middle = top + (bars.length * (BAR_HEIGHT + 2)) / 2
-    shapes.push(`<text class="small" x="${NAME_WIDTH - 8}" y="${middle + 3}" text-anchor="end">${setup}</text>`)
-    for (const { system, found } of bars) {
-      const width = Math.max(1, (found / most) * BAR_WIDTH)
-      shapes.push(
-        `<rect class="${COLORS[system]}" x="${NAME_WIDTH}" y="${top}" width="${width.toFixed(1)}" height="${BAR_HEIGHT}" rx="2"/><text class="small" x="${(NAME_WIDTH + width + 6).toFixed(1)}" y="${top + 10}">${text(found)}</text>`,
-      )
-      top += BAR_HEIGHT + 2
-    }
-    top += ROW_GAP
-  }
-  return { height: top, shapes }
+function bars({ value, isWorse }: Panel, load: Load, players: readonly Result[]): readonly string[] {
+  const figures = players.map((result) =>
+    result.loads[load.name]?.failure === undefined ? figuresOf(result, load) : null,
+  )
+  const most = Math.max(...figures.map((one) => (one === null ? 0 : value(one))))
+  const kafka = figures[players.findIndex(({ system }) => system === 'Kafka')] ?? null
+  return players.map(({ system }, at) => {
+    const [own = null, top] = [figures[at], at * BAR_STEP]
+    const label = (left: number, text: string): string =>
+      `<text class="small" x="${left.toFixed(1)}" y="${top + 9}">${text}</text>`
+    if (own === null) return label(0, 'failed')
+    if (most === 0) return ''
+    const width = Math.max(1, (value(own) / most) * BAR_WIDTH)
+    const color = system === 'Millrace' && kafka !== null && isWorse(own, kafka) ? 'bar lost' : COLORS[system]
+    return `<rect class="${color}" y="${top}" width="${width.toFixed(1)}" height="${BAR_HEIGHT}" rx="2"/>${label(width + 5, figure(value(own)))}`
+  })
 }

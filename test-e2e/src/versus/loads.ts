@@ -1,0 +1,83 @@
+// The loads. `Clients.java` plays them with Apache Kafka's Java clients and `acks=all`.
+
+export interface Load {
+  readonly name: string
+  readonly title: string
+  /** What each writer does again and again. `Clients.step` has the code. */
+  readonly step: 'send' | 'send-and-wait' | 'transaction' | 'commit' | 'read-backlog'
+  /** What speed and processor time are given for. */
+  readonly unit: 'record' | 'transaction' | 'commit'
+  readonly partitions: number
+  readonly writers: number
+  readonly recordBytes: number
+  /** Records per second of all writers together; 0 for as many as possible. */
+  readonly rate: number
+  /** Consumers that each read all records as they arrive. With readers, a latency ends at the reader; without, at the acknowledgement. */
+  readonly readers: number
+  /** Settings of the producers that differ from their defaults. */
+  readonly producer: Readonly<Record<string, string>>
+}
+
+/** The only kind of topic that the limit program has. */
+export const USUAL_PARTITIONS = 6
+
+const USUAL = {
+  step: 'send',
+  unit: 'record',
+  partitions: USUAL_PARTITIONS,
+  writers: 1,
+  recordBytes: 1_000,
+  rate: 0,
+  readers: 0,
+  producer: {},
+} as const
+const SMALL = { ...USUAL, recordBytes: 200 }
+const AT_ONCE = { 'linger.ms': '0' }
+
+export const LOADS: readonly Load[] = [
+  { ...USUAL, name: 'bulk', title: '1 KB, default batches' },
+  { ...USUAL, name: 'large', title: 'batches of 256 KB', producer: { 'batch.size': '262144', 'linger.ms': '20' } },
+  {
+    ...USUAL,
+    name: 'lz4',
+    title: 'lz4, batches of 128 KB',
+    producer: { 'batch.size': '131072', 'linger.ms': '10', 'compression.type': 'lz4' },
+  },
+  { ...USUAL, name: 'zstd', title: 'zstd, 10,000 records/s', rate: 10_000, producer: { 'compression.type': 'zstd' } },
+  {
+    ...SMALL,
+    name: 'services',
+    title: '20 small producers, 3 readers',
+    partitions: 12,
+    writers: 20,
+    rate: 1_000,
+    readers: 3,
+  },
+  {
+    ...SMALL,
+    name: 'partitions',
+    title: '1,000 partitions',
+    partitions: 1_000,
+    rate: 5_000,
+    readers: 1,
+    producer: { 'buffer.memory': `${64 << 20}` },
+  },
+  { ...USUAL, name: 'fan-out', title: '12 readers at the end of the log', rate: 2_000, readers: 12 },
+  { ...SMALL, name: 'one-by-one', title: 'one send at a time', step: 'send-and-wait', producer: AT_ONCE },
+  {
+    ...SMALL,
+    name: 'transactions',
+    title: 'transactions of 10 records',
+    step: 'transaction',
+    unit: 'transaction',
+    writers: 4,
+    producer: AT_ONCE,
+  },
+  { ...SMALL, name: 'commits', title: 'offset commits', step: 'commit', unit: 'commit', writers: 4 },
+  { ...USUAL, name: 'backlog', title: 'reading a backlog', step: 'read-backlog' },
+]
+
+/** Whether the limit program can serve a load. It knows only producers. */
+export function isPlainProduce({ step, readers, partitions }: Load): boolean {
+  return (step === 'send' || step === 'send-and-wait') && readers === 0 && partitions === USUAL_PARTITIONS
+}

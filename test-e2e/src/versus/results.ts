@@ -1,0 +1,102 @@
+// What a run saves as JSON, and the figures that tables and picture derive from it.
+import { median } from '../cluster/members/pauses.ts'
+import type { Played } from './java-clients.ts'
+import type { Load } from './loads.ts'
+import type { Flush, Setup, SystemName } from './systems.ts'
+
+/** Compilers rest if they take at most this share of a system's processor time. */
+const RESTING_SHARE = 0.05
+/** A system keeps the rate of a load if it reaches this share of it. */
+const KEPT_SHARE = 0.97
+
+/** One timed window. Processor times are those of `Usage`. */
+export interface Window extends Played {
+  readonly cpuMs: number
+  readonly compilerMs: number
+}
+
+/** The sums of all nodes in one window. Null where the machine cannot count. */
+export interface Counts extends Pick<Played, 'done' | 'requests' | 'producedBytes'> {
+  readonly systemCalls: number | null
+  readonly contextSwitches: number
+  readonly allocatedBytes: number
+  readonly writtenBytes: number
+  /** What the device has written meanwhile, for any process and for the file system itself. */
+  readonly diskBytes: number | null
+}
+
+/** One load on one system. */
+export interface Outcome {
+  readonly rounds: Window[]
+  counts?: Counts
+  failure?: string
+}
+
+/** All that was measured of one system in one setup. */
+export interface Result extends Setup {
+  readonly system: SystemName
+  /** By the name of the load. */
+  readonly loads: Record<string, Outcome>
+  readonly failoversMs: number[]
+  startMs?: number
+  peakMegabytes?: number
+  /** Why the start or a failover has failed. */
+  failure?: string
+}
+
+/** The medians of the rounds. */
+export interface Figures {
+  readonly perSecond: number
+  /** Half the distance between the slowest and the fastest round, as a share of `perSecond`. */
+  readonly spread: number
+  readonly keepsRate: boolean
+  /** For each record, transaction or commit. */
+  readonly cpuMicroseconds: number
+  readonly requestCpuMicroseconds: number
+  readonly medianMs: number
+  readonly p99Ms: number
+  readonly compilerShare: number
+  readonly isWarm: boolean
+}
+
+const compilerShare = ({ cpuMs, compilerMs }: Window): number => compilerMs / Math.max(1, cpuMs + compilerMs)
+
+export function isResting(window: Window): boolean {
+  return compilerShare(window) <= RESTING_SHARE
+}
+
+/** Null if the system has not finished a round of the load. */
+export function figuresOf(result: Result | undefined, load: Load): Figures | null {
+  const rounds = result?.loads[load.name]?.rounds ?? []
+  if (rounds.length === 0) return null
+  const middle = (value: (window: Window) => number): number => median(rounds.map(value))
+  const speeds = rounds.map(({ done, seconds }) => done / seconds)
+  const perSecond = median(speeds)
+  return {
+    perSecond,
+    spread: (Math.max(...speeds) - Math.min(...speeds)) / 2 / perSecond,
+    keepsRate: load.rate > 0 && perSecond >= KEPT_SHARE * load.rate,
+    cpuMicroseconds: middle(({ cpuMs, done }) => (cpuMs * 1_000) / done),
+    requestCpuMicroseconds: middle(({ cpuMs, requests }) => (cpuMs * 1_000) / Math.max(1, requests)),
+    medianMs: middle(({ medianMs }) => medianMs),
+    p99Ms: middle(({ p99Ms }) => p99Ms),
+    compilerShare: middle(compilerShare),
+    isWarm: middle(compilerShare) <= RESTING_SHARE,
+  }
+}
+
+export function resultOf(results: readonly Result[], system: SystemName, flush: Flush): Result | undefined {
+  return results.find((result) => result.system === system && result.flush === flush)
+}
+
+/** A system without an addition runs as it does by default. */
+export function nameOf({ system, flush }: Pick<Result, 'system' | 'flush'>): string {
+  if (system === 'Kafka') return flush === 'durable' ? 'Kafka, synced' : system
+  const name = system === 'before' ? 'Millrace before' : system
+  return flush === 'durable' ? name : `${name}, not synced`
+}
+
+/** The results for each number of nodes. */
+export function bySize(results: readonly Result[]): readonly (readonly [string, readonly Result[]])[] {
+  return [...Map.groupBy(results, ({ nodes }) => (nodes === 1 ? 'one node' : `${nodes} nodes`))]
+}
