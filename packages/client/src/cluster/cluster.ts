@@ -1,13 +1,15 @@
-import { type Address, addressText, ErrorCode, MillraceError, ZERO_UUID } from '@millrace/base'
-import { type Api, MetadataApi, type MetadataRequest } from '@millrace/protocol'
+import { type Address, ErrorCode, MillraceError, ZERO_UUID } from '@millrace/base'
+import type { Api } from '@millrace/protocol'
 import { closingSignal } from '../closing.ts'
 import { ConnectionError, KafkaError } from '../errors.ts'
 import { retrying, type RetryRules } from '../retry.ts'
 import type { Tracing } from '../telemetry/tracing.ts'
-import type { ClientTimer, ClientWorld } from '../world.ts'
+import type { ClientWorld } from '../world.ts'
+import { Brokers } from './brokers.ts'
 import { ConnectionPool } from './connection-pool.ts'
 import type { Connection, ConnectionOptions, Versioned } from './connection.ts'
-import { KnownTopics, type MetadataTopic, toMetadata, type TopicMetadata } from './known-topics.ts'
+import { KnownTopics, toMetadata, type TopicMetadata } from './known-topics.ts'
+import { MetadataRequests, type TopicErrors } from './metadata-requests.ts'
 
 export interface ClusterOptions extends ConnectionOptions {
   readonly bootstrap: readonly Address[]
@@ -20,13 +22,9 @@ export interface ClusterOptions extends ConnectionOptions {
   readonly tracing: Tracing | null
 }
 
-/** By the names of topics. */
-type TopicErrors = ReadonlyMap<string, KafkaError>
-
 /** Every broker knows a new topic within this time. A topic that is unknown for longer does not exist. */
 export const UNKNOWN_TOPIC_TIMEOUT_MS = 3_000
-/** After this time another broker is asked. A healthy broker answers Metadata requests at once, because it has the answer in memory. */
-export const METADATA_TIMEOUT_MS = 5_000
+export { PROMPT_MS as METADATA_TIMEOUT_MS } from './connection.ts'
 
 /** The client's metadata of the cluster: brokers, topics and partition leaders. */
 export class Cluster {
@@ -36,18 +34,18 @@ export class Cluster {
   readonly signal: AbortSignal
   private readonly closing = new AbortController()
   private readonly topics: KnownTopics
-  private readonly failedAt = new Map<string, number>()
-  private brokers = new Map<number, Address>()
-  private controllerId = -1
-  /** Set once a broker has answered. */
-  private looking: ClientTimer | null = null
+  private readonly brokers: Brokers
+  private readonly metadata: MetadataRequests
   private refreshing: { readonly names: ReadonlySet<string>; readonly answer: Promise<TopicErrors> } | null = null
 
   constructor(options: ClusterOptions) {
     this.options = options
     this.pool = new ConnectionPool(options)
     this.topics = new KnownTopics(options.world)
+    this.brokers = new Brokers(options)
     this.signal = closingSignal(this.closing)
+    const { pool, topics, brokers, signal } = this
+    this.metadata = new MetadataRequests({ options, pool, topics, brokers, signal })
   }
 
   get world(): ClientWorld {
@@ -55,11 +53,11 @@ export class Cluster {
   }
 
   get controller(): number {
-    return this.controllerId
+    return this.metadata.controllerId
   }
 
   get brokerIds(): readonly number[] {
-    return [...this.brokers.keys()]
+    return this.brokers.ids
   }
 
   /**
@@ -69,11 +67,12 @@ export class Cluster {
   async topic(name: string, signal = this.signal): Promise<TopicMetadata> {
     const known = this.topics.get(name)
     if (known !== undefined && !this.stale(name)) return known
-    const deadline = this.world.now() + UNKNOWN_TOPIC_TIMEOUT_MS
+    let deadline: number | undefined
     return retrying(`topic ${name}`, this.retryRules(signal), async () => {
       await this.refresh([name])
       const found = this.topics.get(name)
       if (found !== undefined) return found
+      deadline ??= this.world.now() + UNKNOWN_TOPIC_TIMEOUT_MS
       const error = new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${name}`, 'there is no such topic')
       throw this.world.now() < deadline ? error : Object.assign(error, { retriable: false })
     })
@@ -81,9 +80,7 @@ export class Cluster {
 
   /** The same. If the topic does not exist, a cluster with `auto.create.topics.enable` creates it. */
   async topicOrNew(name: string, signal: AbortSignal): Promise<TopicMetadata> {
-    await retrying(`topic ${name}`, this.retryRules(signal), async () =>
-      this.learn(await this.fetchMetadata([name], { creates: true })),
-    )
+    await retrying(`topic ${name}`, this.retryRules(signal), () => this.metadata.update([name], { creates: true }))
     return this.topic(name, signal)
   }
 
@@ -95,9 +92,10 @@ export class Cluster {
     const isNew = this.known(name) === null
     const known = await this.topic(name, signal)
     if (partition < known.partitions.length || (isNew && partition === Number.POSITIVE_INFINITY)) return known
-    const deadline = this.world.now() + UNKNOWN_TOPIC_TIMEOUT_MS
+    let deadline: number | undefined
     await retrying(`topic ${name}`, this.retryRules(signal), async () => {
       await this.refresh([name])
+      deadline ??= this.world.now() + UNKNOWN_TOPIC_TIMEOUT_MS
       const isMissing =
         partition !== Number.POSITIVE_INFINITY && partition >= (this.known(name)?.partitions.length ?? 0)
       if (isMissing && this.world.now() < deadline)
@@ -138,7 +136,7 @@ export class Cluster {
     partition: number,
     current: { readonly leaderId: number; readonly leaderEpoch: number },
   ): boolean {
-    return this.brokers.has(current.leaderId) && this.topics.updateLeader(topic, partition, current)
+    return this.brokers.addressOf(current.leaderId) !== undefined && this.topics.updateLeader(topic, partition, current)
   }
 
   /** As `update`, but rejects with the `KafkaError` of the first of these topics that has one. */
@@ -157,7 +155,7 @@ export class Cluster {
   async update(names: readonly string[]): Promise<TopicErrors> {
     const running = this.refreshing
     if (running !== null && names.every((name) => running.names.has(name))) return running.answer
-    const answer = this.fetchMetadata(names).then((topics) => this.learn(topics))
+    const answer = this.metadata.update(names)
     this.refreshing = { names: new Set(names), answer }
     try {
       return await answer
@@ -169,7 +167,7 @@ export class Cluster {
   /** The metadata of all topics. */
   async allTopics(rules = this.retryRules()): Promise<readonly TopicMetadata[]> {
     return retrying('list of topics', rules, async () =>
-      (await this.fetchMetadata(null))
+      (await this.metadata.allTopics())
         .filter(({ errorCode }) => errorCode === ErrorCode.NONE)
         .map((topic) => toMetadata(topic, this.world.now())),
     )
@@ -177,38 +175,34 @@ export class Cluster {
 
   /** Updates the list of brokers and the controller. */
   async refreshBrokers(): Promise<void> {
-    await this.fetchMetadata([])
+    await this.metadata.update([])
+  }
+
+  /** Throws `ConnectionError` if the broker is unknown. */
+  addressOf(id: number): Address {
+    const address = this.brokers.addressOf(id)
+    if (address !== undefined) return address
+    throw new ConnectionError(id < 0 ? 'there is no leader now' : `broker ${id} is not running`)
   }
 
   /** A connection to a broker from the caller's pool. Rejects with `ConnectionError` if the broker is unknown. */
   async broker(pool: ConnectionPool, id: number): Promise<Connection> {
-    const address = this.brokers.get(id)
-    if (address === undefined)
-      throw new ConnectionError(id < 0 ? 'there is no leader now' : `broker ${id} is not running`)
-    return pool.to(address)
+    return pool.to(this.addressOf(id))
   }
 
-  /** Sends a request to one broker after another until one answers. Brokers that failed recently are tried last. */
+  /** Sends a request to one broker after another until one answers, so several may get it. Brokers that failed recently are tried last. */
   async sendToAny<Q, R>(
     api: Api<Q, R>,
     request: Versioned<Q>,
-    options: { pool?: ConnectionPool; timeoutMs?: number } = {},
+    { pool = this.pool, timeoutMs }: { pool?: ConnectionPool; timeoutMs?: number } = {},
   ): Promise<R> {
-    const { pool = this.pool, timeoutMs } = options
-    let last: unknown = new ConnectionError('the client has no broker addresses')
-    for (const address of this.candidates()) {
-      const key = addressText(address)
-      try {
-        const answer = await (await pool.to(address)).send(api, request, timeoutMs)
-        this.failedAt.delete(key)
-        return answer
-      } catch (error) {
-        if (error instanceof KafkaError || this.signal.aborted) throw error
-        this.failedAt.set(key, this.world.now())
-        last = error
-      }
-    }
-    throw last
+    return (await this.brokers.askAny({ pool, send: (connection) => connection.send(api, request, timeoutMs) })).answer
+  }
+
+  /** Asks where something is, such as the coordinator of a group. Each look-up of a subject goes to another broker than the one before. */
+  async lookUp<Q, R>(subject: string, api: Api<Q, R>, request: Versioned<Q>, pool = this.pool): Promise<R> {
+    const send = (connection: Connection): Promise<R> => connection.send(api, request, connection.promptMs)
+    return (await this.brokers.lookUp([subject], { pool, send })).answer
   }
 
   /** The rules for retries within the client's retry timeout. */
@@ -219,50 +213,8 @@ export class Cluster {
 
   close(): void {
     this.closing.abort()
-    this.looking?.cancel()
+    this.metadata.close()
     this.pool.close()
-  }
-
-  private candidates(): readonly Address[] {
-    const known = [...this.brokers.values()]
-    const texts = new Set(known.map(addressText))
-    const all = [...known, ...this.options.bootstrap.filter((address) => !texts.has(addressText(address)))]
-    const failedAt = (address: Address): number => this.failedAt.get(addressText(address)) ?? 0
-    return all.toSorted((a, b) => failedAt(a) - failedAt(b))
-  }
-
-  private async fetchMetadata(
-    names: readonly string[] | null,
-    { creates = false } = {},
-  ): Promise<readonly MetadataTopic[]> {
-    const request = { ...metadataRequest(names), allowAutoTopicCreation: creates }
-    const timeoutMs = Math.min(METADATA_TIMEOUT_MS, this.options.requestTimeoutMs)
-    const answer = await this.sendToAny(MetadataApi, request, { timeoutMs })
-    // The known brokers belong to another cluster now, so the client begins anew (KIP-1102).
-    if (answer.errorCode === ErrorCode.REBOOTSTRAP_REQUIRED) this.brokers = new Map()
-    if (answer.errorCode !== ErrorCode.NONE) throw new KafkaError(answer.errorCode as ErrorCode, 'metadata')
-    if (answer.brokers.length === 0) throw new ConnectionError('the cluster has no running brokers yet')
-    this.brokers = new Map(answer.brokers.map(({ nodeId, host, port }) => [nodeId, { host, port }]))
-    this.controllerId = answer.controllerId
-    this.lookAgain()
-    return answer.topics
-  }
-
-  /** Asks for the brokers regularly, also while nothing is sent: otherwise all that the client knows might be replaced meanwhile. */
-  private lookAgain(): void {
-    this.looking?.cancel()
-    if (this.signal.aborted || this.options.metadataMaxAgeMs === Number.POSITIVE_INFINITY) return
-    const look = (): void => void this.refreshBrokers().catch(() => this.lookAgain())
-    this.looking = this.world.after(this.options.metadataMaxAgeMs, look).unref()
-  }
-
-  private learn(topics: readonly MetadataTopic[]): TopicErrors {
-    const errors = new Map<string, KafkaError>()
-    for (const topic of topics) {
-      const error = this.topics.learn(topic)
-      if (error !== null) errors.set(topic.name ?? '', error)
-    }
-    return errors
   }
 }
 
@@ -275,14 +227,4 @@ export function areOfDifferentTopics(one: string, other: string): boolean {
 export function needsCluster(cluster: unknown, maker: string): void {
   if (cluster instanceof Cluster) return
   throw new MillraceError('CONFIG_INVALID', `Do not create this class with "new": use ${maker}.`)
-}
-
-/** `names` null requests all topics. */
-function metadataRequest(names: readonly string[] | null): MetadataRequest {
-  return {
-    topics: names?.map((name) => ({ name, topicId: ZERO_UUID })) ?? null,
-    allowAutoTopicCreation: false,
-    includeClusterAuthorizedOperations: false,
-    includeTopicAuthorizedOperations: false,
-  }
 }

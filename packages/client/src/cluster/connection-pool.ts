@@ -58,6 +58,11 @@ export class ConnectionPool {
     this.failures.set(key, { count: count + 1, notBefore: this.options.world.now() + pauseMs })
   }
 
+  /** Closes the connection to this address. Requests without an answer fail with the error. */
+  abandon(address: Address, error: Error): void {
+    this.connections.get(addressText(address))?.close(error)
+  }
+
   /** Closes all connections at once. Requests without an answer fail. */
   close(): void {
     this.closed = true

@@ -52,6 +52,9 @@ export function upTo<Q, R>(last: number, api: Api<Q, R>): Api<Q, R> {
 
 type VersionRange = readonly [min: number, max: number]
 
+/** A healthy broker answers within this time if it has the answer in memory. */
+export const PROMPT_MS = 5_000
+
 /** How the client names itself to brokers. */
 export const SOFTWARE = { clientSoftwareName: 'millrace-ts', clientSoftwareVersion: VERSION }
 
@@ -66,6 +69,11 @@ export class Connection {
    * `CertificateError` or `KafkaError`.
    */
   readonly ready: Promise<this>
+  /**
+   * The timeout of requests that a broker answers from memory. It doubles with each connection in a row that has timed out, up to `requestTimeoutMs`, so
+   * that a broker that is only slow is reached in the end.
+   */
+  readonly promptMs: number
   private readonly socket: ClientSocket
   private readonly options: ConnectionOptions
   /** Requests without an answer, in the order in which they were sent. */
@@ -92,6 +100,8 @@ export class Connection {
   /** The correlation ids continue those of `previous`, as in Java and librdkafka. An isolated broker recognises a client that comes back by them. */
   constructor(address: Address, options: ConnectionOptions, previous?: Connection) {
     this.correlationId = previous?.correlationId ?? 0
+    const leastMs = previous?.failure instanceof TimeoutError ? 2 * previous.promptMs : PROMPT_MS
+    this.promptMs = Math.min(Math.max(leastMs, options.connectTimeoutMs), options.requestTimeoutMs)
     this.address = address
     this.options = options
     this.frames = new FrameAssembler(options.maxFrameBytes, (frame) => this.receive(frame))
@@ -146,22 +156,22 @@ export class Connection {
     return (await this.sendAs(api, version, asked, { timeoutMs })) as R
   }
 
-  /** For requests without an answer (acks 0). Resolves when the bytes are passed to the operating system. */
-  async sendOnly<Q>(api: Api<Q>, request: Q): Promise<void> {
+  /** For requests without an answer (acks 0). Resolves when the bytes are passed to the operating system, which a broker that reads nothing prevents. */
+  async sendOnly<Q>(api: Api<Q>, request: Q, timeoutMs = this.options.requestTimeoutMs): Promise<void> {
     this.check()
     const parts = encodeRequest(api as Api, this.version(api as Api), this.nextId(), this.options.clientId, request)
-    await new Promise<void>((resolve, reject) => {
-      const written = (error?: Error | null): void => {
-        if (error) reject(this.failure ?? new ConnectionError(`${this.name}: ${error.message}`))
-        else resolve()
-      }
-      this.transmit({ parts, waiting: null, written })
-    })
+    const { promise, resolve, reject } = Promise.withResolvers<void>()
+    const written = (error?: Error | null): void => {
+      if (error) reject(this.failure ?? new ConnectionError(`${this.name}: ${error.message}`))
+      else resolve()
+    }
+    this.transmit({ parts, waiting: null, written })
+    await this.within(timeoutMs, `${this.name} did not read a request ${api.name} within ${timeoutMs} ms`, promise)
   }
 
-  /** Closes the connection. Requests without an answer fail with `ClosedError`. */
-  close(): void {
-    this.fail(new ClosedError(`the connection to ${this.name} was closed by this client`))
+  /** Closes the connection. Requests without an answer fail with the error. */
+  close(error: Error = new ClosedError(`the connection to ${this.name} was closed by this client`)): void {
+    this.fail(error)
   }
 
   private get name(): string {
@@ -181,25 +191,35 @@ export class Connection {
     }
   }
 
-  private async connect(): Promise<void> {
+  private connect(): Promise<void> {
     const { connectTimeoutMs } = this.options
-    const late = (): void => {
-      if (!this.connected)
-        this.fail(new TimeoutError(`could not connect to ${this.name} within ${connectTimeoutMs} ms`))
-    }
-    const timer = judgeAfter(this.options.world, connectTimeoutMs, late)
+    const problem = `could not connect to ${this.name} within ${connectTimeoutMs} ms`
+    return this.within(connectTimeoutMs, problem, this.connecting.promise)
+  }
+
+  /** Follows the promise. If it takes too long, the connection fails with a `TimeoutError`, and so does the result. */
+  private async within<T>(timeoutMs: number, problem: string, promise: Promise<T>): Promise<T> {
+    const late = Promise.withResolvers<never>()
+    let isOver = false
+    const timer = judgeAfter(this.options.world, timeoutMs, () => {
+      if (isOver) return
+      this.fail(new TimeoutError(problem))
+      late.reject(this.failure)
+    })
     try {
-      await this.connecting.promise
+      return await Promise.race([promise, late.promise])
     } finally {
+      isOver = true
       timer.cancel()
     }
   }
 
   private async requestVersions(): Promise<void> {
     const api = ApiVersionsApi as Api
-    let answer = (await this.sendAs(api, api.versions[1], SOFTWARE)) as VersionsAnswer
+    const limit = { timeoutMs: this.promptMs }
+    let answer = (await this.sendAs(api, api.versions[1], SOFTWARE, limit)) as VersionsAnswer
     if (answer.errorCode === ErrorCode.UNSUPPORTED_VERSION)
-      answer = (await this.sendAs(api, 0, SOFTWARE)) as VersionsAnswer
+      answer = (await this.sendAs(api, 0, SOFTWARE, limit)) as VersionsAnswer
     if (answer.errorCode !== ErrorCode.NONE)
       throw new KafkaError(answer.errorCode as ErrorCode, `versions of ${this.name}`)
     this.versions = new Map(
@@ -214,23 +234,11 @@ export class Connection {
     const send = async <Q, R>(api: Api<Q, R>, request: Q): Promise<R> =>
       (await this.sendAs(api, this.version(api), request, { isLogin: true })) as R
     const { requestTimeoutMs } = this.options
+    const loggedIn = authenticate(login, this.name, send, () => this.options.world.random())
+    const problem = `the login to ${this.name} took longer than requestTimeoutMs (${requestTimeoutMs} ms)`
     // The program's own function for the password or the token may never answer.
-    let isOver = false
-    const late = (): void => {
-      const problem = `the login to ${this.name} took longer than requestTimeoutMs (${requestTimeoutMs} ms)`
-      if (!isOver) this.fail(new TimeoutError(problem))
-    }
-    const timer = judgeAfter(this.options.world, requestTimeoutMs, late)
-    try {
-      const lifetimeMs = await Promise.race([
-        authenticate(login, this.name, send, () => this.options.world.random()),
-        this.broken.promise,
-      ])
-      this.loginDueAt = this.options.world.now() + lifetimeMs
-    } finally {
-      isOver = true
-      timer.cancel()
-    }
+    const lifetimeMs = await this.within(requestTimeoutMs, problem, Promise.race([loggedIn, this.broken.promise]))
+    this.loginDueAt = this.options.world.now() + lifetimeMs
   }
 
   /** Later requests wait, because the broker accepts none between the messages of a login. */

@@ -1,4 +1,4 @@
-import { ErrorCode, isRetriable } from '@millrace/base'
+import { addressText, ErrorCode, isRetriable } from '@millrace/base'
 import { type Api, FindCoordinatorApi } from '@millrace/protocol'
 import { ClosedError, KafkaError } from '../errors.ts'
 import { type RetryRules, retrying } from '../retry.ts'
@@ -7,6 +7,7 @@ import type { Cluster } from './cluster.ts'
 import type { ConnectionPool } from './connection-pool.ts'
 import type { Connection, Versioned } from './connection.ts'
 import { IdleNames } from './idle-names.ts'
+import { unlessMoved } from './moved-work.ts'
 
 /** The coordinator of a group, with the address that it advertises. */
 export interface Coordinator {
@@ -51,7 +52,7 @@ export const COORDINATOR_ERRORS: ReadonlySet<number> = new Set([
   ErrorCode.NOT_COORDINATOR,
 ])
 
-/** Finds the coordinators of groups, or of transactional ids. A known coordinator is used until it refuses a request or cannot be reached. */
+/** Finds the coordinators of groups, or of transactional ids. A known coordinator is used until it refuses a request, cannot be reached or leaves the cluster. */
 export class Coordinators {
   private readonly cluster: Cluster
   private readonly pool: ConnectionPool
@@ -81,7 +82,9 @@ export class Coordinators {
     question: Question<T>,
     { rules = this.cluster.retryRules(), answers = new Map<string, T>() }: Asking<T> = {},
   ): Promise<ReadonlyMap<string, T>> {
-    await retrying(what, rules, async () => {
+    await retrying(what, rules, async (tries) => {
+      // The look-ups need other brokers to turn to, also in a client that uses no topic.
+      if (tries > 0 || this.cluster.brokerIds.length === 0) void this.cluster.update([]).catch(() => undefined)
       const open = groupIds.filter((groupId) => !answers.has(groupId))
       const places = await Promise.all(open.map((groupId) => this.find(groupId)))
       const asked = Map.groupBy(open.keys(), (at) => places[at]?.id)
@@ -90,10 +93,13 @@ export class Coordinators {
           const ids = ats.map((at) => open[at] as string)
           try {
             const coordinator = places[ats[0] as number] as Coordinator
-            const connection = await this.pool.to(coordinator)
-            // The caller was told that the request has failed, so it must not change anything any more.
-            if (rules.signal.aborted) throw new ClosedError(`${what}: the request was given up`)
-            const found = await question(connection, ids, coordinator)
+            const hasMoved = (): Promise<boolean> => this.hasMoved(ids[0] as string, coordinator)
+            const watch = { pool: this.pool, address: coordinator, hasMoved }
+            const found = await unlessMoved(this.cluster, watch, (connection) => {
+              // The caller was told that the request has failed, so it must not change anything any more.
+              if (rules.signal.aborted) throw new ClosedError(`${what}: the request was given up`)
+              return question(connection, ids, coordinator)
+            })
             for (const [groupId, answer] of found) answers.set(groupId, answer)
             return null
           } catch (error) {
@@ -140,23 +146,41 @@ export class Coordinators {
   private async find(groupId: string): Promise<Coordinator> {
     const known = this.known.get(groupId)
     this.idle.used(groupId, this.cluster.world.now())
-    if (known !== undefined) return known
+    if (known !== undefined && !this.hasLeft(known)) return known
+    const coordinator = await this.lookUp(groupId, this.pool)
+    this.learn(groupId, coordinator)
+    return coordinator
+  }
+
+  /** Whether the cluster no longer has this broker at this address. */
+  private hasLeft(coordinator: Coordinator): boolean {
+    const { brokerIds } = this.cluster
+    if (!brokerIds.includes(coordinator.id)) return brokerIds.length > 0
+    return addressText(this.cluster.addressOf(coordinator.id)) !== addressText(coordinator)
+  }
+
+  /** A coordinator that is still in the cluster answers by itself when it loses a group. */
+  private async hasMoved(groupId: string, coordinator: Coordinator): Promise<boolean> {
+    await this.cluster.update([])
+    return this.hasLeft(coordinator) && addressText(await this.lookUp(groupId)) !== addressText(coordinator)
+  }
+
+  private async lookUp(groupId: string, pool?: ConnectionPool): Promise<Coordinator> {
     const keyType = KINDS[this.kind]
-    const answer = await this.cluster.sendToAny(
+    const answer = await this.cluster.lookUp(
+      `${this.kind} ${groupId}`,
       FindCoordinatorApi,
       (version) =>
         version < MANY_KEYS
           ? { key: groupId, keyType, coordinatorKeys: [] }
           : { key: '', keyType, coordinatorKeys: [groupId] },
-      { pool: this.pool },
+      pool,
     )
     const single = answer.coordinators.length === 0
     const found = single ? answer : answer.coordinators.find(({ key }) => key === groupId)
     checkAnswer(found, `coordinator of ${this.kind} ${groupId}`)
     const { nodeId, host, port } = found as typeof answer
-    const coordinator = { id: nodeId, host, port }
-    this.learn(groupId, coordinator)
-    return coordinator
+    return { id: nodeId, host, port }
   }
 }
 

@@ -35,6 +35,8 @@ export type MetadataTopic = MetadataResponse['topics'][number]
 const OLD_METADATA_MS = 2_000
 /** How many ids are kept for a name. The metadata of a broker is never so many deletions old. */
 const MOST_IDS = 10
+/** If the brokers name only a former id for this time, the client was wrong about which one is newer. */
+const FORMER_ID_MS = 60_000
 /** A topic whose metadata was not requested for a day is not in use. */
 const IDLE_MS = 86_400_000
 
@@ -49,10 +51,12 @@ export class KnownTopics {
   private readonly missing = new Map<string, number>()
   /** The ids that the topics of a name have had, the present one last. */
   private readonly ids = new Map<string, readonly string[]>()
-  /** Topics without an id whose last answers seemed to be older than what was known: since when. */
+  /** The broker that has last said which topic has a name, or that none has. */
+  private readonly sources = new Map<string, number>()
+  /** Topics whose last answers seemed to be older than what was known, although that is not certain: since when. */
   private readonly olderSince = new Map<string, number>()
   private readonly idle = new IdleNames(IDLE_MS, (name) => {
-    for (const byName of [this.topics, this.missing, this.ids, this.olderSince]) byName.delete(name)
+    for (const byName of [this.topics, this.missing, this.ids, this.sources, this.olderSince]) byName.delete(name)
   })
 
   constructor(world: Pick<ClientWorld, 'now'>) {
@@ -69,14 +73,50 @@ export class KnownTopics {
     return since === undefined ? 0 : this.world.now() - since
   }
 
-  /** Takes over the answer about a topic. Returns its error, unless that says that there is no such topic. */
-  learn(topic: MetadataTopic): KafkaError | null {
+  /** The broker on whose word the client has a topic, or misses it; -1 if that is not known. */
+  sourceOf(name: string): number {
+    return this.sources.get(name) ?? -1
+  }
+
+  /**
+   * Whether a broker contradicts another one about which topic has a name. Ids have no order, so either of them may have the older metadata. Only the
+   * answers of one broker are in order.
+   */
+  isDisputed(topic: MetadataTopic, broker: number): boolean {
+    const name = topic.name ?? ''
+    if (broker >= 0 && broker === this.sourceOf(name)) return false
+    const known = this.topics.get(name)
+    if (topic.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return known !== undefined
+    if (topic.errorCode !== ErrorCode.NONE || topic.topicId === ZERO_UUID) return false
+    if (known === undefined) return this.ids.get(name)?.includes(topic.topicId) === true
+    return known.topicId !== ZERO_UUID && known.topicId !== topic.topicId
+  }
+
+  /** Whether an answer names a leader that is known to have a successor. */
+  isOutdated({ name, topicId, partitions }: MetadataTopic): boolean {
+    const known = this.topics.get(name ?? '')
+    if (topicId === ZERO_UUID || known?.topicId !== topicId) return false
+    return partitions.some(
+      ({ partitionIndex, leaderEpoch }) =>
+        leaderEpoch >= 0 && leaderEpoch < (known.partitions[partitionIndex]?.leaderEpoch ?? -1),
+    )
+  }
+
+  /** Takes over the answer of a broker about a topic. Returns its error, unless that says that there is no such topic. */
+  learn(topic: MetadataTopic, broker: number): KafkaError | null {
     const name = topic.name ?? ''
     this.idle.used(name, this.world.now())
-    if (topic.errorCode === ErrorCode.NONE) this.update(name, toMetadata(topic, this.world.now()))
-    else if (topic.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) this.remove(name)
-    else return new KafkaError(topic.errorCode as ErrorCode, `topic ${name}`)
+    if (topic.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) this.remove(name)
+    else if (topic.errorCode !== ErrorCode.NONE) return new KafkaError(topic.errorCode as ErrorCode, `topic ${name}`)
+    else if (!this.update(name, toMetadata(topic, this.world.now()))) return null
+    this.sources.set(name, broker)
     return null
+  }
+
+  /** Called instead of `learn` for an answer that does not count, so that the topic is not asked for again at once. */
+  keep(name: string): void {
+    const known = this.topics.get(name)
+    if (known !== undefined) this.topics.set(name, { ...known, fetchedAt: this.world.now() })
   }
 
   /** Takes over a newer leader of a partition. Returns false if it is not newer than the known one. */
@@ -95,21 +135,31 @@ export class KnownTopics {
     return true
   }
 
-  private update(name: string, fresh: TopicMetadata): void {
+  /** Returns false if the answer is about a former topic of the name. */
+  private update(name: string, fresh: TopicMetadata): boolean {
     const ids = this.ids.get(name) ?? []
     const present = ids.at(-1) ?? ZERO_UUID
     // A cluster that is being upgraded gives its topics ids, and its old brokers leave them out.
     const topicId = fresh.topicId === ZERO_UUID ? present : fresh.topicId
     const known = this.topics.get(name)
-    if (topicId !== present && ids.includes(topicId)) {
-      if (known !== undefined) this.topics.set(name, { ...known, fetchedAt: fresh.fetchedAt })
-      return
+    if (topicId !== present && ids.includes(topicId) && this.olderForMs(name) < FORMER_ID_MS) {
+      this.keep(name)
+      return false
     }
+    if (topicId !== ZERO_UUID) this.olderSince.delete(name)
     if (topicId !== present) this.ids.set(name, [...ids, topicId].slice(-MOST_IDS))
     this.missing.delete(name)
     const isSame = known !== undefined && (known.topicId === topicId || known.topicId === ZERO_UUID)
     const partitions = isSame ? this.newest(known, { ...fresh, topicId }) : fresh.partitions
     this.topics.set(name, { ...fresh, topicId, partitions })
+    return true
+  }
+
+  /** Called for each answer that seems to be older than what is known. */
+  private olderForMs(name: string): number {
+    const since = this.olderSince.get(name) ?? this.world.now()
+    this.olderSince.set(name, since)
+    return this.world.now() - since
   }
 
   /** The newer metadata of each partition. */
@@ -124,9 +174,7 @@ export class KnownTopics {
     }
     if (fresh.topicId !== ZERO_UUID) return newest
     // Without ids a topic that was created again looks like old metadata, but goes on doing so.
-    const since = this.olderSince.get(name) ?? this.world.now()
-    this.olderSince.set(name, since)
-    if (this.world.now() - since < OLD_METADATA_MS) return newest
+    if (this.olderForMs(name) < OLD_METADATA_MS) return newest
     this.olderSince.delete(name)
     return fresh.partitions
   }
@@ -134,6 +182,7 @@ export class KnownTopics {
   /** Called when the brokers report that the topic does not exist. */
   private remove(name: string): void {
     this.topics.delete(name)
+    this.olderSince.delete(name)
     if (!this.missing.has(name)) this.missing.set(name, this.world.now())
   }
 }

@@ -1,9 +1,11 @@
 import { argument, ErrorCode, isRetriable } from '@millrace/base'
-import { ListOffsetsApi } from '@millrace/protocol'
+import { ListOffsetsApi, type ListOffsetsResponse } from '@millrace/protocol'
 import { KafkaError } from '../errors.ts'
 import { type RetryRules, retrying } from '../retry.ts'
 import type { Cluster } from './cluster.ts'
 import type { ConnectionPool } from './connection-pool.ts'
+import type { Connection } from './connection.ts'
+import { askLeader } from './moved-work.ts'
 
 const { objectOf, optional, wholeFrom } = argument
 
@@ -201,7 +203,6 @@ async function ask(cluster: Cluster, leader: number, { asked, rules, found }: As
   const [first] = asked
   if (leader < 0)
     return new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, `topic ${first?.topic} partition ${first?.partition}`)
-  const connection = await cluster.broker(rules.pool, leader)
   const topics = [...Map.groupBy(asked, ({ topic }) => topic)].map(([name, queries]) => ({
     name,
     partitions: queries.map(({ partition, timestamp }) => ({
@@ -210,15 +211,18 @@ async function ask(cluster: Cluster, leader: number, { asked, rules, found }: As
       timestamp,
     })),
   }))
-  const version = connection.version(ListOffsetsApi)
-  if (asked.some(({ timestamp }) => version < (KNOWN_SINCE.get(timestamp) ?? 0)))
-    throw new KafkaError(ErrorCode.UNSUPPORTED_VERSION, 'offsets', 'the broker does not know this kind of place')
-  const answer = await connection.send(ListOffsetsApi, {
-    replicaId: -1,
-    isolationLevel: rules.committedOnly ? 1 : 0,
-    topics,
-    timeoutMs: cluster.options.requestTimeoutMs,
-  })
+  const send = (connection: Connection): Promise<ListOffsetsResponse> => {
+    const version = connection.version(ListOffsetsApi)
+    if (asked.some(({ timestamp }) => version < (KNOWN_SINCE.get(timestamp) ?? 0)))
+      throw new KafkaError(ErrorCode.UNSUPPORTED_VERSION, 'offsets', 'the broker does not know this kind of place')
+    return connection.send(ListOffsetsApi, {
+      replicaId: -1,
+      isolationLevel: rules.committedOnly ? 1 : 0,
+      topics,
+      timeoutMs: cluster.options.requestTimeoutMs,
+    })
+  }
+  const answer = await askLeader(cluster, { pool: rules.pool, leader, partitions: asked }, send)
   const answers = new Map<string, (typeof answer.topics)[number]['partitions'][number]>()
   for (const { name, partitions } of answer.topics)
     for (const partition of partitions) answers.set(`${name}/${partition.partitionIndex}`, partition)

@@ -3,6 +3,7 @@ import { FetchApi, type FetchRequest, type FetchResponse } from '@millrace/proto
 import type { Cluster } from '../cluster/cluster.ts'
 import type { ConnectionPool } from '../cluster/connection-pool.ts'
 import { upTo } from '../cluster/connection.ts'
+import { askLeader } from '../cluster/moved-work.ts'
 import { KafkaError } from '../errors.ts'
 import type { FetchPosition } from './fetch-position.ts'
 
@@ -23,8 +24,6 @@ export interface FetchRules {
   readonly wholeTopics: ReadonlySet<string>
 }
 
-/** The answer may come later than `maxWaitMs` by this time. */
-const ANSWER_SLACK_MS = 30_000
 /** Later versions name topics by id, so that the offset of a deleted topic is not looked for in a new one of its name. Clusters upgraded from old ones may lack ids. */
 const FetchByNameApi = upTo(12, FetchApi)
 
@@ -41,16 +40,18 @@ export interface FetchQuestion {
 
 type QuestionRules = Pick<FetchRules, 'maxWaitMs' | 'minBytes' | 'maxPartitionBytes' | 'committedOnly'>
 
-/** Fetches records from a leader. Rejects with `KafkaError` if the whole request has an error. */
+/** Fetches records from a leader. Rejects with `KafkaError` if the whole request has an error, and with `ConnectionError` when a silent leader is replaced. */
 export async function fetchRecords(
   { cluster, pool }: { readonly cluster: Cluster; readonly pool: ConnectionPool },
   { leader, positions, maxBytes }: FetchQuestion,
   rules: QuestionRules,
 ): Promise<FetchResponse> {
-  const connection = await cluster.broker(pool, leader)
-  const request = fetchRequest(cluster, { positions, maxBytes }, rules)
-  const api = positions.every(({ topicId }) => topicId !== ZERO_UUID) ? FetchApi : FetchByNameApi
-  const answer = await connection.send(api, request, rules.maxWaitMs + ANSWER_SLACK_MS)
+  const { maxWaitMs } = rules
+  const answer = await askLeader(cluster, { pool, leader, partitions: positions, holdsMs: maxWaitMs }, (connection) => {
+    const request = fetchRequest(cluster, { positions, maxBytes }, rules)
+    const api = positions.every(({ topicId }) => topicId !== ZERO_UUID) ? FetchApi : FetchByNameApi
+    return connection.send(api, request, maxWaitMs + cluster.options.requestTimeoutMs)
+  })
   if (answer.errorCode !== ErrorCode.NONE)
     throw new KafkaError(answer.errorCode as ErrorCode, `fetch from broker ${leader}`)
   return answer

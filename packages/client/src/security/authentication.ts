@@ -1,6 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import { type Api, SaslAuthenticateApi, SaslHandshakeApi } from '@millrace/protocol'
-import { ConnectionError, KafkaError } from '../errors.ts'
+import { ConnectionError, isFinal, KafkaError } from '../errors.ts'
 import type { Login, SaslExchange } from './sasl.ts'
 
 /** Sends a request of a login over a connection, before all others. */
@@ -37,6 +37,11 @@ export async function authenticate(
   return lifetimeMs * (EARLIEST_RENEWAL + (LATEST_RENEWAL - EARLIEST_RENEWAL) * random())
 }
 
+/** The error for a function of the program that returns something else than a secret. Unlike an error that it throws, this is not retried. */
+export function noText(option: 'password' | 'token'): Error {
+  return Object.assign(new TypeError(`the function sasl.${option} did not return text`), { retriable: false })
+}
+
 function refusal(code: number, mechanisms: readonly string[]): string | null {
   if (code === ErrorCode.UNSUPPORTED_SASL_MECHANISM)
     return `the broker does not offer this mechanism, but ${mechanisms.join(', ') || 'none'}`
@@ -49,12 +54,12 @@ async function next(what: string, exchange: SaslExchange, challenge?: Uint8Array
   } catch (error) {
     if (error instanceof ConnectionError) throw error
     // After the first message the broker's answer was wrong. Before it the program's own function has failed, which may be temporary.
-    const { message, retriable } = error as Error & { readonly retriable?: boolean }
+    const message = error instanceof Error ? error.message : String(error)
     if (challenge !== undefined) throw new KafkaError(ErrorCode.SASL_AUTHENTICATION_FAILED, what, message)
     const failure = new ConnectionError(`${what}: ${message}`)
     throw Object.assign(failure, {
       cause: error,
-      retriable: retriable !== false && !(error instanceof TypeError),
+      retriable: !isFinal(error),
       fix: 'Correct the function for the password or the token in the option sasl.',
     })
   }

@@ -58,6 +58,9 @@ function warnOfPlainUrl(url: string): void {
 async function requestToken(options: ClientCredentials): Promise<IssuedToken> {
   const { url, clientId, clientSecret, scope } = options
   const asked = PROCESS.now()
+  const unreachable = (error: Error): never => {
+    throw new TokenError(options, `cannot be reached: ${causeOf(error)}`, true)
+  }
   const response = await fetch(url, {
     method: 'POST',
     headers: {
@@ -67,15 +70,25 @@ async function requestToken(options: ClientCredentials): Promise<IssuedToken> {
     body: new URLSearchParams({ grant_type: 'client_credentials', ...(scope === undefined ? {} : { scope }) }),
     redirect: 'error',
     signal: AbortSignal.timeout(TIMEOUT_MS),
-  }).catch((error: Error) => {
-    throw new TokenError(options, `cannot be reached: ${causeOf(error)}`, true)
-  })
-  const answer = (await response.json().catch(() => null)) as Readonly<Record<string, unknown>> | null
+  }).catch(unreachable)
+  const answer = parsed(await response.text().catch(unreachable))
   const value = answer?.['access_token']
   if (!response.ok || typeof value !== 'string')
-    throw new TokenError(options, refusalOf(response.status, answer), response.status >= 500 || response.status === 429)
+    throw new TokenError(options, refusalOf(response.status, answer), isTemporary(response.status))
   const lastsMs = lifetimeMs(value, answer?.['expires_in'])
   return { value, renewAt: asked + USED_PART * lastsMs, endsAt: asked + lastsMs }
+}
+
+function parsed(body: string): Readonly<Record<string, unknown>> | null {
+  try {
+    return JSON.parse(body) as Readonly<Record<string, unknown>> | null
+  } catch {
+    return null
+  }
+}
+
+function isTemporary(status: number): boolean {
+  return status >= 500 || status === 408 || status === 429
 }
 
 /** The identity provider issued no token. */

@@ -1,3 +1,4 @@
+import { noText } from './authentication.ts'
 import type { SaslExchange } from './sasl.ts'
 
 /** A login with a token of an identity provider. */
@@ -14,7 +15,7 @@ const SEPARATOR = '\u0001'
 /** SASL/OAUTHBEARER of RFC 7628. */
 export async function* oauthbearer({ token, extensions = {} }: TokenOptions): SaslExchange {
   const value = await token()
-  if (typeof value !== 'string' || value === '') throw new TypeError('the function sasl.token did not return text')
+  if (typeof value !== 'string' || value === '') throw noText('token')
   const pairs = Object.entries({ auth: `Bearer ${value}`, ...extensions }).map((pair) => pair.join('='))
   const problem = yield Buffer.from(['n,,', ...pairs, '', ''].join(SEPARATOR))
   if (problem.length === 0) return

@@ -1,3 +1,4 @@
+import { noText } from './authentication.ts'
 import { oauthbearer, type TokenOptions } from './oauthbearer.ts'
 import { scram } from './scram.ts'
 
@@ -32,7 +33,7 @@ export function loginOf(options: SaslOptions): Login {
 
 async function* withPassword({ mechanism, username, password: given }: PasswordOptions): SaslExchange {
   const password = typeof given === 'function' ? await given() : given
-  if (typeof password !== 'string') throw new TypeError('the function sasl.password did not return text')
+  if (typeof password !== 'string') throw noText('password')
   if (mechanism === 'PLAIN') yield Buffer.from(`\0${username}\0${password}`)
   else yield* scram({ mechanism, username, password })
 }

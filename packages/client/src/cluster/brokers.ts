@@ -1,0 +1,159 @@
+import { type Address, addressText, isRetriable } from '@millrace/base'
+import { isRetriableCode } from '../error-reactions.ts'
+import { ClosedError, KafkaError } from '../errors.ts'
+import type { ConnectionPool } from './connection-pool.ts'
+import type { Connection, ConnectionOptions } from './connection.ts'
+import { firstAnswer } from './first-answer.ts'
+import { IdleNames } from './idle-names.ts'
+
+/** A request that any broker can answer, and that may be sent to several. */
+export interface AnyRequest<R> {
+  readonly pool: ConnectionPool
+  readonly send: (connection: Connection) => Promise<R>
+}
+
+/** An answer with the address that gave it. */
+export interface Reply<R> {
+  readonly answer: R
+  readonly from: Address
+}
+
+/** A broker that has not answered within this time may be silent, so the next one is asked, too. */
+const HEAD_START_MS = 1_000
+/** A broker that has failed misses its turns for this time. */
+const SHUNNED_MS = 5_000
+/** Longer than the usual time between two look-ups of a subject. */
+const IDLE_MS = 3_600_000
+
+/**
+ * The brokers that the client knows, and which of them it asks. A broker that is cut off from its cluster still answers, with leaders and coordinators that
+ * have been replaced, and nothing in its answer shows that. So a look-up that is repeated goes to the next broker.
+ */
+export class Brokers {
+  private readonly options: ConnectionOptions & { readonly bootstrap: readonly Address[] }
+  private running: ReadonlyMap<number, Address> = new Map()
+  /** By address, until it answers again. */
+  private readonly failedAt = new Map<string, number>()
+  /** For each subject, such as a topic: the address that has answered its last look-up, and the number of that look-up. */
+  private readonly turns = new Map<string, { readonly address: string; readonly number: number }>()
+  private readonly idle = new IdleNames(IDLE_MS, (subject) => this.turns.delete(subject))
+  private lookUps = 0
+
+  constructor(options: Brokers['options']) {
+    this.options = options
+  }
+
+  get ids(): readonly number[] {
+    return [...this.running.keys()]
+  }
+
+  addressOf(id: number): Address | undefined {
+    return this.running.get(id)
+  }
+
+  /** Takes over the brokers that are running now. */
+  replace(brokers: readonly (Address & { readonly nodeId: number })[]): void {
+    this.running = new Map(brokers.map(({ nodeId, host, port }) => [nodeId, { host, port }]))
+    const all = new Set([...this.known, ...this.options.bootstrap].map(addressText))
+    for (const address of this.failedAt.keys()) if (!all.has(address)) this.failedAt.delete(address)
+  }
+
+  /** The addresses of the running brokers. */
+  get known(): readonly Address[] {
+    return [...this.running.values()]
+  }
+
+  /** Asks the same broker for as long as it answers, so that a program does not see a change and then the state before it. */
+  askAny<R>(request: AnyRequest<R>): Promise<Reply<R>> {
+    return this.ask(this.byFailure([...this.known, ...this.spare]), request)
+  }
+
+  /**
+   * Asks the broker after the one that has answered for these subjects last time. With `orBootstrap` the bootstrap addresses have their turn, too, when no
+   * other broker is left. Otherwise they are asked only when no broker answers.
+   */
+  async lookUp<R>(
+    subjects: readonly string[],
+    request: AnyRequest<R>,
+    { orBootstrap = false } = {},
+  ): Promise<Reply<R>> {
+    const turns = subjects.flatMap((subject) => this.turns.get(subject) ?? [])
+    const last = turns.toSorted((a, b) => a.number - b.number)[0]?.address
+    const reply = await (last === undefined
+      ? this.askAny(request)
+      : this.ask(this.after(last, { orBootstrap }), request, last))
+    const turn = { address: addressText(reply.from), number: ++this.lookUps }
+    for (const subject of subjects) {
+      this.turns.set(subject, turn)
+      this.idle.used(subject, this.options.world.now())
+    }
+    return reply
+  }
+
+  /**
+   * Asks these addresses in their order until one answers. A refusal, such as of a password, ends the search, unless there is an address that has `accepted`
+   * the client before and it comes from another one.
+   */
+  ask<R>(addresses: readonly Address[], { pool, send }: AnyRequest<R>, accepted?: string): Promise<Reply<R>> {
+    const { world, connectTimeoutMs, requestTimeoutMs } = this.options
+    const failed = (address: Address): void => void this.failedAt.set(addressText(address), world.now())
+    let unanswered = 0
+    const ask = async (from: Address, isOver: () => boolean): Promise<Reply<R>> => {
+      const connection = await pool.to(from)
+      if (isOver()) throw new ClosedError('another broker has answered')
+      unanswered++
+      const answer = await send(connection).finally(() => unanswered--)
+      if (isRetriableCode((answer as { readonly errorCode?: number }).errorCode ?? 0)) failed(from)
+      else this.failedAt.delete(addressText(from))
+      return { answer, from }
+    }
+    return firstAnswer(addresses, {
+      world,
+      ask: (address, isOver) =>
+        ask(address, isOver).catch((error: Error) => {
+          if (!(error instanceof ClosedError)) failed(address)
+          throw error
+        }),
+      // A request that is much work must not be sent to all brokers in quick succession.
+      headStartMs: () => Math.min(HEAD_START_MS, connectTimeoutMs, requestTimeoutMs) * 2 ** unanswered,
+      slow: failed,
+      isFinal: (error, address) =>
+        error instanceof ClosedError ||
+        (error instanceof KafkaError && (accepted === undefined || accepted === addressText(address))),
+      // Once the cluster was reached, one wrong address does not turn an outage into a final error.
+      choose: (errors) =>
+        (this.running.size > 0 ? errors.findLast(isRetriable) : undefined) ?? (errors.at(-1) as Error),
+    })
+  }
+
+  /** The bootstrap addresses that belong to no known broker. */
+  private get spare(): readonly Address[] {
+    const known = new Set(this.known.map(addressText))
+    return this.options.bootstrap.filter((address) => !known.has(addressText(address)))
+  }
+
+  /** All addresses, beginning with the broker after `last`. */
+  private after(last: string, { orBootstrap }: { readonly orBootstrap: boolean }): readonly Address[] {
+    const { world, requestTimeoutMs } = this.options
+    const shunnedSince = world.now() - Math.min(SHUNNED_MS, requestTimeoutMs)
+    const isLast = (address: Address): boolean => addressText(address) === last
+    const isShunned = (address: Address): boolean =>
+      (this.failedAt.get(addressText(address)) ?? shunnedSince) > shunnedSince
+    const inTurn = (ring: readonly Address[]): readonly Address[] => {
+      // Without a place in the ring no broker may always be the first.
+      const next = ring.some(isLast) ? ring.findIndex(isLast) + 1 : Math.floor(world.random() * ring.length)
+      return [...ring.slice(next), ...ring.slice(0, next)]
+    }
+    const [known, spare] = [inTurn(this.known), inTurn(this.spare)]
+    const all = orBootstrap
+      ? [...known, ...spare].toSorted((a, b) => Number(isLast(a)) - Number(isLast(b)))
+      : [...known, ...spare]
+    return [...all.filter((address) => !isShunned(address)), ...this.byFailure(all.filter(isShunned))]
+  }
+
+  /** Those that have failed come last, the latest failure at the end. */
+  private byFailure(addresses: readonly Address[]): readonly Address[] {
+    const failedAt = (address: Address): number => this.failedAt.get(addressText(address)) ?? -1
+    return addresses.toSorted((a, b) => failedAt(a) - failedAt(b))
+  }
+}

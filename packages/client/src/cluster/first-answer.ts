@@ -1,0 +1,54 @@
+import { type ClientTimer, type ClientWorld, judgeAfter } from '../world.ts'
+
+/** How one question is put to several candidates. */
+export interface Search<C, R> {
+  readonly world: ClientWorld
+  /** `isOver` tells that the answer is no longer needed. */
+  readonly ask: (candidate: C, isOver: () => boolean) => Promise<R>
+  /** How long the candidate that is asked now has before the next one is asked, too. */
+  readonly headStartMs: () => number
+  /** Called when a candidate has used up its head start. */
+  readonly slow: (candidate: C) => void
+  /** Whether this error ends the search. */
+  readonly isFinal: (error: Error, candidate: C) => boolean
+  /** Chooses the error of a search in which all have failed. */
+  readonly choose: (errors: readonly Error[]) => Error
+}
+
+/**
+ * Asks one candidate after another, and resolves with the first answer. The next one is asked when one fails or is slow. A slow one is not given up, so a
+ * silent candidate costs only its head start, and a busy one can still answer. There must be at least one.
+ */
+export async function firstAnswer<C, R>(candidates: readonly C[], search: Search<C, R>): Promise<R> {
+  const { promise, resolve, reject } = Promise.withResolvers<R>()
+  const errors: Error[] = []
+  let asked = 0
+  let isOver = false
+  let timer: ClientTimer | undefined
+  const askNext = (): void => {
+    const candidate = candidates[asked]
+    if (isOver || candidate === undefined) return
+    const turn = ++asked
+    const late = (): void => {
+      if (isOver || asked !== turn) return
+      search.slow(candidate)
+      askNext()
+    }
+    timer?.cancel()
+    if (asked < candidates.length) timer = judgeAfter(search.world, search.headStartMs(), late)
+    const failed = (error: Error): void => {
+      errors.push(error)
+      if (search.isFinal(error, candidate)) reject(error)
+      else if (errors.length === candidates.length) reject(search.choose(errors))
+      else if (asked === turn) askNext()
+    }
+    search.ask(candidate, () => isOver).then(resolve, failed)
+  }
+  askNext()
+  try {
+    return await promise
+  } finally {
+    isOver = true
+    timer?.cancel()
+  }
+}

@@ -1,0 +1,73 @@
+import { type Address, addressText } from '@millrace/base'
+import { ConnectionError } from '../errors.ts'
+import type { TopicPartition } from '../records/topic-partition.ts'
+import type { Cluster } from './cluster.ts'
+import type { ConnectionPool } from './connection-pool.ts'
+import type { Connection } from './connection.ts'
+
+/** While a request waits, the client checks this often whether its broker is still the right one. */
+const CHECK_MS = 1_000
+
+/** A request at a broker that may lose its job without a word, because it is frozen or cut off. */
+export interface Watch {
+  readonly pool: ConnectionPool
+  readonly address: Address
+  /** Whether another broker has the job now. An error counts as no. */
+  readonly hasMoved: () => Promise<boolean>
+}
+
+/**
+ * Connects and sends, but fails with `ConnectionError` as soon as another broker has the job. A broker that is only slow keeps the whole timeout of the
+ * request.
+ */
+export async function unlessMoved<R>(
+  { world, options }: Cluster,
+  { pool, address, hasMoved }: Watch,
+  send: (connection: Connection) => Promise<R>,
+): Promise<R> {
+  const checkMs = Math.min(CHECK_MS, options.requestTimeoutMs)
+  let isOver = false
+  const check = async (): Promise<void> => {
+    const isMoved = await hasMoved().catch(() => false)
+    if (isOver) return
+    const problem = `${addressText(address)} has not answered, and another broker has taken over from it`
+    if (isMoved) pool.abandon(address, new ConnectionError(problem))
+    else timer = world.after(checkMs, () => void check())
+  }
+  let timer = world.after(checkMs, () => void check())
+  try {
+    return await send(await pool.to(address))
+  } finally {
+    isOver = true
+    timer.cancel()
+  }
+}
+
+/** A request about partitions that one broker leads. */
+export interface LeaderRequest {
+  readonly pool: ConnectionPool
+  readonly leader: number
+  readonly partitions: readonly TopicPartition[]
+  /** How long a healthy leader may hold the request. Default 0. */
+  readonly holdsMs?: number
+}
+
+/** `unlessMoved` for a leader. Once the answer is overdue, the client asks who leads the partitions. Rejects as `Cluster.broker` does. */
+export async function askLeader<R>(
+  cluster: Cluster,
+  { pool, leader, partitions, holdsMs = 0 }: LeaderRequest,
+  send: (connection: Connection) => Promise<R>,
+): Promise<R> {
+  const address = cluster.addressOf(leader)
+  const dueAt = cluster.world.now() + holdsMs
+  const isElsewhere = ({ topic, partition }: TopicPartition): boolean => {
+    const present = cluster.leader(topic, partition)
+    return present >= 0 && addressText(cluster.addressOf(present)) !== addressText(address)
+  }
+  const hasMoved = async (): Promise<boolean> => {
+    const topics = [...new Set(partitions.map(({ topic }) => topic))]
+    if (cluster.world.now() > dueAt || topics.some((topic) => cluster.stale(topic))) await cluster.update(topics)
+    return partitions.some(isElsewhere)
+  }
+  return unlessMoved(cluster, { pool, address, hasMoved }, send)
+}
