@@ -175,7 +175,7 @@ export class ProduceRequests {
     // A broker that is not the leader any more can only close the connection. The leaders must be looked up before anything else is sent to it.
     if (last !== undefined && last !== connection)
       throw new ConnectionError(`broker ${leader} closed the connection after requests with acks 0`)
-    await connection.sendOnly(this.apiFor(request), request)
+    await connection.sendOnly(this.apiFor(request), request, this.options.requestTimeoutMs + ANSWER_SLACK_MS)
     const responses = request.topicData.map(({ name, topicId, partitionData }) => ({
       name,
       topicId,
