@@ -12,7 +12,7 @@ const FOR_EVER_US = 86_400 * S
 const OF_FAILED_CALLS: readonly LastingKind[] = ['syncs-fail', 'disk-full']
 
 export interface FaultParts {
-  readonly plan: LastingPlan
+  readonly plan: Pick<LastingPlan, 'kind' | 'restarts' | 'sparesController'>
   readonly cluster: Cluster
   readonly network: Network
   readonly judge: Judge

@@ -1,4 +1,5 @@
 import { readFileSync, writeFileSync } from 'node:fs'
+import { tellConsumers } from '../workload/consumers/plan.ts'
 import { tellLasting } from './lasting-plan.ts'
 import { hasCaseTwins } from './names.ts'
 import { tellAct } from './act.ts'
@@ -64,6 +65,7 @@ export function describePlan(plan: Plan): string {
     `faults until ${plan.horizonUs / 1e6} s${plan.lost.length > 0 ? `, then without node ${plan.lost.join(', ')}` : ''}`,
     ...(hasCaseTwins(plan) ? ['topics have names that differ only in case, and disks ignore case'] : []),
     ...(plan.lasting === undefined ? [] : [tellLasting(plan.lasting)]),
+    ...(plan.consumers === undefined ? [] : [tellConsumers(plan.consumers)]),
     ...(plan.limits === undefined ? [] : [tellLimits(plan.limits)]),
     `network ${JSON.stringify(plan.network)}`,
     `disk ${JSON.stringify(plan.disk)}`,

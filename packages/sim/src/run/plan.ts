@@ -14,6 +14,7 @@ import { isControllerSpared } from './lasting-plan.ts'
 import { type SmallLimits, withSmallLimits } from './small-limits.ts'
 import { scenarioOfMixed, varied } from './variations.ts'
 import { drawWrongClocks, hasGoodClocks } from './wrong-clocks.ts'
+import type { ConsumersPlan } from '../workload/consumers/plan.ts'
 import type { ProgramPlan } from '../workload/programs/plan.ts'
 
 export { CALM_DISK, CALM_NETWORK }
@@ -77,6 +78,8 @@ export interface Plan {
   readonly holdsBack?: true
   /** A fault of one node that lasts until the others have shown that they work without it. Absent in plans without one. */
   readonly lasting?: LastingPlan
+  /** Random consumer programs, which have faults of their own. Absent in plans without them. */
+  readonly consumers?: ConsumersPlan
   /** Absent in plans with the limits of production. */
   readonly limits?: SmallLimits
   /** Nodes that stay down after the faults have ended. The cluster must work without them. */
@@ -143,6 +146,7 @@ const SHAPES_OF: Partial<Record<ScenarioName | 'random', typeof SHAPES>> = {
   'damaged-files': ONLY_THREE,
   'restored-backups': { one: 0, three: 50, five: 0, split: 50 },
   'held-back': { one: 100, three: 0, five: 0, split: 0 },
+  consumers: { one: 70, three: 30, five: 0, split: 0 },
   migration: { one: 5, three: 90, five: 0, split: 5 },
 }
 

@@ -1,7 +1,9 @@
 import { Draw } from '@millrace/base'
 import { SeededRandom } from '@millrace/host'
 import { trapOf } from '../user/moving-topics.ts'
+import { drawConsumers, SESSION_MS } from '../workload/consumers/plan.ts'
 import { drawPrograms } from '../workload/programs/plan.ts'
+import { CALM_DISK, CALM_NETWORK } from './calm.ts'
 import type { Plan } from './plan.ts'
 
 const S = 1_000_000
@@ -46,6 +48,46 @@ export function withPrograms(plan: Plan): Plan {
       rates: { ...LITTLE, adminMeanUs: draw.pick([0, 0, 3_000_000]) },
       programs,
     },
+  }
+}
+
+/** Turns a plan into one of random consumer programs. The nodes do as little as they can, so that a run is short. */
+export function withConsumers({ seed, nodes, properties }: Plan): Plan {
+  const consumers = drawConsumers(new Draw(new SeededRandom(`consumers/${seed}`)), nodes.length)
+  const [replicas, minInSync] = [String(nodes.length), String(Math.max(1, nodes.length - 1))]
+  return {
+    seed,
+    nodes: nodes.map((node) => ({ ...node, driftPpm: 0, wallOffsetMs: 0 })),
+    properties: {
+      'auto.create.topics.enable': 'false',
+      'default.replication.factor': replicas,
+      'min.insync.replicas': minInSync,
+      'broker.session.timeout.ms': '3000',
+      'broker.heartbeat.interval.ms': '750',
+      'controller.quorum.election.timeout.ms': '2000',
+      'replica.lag.time.max.ms': '4000',
+      'journal.file.bytes': '1048576',
+      'log.dir.min.free.bytes': '1048576',
+      'log.cleaner.enable': String(consumers.topics.some(({ isCompacted }) => isCompacted)),
+      'log.cleaner.min.cleanable.ratio': '1',
+      'log.cleaner.backoff.ms': '1500',
+      'log.segment.delete.delay.ms': '0',
+      'offsets.topic.num.partitions': '1',
+      'group.initial.rebalance.delay.ms': properties['group.initial.rebalance.delay.ms'] ?? '0',
+      'group.consumer.session.timeout.ms': String(SESSION_MS),
+      'group.consumer.heartbeat.interval.ms': '800',
+      'transaction.state.log.num.partitions': '1',
+      'transaction.state.log.replication.factor': replicas,
+      'transaction.state.log.min.isr': minInSync,
+      'transaction.abort.timed.out.transaction.cleanup.interval.ms': '1000',
+    },
+    clients: { count: 0, topics: [] },
+    network: CALM_NETWORK,
+    disk: CALM_DISK,
+    horizonUs: 0,
+    acts: [],
+    lost: [],
+    consumers,
   }
 }
 

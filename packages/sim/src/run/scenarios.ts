@@ -271,6 +271,7 @@ const SCENARIOS = {
   'damaged-files': none,
   'lasting-fault': none,
   'held-back': none,
+  consumers: none,
   mixed: none,
 }
 

@@ -25,6 +25,9 @@ export async function shrink(plan: Plan, atUs: number, stillFails: StillFails): 
   await ddmin(Object.entries(best.limits ?? {}), (kept) => attempt({ ...best, limits: Object.fromEntries(kept) }))
   await reduceClients(() => best, attempt)
   await reducePrograms(() => best, attempt)
+  const { consumers } = best
+  if (consumers !== undefined)
+    await ddmin(consumers.steps, (steps) => attempt({ ...best, consumers: { ...consumers, steps } }))
   const acts = await ddmin(best.acts, (kept) => attempt({ ...best, acts: kept }))
   await attempt({ ...best, acts })
   return best

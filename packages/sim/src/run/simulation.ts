@@ -23,6 +23,7 @@ import { AcceptedLosses } from './accepted-loss.ts'
 import { hostOf, isOfOperator } from './act.ts'
 import { Backups } from './backups.ts'
 import { Cluster } from './cluster.ts'
+import { ConsumersRun } from './consumers-run.ts'
 import { addForeignFile, checkForeignFiles } from './foreign-files.ts'
 import { leftoverFolder } from './leftover-folders.ts'
 import { Judge } from './judge.ts'
@@ -74,6 +75,7 @@ export class Simulation implements NodeWatcher {
   private readonly processes = new Map<Life, number>()
   private readonly losses: AcceptedLosses
   private lasting: LastingRun | null = null
+  private consumers: ConsumersRun | null = null
 
   /** `load` is a user's workload, which replaces the clients of the plan. */
   constructor(plan: Plan, load: UserLoadParts['run'] | null = null) {
@@ -194,13 +196,14 @@ export class Simulation implements NodeWatcher {
     checkAnswers(this.workload, { losses: this.losses.byPartition, isDamaged, lives: this.invariants.topicLives })
   }
 
-  /** Runs the lasting fault of the plan, if it has one. No operator helps meanwhile. */
+  /** Runs the lasting fault or the consumer programs of the plan, if it has any. No operator helps meanwhile. */
   private async outlast(): Promise<void> {
     const { plan, schedule, network, cluster, judge, workload, story } = this
-    if (plan.lasting === undefined) return
-    const bench = { schedule, network, random: this.random.fork('lasting') }
-    this.lasting = new LastingRun({ plan: plan.lasting, bench, cluster, judge, workload, story })
-    await this.lasting.run()
+    if (plan.lasting === undefined && plan.consumers === undefined) return
+    const parts = { bench: { schedule, network, random: this.random.fork('lasting') }, cluster, judge, story }
+    if (plan.lasting !== undefined) this.lasting = new LastingRun({ ...parts, plan: plan.lasting, workload })
+    if (plan.consumers !== undefined) this.consumers = new ConsumersRun({ ...parts, plan: plan.consumers })
+    await (this.lasting ?? this.consumers)?.run()
   }
 
   /** Whether a cluster exists that any disk must know of. */
@@ -380,9 +383,11 @@ export class Simulation implements NodeWatcher {
         ...this.rarePaths.tell(this.invariants.counts, workload.history),
         ...workload.ledger?.tell(),
         ...workload.recurring?.tell(),
+        ...this.consumers?.paths,
       },
       counts: {
         ...countOperations(workload.history),
+        ...this.consumers?.counts,
         incarnations: this.cluster.nodes.reduce((sum, node) => sum + node.incarnations, 0),
       },
       story: lines === 0 ? [] : this.story.last(lines, [...workload.history, ...(workload.recurring?.history ?? [])]),

@@ -1,0 +1,105 @@
+import { ErrorCode, ZERO_UUID } from '@millrace/base'
+import {
+  ConsumerGroupHeartbeatApi,
+  FetchApi,
+  HeartbeatApi,
+  JoinGroupApi,
+  OffsetCommitApi,
+  SyncGroupApi,
+  TxnOffsetCommitApi,
+} from '@millrace/protocol'
+import type { Log, Logs } from './logs.ts'
+import { REBALANCE_MS, SESSION_MS } from './plan.ts'
+import type { WatchedProcess } from './watched-process.ts'
+
+type Answered = (response: { readonly errorCode: number } | null) => void
+
+const OF_MEMBERS: readonly number[] = [ErrorCode.NONE, ErrorCode.REBALANCE_IN_PROGRESS]
+const OF_STRANGERS: readonly number[] = [ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.FENCED_MEMBER_EPOCH]
+
+/** What a member and its coordinator tell each other. */
+export class GroupTraffic {
+  /** The highest offsets that the coordinator has accepted from this member. */
+  readonly stored = new Map<Log, number>()
+  /** Whether the coordinator has ever answered that it does not know the member. */
+  wasRemoved = false
+  private readonly process: WatchedProcess
+  private readonly logs: Logs
+  private confirmedMs = 0
+  private joins = 0
+
+  constructor(process: WatchedProcess, logs: Logs) {
+    this.process = process
+    this.logs = logs
+    process.watch(HeartbeatApi, () => this.heartbeat())
+    process.watch(ConsumerGroupHeartbeatApi, () => this.heartbeat())
+    process.watch(JoinGroupApi, () => this.join())
+    process.watch(SyncGroupApi, () => this.join())
+    this.watchCommits()
+    this.watchTransactions()
+  }
+
+  /** For how long the member cannot know any more that it is one. Negative while its session lasts. */
+  get overdueMs(): number {
+    // The session of a classic member does not run while it waits for the others.
+    return this.process.now() - this.confirmedMs - SESSION_MS - (this.joins > 0 ? REBALANCE_MS : 0)
+  }
+
+  private heartbeat(): Answered {
+    const sentMs = this.process.now()
+    return (response) => this.answered(response?.errorCode ?? -1, sentMs)
+  }
+
+  private join(): Answered {
+    this.joins++
+    return (response) => {
+      this.joins--
+      this.answered(response?.errorCode ?? -1, this.process.now())
+    }
+  }
+
+  private answered(errorCode: number, asOfMs: number): void {
+    if (OF_MEMBERS.includes(errorCode)) this.confirmedMs = Math.max(this.confirmedMs, asOfMs)
+    if (OF_STRANGERS.includes(errorCode)) this.wasRemoved = true
+  }
+
+  private watchCommits(): void {
+    const { process, logs } = this
+    process.watch(OffsetCommitApi, ({ topics }) => {
+      const sentMs = process.now()
+      const offsets = new Map<Log | undefined, number>()
+      for (const { topicId, partitions } of topics)
+        for (const one of partitions) offsets.set(logs.find(topicId, one.partitionIndex), one.committedOffset)
+      for (const [log, offset] of offsets) if (log !== undefined) logs.committing(log, offset, process.name)
+      return (response) => {
+        for (const { topicId, partitions } of response?.topics ?? [])
+          for (const { partitionIndex, errorCode } of partitions) {
+            const log = logs.find(topicId, partitionIndex)
+            this.answered(errorCode, sentMs)
+            if (log === undefined || errorCode !== ErrorCode.NONE) continue
+            const offset = offsets.get(log) ?? 0
+            this.stored.set(log, Math.max(this.stored.get(log) ?? 0, offset))
+            log.start ??= offset
+          }
+      }
+    })
+  }
+
+  /** These requests have only the name of a topic. It means the one that the member has last fetched from. */
+  private watchTransactions(): void {
+    const { process, logs } = this
+    const fetched = new Map<string, string>()
+    process.watch(FetchApi, ({ topics }) => {
+      for (const { topicId } of topics) fetched.set(logs.find(topicId, 0)?.place.topic ?? '', topicId)
+      return () => undefined
+    })
+    process.watch(TxnOffsetCommitApi, ({ topics }) => {
+      for (const { name, partitions } of topics)
+        for (const { partitionIndex, committedOffset } of partitions) {
+          const log = logs.find(fetched.get(name) ?? ZERO_UUID, partitionIndex)
+          if (log !== undefined) logs.committing(log, committedOffset, process.name)
+        }
+      return () => undefined
+    })
+  }
+}

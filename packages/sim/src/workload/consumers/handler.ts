@@ -1,0 +1,128 @@
+import type { Draw } from '@millrace/base'
+import type { ConsumedRecord, Format, HandlerContext } from '@millrace/client'
+import type { Leases } from './leases.ts'
+import { nameOf, type Schema, type Written } from './logs.ts'
+import type { Call, MemberPlan, Mischief } from './plan.ts'
+import type { Stage } from './stage.ts'
+import type { WatchedProcess } from './watched-process.ts'
+
+/** The time for a record of a busy partition. */
+const BUSY_MS = 150
+const LOOK_MS = 200
+
+/** An error that a program throws on purpose. */
+export class ProgramError extends Error {
+  readonly retriable: boolean
+
+  constructor(message: string, { retriable }: { readonly retriable: boolean }) {
+    super(message)
+    this.retriable = retriable
+  }
+}
+
+export interface HandlerParts {
+  readonly stage: Stage
+  readonly plan: MemberPlan
+  readonly draw: Draw
+  readonly process: WatchedProcess
+  readonly leases: Leases
+  /** Does something with the consumer. */
+  readonly call: (what: Call) => Promise<void>
+}
+
+/** What the program of a member does with its records. */
+export class Handler {
+  /** The records that are being handled. */
+  readonly current = new Set<Written>()
+  hasBegun = false
+  /** When it has last thrown an error. */
+  failedMs = 0
+  private readonly parts: HandlerParts
+  private isStuck = false
+
+  constructor(parts: HandlerParts) {
+    this.parts = parts
+  }
+
+  /** A loop has no context. `last` is the last part of the work. */
+  async handle(records: readonly ConsumedRecord[], context?: HandlerContext, last?: () => unknown): Promise<void> {
+    const { stage, plan, leases, process } = this.parts
+    const written = records.map(({ value }) => stage.logs.of(value))
+    const handled = records.map((record) => leases.handOut(record))
+    this.hasBegun = true
+    for (const one of written) this.current.add(one)
+    try {
+      if (stage.phase === 'steps') await this.misbehave(records, context?.signal)
+      else if (stage.phase === 'obstacle') await this.obstruct(records, context?.signal)
+      await last?.()
+      for (const one of written) one.outcome = 'handled'
+      for (const done of handled) done()
+    } catch (error) {
+      this.failedMs = process.now()
+      const isLast = (context?.attempt ?? 1) >= plan.attempts || (error as ProgramError).retriable === false
+      if (plan.hasDeadLetters && isLast) for (const one of written) if (one.outcome === 'none') one.outcome = 'given-up'
+      throw error
+    } finally {
+      for (const one of written) this.current.delete(one)
+    }
+  }
+
+  /** Bytes as they are, once their schema is loaded. */
+  format(): Format<Uint8Array> {
+    const { stage, draw, process } = this.parts
+    const known = new Set<Schema>(['cached'])
+    const load = async (schema: Schema): Promise<void> => {
+      await process.sleep(draw.pick([1, 10, 300]))
+      const isAway =
+        stage.phase === 'steps' ? this.hasBegun && draw.chance(50) : stage.phase === 'obstacle' && schema === 'withheld'
+      if (isAway) throw new ProgramError('the registry is away', { retriable: true })
+      if (schema === 'unknown') throw new ProgramError('there is no such schema', { retriable: false })
+      known.add(schema)
+    }
+    return {
+      encode: (value) => value,
+      decode: (bytes) => bytes,
+      prepareDecode: (bytes) => {
+        const { schema } = stage.logs.of(bytes)
+        return known.has(schema) ? undefined : load(schema)
+      },
+    }
+  }
+
+  private async misbehave(records: readonly ConsumedRecord[], signal: AbortSignal | undefined): Promise<void> {
+    const { plan, draw, process } = this.parts
+    if (plan.mischief.length > 0 && draw.chance(plan.mischiefPercent))
+      await this.mischief(draw.pick(plan.mischief), records[0] as ConsumedRecord, signal)
+    // Work that follows a wait would add up in a way that the consumer cannot prevent.
+    else if (plan.blocks) return process.block(plan.workMs)
+    if (plan.workMs > 0) await process.sleep(draw.around(plan.workMs))
+  }
+
+  private async mischief(what: Mischief, record: ConsumedRecord, signal: AbortSignal | undefined): Promise<void> {
+    const { stage, draw, process, call } = this.parts
+    stage.tell(process.name, `${what} in the handler of ${nameOf(record)}@${record.offset}`)
+    if (what === 'throw') throw new ProgramError('the handler fails', { retriable: draw.chance(70) })
+    if (what !== 'hang') return call(what)
+    const untilMs = process.now() + draw.pick([1_000, 4_000, 12_000])
+    await this.hang(() => stage.phase === 'steps' && process.now() < untilMs, draw.chance(50) ? signal : undefined)
+  }
+
+  private async obstruct(records: readonly ConsumedRecord[], signal: AbortSignal | undefined): Promise<void> {
+    const { stage, process } = this.parts
+    const count = records.filter((record) => stage.obstructed.has(nameOf(record))).length
+    const { obstacle } = stage.plan
+    if (count === 0) return
+    if (obstacle === 'busy') await process.sleep(Math.min(1_000, count * BUSY_MS))
+    if (obstacle === 'retried') throw new ProgramError('the handler always fails', { retriable: true })
+    if (obstacle !== 'stuck' || this.isStuck) return
+    this.isStuck = true
+    await this.hang(() => stage.phase === 'obstacle', signal).finally(() => (this.isStuck = false))
+  }
+
+  private async hang(goesOn: () => boolean, signal: AbortSignal | undefined): Promise<void> {
+    while (goesOn()) {
+      await this.parts.process.sleep(LOOK_MS)
+      signal?.throwIfAborted()
+    }
+  }
+}

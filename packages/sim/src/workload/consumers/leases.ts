@@ -1,0 +1,154 @@
+import type { ConsumedRecord, RebalanceEvent, TopicPartition } from '@millrace/client'
+import { GroupTraffic } from './group-traffic.ts'
+import { type Log, nameOf } from './logs.ts'
+import { BATCH_BYTES, type MemberPlan } from './plan.ts'
+import { RetainedBytes } from './retained-bytes.ts'
+import type { Stage } from './stage.ts'
+import type { WatchedProcess } from './watched-process.ts'
+
+/** A request takes time to reach the coordinator, so the session ends a little later than the member must assume. */
+const SLACK_MS = 500
+/** A consumer that begins a handler after so long a turn of the event loop holds up its heartbeats. */
+const LONGEST_TURN_MS = 2_000
+/** The consumer may keep so many times `prefetchBytes`, and one whole batch from each broker. */
+const BUDGETS = 3
+/** What was handled so long before a close times out is committed. */
+const COMMITTED_MS = 1_500
+
+/** The reading of a partition from one position. A seek or a new topic begins another one. */
+interface Run {
+  /** The offset of the seek, until a record is handed out. */
+  sought: number | null
+  /** Offsets below this may be committed already. */
+  readonly repeatsBelow: number
+  /** The offsets that were handed out and are not handled. */
+  readonly open: Set<number>
+  readonly handled: { readonly log: Log; readonly offset: number; readonly atMs: number }[]
+}
+
+/** What the program knows of a partition that it was given. */
+interface Lease {
+  run: Run
+  isPaused: boolean
+  ended: { readonly how: 'revoked' | 'lost'; readonly atMs: number } | null
+}
+
+/** How a consumer has ended. */
+export interface Closing {
+  readonly sinceMs: number
+  /** Whether it has timed out, or has ended because of an error. */
+  readonly isLate: boolean
+  readonly hasFailed: boolean
+}
+
+/** Checks what one consumer hands out and commits, against what its program was told and has asked for. */
+export class Leases {
+  private readonly stage: Stage
+  private readonly plan: MemberPlan
+  private readonly process: WatchedProcess
+  private readonly traffic: GroupTraffic
+  private readonly retained: RetainedBytes
+  private readonly leases = new Map<string, Lease>()
+
+  constructor(stage: Stage, plan: MemberPlan, process: WatchedProcess) {
+    this.stage = stage
+    this.plan = plan
+    this.process = process
+    this.traffic = new GroupTraffic(process, stage.logs)
+    this.retained = new RetainedBytes(process, stage.logs)
+  }
+
+  has(place: TopicPartition): boolean {
+    return this.leases.get(nameOf(place))?.ended === null
+  }
+
+  rebalanced({ assigned, revoked, reason }: RebalanceEvent): void {
+    this.end(revoked, reason === 'fenced' ? 'lost' : 'revoked')
+    for (const place of assigned) this.leases.set(nameOf(place), { run: newRun(), isPaused: false, ended: null })
+  }
+
+  end(places: readonly TopicPartition[], how: 'revoked' | 'lost'): void {
+    for (const place of places)
+      this.change(place, (lease) => (lease.ended = { how, atMs: lease.ended?.atMs ?? this.process.now() }))
+  }
+
+  paused(place: TopicPartition, isPaused: boolean): void {
+    this.change(place, (lease) => (lease.isPaused = isPaused))
+  }
+
+  recreated(place: TopicPartition): void {
+    this.change(place, (lease) => (lease.run = newRun()))
+  }
+
+  /** A seek begins. Returns a function that is called with its offset when it has succeeded. */
+  seeking(log: Log): (offset: number) => void {
+    const lease = this.leases.get(log.name) as Lease
+    lease.run = newRun(null, Number.POSITIVE_INFINITY)
+    return (offset) => (lease.run = newRun(offset, log.reached))
+  }
+
+  /** The consumer hands out a record. Returns a function that is called when it is handled. */
+  handOut(record: ConsumedRecord): () => void {
+    const { stage, process } = this
+    const { offset } = record
+    const { log } = stage.logs.of(record.value)
+    const lease = this.leases.get(log.name)
+    const what = `${process.name} gets ${log.name}@${offset}`
+    const objection = this.objection(lease, log, offset)
+    if (objection !== null) stage.broken('handed-out-without-lease', `${what}, but ${objection}`)
+    if (process.turnMs > LONGEST_TURN_MS)
+      stage.broken('partition-progress', `${what} after ${process.turnMs} ms without a turn of the event loop`)
+    const bytes = this.retained.handedOut(log, offset)
+    if (bytes > BUDGETS * this.plan.prefetchBytes + stage.bootstrap.length * BATCH_BYTES)
+      stage.broken('prefetch-budget', `${what}, which it kept among ${bytes} bytes, not ${this.plan.prefetchBytes}`)
+    log.start ??= offset
+    log.reached = Math.max(log.reached, offset + 1)
+    const run = lease?.run ?? newRun()
+    run.sought = null
+    run.open.add(offset)
+    return () => {
+      run.open.delete(offset)
+      run.handled.push({ log, offset, atMs: process.now() })
+    }
+  }
+
+  /** The consumer is closed, and nothing has kept it from its coordinator. What it has handled must be committed, or it would come again. */
+  closed({ sinceMs, isLate, hasFailed }: Closing): void {
+    const { stage, plan, process, traffic } = this
+    if (traffic.wasRemoved || (isLate && plan.commit === 'manual')) return
+    const untilMs = process.now() - (isLate ? COMMITTED_MS : 0)
+    for (const { run, isPaused, ended } of this.leases.values()) {
+      if (ended !== null && (ended.how === 'lost' || ended.atMs < sinceMs)) continue
+      // One offset cannot tell of records behind a gap.
+      if (plan.orderBy === 'key' && (isLate || hasFailed || isPaused || run.open.size > 0)) continue
+      const due = run.handled.filter((one) => one.atMs <= untilMs && one.offset >= run.repeatsBelow)
+      const repeated = due.find(({ log, offset }) => !log.isDeleted && offset >= (traffic.stored.get(log) ?? 0))
+      if (due.length > 0) stage.count('close after handled records')
+      if (repeated === undefined) continue
+      const what = `${repeated.log.name}@${repeated.offset}`
+      stage.broken('clean-close', `${process.name} has handled ${what}, and is closed without having committed it`)
+    }
+  }
+
+  private objection(lease: Lease | undefined, log: Log, offset: number): string | null {
+    if (lease === undefined) return 'the partition was not assigned to it'
+    if (lease.ended !== null) return `the partition was ${lease.ended.how}`
+    if (lease.isPaused) return 'it has paused the partition'
+    const { overdueMs } = this.traffic
+    if (overdueMs > SLACK_MS) return `its session has been over for ${Math.round(overdueMs)} ms`
+    const { sought } = lease.run
+    // An aborted transaction goes back to its own start.
+    if (sought === null || this.plan.reads === 'transactions') return null
+    const isNext = offset >= sought && !log.due.some((one) => one.offset >= sought && one.offset < offset)
+    return isNext ? null : `it has sought offset ${sought}`
+  }
+
+  private change(place: TopicPartition, change: (lease: Lease) => unknown): void {
+    const lease = this.leases.get(nameOf(place))
+    if (lease !== undefined) change(lease)
+  }
+}
+
+function newRun(sought: number | null = null, repeatsBelow = 0): Run {
+  return { sought, repeatsBelow, open: new Set(), handled: [] }
+}
