@@ -74,24 +74,30 @@ export const float64: Type<number> = fixed('float64', {
 export const uuid: Type<Uuid> = fixed('uuid', { minBytes: 16, read: readUuid, write: writeUuid })
 
 const ZERO_BYTES = new Uint8Array(16)
+/** The id that was converted last. Most requests and their responses name the same topic as the one before. */
+const last = { id: ZERO_UUID, bytes: new Uint8Array(16) }
 
 function readUuid(reader: Reader): Uuid {
-  const bytes = reader.slice(16)
-  // A fast path, because most ids in the protocol are zero.
-  return bytes.every(isZero) ? ZERO_UUID : uuidFromBytes(bytes)
+  const { bytes, at } = reader
+  reader.skip(16)
+  if (hasId(bytes, at, ZERO_BYTES)) return ZERO_UUID
+  if (hasId(bytes, at, last.bytes)) return last.id
+  for (let i = 0; i < 16; i++) last.bytes[i] = bytes[at + i] as number
+  last.id = uuidFromBytes(last.bytes)
+  return last.id
 }
 
-function isZero(byte: number): boolean {
-  return byte === 0
+function hasId(bytes: Uint8Array, at: number, id: Uint8Array): boolean {
+  for (let i = 0; i < 16; i++) if (bytes[at + i] !== id[i]) return false
+  return true
 }
 
 function writeUuid(writer: Writer, value: Uuid): void {
-  if (value === ZERO_UUID) {
-    writer.raw(ZERO_BYTES)
-    return
+  if (value === ZERO_UUID) return writer.raw(ZERO_BYTES)
+  if (value !== last.id) {
+    if (typeof value !== 'string' || !isUuid(value)) throw new EncodeError(`${value} is not a valid id`)
+    uuidToBytes(value, last.bytes)
+    last.id = value
   }
-  if (typeof value !== 'string' || !isUuid(value)) throw new EncodeError(`${value} is not a valid id`)
-  const bytes = new Uint8Array(16)
-  uuidToBytes(value, bytes)
-  writer.raw(bytes)
+  writer.raw(last.bytes)
 }

@@ -24,14 +24,12 @@ export class Reader {
   private end: number
   private readonly limits: DecodeLimits
   private elementsLeft: number
-  private readonly view: DataView
 
   constructor(bytes: Uint8Array, limits: DecodeLimits = DEFAULT_LIMITS) {
     this.bytes = bytes
     this.end = bytes.length
     this.limits = limits
     this.elementsLeft = limits.maxElements
-    this.view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   }
 
   get remaining(): number {
@@ -39,34 +37,35 @@ export class Reader {
   }
 
   int8(): number {
-    return this.view.getInt8(this.advance(1))
+    return (this.uint8() << 24) >> 24
   }
 
   uint8(): number {
-    return this.view.getUint8(this.advance(1))
+    return this.bytes[this.advance(1)] as number
   }
 
   int16(): number {
-    return this.view.getInt16(this.advance(2))
+    return (this.uint16() << 16) >> 16
   }
 
   uint16(): number {
-    return this.view.getUint16(this.advance(2))
+    const at = this.advance(2)
+    return ((this.bytes[at] as number) << 8) | (this.bytes[at + 1] as number)
   }
 
   int32(): number {
-    return this.view.getInt32(this.advance(4))
+    return int32At(this.bytes, this.advance(4))
   }
 
   uint32(): number {
-    return this.view.getUint32(this.advance(4))
+    return this.int32() >>> 0
   }
 
   /** A safe integer, LONG_MIN or LONG_MAX; any other value is an error. */
   int64(): number {
     const at = this.advance(8)
-    const high = this.view.getInt32(at)
-    const low = this.view.getUint32(at + 4)
+    const high = int32At(this.bytes, at)
+    const low = int32At(this.bytes, at + 4) >>> 0
     const value = high * 0x1_0000_0000 + low
     if (Number.isSafeInteger(value)) return value
     if (high === 0x7fff_ffff && low === 0xffff_ffff) return LONG_MAX
@@ -75,7 +74,7 @@ export class Reader {
   }
 
   float64(): number {
-    return this.view.getFloat64(this.advance(8))
+    return new DataView(this.bytes.buffer, this.bytes.byteOffset + this.advance(8), 8).getFloat64(0)
   }
 
   /** An unsigned varint of at most 32 bits. */
@@ -149,4 +148,10 @@ export class Reader {
   private pastEnd(length: number): DecodeError {
     return new DecodeError(`${length} bytes expected, but only ${this.remaining} left`)
   }
+}
+
+/** Without a DataView, because creating one costs as much as decoding a small request. */
+function int32At(bytes: Uint8Array, at: number): number {
+  const b = bytes as readonly number[] & Uint8Array
+  return (b[at]! << 24) | (b[at + 1]! << 16) | (b[at + 2]! << 8) | b[at + 3]!
 }

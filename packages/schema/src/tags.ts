@@ -23,12 +23,9 @@ export function tagSection(fields: readonly TaggedField[]): TagSection {
   return fields.length === 0 ? EMPTY : new KnownTags(fields)
 }
 
+const NO_FIELDS: readonly TaggedField[] = []
 const EMPTY: TagSection = {
-  read(reader) {
-    if (reader.uint8() === 0) return
-    reader.at--
-    readTags(reader, [], {})
-  },
+  read: (reader, into) => readTags(reader, NO_FIELDS, into),
   write: (writer) => writer.uint8(0),
 }
 
@@ -46,18 +43,16 @@ class KnownTags implements TagSection {
 
   write(writer: Writer, value: Record<string, unknown>): void {
     let count = 0
-    for (const field of this.fields) if (isSet(field, value)) count++
+    for (const field of this.fields) if (isSet(field, value[field.name])) count++
     writer.uvarint(count)
     if (count === 0) return
-    for (const field of this.fields) if (isSet(field, value)) writeTag(writer, field, value[field.name])
+    for (const field of this.fields) if (isSet(field, value[field.name])) writeTag(writer, field, value[field.name])
   }
 }
 
-function isSet(field: TaggedField, value: Record<string, unknown>): boolean {
-  const fallback = field.fallback
-  const mine = value[field.name]
-  if (mine === undefined) return false
-  return typeof fallback === 'object' ? !sameValue(mine, fallback) : mine !== fallback
+/** Whether the field is written if it has this value. */
+export function isSet({ fallback }: TaggedField, value: unknown): boolean {
+  return value !== undefined && !sameValue(value, fallback)
 }
 
 function writeTag(writer: Writer, field: TaggedField, value: unknown): void {
@@ -73,6 +68,7 @@ function writeTag(writer: Writer, field: TaggedField, value: unknown): void {
 
 function readTags(reader: Reader, known: readonly TaggedField[], into: Record<string, unknown>): void {
   const count = reader.uvarint()
+  if (count === 0) return
   // Each field needs at least two bytes for tag and size, so a wrong count is detected before the loop.
   reader.expectElements(count, 2)
   let last = -1

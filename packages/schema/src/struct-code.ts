@@ -1,0 +1,125 @@
+// The two ways to read and write the fields of a struct. They must give the same values, bytes and errors.
+import { EncodeError, located } from './errors.ts'
+import { sameValue } from './fields.ts'
+import type { Reader } from './reader.ts'
+import { isSet, type TaggedField, type TagSection } from './tags.ts'
+import type { Codec } from './type.ts'
+import type { Writer } from './writer.ts'
+
+export type Value = Record<string, unknown>
+
+export interface BoundField {
+  readonly name: string
+  readonly codec: Codec<unknown>
+}
+
+export interface AbsentField {
+  readonly name: string
+  readonly fallback: unknown
+}
+
+/** A struct in one version. */
+export interface Layout {
+  /** All fields in the order of their declaration, with their fallbacks. */
+  readonly blank: Value
+  /** The fields without a tag, in the order of the protocol. */
+  readonly present: readonly BoundField[]
+  /** The fields that the version lacks and that must have their fallback. */
+  readonly absent: readonly AbsentField[]
+  readonly tags: readonly TaggedField[]
+  /** Null if the version is not flexible. */
+  readonly section: TagSection | null
+}
+
+export interface StructCode {
+  readonly read: (reader: Reader) => Value
+  readonly write: (writer: Writer, value: Value) => void
+}
+
+/** Loops over the fields. All structs share this code, so V8 has to look up every property. */
+export function interpreted({ blank, present, absent, section }: Layout): StructCode {
+  return {
+    read(reader) {
+      const value = { ...blank }
+      for (const { name, codec } of present)
+        try {
+          value[name] = codec.read(reader)
+        } catch (error) {
+          throw located(error, name)
+        }
+      section?.read(reader, value)
+      return value
+    },
+    write(writer, value) {
+      checkStruct(value)
+      for (const field of absent) checkAbsent(field, value[field.name])
+      for (const { name, codec } of present)
+        try {
+          codec.write(writer, value[name])
+        } catch (error) {
+          throw located(error, name)
+        }
+      section?.write(writer, value)
+    },
+  }
+}
+
+/**
+ * Generates functions that name each field, so that V8 optimizes them for the one shape of this struct. Their source has nothing but the
+ * quoted names of the declaration. Returns null where code generation from strings is forbidden.
+ */
+export function compiled(layout: Layout): StructCode | null {
+  const scope = { ...layout, located, isSet, checkStruct, checkAbsent }
+  const source = `'use strict'
+    const [${layout.present.map((_, at) => `codec${at}`).join()}] = present.map(({ codec }) => codec)
+    return { read(reader) { ${readSource(layout)} }, write(writer, value) { ${writeSource(layout)} } }`
+  try {
+    // oxlint-disable-next-line typescript/no-implied-eval -- see above.
+    const create = new Function(...Object.keys(scope), source) as (...values: unknown[]) => StructCode
+    return create(...Object.values(scope))
+  } catch (error) {
+    // Runtimes refuse with errors of several kinds.
+    if (error instanceof SyntaxError) throw error
+    return null
+  }
+}
+
+function readSource({ blank, present, section }: Layout): string {
+  const properties = Object.keys(blank).map((name) => {
+    const at = present.findIndex((field) => field.name === name)
+    return `${quoted(name)}: ${at < 0 ? `blank[${quoted(name)}]` : `field${at}`}`
+  })
+  return `${present.map((_, at) => `let field${at};`).join('')}
+    ${forEachField(present, (at) => `field${at} = codec${at}.read(reader)`)}
+    const value = { ${properties.join()} }
+    ${section === null ? '' : 'section.read(reader, value)'}
+    return value`
+}
+
+function writeSource({ present, absent, tags, section }: Layout): string {
+  const hasTags = tags.map(({ name }, at) => `isSet(tags[${at}], value[${quoted(name)}])`).join(' || ') || 'false'
+  return `checkStruct(value)
+    ${absent.map(({ name }, at) => `checkAbsent(absent[${at}], value[${quoted(name)}]);`).join('')}
+    ${forEachField(present, (at, name) => `codec${at}.write(writer, value[${name}])`)}
+    ${section === null ? '' : `if (${hasTags}) section.write(writer, value); else writer.uint8(0)`}`
+}
+
+/** One statement for each field. An error gets the name of its field. */
+function forEachField(fields: readonly BoundField[], statement: (at: number, quotedName: string) => string): string {
+  const steps = fields.map(({ name }, at) => `at = ${at}; ${statement(at, quoted(name))};`)
+  return `let at; try { ${steps.join('')} } catch (error) { throw located(error, present[at].name) }`
+}
+
+function quoted(name: string): string {
+  return JSON.stringify(name)
+}
+
+function checkStruct(value: unknown): void {
+  if (typeof value !== 'object' || value === null) throw new EncodeError(`${String(value)} is not a struct`)
+}
+
+function checkAbsent({ name, fallback }: AbsentField, value: unknown): void {
+  if (sameValue(value, fallback)) return
+  const reason = 'the field does not exist in this version, but has a value other than its fallback'
+  throw located(new EncodeError(reason), name)
+}
