@@ -188,8 +188,10 @@ export const LIMIT_TABLE = {
   buffersPerFetch: limit(8, 1),
   /** The partitions of all fetch sessions, because a client can name any number of them. Each takes about 400 bytes. */
   fetchSessionPartitions: limit(300_000, 1),
+  /** A compressed batch up to this size is validated at once, because passing it to another thread costs more than the work. */
+  syncCompressedBytes: limit(32 * KIB, 0),
   /** A batch that decompresses to more is validated on another thread, so that it does not delay other clients. */
-  syncDecompressedBytes: limit(128 * KIB, 64),
+  syncDecompressedBytes: limit(256 * KIB, 64),
   /** The clients whose traffic is counted apart. They choose their ids, so there can be any number of them. */
   trafficClients: limit(500, 1),
 } as const satisfies Record<string, Limit>

@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { connect } from 'node:net'
+import { overrideLimits } from '@millrace/base'
 import type { BrokerListenerConfig } from '@millrace/broker'
 import { encodeRequest, ProduceApi } from '@millrace/protocol'
 import { CompressionTypes, Kafka, logLevel } from 'kafkajs'
@@ -37,6 +38,7 @@ const PRODUCERS: Readonly<Record<string, (port: number) => Promise<void>>> = {
 }
 
 test.each(Object.entries(PRODUCERS))('all compressed records are written: %s', async (name, produce) => {
+  using _ = overrideLimits({ syncCompressedBytes: 0 })
   await using cluster = new Cluster(name.replace(' ', '-'), 1)
   const broker = cluster.broker(1)
   const [port = 0] = await freePorts(1)

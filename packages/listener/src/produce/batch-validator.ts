@@ -10,8 +10,9 @@ import {
   clearLogAppendTime,
   codec,
   compress,
+  freeInflated,
   hasDeleteHorizon,
-  inflate,
+  inflateToFree,
   InvalidBatch,
   isLogAppendTime,
   isTransactional,
@@ -35,10 +36,7 @@ export interface ProduceInfo {
 
 /** The first version of Produce that supports zstd. */
 const ZSTD_SINCE = 7
-/**
- * Up to this size, batches are decompressed and records are compressed on the main thread, because passing them to
- * another thread costs more than the work.
- */
+/** Up to this size, records are compressed on the main thread, because passing them to another thread costs more than the work. */
 const MAX_SYNC_BYTES: Readonly<Record<Codec, number>> = {
   none: Infinity,
   gzip: 4096,
@@ -123,27 +121,32 @@ export class BatchValidator {
     world.compute.inflate(codec(batch, 0) ?? 'none', recordsSection(batch, 0), limit, done)
   }
 
-  /** Returns true if the records are being compressed anew. */
+  /** Returns true if the records are being compressed anew. They are freed as soon as they are not needed. */
   private checkRecords(produced: Produced, records: Uint8Array): boolean {
     const { partition, batch, topic } = produced
+    const current = codec(batch, 0) ?? 'none'
     const result = checkProducedRecords(batch, records, topic.rules, this.request.nowMs)
     if ('message' in result) {
       partition.fail(result.error, result.message, result.recordErrors ?? null)
+      freeInflated(current, records)
       return false
     }
     // Kafka corrects the header too, because the time index is built from it.
     if (topic.rules.timestampType === 'CreateTime' && maxTimestamp(batch, 0) !== result.maxTimestamp)
       setMaxTimestamp(batch, 0, result.maxTimestamp)
-    const current = codec(batch, 0) ?? 'none'
     const stored = storedCodec(topic, current)
     if (stored !== current) return this.recompress(produced, records, stored)
+    freeInflated(current, records)
     accept(partition, batch, topic)
     return false
   }
 
   /** Returns true if this continues on another thread. */
   private recompress({ partition, batch, topic, later }: Produced, records: Uint8Array, stored: Codec): boolean {
-    const take = (packed: Uint8Array): void => accept(partition, withRecords(batch, records, { packed, stored }), topic)
+    const take = (packed: Uint8Array): void => {
+      accept(partition, withRecords(batch, records, { packed, stored }), topic)
+      freeInflated(codec(batch, 0) ?? 'none', records)
+    }
     if (records.length <= MAX_SYNC_BYTES[stored]) {
       take(compress(stored, records))
       return false
@@ -177,9 +180,9 @@ export class BatchValidator {
 /** The records of a small batch; null when it is large or corrupt, which the other thread finds out. */
 function decompressSmall(batch: Uint8Array): Uint8Array | null {
   const current = codec(batch, 0) ?? 'none'
-  if (batch.length > MAX_SYNC_BYTES[current]) return null
+  if (current !== 'none' && batch.length > LIMITS.syncCompressedBytes) return null
   try {
-    return inflate(current, recordsSection(batch, 0), LIMITS.syncDecompressedBytes)
+    return inflateToFree(current, recordsSection(batch, 0), LIMITS.syncDecompressedBytes)
   } catch (error) {
     if (error instanceof InvalidBatch) return null
     throw error

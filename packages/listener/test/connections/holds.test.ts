@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, overrideLimits } from '@millrace/base'
 import { FetchApi, JoinGroupApi, ProduceApi } from '@millrace/protocol'
 import { maxTimestamp } from '@millrace/records'
 import { describe, expect, test } from 'vitest'
@@ -8,7 +8,6 @@ import { type GroupHarness, groupHarness, joinRequest } from '../fake-groups.ts'
 import type { FakeReplica } from '../fake-replica.ts'
 import { batch, fetchRequest, type HarnessOptions, NOW, produceRequest, type TestClient } from '../harness.ts'
 
-/** Compressed, it is still large enough to be decompressed on another thread. */
 const NOISE = createHash('shake256', { outputLength: 6000 }).digest('hex')
 const LARGE = 'v'.repeat(100_000)
 const SMALL_BUDGET = { properties: { 'queued.max.request.bytes': '200000' } }
@@ -43,6 +42,7 @@ function pass({ world }: GroupHarness, clients: readonly TestClient[], ms: numbe
 
 describe('the whole requests of a client that has left are carried out in order', () => {
   test('behind a batch that is being decompressed, and the incomplete one is dropped', () => {
+    using _ = overrideLimits({ syncCompressedBytes: 0 })
     const { world, client, written, budget } = node()
     client.end.send(produces(client, 5, 'gzip').subarray(0, -1))
     client.end.hangUp()

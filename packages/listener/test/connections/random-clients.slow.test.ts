@@ -1,6 +1,6 @@
 // Many clients send requests in pieces while quotas, disks, followers, groups and their own sockets hold them back.
 import { createHash } from 'node:crypto'
-import { Draw } from '@millrace/base'
+import { Draw, overrideLimits } from '@millrace/base'
 import { SeededRandom } from '@millrace/host'
 import { FetchApi, JoinGroupApi, ProduceApi } from '@millrace/protocol'
 import { maxTimestamp } from '@millrace/records'
@@ -17,7 +17,7 @@ const FAULTY_STEPS = 300
 /** How long a large request may wait for the turns of all others in the request budget. */
 const BYSTANDER_STEPS = 100
 const HEALED_STEPS = 6000
-/** Compressed, it is still large enough to be decompressed on another thread. */
+/** Compressed, it is still above the test's `syncCompressedBytes`, and is decompressed on another thread. */
 const NOISE = createHash('shake256', { outputLength: 6000 }).digest('hex')
 const VALUES = ['small', NOISE, 'v'.repeat(90_000)]
 
@@ -178,6 +178,7 @@ function runHealed({ world, groups, listener }: GroupHarness, clients: readonly 
 test.each(SEEDS)(
   'whole requests are carried out once and in order, and open connections are answered: seed %i',
   (seed) => {
+    using _ = overrideLimits({ syncCompressedBytes: 4096 })
     const draw = new Draw(new SeededRandom(`random clients ${seed}`))
     const of = groupHarness({ properties: { 'queued.max.request.bytes': draw.pick(['50000', '300000', '5000000']) } })
     of.broker.image.limit({ clientId: 'limited' }, { producer_byte_rate: 20_000, consumer_byte_rate: 20_000 })

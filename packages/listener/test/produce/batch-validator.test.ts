@@ -16,7 +16,7 @@ import {
   recordsSection,
   setMaxTimestamp,
 } from '@millrace/records'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { batch, harness, NOW, produce, producedPartition, produceRequest, setTopicSetting } from '../harness.ts'
 
 describe('batch validation', () => {
@@ -200,6 +200,40 @@ describe('batch validation', () => {
       expect(replica?.batches.map((stored) => maxTimestamp(stored, 0))).toEqual([NOW + 7, NOW])
     },
   )
+
+  test.each(['gzip', 'snappy', 'lz4', 'zstd'] as const)(
+    'checks a batch of the default size with codec %s at once, unless it decompresses to much more',
+    (codec) => {
+      const { world, broker, connect } = harness()
+      broker.topic('t')
+      const client = connect()
+      const inflate = vi.spyOn(world.compute, 'inflate')
+      expect(produce(client, batch([randomText(16_000)], { codec })).errorCode).toBe(ErrorCode.NONE)
+      expect(inflate).not.toHaveBeenCalled()
+      expect(produce(client, batch(['x'.repeat(300_000)], { codec })).errorCode).toBe(ErrorCode.NONE)
+      expect(inflate).toHaveBeenCalledOnce()
+    },
+  )
+
+  test.each([
+    ['accepted', 'compression.type', 'producer'],
+    ['refused', 'cleanup.policy', 'compact'],
+    ['stored without compression', 'compression.type', 'uncompressed'],
+    ['compressed anew', 'compression.type', 'gzip'],
+  ])('frees the decompressed records of a batch that is %s', (_what, setting, value) => {
+    const of = harness()
+    of.broker.topic('t')
+    setTopicSetting(of, setting, value)
+    const sent = batch(['x'.repeat(300_000)], { codec: 'lz4', key: null })
+    const records = inflate('lz4', recordsSection(sent, 0), Infinity)
+    vi.spyOn(of.world.compute, 'inflate').mockImplementation((_codec, _bytes, _limit, done) => {
+      of.world.timers.after(0, () => done(null, records))
+    })
+    const client = of.connect()
+    client.send(ProduceApi, 9, produceRequest('t', sent))
+    of.world.time.pass(50)
+    expect([client.receive().length, records.length]).toEqual([1, 0])
+  })
 
   test('accepts a batch that is too large to decompress unchecked, unless the topic needs its records', () => {
     const of = harness({ config: { maxRequestBytes: 200_000 } })

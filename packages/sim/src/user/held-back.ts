@@ -34,10 +34,10 @@ async function closeAfterSending(cluster: SimulatedCluster, draw: Draw): Promise
       acks: 0,
       idempotent: false,
       compression,
-      batchBytes: 200_000,
+      batchBytes: 400_000,
     })
     // Only large batches are decompressed beside the event loop.
-    const value = 'x'.repeat(draw.pick([1_000, 50_000, 50_000]))
+    const value = 'x'.repeat(draw.pick([1_000, 100_000, 100_000]))
     await Promise.all(Array.from({ length: count }, () => producer.send({ topic: 'unanswered', value })))
     await client.close()
   })
