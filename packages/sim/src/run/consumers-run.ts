@@ -3,7 +3,14 @@ import { Violation } from '@millrace/history'
 import { type Network, SimClock } from '@millrace/virtual-world'
 import { type Log, Logs, nameOf } from '../workload/consumers/logs.ts'
 import { Member } from '../workload/consumers/member.ts'
-import type { ConsumersPlan, MemberPlan, SourcePlan, Step } from '../workload/consumers/plan.ts'
+import {
+  type ConsumersPlan,
+  type MemberPlan,
+  type NodeFault,
+  replicasOf,
+  type SourcePlan,
+  type Step,
+} from '../workload/consumers/plan.ts'
 import type { Stage } from '../workload/consumers/stage.ts'
 import { Writer } from '../workload/consumers/writer.ts'
 import type { Bench } from '../workload/types.ts'
@@ -21,7 +28,7 @@ const CATCH_UP_US = 45 * S
 /** Beside an obstacle a record is handled within this time: a session, a rebalance, and some requests that time out. */
 const PROGRESS_US = 20 * S
 /** The records behind an obstacle. They are many times the small values of `prefetchBytes`. */
-const OBSTRUCTED_RECORDS = { busy: 200, paused: 80, retried: 80, stuck: 80, schema: 80 }
+const OBSTRUCTED_RECORDS = { busy: 300, paused: 80, retried: 80, stuck: 80, schema: 80 }
 
 export interface ConsumersParts {
   readonly plan: ConsumersPlan
@@ -148,14 +155,31 @@ export class ConsumersRun {
     const isHealthy = ({ name }: Log): boolean => !stage.obstructed.has(name)
     const obstructed = stage.logs.living.filter((log) => !isHealthy(log))
     const schema = plan.obstacle === 'schema' ? 'withheld' : 'cached'
-    await this.enter('obstacle')
+    if (plan.fault?.kind === 'unclean-election') await this.loseRecords(obstructed[0] as Log, plan.fault)
+    else await this.enter('obstacle')
     await this.write(() => writer.write(obstructed, OBSTRUCTED_RECORDS[plan.obstacle], schema))
-    await this.act(() => plan.fault?.isEarly === false && this.inject(), S)
+    await this.act(() => this.fault === null && this.inject(), S)
     for (const topic of plan.topics) {
       const healthy = writer.logsOf(topic).filter(isHealthy)
       await this.write(() => writer.write(healthy, healthy.length, 'cached'))
     }
     await this.handled(isHealthy, PROGRESS_US)
+  }
+
+  /** The group handles records that only the leader has. Then the obstacle begins, the leader dies, and its follower comes back. */
+  private async loseRecords(log: Log, fault: NodeFault): Promise<void> {
+    const { cluster } = this.parts
+    const [, follower] = replicasOf(fault)
+    const kept = log.records.length
+    this.disturbAll(Number.POSITIVE_INFINITY)
+    await this.act(() => cluster.stop(follower, Number.POSITIVE_INFINITY), S)
+    await this.write(() => this.writer.write([log], 6, 'cached'))
+    await this.handled(() => true, CATCH_UP_US)
+    await this.enter('obstacle')
+    for (const record of log.records.slice(kept)) record.offset = null
+    log.hasDiverged = true
+    await this.act(() => this.inject())
+    await this.act(() => cluster.bringBack(follower))
   }
 
   /** Waits for the commits, closes the members, and compares what they have written with what they have read. */
@@ -193,7 +217,8 @@ export class ConsumersRun {
   private inject(): void {
     const { plan, bench, cluster, judge, story } = this.parts
     if (plan.fault === null) return
-    const { kind, node } = plan.fault
+    const { node } = plan.fault
+    const kind = plan.fault.kind === 'unclean-election' ? 'dead' : plan.fault.kind
     story.tell('nemesis', `node ${node}: ${kind}`)
     const parts = { plan: { kind, restarts: false, sparesController: false }, cluster, judge, draw: this.draw }
     this.fault = new LastingFault({ ...parts, network: bench.network }, cluster.node(node), undefined)

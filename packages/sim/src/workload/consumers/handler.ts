@@ -7,7 +7,7 @@ import type { Stage } from './stage.ts'
 import type { WatchedProcess } from './watched-process.ts'
 
 /** The time for a record of a busy partition. */
-const BUSY_MS = 150
+const BUSY_MS = 200
 const LOOK_MS = 200
 
 /** An error that a program throws on purpose. */
@@ -103,6 +103,7 @@ export class Handler {
     stage.tell(process.name, `${what} in the handler of ${nameOf(record)}@${record.offset}`)
     if (what === 'throw') throw new ProgramError('the handler fails', { retriable: draw.chance(70) })
     if (what !== 'hang') return call(what)
+    if (draw.chance(25)) process.after(draw.around(300), () => void call('close'))
     const untilMs = process.now() + draw.pick([1_000, 4_000, 12_000])
     await this.hang(() => stage.phase === 'steps' && process.now() < untilMs, draw.chance(50) ? signal : undefined)
   }
@@ -113,7 +114,10 @@ export class Handler {
     const { obstacle } = stage.plan
     if (count === 0) return
     if (obstacle === 'busy') await process.sleep(Math.min(1_000, count * BUSY_MS))
-    if (obstacle === 'retried') throw new ProgramError('the handler always fails', { retriable: true })
+    if (obstacle === 'retried') {
+      await process.sleep(BUSY_MS)
+      throw new ProgramError('the handler always fails', { retriable: true })
+    }
     if (obstacle !== 'stuck' || this.isStuck) return
     this.isStuck = true
     await this.hang(() => stage.phase === 'obstacle', signal).finally(() => (this.isStuck = false))

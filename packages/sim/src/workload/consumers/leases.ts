@@ -137,8 +137,8 @@ export class Leases {
     const { overdueMs } = this.traffic
     if (overdueMs > SLACK_MS) return `its session has been over for ${Math.round(overdueMs)} ms`
     const { sought } = lease.run
-    // An aborted transaction goes back to its own start.
-    if (sought === null || this.plan.reads === 'transactions') return null
+    // An aborted transaction goes back to its own start, and keys overtake each other.
+    if (sought === null || this.plan.reads === 'transactions' || this.plan.orderBy === 'key') return null
     const isNext = offset >= sought && !log.due.some((one) => one.offset >= sought && one.offset < offset)
     return isNext ? null : `it has sought offset ${sought}`
   }

@@ -34,6 +34,8 @@ export class Log {
   /** The offset after the highest one that was handed out. */
   reached = 0
   isDeleted = false
+  /** Whether offsets were used again after an unclean election, so that a commit may mean a lost record. */
+  hasDiverged = false
 
   constructor(place: TopicPartition, topicId: string, start: number | null) {
     this.name = nameOf(place)
@@ -94,7 +96,7 @@ export class Logs {
   /** Called after commits and acknowledgements, because a member may read a record before the writer knows its offset. */
   check(log: Log): void {
     const { firstOpen, committed, name } = log
-    if (firstOpen < committed.offset)
+    if (firstOpen < committed.offset && !log.hasDiverged)
       this.skipped(`${committed.by} commits offset ${committed.offset} of ${name}, but ${firstOpen} is not handled`)
   }
 }

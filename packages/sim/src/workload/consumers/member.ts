@@ -52,7 +52,7 @@ export class Member {
 
   /** Never rejects. */
   async call(what: Call): Promise<void> {
-    if (what === 'close') return this.close(this.draw.pick([CLOSE_MS, CLOSE_MS, 2_500, 0]))
+    if (what === 'close') return this.close(this.draw.pick([CLOSE_MS, CLOSE_MS, 2_500, 2_500, 0]))
     if (what === 'commit') return this.commit()
     const logs = this.stage.logs.living.filter(({ place }) => this.leases.has(place))
     if (logs.length === 0 || this.closing !== null) return

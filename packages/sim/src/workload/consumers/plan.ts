@@ -58,9 +58,12 @@ export interface Step {
  */
 export type Obstacle = 'busy' | 'paused' | 'retried' | 'stuck' | 'schema'
 
-/** A fault of a node, from the first step or from the obstacle until the end of the obstacle. */
+/**
+ * A fault of a node, from the first step or from the obstacle until the end of the obstacle. With `unclean-election` it dies as the only replica in sync, and
+ * the partition of the obstacle loses records that the group has handled.
+ */
 export interface NodeFault {
-  readonly kind: 'dead' | 'frozen' | 'cut-from-nodes'
+  readonly kind: 'dead' | 'frozen' | 'cut-from-nodes' | 'unclean-election'
   readonly node: number
   readonly isEarly: boolean
 }
@@ -77,27 +80,31 @@ export interface ConsumersPlan {
   readonly fault: NodeFault | null
 }
 
+const READS = ['records', 'records', 'batches', 'run'] as const
+/** These obstacles would hold up a whole loop. */
+const OF_RUN: readonly Obstacle[] = ['retried', 'stuck']
 const MISCHIEF: readonly Mischief[] = ['close', 'commit', 'pause', 'seek', 'throw', 'hang']
 const RARE_STEPS = { commit: 3, pause: 4, seek: 3, kill: 2, stall: 2, cut: 3, disconnect: 2, expel: 2, recreate: 3 }
 
 export function drawConsumers(draw: Draw, nodes: number): ConsumersPlan {
   const inTransactions = draw.chance(25)
   const obstacles: Obstacle[] = ['busy', 'paused', 'schema']
-  const obstacle = draw.pick(inTransactions ? obstacles : [...obstacles, 'retried' as const, 'stuck' as const])
+  const fault = nodes > 1 && draw.chance(80) ? drawFault(draw) : null
+  const isUnclean = fault?.kind === 'unclean-election'
+  // A consumer that is paused meanwhile finds a log that is longer than its position again.
+  const obstacle = isUnclean ? 'paused' : draw.pick(inTransactions ? obstacles : [...obstacles, ...OF_RUN])
   const from = draw.chance(20) ? 'latest' : 'earliest'
-  const kind = draw.pick(['dead', 'frozen', 'cut-from-nodes'] as const)
-  const fault = nodes > 1 && draw.chance(75) ? { kind, node: draw.between(1, nodes), isEarly: draw.chance(40) } : null
-  const members = Array.from({ length: draw.pick([1, 2, 2, 3]) }, (_, at) =>
+  const members = Array.from({ length: draw.pick([1, 1, 2, 2, 3]) }, (_, at) =>
     drawMember(draw, `member-${at + 1}`, { inTransactions, obstacle, from }),
   )
   // The invariants of replication allow only one compacted topic, which they know by its name.
-  const compacted = draw.pick([-1, -1, -1, 0, 0, 1])
-  const topics = Array.from({ length: draw.between(1, 2) }, (_, at) => ({
+  const compacted = isUnclean ? -1 : draw.pick([-1, -1, -1, 0, 0, 1])
+  const topics = Array.from({ length: obstacle === 'busy' ? 2 : draw.between(1, 2) }, (_, at) => ({
     name: at === compacted ? COMPACTED_TOPIC : `source-${at + 1}`,
     partitions: at > 0 ? draw.between(1, 2) : draw.pick(nodes > 1 ? [3] : [2, 3, 4, 12]),
     isCompacted: at === compacted,
-    isTransactional: draw.chance(35),
-    backlog: draw.pick(at > 0 ? [0, 20] : [0, 40, 150]),
+    isTransactional: !isUnclean && draw.chance(40),
+    backlog: draw.pick(at > 0 ? [0, 20] : [0, 40, 150, 150]),
   }))
   return {
     topics,
@@ -112,14 +119,26 @@ export function drawConsumers(draw: Draw, nodes: number): ConsumersPlan {
   }
 }
 
+/** Clients ask the first node first. */
+function drawFault(draw: Draw): NodeFault {
+  const kind = draw.pick(['dead', 'frozen', 'cut-from-nodes', 'unclean-election'] as const)
+  const node = draw.pick([1, 1, 2, 3])
+  return { kind, node, isEarly: kind !== 'unclean-election' && draw.chance(30) }
+}
+
+/** The two replicas of the partitions that an unclean election hits. */
+export function replicasOf({ node }: NodeFault): readonly [leader: number, follower: number] {
+  return [node, (node % 3) + 1]
+}
+
 function drawMember(
   draw: Draw,
   name: string,
   group: Pick<ConsumersPlan, 'obstacle' | 'from'> & { readonly inTransactions: boolean },
 ): MemberPlan {
   const { inTransactions, obstacle, from } = group
-  const needsRun = obstacle === 'retried' || obstacle === 'stuck'
-  const reads = inTransactions ? 'transactions' : needsRun ? 'run' : draw.pick(['records', 'batches', 'run'] as const)
+  const needsRun = OF_RUN.includes(obstacle)
+  const reads = inTransactions ? 'transactions' : needsRun ? 'run' : draw.pick(READS)
   const isRun = reads === 'run'
   return {
     name,
@@ -132,9 +151,9 @@ function drawMember(
     commitIntervalMs: draw.pick([200, 1_000]),
     prefetchBytes: draw.pick([2_000, 4_000, 1 << 20]),
     loadsFormat: obstacle === 'schema' || draw.chance(15),
-    workMs: draw.pick([0, 5, 60, 200]),
+    workMs: draw.pick([0, 60, 60, 200]),
     blocks: draw.chance(20),
-    mischief: draw.subset(MISCHIEF, 50),
+    mischief: draw.subset(MISCHIEF, 40),
     mischiefPercent: draw.pick([2, 5, 15]),
     errorsPer1000: draw.chance(15) ? 30 : 0,
   }

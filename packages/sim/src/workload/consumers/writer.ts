@@ -3,11 +3,12 @@ import type { Client, Producer, ProducerRecord, SentRecord } from '@millrace/cli
 import { ClientProcess } from '../programs/client-process.ts'
 import { Log, type Schema, type Written } from './logs.ts'
 import { TIMEOUTS } from './member.ts'
-import { BATCH_BYTES, GROUP, RESULTS, type SourcePlan } from './plan.ts'
+import { BATCH_BYTES, GROUP, replicasOf, RESULTS, type SourcePlan } from './plan.ts'
 import type { Stage } from './stage.ts'
 
 const AGAIN_MS = 200
 const COMPACTED = { 'cleanup.policy': 'compact', 'segment.ms': '500', 'min.cleanable.dirty.ratio': '0.01' }
+const UNCLEAN = { 'min.insync.replicas': '1', 'unclean.leader.election.enable': 'true' }
 const PRODUCING = { maxBatchBytes: BATCH_BYTES, requestTimeoutMs: 2_000 }
 
 /** The process that creates and fills the topics, and looks at the results. It does one thing after the other. */
@@ -61,7 +62,7 @@ export class Writer {
     const logs = this.logsOf(topic)
     const some = this.draw.chance(50) ? logs : [this.draw.pick(logs)]
     if (topic.isTransactional && this.draw.chance(30)) await this.abort(some)
-    await this.write(some, this.draw.pick([1, 4, 12]))
+    await this.write(some, this.draw.pick([1, 6, 20]))
   }
 
   /** Resolves when so many records are acknowledged, which go to these partitions of one topic in turn. */
@@ -137,7 +138,11 @@ export class Writer {
     deletedId?: string,
   ): Promise<void> {
     const { admin } = this.client
-    const topic = { name, partitions, configs: isCompacted ? COMPACTED : {} }
+    const { fault, topics } = this.stage.plan
+    const topic =
+      fault?.kind === 'unclean-election' && name === topics[0]?.name
+        ? { name, assignments: Array.from({ length: partitions }, () => replicasOf(fault)), configs: UNCLEAN }
+        : { name, partitions, configs: isCompacted ? COMPACTED : {} }
     await this.untilDone(() => admin.createTopic(topic), 'TOPIC_ALREADY_EXISTS')
     await this.untilDone(async () => {
       const { topicId } = await admin.describeTopic(name)
