@@ -64,6 +64,12 @@ export const LIMIT_TABLE = {
   journalGroupEntries: limit(1024, 1),
   /** A large append is split into journal entries of about this size, because a replay reads one entry at a time. */
   journalEntryBytes: limit(MIB, 1),
+  /** A log that has this much for one write of the journal syncs it in its segment instead, so that it is written only once. */
+  largeAppendBytes: limit(128 * KIB, 1),
+  /** Such syncs at the same time. Reads need the disk and the thread pool, too. */
+  parallelAppendSyncs: limit(4, 1),
+  /** The journal's next checkpoint begins after this many bytes of large appends, because a start after a crash reads them. */
+  largeAppendCheckpointBytes: limit(256 * MIB, KIB),
   /** The longest time between a change and the journal's next checkpoint, so that a start replays little. */
   journalCheckpointUs: limit(60 * SECOND_US, SECOND_US),
   /** Without further changes the checkpoint comes after one or two of these intervals, so that a start of an idle node replays nothing. */

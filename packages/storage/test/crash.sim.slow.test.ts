@@ -1,6 +1,7 @@
 import { overrideLimits } from '@millrace/base'
 import { describe, expect, inject, it } from 'vitest'
 import { LargeBatchList, MANY_SNAPSHOTS } from './batch-list.ts'
+import { LargeAppendsLife, largeAppendsFor } from './large-appends-life.ts'
 import { Life } from './life.ts'
 import { shortTurnsFor } from './log-fixture.ts'
 
@@ -10,6 +11,13 @@ describe('a log with random operations and crashes', () => {
   it.each(Array.from({ length: seeds }, (_, i) => first + i))('keeps all durable records, seed %i', (seed) => {
     using _ = shortTurnsFor(seed)
     const life = new Life(seed)
+    life.live(250)
+    expect(life.crashes).toBeGreaterThan(0)
+  })
+
+  it.each(Array.from({ length: 2 * seeds }, (_, i) => first + i))('keeps large and small appends, seed %i', (seed) => {
+    using _ = largeAppendsFor(seed)
+    const life = new LargeAppendsLife(seed)
     life.live(250)
     expect(life.crashes).toBeGreaterThan(0)
   })

@@ -7,11 +7,15 @@ import type { Segment } from '../src/segment/segment.ts'
 import { TailCache } from '../src/segment/tail-cache.ts'
 import { JournalCheckpoints } from '../src/journal/checkpoints.ts'
 import { Journal } from '../src/journal/journal.ts'
+import { LogChanges } from '../src/journal/changes.ts'
+import { AppendSync } from '../src/log/append-sync.ts'
+import type { SegmentedLog } from '../src/log/partition-log.ts'
 import { LogRetention } from '../src/log/retention.ts'
 import { LogSync } from '../src/log/sync.ts'
 import { LogTruncation } from '../src/log/truncation.ts'
 import { LogWriter } from '../src/log/writer.ts'
 import { DirectoryOpening } from '../src/directory/opening.ts'
+import { LargeAppendsLife, largeAppendsFor } from './large-appends-life.ts'
 import { Life } from './life.ts'
 import { plant, plantValue, restore } from './planting.ts'
 import { TestRandom } from './sim-world.ts'
@@ -115,16 +119,85 @@ const BUGS: Readonly<Record<string, () => void>> = {
     plant(Journal, 'begins', () => (_key: unknown, _offset: unknown, done: Done<void>) => done(null)),
 }
 
+/** Changes a property of the log, or of a part of it, while it decides about a large append. */
+function misleadSync(partOf: (log: SegmentedLog) => object, name: string, value: unknown): void {
+  plant(
+    AppendSync,
+    'run',
+    (right) =>
+      function (this: { log: SegmentedLog }, ...args: never[]) {
+        const part = partOf(this.log)
+        const own = Object.getOwnPropertyDescriptor(part, name)
+        Object.defineProperty(part, name, { configurable: true, value })
+        right.apply(this as never, args)
+        if (own === undefined) Reflect.deleteProperty(part, name)
+        else Object.defineProperty(part, name, own)
+      },
+  )
+}
+
+const LARGE_APPEND_BUGS: Readonly<Record<string, () => void>> = {
+  'a large append that is not synced': () =>
+    plant(AppendSync, 'run', () => (_bytes: number, done: (isSynced: boolean) => void) => done(true)),
+  'a large append that is synced before it is written': () =>
+    misleadSync(
+      (log) => log.writer,
+      'writeOut',
+      () => undefined,
+    ),
+  'a sync that counts for later appends': () =>
+    plant(
+      Journal,
+      'dropBatches',
+      (right) =>
+        function (this: { pending: unknown[] }, synced: never) {
+          return right.call(this as never, synced, this.pending.length as never)
+        },
+    ),
+  'a large append after a segment or a name that is not on disk': () => plantValue(LogSync, 'lacksOnlyAppends', true),
+  'a large append while the journal has a restart of its log': () => plant(Journal, 'needs', () => () => false),
+  'a large append whose files are truncated before the journal has that': () =>
+    misleadSync(
+      (log) => log,
+      'willCheckpoint',
+      () => undefined,
+    ),
+  'a truncation that does not lower the end of a large append': () =>
+    plant(
+      LogChanges,
+      'truncate',
+      (right) =>
+        function (this: LogChanges, ...args: never[]) {
+          const { syncedEnd } = this
+          right.apply(this as never, args)
+          this.syncedEnd = syncedEnd
+        },
+    ),
+}
+
+/** The first seed whose life breaks a rule; 0 if none does. */
+function firstFinding(live: (seed: number) => void): number {
+  for (let seed = 1; seed <= MOST_SEEDS; seed++)
+    try {
+      live(seed)
+    } catch {
+      return seed
+    }
+  return 0
+}
+
 describe('random operations find', () => {
   it.each(Object.keys(BUGS))('%s', (bug) => {
     BUGS[bug]?.()
-    let found = 0
-    for (let seed = 1; seed <= MOST_SEEDS && found === 0; seed++)
-      try {
-        new Life(seed).live(250)
-      } catch {
-        found = seed
-      }
-    expect(found).toBeGreaterThan(0)
+    expect(firstFinding((seed) => new Life(seed).live(250))).toBeGreaterThan(0)
+  })
+
+  it.each(Object.keys(LARGE_APPEND_BUGS))('%s', (bug) => {
+    LARGE_APPEND_BUGS[bug]?.()
+    const live = (seed: number): void => {
+      using _ = largeAppendsFor(seed)
+      new LargeAppendsLife(seed).live(250)
+    }
+    expect(firstFinding(live)).toBeGreaterThan(0)
   })
 })

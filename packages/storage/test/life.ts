@@ -65,8 +65,10 @@ export class Life {
   reports: Reports
   crashes = 0
   private config: LogConfig = SMALL
-  private epoch = 0
-  private lacking = false
+  protected epoch = 0
+  /** Batches up to this epoch are those of a follower, which writes none at once. */
+  protected copiedEpoch = -1
+  protected lacking = false
   /** There was a shortage since the last start. */
   private lacked = false
   private mode: FlushMode
@@ -80,11 +82,15 @@ export class Life {
     this.story = story
     this.random = new TestRandom(seed)
     this.config = this.drawConfig()
-    this.mode = seed % 3 === 0 ? 'pagecache' : 'fsync'
+    this.mode = this.drawMode()
     this.opened = openDirectory(new SimWorld(seed), this.options())
     const made = createLog(this.opened, this.config)
     this.log = made.log
     this.reports = made.reports
+  }
+
+  protected drawMode(): FlushMode {
+    return this.seed % 3 === 0 ? 'pagecache' : 'fsync'
   }
 
   /** Small journal files, so that each is reused many times. */
@@ -100,7 +106,7 @@ export class Life {
   }
 
   /** Most settings have their usual value. */
-  private drawConfig(): LogConfig {
+  protected drawConfig(): LogConfig {
     const drawn = Object.entries(SETTINGS).map(([name, [smallest, largest, usual]]) => {
       const dice = this.random.below(10)
       return [name, dice === 0 ? smallest : dice === 1 ? largest : usual]
@@ -124,7 +130,7 @@ export class Life {
     this.checkObserver()
   }
 
-  private choose(): readonly [string, (this: Life) => void] {
+  protected choose(): readonly [string, (this: Life) => void] {
     let dice = this.random.below(WEIGHTS)
     for (const [weight, name, run] of OPERATIONS) if ((dice -= weight) < 0) return [name, run]
     throw new Error('the weights are wrong')
@@ -180,7 +186,7 @@ export class Life {
     const { segments } = this.log.inspection
     const [count, active] = [segments.length, segments.at(-1)!]
     const { baseOffset: base, size } = active
-    const atOnce = this.random.chance(30)
+    const atOnce = this.random.chance(30) && this.epoch > this.copiedEpoch
     if (!this.tried(() => this.log.append(batches, nowMs, atOnce))) return
     if (this.log.inspection.segments.length > count) this.checkRoll({ base, size }, batches)
     // Then the log begins anew there, and former reports say nothing about that.
@@ -417,6 +423,7 @@ export class Life {
   heal(): void {
     this.lacking = false
     this.opened.world.disk.fault = () => undefined
+    this.opened.world.disk.resume()
   }
 
   /** A clean stop, and a start. */

@@ -2,6 +2,7 @@
 import { parseArgs } from 'node:util'
 import { overrideLimits } from '@millrace/base'
 import { LargeBatchList, MANY_SNAPSHOTS } from './batch-list.ts'
+import { LargeAppendsLife, largeAppendsFor } from './large-appends-life.ts'
 import { Life } from './life.ts'
 import { shortTurnsFor } from './log-fixture.ts'
 import { CompactionLife } from './compaction/compaction-life.ts'
@@ -45,6 +46,10 @@ const KINDS: Readonly<Record<string, (seed: number, story: string[]) => void>> =
   'a log with a large state': (seed, story) => {
     using _ = overrideLimits(MANY_SNAPSHOTS)
     new Life(seed, story, LargeBatchList).live(STEPS)
+  },
+  'a log with large appends': (seed, story) => {
+    using _ = largeAppendsFor(seed)
+    new LargeAppendsLife(seed, story).live(STEPS)
   },
   'a compacted log': (seed) => new CompactionLife(seed).live(COMPACTED_STEPS),
 }

@@ -34,6 +34,11 @@ const BUGS: readonly Provoked[] = [
     mixes: () => again((fault) => [fault('power-cut', NODES, { fromMs: 3 * S, forMs: 1 * S })]),
   },
   {
+    // Only the segments have large appends. They skip the journal after a start, when it no longer has the creation of their logs.
+    bug: 'a large append is not synced',
+    mixes: () => again((fault) => [fault('power-cut', NODES, { fromMs: 8 * S, forMs: 1 * S })]),
+  },
+  {
     // A leader that is cut off acknowledges what nobody else gets.
     bug: 'acks=all is answered when the leader has written',
     mixes: () =>

@@ -1,11 +1,14 @@
 import { crc32 } from 'node:zlib'
+import { LIMITS } from '@millrace/base'
 
 /** A value whose bytes are not those that a client has sent is read as a text with this prefix. No client sends such a value. */
 export const DAMAGED = '!damaged'
 
-const PADDING = 'abcdefghijklmnopqrstuvwxyz0123456789'.repeat(32)
-/** The largest padding. */
-export const MAX_PADDING = PADDING.length
+/** The largest padding of an ordinary value. */
+export const MAX_PADDING = 1152
+/** The padding of a value that makes its append skip the journal. */
+export const LARGE_PADDING = LIMITS.largeAppendBytes
+const PADDING = ''.padEnd(LARGE_PADDING, 'abcdefghijklmnopqrstuvwxyz0123456789')
 
 /** A value in the history: its unique name, and its offset; -1 if that is unknown. */
 export interface NamedValue {

@@ -78,6 +78,7 @@ export class ClientWorkload implements Workload {
     this.clients = [
       this.run('w1', (role) => write(role, { topic: WRITES_TOPIC, acks: 'all' })),
       this.run('w2', (role) => write(role, { topic: WRITES_TOPIC, acks: 'all' })),
+      this.run('w3', (role) => write(role, { topic: WRITES_TOPIC, acks: 'all', isLarge: true })),
       this.run('q1', (role) => write(role, { topic: QUICK_TOPIC, acks: 1 })),
       this.run('r1', followWrites),
       this.run('r2', followWrites),

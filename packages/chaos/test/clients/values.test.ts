@@ -1,10 +1,10 @@
 import { BatchError, KafkaError, SendAllError, TimeoutError } from '@millrace/client'
 import { describe, expect, test } from 'vitest'
-import { DAMAGED, decodeValue, encodeValue, MAX_PADDING, SentValues } from '../../src/clients/values.ts'
+import { DAMAGED, decodeValue, encodeValue, LARGE_PADDING, MAX_PADDING, SentValues } from '../../src/clients/values.ts'
 import { outcomeOf } from '../../src/clients/writer.ts'
 
 describe('a value', () => {
-  test.each([0, 1, MAX_PADDING])('with %i bytes of padding is read as it was sent', (padding) => {
+  test.each([0, 1, MAX_PADDING, LARGE_PADDING])('with %i bytes of padding is read as it was sent', (padding) => {
     expect(decodeValue(Buffer.from(encodeValue('w1/writes-3:7', padding)))).toBe('w1/writes-3:7')
   })
 

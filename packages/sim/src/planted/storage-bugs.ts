@@ -1,5 +1,34 @@
 import { bug, type PlantedBug, rare } from './bug.ts'
 
+/** Bugs in the way of appends that skip the journal. */
+const LARGE_APPEND_BUGS: readonly PlantedBug[] = [
+  bug('a large append is not synced', [
+    'storage/src/log/append-sync.ts',
+    'syncAwaited(services.files.now(active), (error) => {',
+    'services.world.timers.after(0, (error = null) => {',
+  ]),
+  bug('a large append is synced before it is written to its segment', [
+    'storage/src/log/append-sync.ts',
+    'log.writer.writeOut()',
+    '',
+  ]),
+  bug('the sync of a large append counts for the appends that arrive meanwhile', [
+    'storage/src/journal/journal.ts',
+    'this.dropBatches(synced, count)',
+    'this.dropBatches(synced, this.pending.length)',
+  ]),
+  bug('a large append skips the journal before the name of its segment is on disk', [
+    'storage/src/log/append-sync.ts',
+    'if (!log.sync.lacksOnlyAppends) {',
+    'if (log.closed) {',
+  ]),
+  bug('a replay takes a large append for a hole in the journal', [
+    'storage/src/journal/changes.ts',
+    '    this.pieces.length = 0\n    this.syncedEnd = end\n',
+    '    this.syncedEnd = end\n',
+  ]),
+].map((one) => rare('large-appends', one))
+
 /** Bugs in storage. */
 export const STORAGE_BUGS: readonly PlantedBug[] = [
   bug('a small file counts as named before its folder is synced', [
@@ -58,4 +87,5 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     'world.random.fill(this.id)',
     '',
   ]),
+  ...LARGE_APPEND_BUGS,
 ]

@@ -5,6 +5,7 @@ import type { InvariantCounts } from '../invariants/partition-rules.ts'
 export const LOG_MESSAGES: Readonly<Record<string, RegExp>> = {
   'log opened after a crash': /^log directory opened .*after a crash/,
   'journal replayed': /^journal is replayed/,
+  'small appends replayed after large ones': /^journal is replayed .*mixedLogs=[1-9]/,
   'incomplete end of a log removed': /^torn tail cut/,
   'log quarantined': /^log quarantined/,
   'log restarted at the log start of its leader': /^log begins (anew )?at /,
@@ -35,7 +36,7 @@ export class RarePaths {
 
   /** Call it with each line of a node's log. */
   line(text: string): void {
-    for (const [path, pattern] of Object.entries(LOG_MESSAGES)) if (pattern.test(text)) return this.count(path)
+    for (const [path, pattern] of Object.entries(LOG_MESSAGES)) if (pattern.test(text)) this.count(path)
   }
 
   /** All paths with their counts, including those that were not taken. */

@@ -238,6 +238,12 @@ function outagesInTurn(draw: Draw, nodes: readonly number[], atUs: number): Act[
   ]
 }
 
+/** Machines lose their power while syncs fail or logs are truncated. */
+function powerCuts(draw: Draw, nodes: readonly number[], atUs: number): Act[] {
+  const before = draw.pick([none, none, failedSyncs, rapidFailovers, isolatedLeaders])(draw, nodes, atUs)
+  return [...before, ...powerCutOfAll(draw, nodes, atUs + draw.between(S, 5 * S))]
+}
+
 function none(): Act[] {
   return []
 }
@@ -266,6 +272,7 @@ const SCENARIOS = {
   'odd-names': restarts,
   'new-topics': rapidFailovers,
   'unclean-elections': outagesInTurn,
+  'large-appends': powerCuts,
   // These have no sequence that is repeated: see `variations.ts`.
   'restored-backups': none,
   'damaged-files': none,

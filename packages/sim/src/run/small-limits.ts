@@ -31,7 +31,7 @@ const FOR_STEADY_LOAD: ReadonlySet<string> = new Set<keyof SmallLimits>([
   'requestBudgetBytes',
 ])
 
-/** Gives half of all plans small limits. Each limit has random numbers of its own, so a new row of the table leaves the others as they are. */
+/** Gives half of all plans small limits. Each limit has random numbers of its own, so a new row of the table leaves the others as they are. Those of a scenario stay. */
 export function withSmallLimits(plan: Plan): Plan {
   const drawOf = (label: string): Draw => new Draw(new SeededRandom(`knobs/${plan.seed}/${label}`))
   const draw = drawOf('plan')
@@ -44,7 +44,7 @@ export function withSmallLimits(plan: Plan): Plan {
     const own = drawOf(name)
     return own.chance(percent) ? [[name, drawSmall(own, least, Math.min(value / 2, largestOf(name)))]] : []
   })
-  const limits = Object.fromEntries(values) as SmallLimits
+  const limits = { ...(Object.fromEntries(values) as SmallLimits), ...plan.limits }
   if (!draw.chance(SMALL_STACK_PERCENT)) return { ...plan, limits }
   // Readers that often jump to a time make the nodes go through their lists of segments.
   const clients = { ...plan.clients, rates: { moveMeanUs: 1_000_000, ...plan.clients.rates } }

@@ -33,6 +33,7 @@ const OF_SCENARIOS: Partial<Record<ScenarioName, Variation>> = {
   // With three replicas on three nodes, the controllers would lose their majority before a partition loses its ISR.
   'unclean-elections': (plan) =>
     withTopics(until(plan, 20 * S), { isUnclean: true, partitions: 3, replicas: 2, minInSync: 1 }),
+  'large-appends': withLargeAppends,
   'damaged-files': withDamagedFiles,
   'restored-backups': (plan) => withRestores(withTopics(plan, { replicas: 3, minInSync: 2 })),
   'held-back': (plan) => ({
@@ -46,7 +47,8 @@ const OF_SCENARIOS: Partial<Record<ScenarioName, Variation>> = {
 
 /** The seeds of the scenario `mixed` take these in turn; undefined is a random plan. Their number is odd, so that all lasting faults get their turn. */
 const MIXED: readonly (ScenarioName | undefined)[] = [
-  ...Array.from({ length: 10 }, () => undefined),
+  ...Array.from({ length: 9 }, () => undefined),
+  'large-appends',
   ...Array.from({ length: 7 }, () => 'lasting-fault' as const),
   'real-clients',
   'real-clients',
@@ -81,6 +83,22 @@ function withNewTopics(plan: Plan): Plan {
     clients: { ...plan.clients, topics },
     network: { ...CALM_NETWORK, delayMinUs: 20_000, delayMeanUs: 5_000 },
     disk: { ...CALM_DISK, delayMinUs: 10_000, delayMeanUs: 30_000 },
+  }
+}
+
+/** About half of the appends count as large. Checkpoints are frequent, because a new or truncated log needs one before its appends skip the journal. */
+function withLargeAppends(plan: Plan): Plan {
+  const draw = new Draw(new SeededRandom(`large-appends/${plan.seed}`))
+  const rates = { ...plan.clients.rates, thinkMeanUs: 40_000, batchRecords: 3, paddedPercent: 30, paddedBytes: 1_000 }
+  return {
+    ...until(plan, 25 * S),
+    clients: { ...plan.clients, rates },
+    properties: { ...plan.properties, 'flush.mode': 'fsync', 'log.roll.ms': String(draw.pick([2_000, 604_800_000])) },
+    limits: {
+      largeAppendBytes: draw.between(150, 500),
+      journalQuietUs: S,
+      journalCheckpointUs: draw.between(1, 3) * S,
+    },
   }
 }
 

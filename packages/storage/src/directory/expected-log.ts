@@ -7,6 +7,8 @@ const UNCHANGED = new LogChanges()
 /** What the checkpoints and the journal say about a log, before its segments are read. */
 export class ExpectedLog {
   readonly recoveryPoint: number
+  /** The segments were on disk up to here. Above the recovery point their indexes and epochs may not be. */
+  readonly syncedEnd: number
   readonly highWatermark: number
   readonly logStart: number
   readonly cleanedEnd: number
@@ -24,8 +26,9 @@ export class ExpectedLog {
     const logStart = checkpoints.logStarts?.get(name) ?? 0
     const cleanedEnd = checkpoints.cleanedEnds.get(name) ?? 0
     // A truncation in the journal lowers the offsets.
-    const { beginning, start, lowest, lowered } = changes ?? UNCHANGED
+    const { beginning, start, lowest, lowered, syncedEnd } = changes ?? UNCHANGED
     this.recoveryPoint = beginning ?? Math.min(recoveryPoint, lowest)
+    this.syncedEnd = Math.max(this.recoveryPoint, syncedEnd)
     this.highWatermark = Math.min(highWatermark, beginning ?? lowered, lowered)
     this.logStart = beginning === null ? Math.max(logStart, start) : start
     this.cleanedEnd = beginning === null ? Math.min(cleanedEnd, lowest) : 0
@@ -59,7 +62,7 @@ export class ExpectedLog {
    */
   lostHead(baseOffset: number): string | null {
     const { changes, logStart } = this
-    const knownEnd = Math.max(this.recoveryPoint, this.highWatermark, changes?.pieces.at(-1)?.end ?? 0)
+    const knownEnd = Math.max(this.syncedEnd, this.highWatermark, changes?.pieces.at(-1)?.end ?? 0)
     if (!this.isStartKnown || baseOffset <= logStart || baseOffset > knownEnd) return null
     return `the first segment begins at offset ${baseOffset}, but the log starts at offset ${logStart}`
   }
@@ -78,7 +81,7 @@ export class ExpectedLog {
   /** The first offset whose records may not be on disk. The journal drops records only after their segments are synced. */
   get unsyncedFrom(): number {
     const piece = this.changes?.pieces.find(({ end }) => end > this.recoveryPoint)
-    return Math.max(this.recoveryPoint, piece?.from ?? 0)
+    return Math.max(this.syncedEnd, piece?.from ?? 0)
   }
 
   /** The log start and high watermark, limited to the offsets that the log has: `first` up to `end`. */

@@ -257,9 +257,9 @@ class Opening {
 
   /** The folder has no segments: either records are lost, or the log never had any and gets its first file again. */
   private openWithout(): void {
-    const { recoveryPoint, highWatermark, logStart, changes, journaledFrom } = this.expected
+    const { syncedEnd, highWatermark, logStart, changes, journaledFrom } = this.expected
     // Records in the journal are not lost; the replay restores them.
-    const offset = changes === null ? Math.max(recoveryPoint, highWatermark) : recoveryPoint
+    const offset = changes === null ? Math.max(syncedEnd, highWatermark) : syncedEnd
     this.openEmpty(
       journaledFrom ?? logStart,
       offset > logStart ? `all segments are missing, but the log had been synced up to offset ${offset}` : null,
@@ -327,8 +327,8 @@ class Opening {
     accepts: (recovered: Recovered) => boolean = () => true,
   ): void {
     const { world, files, remover, flushMode, wasSynced } = this.request
-    const { recoveryPoint, highWatermark, unsyncedFrom, changes } = this.expected
-    const offsets = { recoveryPoint, highWatermark, unsyncedFrom }
+    const { recoveryPoint, syncedEnd, highWatermark, unsyncedFrom, changes } = this.expected
+    const offsets = { recoveryPoint, syncedEnd, highWatermark, unsyncedFrom }
     const journal = { journaled: changes !== null, truncated: changes?.truncated ?? false }
     const log = { folder: this.folder, segments, epochs, ...offsets, ...journal }
     recoverLog({ disk: world.disk, files, remover, flushMode, wasSynced, ...log }, (error, recovered) => {

@@ -28,8 +28,10 @@ export interface RecoveryRequest {
   /** Null if the checkpoint is missing or damaged: then the whole log is read. */
   readonly epochs: EpochHistory | null
   readonly recoveryPoint: number
+  /** The records below were on disk. At least the recovery point. */
+  readonly syncedEnd: number
   readonly highWatermark: number
-  /** The journal has the records after the recovery point, and is replayed next. So it is no damage if they are missing here. */
+  /** The journal has the records after `syncedEnd`, and is replayed next. So it is no damage if they are missing here. */
   readonly journaled: boolean
   /** The log was truncated since its indexes were synced: the two index files may not fit each other, and are rebuilt. */
   readonly truncated: boolean
@@ -171,9 +173,9 @@ class Recovery {
 
   /** Decides what to do after the check. It ended in segment number `at`, at `position`, or at the end of the log if that is null. */
   private finishCheck(at: number, position: number | null): void {
-    const { recoveryPoint, highWatermark, wasSynced, journaled } = this.request
+    const { syncedEnd, highWatermark, wasSynced, journaled } = this.request
     // In page-cache mode records below the high watermark may not be synced yet, so a missing tail is no damage.
-    const promised = wasSynced && !journaled ? Math.max(recoveryPoint, highWatermark) : recoveryPoint
+    const promised = wasSynced && !journaled ? Math.max(syncedEnd, highWatermark) : syncedEnd
     if (this.next < promised) {
       const found = position === null ? 'there are no more segments' : this.detail
       return this.finish(

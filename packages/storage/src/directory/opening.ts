@@ -111,8 +111,8 @@ export class DirectoryOpening {
       this.journal = found
       if (error !== null) return done(error)
       if (found !== null && found.groups > 0) {
-        const { files, groups, bytes } = found
-        world.log.info({ path, files, groups, bytes }, 'journal is replayed')
+        const { files, groups, bytes, mixedLogs } = found
+        world.log.info({ path, files, groups, bytes, mixedLogs }, 'journal is replayed')
       }
       done(null)
     })

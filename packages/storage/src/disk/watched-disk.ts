@@ -122,10 +122,10 @@ class WatchedFile implements File {
     this.file.truncateNow(size)
   }
 
-  sync(done: Done<void>): void {
+  sync(done: Done<void>, kind = this.syncKind): void {
     const bytes = Math.max(0, this.size - this.syncedSize)
     this.syncedSize = this.size
-    this.run({ kind: this.syncKind, path: this.path, bytes, run: (ended) => this.file.sync(ended) }, done)
+    this.run({ kind, path: this.path, bytes, run: (ended) => this.file.sync(ended) }, done)
   }
 
   close(done: Done<void>): void {
@@ -155,6 +155,12 @@ class WatchedFile implements File {
       done(error, value)
     })
   }
+}
+
+/** Syncs a file while clients wait for that, so that the sync neither queues behind background calls nor gets their time. */
+export function syncAwaited(file: File, done: Done<void>): void {
+  if (file instanceof WatchedFile) file.sync(done, 'awaited')
+  else file.sync(done)
 }
 
 function checkAnswers({ abandoned, stalled }: StallWatch, path: string): void {

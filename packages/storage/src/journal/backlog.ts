@@ -33,6 +33,11 @@ export class JournalBacklog {
     this.timer = this.world.timers.after(LOGGED_AFTER_US, () => this.log())
   }
 
+  /** These bytes of an entry are synced in their segment, and the journal will not write them. */
+  skipped(bytes: number): void {
+    this.bytes -= bytes
+  }
+
   written(entries: readonly { readonly bytes: number }[]): void {
     for (const { bytes } of entries) this.bytes -= bytes + ENTRY_BYTES
     if (!this.isTooLarge || this.bytes > LIMITS.journalBacklogBytes / 2) return

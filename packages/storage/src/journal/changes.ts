@@ -19,7 +19,7 @@ export class LogChanges {
   beginning: number | null = null
   /** The log was restarted, and its old files do not count. */
   emptied = false
-  /** Records that were in the log at the checkpoint count only below this offset. */
+  /** Records that were in the log at the checkpoint, or at its last large append, count only below this offset. */
   cut = Number.POSITIVE_INFINITY
   /** The lowest truncation below the high watermark. The high watermark in the checkpoint may be too large. */
   lowered = Number.POSITIVE_INFINITY
@@ -31,6 +31,8 @@ export class LogChanges {
   truncated = false
   /** The last leader epoch that the truncations and the restart removed. Only what was appended since then has later ones. */
   removedEpoch = -1
+  /** The segments had the log on disk up to here, and the journal has no records below. */
+  syncedEnd = 0
   /** Each begins where the previous one ends. */
   readonly pieces: JournalPiece[] = []
   /** The contradiction, if the entries contradict each other; else null. */
@@ -59,6 +61,7 @@ export class LogChanges {
     if (!emptied) this.removedEpoch = -1
     this.truncated = false
     this.start = offset
+    this.syncedEnd = 0
     this.cut = Number.POSITIVE_INFINITY
     this.lowered = Number.POSITIVE_INFINITY
     this.lowest = Number.POSITIVE_INFINITY
@@ -69,13 +72,18 @@ export class LogChanges {
     const known = this.end
     if (known !== null && from !== known)
       this.problem ??= `the journal has an append at offset ${from} for a log that ends at offset ${known}`
-    this.pieces.push({ from, end, path, at, bytes })
+    if (bytes > 0) return void this.pieces.push({ from, end, path, at, bytes })
+    // A large append. Its sync covered all earlier records, as a checkpoint does.
+    this.pieces.length = 0
+    this.syncedEnd = end
+    this.cut = end
   }
 
   private truncate(offset: number, lowers: boolean): void {
     const { pieces } = this
     this.truncated = true
     this.lowest = Math.min(this.lowest, offset)
+    this.syncedEnd = Math.min(this.syncedEnd, offset)
     if (lowers) this.lowered = Math.min(this.lowered, offset)
     while (pieces.length > 0 && (pieces.at(-1)?.from as number) >= offset) pieces.pop()
     const last = pieces.at(-1)

@@ -25,6 +25,8 @@ export class JournalCheckpoints {
   /** Something changed since the timer was set. */
   private busy = false
   private waitedUs = 0
+  /** The bytes of large appends since the last checkpoint began. */
+  private skippedBytes = 0
   /** The error for callers after `end`. */
   private ended: IoError | null = null
   private waiting: Done<void>[] = []
@@ -40,6 +42,12 @@ export class JournalCheckpoints {
     this.uncovered = true
     this.busy = true
     if (this.timer === null && !this.running) this.waitForQuiet()
+  }
+
+  /** Call this for appends that are not written to the journal. They fill none of its files, which would cause a checkpoint. */
+  skipped(bytes: number): void {
+    this.skippedBytes += bytes
+    if (this.skippedBytes >= LIMITS.largeAppendCheckpointBytes) this.due()
   }
 
   /** Begins a checkpoint, now or after the present one. */
@@ -78,6 +86,7 @@ export class JournalCheckpoints {
     this.timer?.cancel()
     this.timer = null
     this.waitedUs = 0
+    this.skippedBytes = 0
     this.running = true
     this.asked = false
     this.uncovered = false

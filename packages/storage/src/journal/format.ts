@@ -32,7 +32,7 @@ const BATCH_PREFIX_BYTES = 21
 const MAX_HEADER_BYTES = 1024 * 1024
 
 /**
- * The kinds of entries. `append`: batches follow. `truncate`: the log was truncated. `lower`: the same, below its high watermark.
+ * The kinds of entries. `append`: batches follow, or none if the segments have the log on disk up to the entry's end. `truncate`: the log was truncated. `lower`: the same, below its high watermark.
  * `restart`: the log was emptied and begins at another offset. `trim`: the log start was raised. `make`: a new log is created, and earlier
  * entries belong to another.
  */

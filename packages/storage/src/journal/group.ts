@@ -1,5 +1,6 @@
 import { type Done, LIMITS } from '@millrace/base'
 import type { Generation } from '../types.ts'
+import type { AppendSync } from '../log/append-sync.ts'
 import type { Slab } from '../segment/tail-cache.ts'
 import { encodeGroupHeader, type GroupHead, headerBytes, type JournalEntry, paddedBytes } from './format.ts'
 
@@ -9,6 +10,7 @@ export interface JournaledLog {
   readonly endOffset: number
   readonly generation: Generation
   readonly closed: boolean
+  readonly sync: { readonly appends: Pick<AppendSync, 'run'> }
   /** Everything below `end` is on disk. */
   becameDurable(end: number): void
 }
@@ -35,12 +37,13 @@ export interface Group {
   readonly parts: readonly Uint8Array[]
 }
 
-/** The number of waiting entries that go into the next group; at least one. */
-export function groupCount(pending: readonly Pending[]): number {
+/** The number of waiting entries that go into the next group: at least one, and at most `most`. */
+export function groupCount(pending: readonly Pending[], most: number): number {
+  const limit = Math.min(most, LIMITS.journalGroupEntries)
   let count = 0
   let total = 0
   for (const { bytes } of pending) {
-    if (count === LIMITS.journalGroupEntries || (count > 0 && total + bytes > LIMITS.journalGroupBytes)) break
+    if (count === limit || (count > 0 && total + bytes > LIMITS.journalGroupBytes)) break
     count++
     total += bytes
   }

@@ -8,6 +8,7 @@ import { JournalCheckpoints } from './checkpoints.ts'
 import { JournalFiles } from './files.ts'
 import { headerBytes, type JournalOp, JOURNAL_ID_BYTES } from './format.ts'
 import { type Group, groupCount, groupOf, type JournaledLog, type Pending } from './group.ts'
+import { largeAppendsOf, syncLargeAppends } from './large-appends.ts'
 import type { Slots } from './slots.ts'
 
 export interface JournalOptions {
@@ -45,7 +46,8 @@ const RETRY_US = 1_000_000
 /**
  * Makes appends durable: one journal for all logs of a directory. Every change of a log goes to the page cache of its segments and to the
  * journal. The journal is written with one synchronous write at a time, which contains all changes that arrived meanwhile (a group). Its
- * files are reused once a checkpoint has synced the segments with the same records.
+ * files are reused once a checkpoint has synced the segments with the same records. Large appends are synced in their segments before their
+ * group is written, and it has only their offsets. Either way, nothing is durable before its group.
  */
 export class Journal {
   /** The random id of this journal. Groups with another id belong to an earlier journal. */
@@ -60,6 +62,8 @@ export class Journal {
   private asked = false
   /** Runs until the next attempt after a shortage. */
   private timer: Timer | null = null
+  /** The next group waits for the syncs of its large appends. */
+  private syncing = false
   private writing = false
   private ended = false
   /** The error of the present group during a shortage. */
@@ -72,6 +76,8 @@ export class Journal {
   /** Number of groups written, and their bytes. */
   groups = 0
   bytes = 0
+  /** Bytes of large appends, which no group has. */
+  skippedBytes = 0
 
   constructor(options: JournalOptions) {
     this.options = options
@@ -127,6 +133,11 @@ export class Journal {
   /** The first group that is not on disk. */
   private get firstPending(): number {
     return this.writing ? this.nextNumber - 1 : this.nextNumber
+  }
+
+  /** Whether a start may replay this group although it finds the next one that is written. */
+  needs(group: number): boolean {
+    return group >= this.checkpoints.firstNeeded
   }
 
   /** Whether everything is written. */
@@ -193,21 +204,47 @@ export class Journal {
 
   /** Writes at the end of the turn, so that all appends of the turn are in one group. */
   private schedule(): void {
-    if (this.asked || this.writing || this.ended) return
+    if (this.asked || this.syncing || this.writing || this.ended) return
     this.asked = true
     this.options.world.timers.endOfTurn(this.write)
   }
 
   private readonly write = (): void => {
     this.asked = false
-    if (this.writing || this.ended || this.pending.length === 0) return
-    this.writing = true
-    this.writeGroup(this.takeGroup())
+    if (this.syncing || this.writing || this.ended || this.pending.length === 0) return
+    // Entries that are added during the syncs are left to the next group: the syncs may not cover them, and they may be large, too.
+    const count = this.pending.length
+    const large = largeAppendsOf(this.pending)
+    if (large === null) return this.writeGroup(this.takeGroup(count))
+    this.syncing = true
+    syncLargeAppends(large, (synced) => {
+      this.syncing = false
+      if (this.ended) return
+      const bytes = this.dropBatches(synced, count)
+      this.writeGroup(this.takeGroup(count))
+      this.checkpoints.skipped(bytes)
+    })
   }
 
-  private takeGroup(): Group {
+  /** Removes the batches of these logs from the first `count` entries, because their segments have them on disk. Returns their bytes. */
+  private dropBatches(synced: ReadonlySet<JournaledLog | null>, count: number): number {
+    let bytes = 0
+    for (let at = 0; at < count; at++) {
+      const entry = this.pending[at] as Pending
+      if (!synced.has(entry.log)) continue
+      if (entry.slab !== null) this.options.tails.unpin(entry.slab)
+      this.pending[at] = { ...entry, bytes: 0, slab: null, batches: [] }
+      bytes += entry.bytes
+    }
+    this.skippedBytes += bytes
+    this.backlog.skipped(bytes)
+    return bytes
+  }
+
+  private takeGroup(most: number): Group {
     const { pending } = this
-    const count = groupCount(pending)
+    const count = groupCount(pending, most)
+    this.writing = true
     const entries = count === pending.length ? pending : pending.slice(0, count)
     this.pending = count === pending.length ? [] : pending.slice(count)
     const head = { journalId: this.id, number: this.nextNumber++, firstNeeded: this.checkpoints.firstNeeded }

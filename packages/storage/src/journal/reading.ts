@@ -17,6 +17,8 @@ export interface FoundJournal {
   readonly groups: number
   /** Bytes of batches. */
   readonly bytes: number
+  /** The logs whose batches follow large appends, which only their segments have. */
+  readonly mixedLogs: number
 }
 
 export function logKey(topicId: Uuid, partition: number): string {
@@ -162,5 +164,6 @@ function changesOf(runs: readonly FileRun[], firstNeeded: number): Omit<FoundJou
         bytes += entry.bytes
       }
     }
-  return { changes, files: runs.length, groups, bytes }
+  const mixedLogs = [...changes.values()].filter(({ syncedEnd, pieces }) => syncedEnd > 0 && pieces.length > 0).length
+  return { changes, files: runs.length, groups, bytes, mixedLogs }
 }

@@ -3,6 +3,7 @@ import { attempted, eachLimited, inOrder, type Step } from '../disk/flow.ts'
 import type { SyncTarget, SyncWork } from '../disk/sync-scheduler.ts'
 import type { IndexFile } from '../segment/index-file.ts'
 import type { Segment } from '../segment/segment.ts'
+import { AppendSync } from './append-sync.ts'
 import type { SegmentedLog } from './partition-log.ts'
 
 /**
@@ -10,6 +11,7 @@ import type { SegmentedLog } from './partition-log.ts'
  * appends. Its result counts only if the log was not truncated meanwhile.
  */
 export class LogSync implements SyncTarget {
+  readonly appends: AppendSync
   private readonly log: SegmentedLog
   private readonly rolledPart: SyncTarget
   private dirty = new Set<Segment>()
@@ -19,18 +21,25 @@ export class LogSync implements SyncTarget {
   private cutUnsynced = false
   /** Increases when files are replaced. The result of a round that began before that does not count. */
   private restarts = 0
-  /** Rounds that have not ended. */
+  /** Rounds that have not succeeded. After a failed one it stays unknown what is on disk. */
   private rounds = 0
   private waiting: Done<void>[] = []
 
   constructor(log: SegmentedLog) {
     this.log = log
+    this.appends = new AppendSync(log)
     this.rolledPart = { beginSync: () => this.beginRolled() }
   }
 
   /** Whether all files are on disk as they are now, with their names. */
   get isComplete(): boolean {
     return this.dirty.size === 0 && !this.folderDirty && this.rounds === 0 && !this.restartUnsynced
+  }
+
+  /** Whether all files and their names are on disk, except for the end of the last segment. */
+  get lacksOnlyAppends(): boolean {
+    const others = this.dirty.size - (this.log.active.dirty ? 1 : 0)
+    return others === 0 && !this.folderDirty && this.rounds === 0
   }
 
   /**
@@ -121,6 +130,7 @@ export class LogSync implements SyncTarget {
     const waiting = this.waiting
     this.waiting = []
     this.checkpointTooHigh = false
+    this.appends.began()
     const work = this.take([...this.dirty], lower ? (done) => log.services.lowerCheckpoint(done) : null, (current) => {
       // While the journal does not have the restart, a crash brings the old files back, however often the new ones are synced.
       if (current && !log.truncation.isDelayed) this.restartUnsynced = false
@@ -165,6 +175,7 @@ export class LogSync implements SyncTarget {
       segment.syncing = true
     }
     const steps: ((done: Done<void>) => void)[] = [
+      (done) => this.appends.whenIdle(done),
       (done) => eachLimited(segments, 1, (segment, synced) => this.syncSegment(segment, synced), done),
     ]
     if (folder) steps.push(log.services.untilRoom((done) => (log.closed ? done(null) : disk.syncDir(log.folder, done))))
@@ -173,7 +184,7 @@ export class LogSync implements SyncTarget {
     return {
       run: (done) =>
         inOrder(steps, (error) => {
-          this.rounds--
+          if (error === null) this.rounds--
           for (const segment of segments) segment.syncing = false
           log.services.files.synced()
           // Ignore errors if the log was closed meanwhile: its folder may be renamed or removed.

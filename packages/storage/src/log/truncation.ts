@@ -20,10 +20,13 @@ export class LogTruncation {
   /** Truncations that the journal does not have yet. */
   private unjournaled = 0
   private hasMoreToDrop = false
+  /** The journal's group with the last truncation or restart of the log, or with its creation. No later group has one. */
+  private lastGroup: number
 
   constructor(log: SegmentedLog) {
     this.log = log
     this.delayed = new DelayedTruncation(log)
+    this.lastGroup = log.services.journal?.groups ?? 0
   }
 
   /** A truncation was done in memory, and waits for the journal before it is done to the files. */
@@ -39,6 +42,14 @@ export class LogTruncation {
   /** Something that was truncated is still in the files, and a start that trusted them would find it. */
   get isUnfinished(): boolean {
     return this.mayBeUndone || this.log.snapshots?.isStale === true
+  }
+
+  /**
+   * Whether a start will take the files for what they are: no dropped segment is left, and the journal has no creation, restart or truncation of
+   * the log any more. After one of those a start may remove segments and rely on the journal for their records.
+   */
+  get isSettled(): boolean {
+    return !this.isUnfinished && this.dropped.size === 0 && this.log.services.journal?.needs(this.lastGroup) === false
   }
 
   /** Whether a power cut may cost records that are synced. */
@@ -152,6 +163,7 @@ export class LogTruncation {
     this.unjournaled++
     journal.changed(log, change, (error) => {
       if (error === null) this.unjournaled--
+      this.lastGroup = journal.groups
       if (written !== null) written(error)
       else if (error === null && !this.mayBeUndone) log.services.caughtUp()
     })
