@@ -1,65 +1,64 @@
-// Whether it is cheaper to write appends to the journal and to their segment, or only to the segment and to sync that. Processor times include the kernel's.
-import { closeSync, constants, fdatasyncSync, mkdtempSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+// What durable appends cost on a real disk, through the journal and synced in their segments. It shows where `largeAppendBytes` belongs.
+// In each round every log gets one append, and the next round begins when all are durable.
+import { type Done, overrideLimits } from '@millrace/base'
+import { setBaseOffset } from '@millrace/records'
+import type { PartitionLog } from '../src/index.ts'
+import { ask, benchBatch, benchDirectory, createLogs } from './world.ts'
 
-const folder = mkdtempSync(join(process.env['DIR'] ?? tmpdir(), 'millrace-bench-'))
-const TOTAL_BYTES = 300 << 20
-const JOURNAL_BYTES = 64 << 20
-const SEGMENT_WRITE_BYTES = 256 << 10
-const CHUNK = Buffer.alloc(1 << 20, 1)
+const numbers = (name: string, fallback: string): number[] => (process.env[name] ?? fallback).split(',').map(Number)
+const TOTAL_BYTES = 128 << 20
+/** Enough to fill the files of the journal. */
+const WARM_UP_BYTES = 48 << 20
+const WAYS = { journal: Number.POSITIVE_INFINITY, segments: 1 }
 
-function journalAndSegment(groupBytes: number): () => void {
-  const path = join(folder, 'journal')
-  const filled = openSync(path, 'w')
-  for (let at = 0; at < JOURNAL_BYTES; at += CHUNK.length) writeSync(filled, CHUNK, 0, CHUNK.length, at)
-  fdatasyncSync(filled)
-  closeSync(filled)
-  const journal = openSync(path, constants.O_WRONLY | constants.O_DSYNC)
-  const segment = openSync(join(folder, 'segment'), 'w')
-  return () => {
-    for (let at = 0; at < TOTAL_BYTES; at += groupBytes) {
-      writeSync(journal, CHUNK, 0, groupBytes, at % JOURNAL_BYTES)
-      if (at % SEGMENT_WRITE_BYTES === 0) writeSync(segment, CHUNK, 0, SEGMENT_WRITE_BYTES, at)
-    }
-    fdatasyncSync(segment)
-    closeSync(segment)
-    closeSync(journal)
+interface Journaled {
+  readonly bytes: number
+  readonly checkpoints: { next(done: Done<void>): void }
+}
+
+async function measure(logCount: number, appendBytes: number): Promise<string> {
+  const bench = await benchDirectory('disk')
+  const { journal } = bench.directory as unknown as { readonly journal: Journaled }
+  let reported = (): void => undefined
+  const failed = (error: Error): never => {
+    throw error
   }
-}
-
-function segmentOnly(groupBytes: number): () => void {
-  const segment = openSync(join(folder, 'segment'), 'w')
-  return () => {
-    for (let at = 0; at < TOTAL_BYTES; at += groupBytes) {
-      writeSync(segment, CHUNK, 0, groupBytes, at)
-      fdatasyncSync(segment)
+  const logs = await createLogs(bench, logCount, () => ({ durable: () => reported(), failed }))
+  const batch = benchBatch(appendBytes)
+  const run = async (bytes: number): Promise<void> => {
+    for (let left = bytes; left > 0; left -= logCount * batch.length) {
+      for (const log of logs) append(log, batch)
+      await new Promise<void>((resolve) => {
+        reported = () => void (logs.every((log) => log.durableEnd === log.endOffset) && resolve())
+      })
     }
-    closeSync(segment)
   }
+  await run(WARM_UP_BYTES)
+  // A new log uses the journal until a checkpoint.
+  await ask<void>((done) => journal.checkpoints.next(done))
+  const [startMs, cpu, written] = [performance.now(), process.cpuUsage(), journal.bytes]
+  await run(TOTAL_BYTES)
+  await ask<void>((done) => bench.directory.close(done))
+  const { user, system } = process.cpuUsage(cpu)
+  const speed = (TOTAL_BYTES / 1000 / (performance.now() - startMs)).toFixed(0).padStart(4)
+  const copies = (1 + (journal.bytes - written) / TOTAL_BYTES).toFixed(2)
+  bench.remove()
+  return `${speed} MB/s, ${(((user + system) * 1000) / TOTAL_BYTES).toFixed(2)} CPU s per GB, written ${copies} times`
 }
 
-/** The processor time of the whole machine, because the kernel writes files back in threads of its own. */
-function busySeconds(): number {
-  const [user = 0, nice = 0, system = 0, , , irq = 0, softirq = 0] = (
-    /^cpu +(.*)$/m.exec(readFileSync('/proc/stat', 'utf8'))?.[1] ?? ''
-  )
-    .split(' ')
-    .map(Number)
-  return (user + nice + system + irq + softirq) / 100
+function append(log: PartitionLog, batch: Uint8Array): void {
+  setBaseOffset(batch, 0, log.endOffset)
+  log.append([batch], Date.now())
 }
 
-for (const groupBytes of [16 << 10, 64 << 10, 256 << 10])
-  for (const [name, prepare] of Object.entries({ journalAndSegment, segmentOnly })) {
-    const run = prepare(groupBytes)
-    const [start, busy] = [performance.now(), busySeconds()]
-    run()
-    const gigabytes = TOTAL_BYTES / 1e9
-    const seconds = (performance.now() - start) / 1_000 / gigabytes
-    const cpu = (busySeconds() - busy) / gigabytes
+for (const logCount of numbers('LOGS', '1,6,48'))
+  for (const kib of numbers('KIB', '32,64,128,256,1024')) {
+    const results: string[] = []
+    for (const [way, largeAppendBytes] of Object.entries(WAYS)) {
+      using _ = overrideLimits({ largeAppendBytes })
+      results.push(`${way} ${await measure(logCount, kib * 1024)}`)
+    }
     process.stdout.write(
-      `groups of ${groupBytes >> 10} KB, ${name}: ${seconds.toFixed(1)} s and ${cpu.toFixed(1)} CPU s per GB\n`,
+      `${String(logCount).padStart(2)} logs, ${String(kib).padStart(4)} KiB: ${results.join('; ')}\n`,
     )
-    rmSync(join(folder, 'segment'))
   }
-rmSync(folder, { recursive: true })

@@ -1,6 +1,5 @@
 import { type Done, LIMITS } from '@millrace/base'
 import type { Generation } from '../types.ts'
-import type { AppendSync } from '../log/append-sync.ts'
 import type { Slab } from '../segment/tail-cache.ts'
 import { encodeGroupHeader, type GroupHead, headerBytes, type JournalEntry, paddedBytes } from './format.ts'
 
@@ -10,7 +9,8 @@ export interface JournaledLog {
   readonly endOffset: number
   readonly generation: Generation
   readonly closed: boolean
-  readonly sync: { readonly appends: Pick<AppendSync, 'run'> }
+  /** Tries to sync its appends in their segment; see `AppendSync`. */
+  readonly sync: { readonly appends: { run(bytes: number, done: (isSynced: boolean) => void): void } }
   /** Everything below `end` is on disk. */
   becameDurable(end: number): void
 }
