@@ -127,6 +127,8 @@ export class FakeCluster implements AsyncDisposable {
   /** Changes what the answers to the next `times` requests for metadata say about each topic. */
   alterTopics(change: (topic: MetadataTopic) => Partial<MetadataTopic>, times = 1): void {
     const answer = ({ request }: Asked<MetadataRequest>): MetadataResponse => {
+      // A request for the brokers alone does not count.
+      if (request.topics?.length === 0 && Number.isFinite(times)) this.script(MetadataApi, answer)
       const honest = this.metadata(request)
       return { ...honest, topics: honest.topics.map((topic) => ({ ...topic, ...change(topic) })) }
     }

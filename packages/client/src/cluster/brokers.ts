@@ -20,8 +20,8 @@ export interface Reply<R> {
 
 /** A broker that has not answered within this time may be silent, so the next one is asked, too. */
 const HEAD_START_MS = 1_000
-/** A broker that has failed misses its turns for this time. */
-const SHUNNED_MS = 5_000
+/** A broker that has failed misses its turns for this time, which is too short for a topic to be taken for missing. */
+const SHUNNED_MS = 2_000
 /** Longer than the usual time between two look-ups of a subject. */
 const IDLE_MS = 3_600_000
 

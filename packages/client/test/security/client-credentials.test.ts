@@ -71,6 +71,7 @@ it('a token is used to its end when the provider cannot issue another one', asyn
 
 it.each([
   [401, false],
+  [408, true],
   [503, true],
 ])('status %i of the provider is an error without the secret', async (status, retriable) => {
   const problem = { error: 'invalid_client', error_description: 'top-secret is wrong' }
@@ -78,6 +79,14 @@ it.each([
   const error = await clientCredentials({ url, ...client })().catch((reason: unknown) => reason)
   expect(error).toMatchObject({ retriable })
   expect((error as Error).message).toMatch(/billing.*status \d+ \(invalid_client, \(hidden\) is wrong\)/)
+})
+
+it('an answer that breaks off may be asked for again', async () => {
+  const url = await provider(({ socket }) => {
+    socket.end('HTTP/1.1 200 OK\r\ncontent-length: 100\r\n\r\n{"access_')
+    return [200, {}]
+  })
+  await expect(clientCredentials({ url, ...client })()).rejects.toMatchObject({ retriable: true })
 })
 
 it('warns if the secret would be sent unencrypted to another machine', () => {

@@ -105,16 +105,29 @@ describe('a client with TLS and a login', () => {
     })
   })
 
-  it('tries again when the function for the password fails for a moment', async () => {
+  it.each([
+    ['an error', new Error('the vault is busy')],
+    ['the TypeError of fetch', new TypeError('fetch failed')],
+    ['no error at all', undefined],
+  ])('tries again when the function for the password fails for a moment with %s', async (_what, error) => {
     await using cluster = await clusterWithLogin()
     cluster.topic('t')
     let calls = 0
     const password = async (): Promise<string> => {
-      if (++calls < 3) throw new Error('the vault is busy')
+      if (++calls < 3) throw error as Error
       return PASSWORD
     }
     await cluster.client({ tls, sasl: { ...sasl, password } }).admin.describeTopic('t')
     expect(calls).toBe(3)
+  })
+
+  it.each([
+    ['did not return text', () => undefined as unknown as string],
+    ['no such secret', () => Promise.reject(Object.assign(new Error('no such secret'), { retriable: false }))],
+  ])('gives up at once when the function for the password has the final error "%s"', async (message, password) => {
+    await using cluster = await clusterWithLogin()
+    const error = await failure(cluster, { tls, sasl: { ...sasl, password } })
+    expect(error).toMatchObject({ retriable: false, message: expect.stringContaining(message) as string })
   })
 })
 
