@@ -32,7 +32,7 @@ export interface ClientOptions {
   readonly clientId?: string
   /** Default 3 s. */
   readonly connectTimeoutMs?: number
-  /** Default 30 s. */
+  /** How long an answer is awaited; that to a fetch `maxWaitMs` longer. Default 30 s. */
   readonly requestTimeoutMs?: number
   /** How long admin calls and metadata requests are retried after temporary errors. Default 30 s. */
   readonly retryTimeoutMs?: number

@@ -1,9 +1,11 @@
 import { type Address, addressText, ErrorCode, ZERO_UUID } from '@millrace/base'
 import { MetadataApi, type MetadataResponse } from '@millrace/protocol'
 import { ConnectionError, KafkaError } from '../errors.ts'
+import { before } from '../retry.ts'
 import type { ClientTimer, ClientWorld } from '../world.ts'
 import type { AnyRequest, Brokers, Reply } from './brokers.ts'
 import type { ConnectionPool } from './connection-pool.ts'
+import { PROMPT_MS } from './connection.ts'
 import type { KnownTopics, MetadataTopic } from './known-topics.ts'
 
 /** By the names of topics. */
@@ -75,10 +77,13 @@ export class MetadataRequests {
    * because consumers give up their positions in a topic that was replaced.
    */
   private async settle(names: readonly string[], others: MetadataResponse['brokers']): Promise<TopicErrors> {
-    const { brokers, topics } = this.parts
+    const { options, brokers, topics, signal } = this.parts
+    const { world } = options
     const sources = new Set(names.map((name) => topics.sourceOf(name)))
     const judges = others.toSorted((a, b) => Number(sources.has(b.nodeId)) - Number(sources.has(a.nodeId)))
-    const reply = await brokers.ask(judges, this.request(names)).catch(() => null)
+    // Other topics of the request wait meanwhile. A slow broker can still speak when it has its turn.
+    const limit = { world, signal, deadline: world.now() + PROMPT_MS, problem: 'no second broker has answered' }
+    const reply = await before(brokers.ask(judges, this.request(names)), limit).catch(() => null)
     if (reply === null) {
       for (const name of names) topics.keep(name)
       return new Map()
