@@ -34,6 +34,12 @@ export interface NewOffset extends TopicPartition {
   readonly metadata?: string
 }
 
+/** An offset up to which a member has read. */
+export interface ReadOffset extends NewOffset {
+  /** The leader epoch of the batch before it, so that the next member detects a truncation of the log. */
+  readonly batchEpoch?: number
+}
+
 /** An offset that a group has in another cluster. */
 export interface OffsetCopy extends NewOffset {
   /** One more than the offset has that it replaces. Default 1. */
@@ -236,13 +242,13 @@ interface OffsetsOfTopic {
 }
 
 /** The offsets as requests have them. */
-export function offsetsByTopic(offsets: readonly NewOffset[]): readonly OffsetsOfTopic[] {
+export function offsetsByTopic(offsets: readonly ReadOffset[]): readonly OffsetsOfTopic[] {
   return byTopic(offsets).map(([name, ofTopic]) => ({
     name,
-    partitions: ofTopic.map(({ partition, offset, metadata = '' }) => ({
+    partitions: ofTopic.map(({ partition, offset, metadata = '', batchEpoch = -1 }) => ({
       partitionIndex: partition,
       committedOffset: offset,
-      committedLeaderEpoch: -1,
+      committedLeaderEpoch: batchEpoch,
       committedMetadata: metadata,
     })),
   }))

@@ -1,11 +1,11 @@
 import { ErrorCode, LONG_MAX, timerMs, ZERO_UUID } from '@millrace/base'
 import { FetchApi, type FetchRequest, type FetchResponse } from '@millrace/protocol'
 import type { Cluster } from '../cluster/cluster.ts'
+import type { IdentifiedPartition } from '../cluster/committed-offsets.ts'
 import type { ConnectionPool } from '../cluster/connection-pool.ts'
 import { upTo } from '../cluster/connection.ts'
 import { askLeader } from '../cluster/moved-work.ts'
 import { KafkaError } from '../errors.ts'
-import type { FetchPosition } from './fetch-position.ts'
 
 export interface FetchRules {
   readonly maxWaitMs: number
@@ -15,11 +15,6 @@ export interface FetchRules {
   readonly committedOnly: boolean
   readonly onOutOfRange: 'earliest' | 'latest' | 'fail'
   readonly giveUpAfterMs: number
-  /**
-   * Whether to fail if a topic is unknown for longer than the retry timeout. Otherwise the topic
-   * may be created again, or be removed from the assignment.
-   */
-  readonly failsWithoutTopic: boolean
   /** Topics of which all partitions are read, including those that are added later. */
   readonly wholeTopics: ReadonlySet<string>
 }
@@ -28,7 +23,11 @@ export interface FetchRules {
 const FetchByNameApi = upTo(12, FetchApi)
 
 /** The offset from which a partition is read. */
-export type FetchPlace = Pick<FetchPosition, 'topic' | 'topicId' | 'partition' | 'next'>
+export interface FetchPlace extends IdentifiedPartition {
+  readonly next: number
+  /** The leader epoch of the batch before it. The broker answers with `divergingEpoch` if its log has lost that batch. */
+  readonly epoch?: number
+}
 
 /** What a leader is asked for in one request. */
 export interface FetchQuestion {
@@ -62,7 +61,13 @@ function fetchRequest(
   { positions, maxBytes }: Omit<FetchQuestion, 'leader'>,
   rules: QuestionRules,
 ): FetchRequest {
-  const byTopic = Map.groupBy(positions, ({ topic }) => topic)
+  // A topic is named again where that keeps the order, as Kafka's own client does.
+  const runs: [FetchPlace, ...FetchPlace[]][] = []
+  for (const place of positions) {
+    const last = runs.at(-1)
+    if (last?.[0].topic === place.topic && last[0].topicId === place.topicId) last.push(place)
+    else runs.push([place])
+  }
   return {
     clusterId: null,
     replicaId: -1,
@@ -75,15 +80,15 @@ function fetchRequest(
     sessionEpoch: -1,
     forgottenTopicsData: [],
     rackId: '',
-    topics: [...byTopic].map(([topic, ofTopic]) => ({
-      topic,
-      topicId: ofTopic[0]?.topicId ?? ZERO_UUID,
-      partitions: ofTopic.map(({ partition, next }) => ({
+    topics: runs.map((run) => ({
+      topic: run[0].topic,
+      topicId: run[0].topicId,
+      partitions: run.map(({ topic, partition, next, epoch = -1 }) => ({
         partition,
         // Prevents an answer from an old leader that does not know of its successor yet: its log may end before this position.
         currentLeaderEpoch: cluster.known(topic)?.partitions[partition]?.leaderEpoch ?? -1,
         fetchOffset: next,
-        lastFetchedEpoch: -1,
+        lastFetchedEpoch: epoch,
         logStartOffset: -1,
         partitionMaxBytes: Math.min(Math.ceil(rules.maxPartitionBytes), maxBytes),
         replicaDirectoryId: ZERO_UUID,

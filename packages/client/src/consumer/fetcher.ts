@@ -1,372 +1,271 @@
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import type { FetchResponse } from '@millrace/protocol'
-import type { Cluster } from '../cluster/cluster.ts'
-import type { ConnectionPool } from '../cluster/connection-pool.ts'
-import { type OffsetRules, type ReadingRange, readingRanges } from '../cluster/list-offsets.ts'
+import { EARLIEST, LATEST, listOffsets, type OffsetRules, readingRanges } from '../cluster/list-offsets.ts'
+import type { FoundOffset, ReadingRange, StartPosition } from '../cluster/list-offsets.ts'
 import { MetadataRefresher } from '../cluster/metadata-refresher.ts'
 import { KafkaError, mayGoOn, ProtocolError } from '../errors.ts'
-import { extentOf } from '../records/batch-reader.ts'
+import { BatchReader, extentOf } from '../records/batch-reader.ts'
+import { nameOf } from '../records/topic-partition.ts'
 import { backoff } from '../retry.ts'
-import type { ClientTimer } from '../world.ts'
-import {
-  type FetchPosition,
-  type FetchStart,
-  findNextOffset,
-  isWaiting,
-  newPosition,
-  setRange,
-} from './fetch-position.ts'
-import { fetchRecords, type FetchRules } from './fetch-requests.ts'
-import { type FetchedChunk, FetchedChunks } from './fetched-chunks.ts'
-
-/** What a fetcher shares with its consumer. */
-export interface FetcherContext {
-  readonly cluster: Cluster
-  readonly pool: ConnectionPool
-  readonly signal: AbortSignal
-  /** Called when there is a new chunk, an error, or the end. */
-  readonly changed: () => void
-  /**
-   * Called when the topic was deleted and created again, with the offset at which reading goes on. The owner calls `seek`. Without this function the
-   * records that were fetched from the deleted topic are returned first.
-   */
-  readonly recreated?: (position: FetchPosition, offset: number) => void
-  /** Called when memory is short: gives chunks of paused partitions back that the owner has begun to read. */
-  readonly giveBack?: () => void
-}
+import { type FetchPlace, fetchRecords, type FetchRules } from './fetch-requests.ts'
+import { FOLLOWING, type Lease } from './lease.ts'
+import type { Reading, ReadingPlace } from './reading.ts'
+import type { FetchPlan } from './scheduler.ts'
 
 type PartitionData = FetchResponse['responses'][number]['partitions'][number]
+type Asked = FetchPlace & { readonly lease: Lease }
 
 /** New partitions of a topic that is read completely are looked for so often. */
 const NEW_PARTITIONS_MS = 3_000
-const NOTHING = new Uint8Array(0)
+/** How long a broker may keep a request that leaves partitions out. */
+const PARTIAL_WAIT_MS = 50
 const IS_UNKNOWN: ReadonlySet<number> = new Set([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_ID])
 
-/** Keeps one Fetch request in flight to each leader, as long as the fetched bytes stay below the limit. */
+/** Fills the queues of leases, with one Fetch request in flight to each leader. Where a lease does not fit its log, it finds the terms of the next one. */
 export class Fetcher {
-  private readonly context: FetcherContext
+  /** The error that ended fetching. */
+  failure: Error | null = null
+  private readonly reading: Reading
+  private readonly place: ReadingPlace
   private readonly rules: FetchRules
-  private readonly positions: FetchPosition[]
-  private readonly chunks = new FetchedChunks()
   private readonly fetching = new Set<number>()
   private readonly refresher: MetadataRefresher
-  /** How often a partition has got records. */
-  private turns = 0
-  private timer: ClientTimer | null = null
-  private failedWith: Error | null = null
 
-  constructor(context: FetcherContext, rules: FetchRules, positions: FetchPosition[]) {
-    this.context = context
+  constructor(reading: Reading, place: ReadingPlace, rules: FetchRules) {
+    this.reading = reading
+    this.place = place
     this.rules = rules
-    this.positions = positions
-    this.refresher = new MetadataRefresher(context.cluster, () => this.refreshed())
+    this.refresher = new MetadataRefresher(place.cluster, () => this.refreshed())
   }
 
-  /** The error that ended fetching. Chunks that were fetched before are still valid. */
-  get failure(): Error | null {
-    return this.failedWith
-  }
-
-  /** Whether everything up to the end offsets was fetched. */
-  get finished(): boolean {
-    return this.positions.every(({ next, end, busy }) => next >= end && !busy)
-  }
-
-  /** Removes and returns the oldest chunk. Its bytes count against the limit until `release`. */
-  shift(): FetchedChunk | null {
-    return this.chunks.shift()
-  }
-
-  add(positions: readonly FetchPosition[]): void {
-    this.positions.push(...positions)
-    this.fetchDue()
-  }
-
-  /** Stops reading a partition. Fetched records that were not returned yet are discarded. */
-  remove(position: FetchPosition): void {
-    const at = this.positions.indexOf(position)
-    if (at !== -1) this.positions.splice(at, 1)
-    this.seek(position, position.next)
-  }
-
-  /** Called by `giveBack` for a chunk that was read up to this offset. The rest is fetched again later, as all that came after it. */
-  takeBack(chunk: FetchedChunk, offset: number): void {
-    this.chunks.release(chunk)
-    this.fetchAgain(chunk.position, offset)
-  }
-
-  /** Called when a chunk has been read. */
-  release(chunk: FetchedChunk): void {
-    this.chunks.release(chunk)
-    this.fetchDue()
-  }
-
-  /** Continues at another offset, at once. Fetched records that were not returned yet are discarded. */
-  seek(position: FetchPosition, offset: number): void {
-    this.goTo(position, offset, 0)
-  }
-
-  /** Continues at an offset whose records were fetched already, after a while. */
-  readAgain(position: FetchPosition, offset: number, delayMs: number): void {
-    this.goTo(position, offset, this.context.cluster.world.now() + delayMs)
-  }
-
-  private goTo(position: FetchPosition, offset: number, notBefore: number): void {
-    position.notBefore = notBefore
-    position.generation++
-    position.next = offset
-    position.consumed = offset
-    if (position.start !== null) position.start = { ...position.start, from: { offset } }
-    this.chunks.discard((one) => one === position)
-    this.fetchDue()
-  }
-
-  close(): void {
-    this.timer?.cancel()
-    this.timer = null
-    this.chunks.clear()
-  }
-
-  /** Sends all Fetch requests that are possible now. */
-  fetchDue(): void {
-    if (this.context.signal.aborted || this.failedWith !== null) return
-    const now = this.context.cluster.world.now()
-    const byLeader = new Map<number, FetchPosition[]>()
-    let next = Number.POSITIVE_INFINITY
-    for (const position of this.positions) {
-      if (position.busy || isWaiting(position) || position.next >= position.end) continue
-      if (position.notBefore > now) next = Math.min(next, position.notBefore)
-      else next = Math.min(next, this.addToLeader(position, byLeader))
+  /** Sends all requests that are possible now. Returns the time of the next attempt after an error. */
+  fetchDue(leases: readonly Lease[], nowMs: number): number {
+    const { scheduler } = this.reading
+    let dueMs = Number.POSITIVE_INFINITY
+    const wanted: Lease[] = []
+    for (const lease of leases) {
+      if (lease.isAsking || this.failure !== null || !scheduler.wants(lease, nowMs)) continue
+      if (lease.notBefore <= nowMs && this.isReady(lease, nowMs)) wanted.push(lease)
+      if (lease.notBefore > nowMs) dueMs = Math.min(dueMs, lease.notBefore)
     }
-    // Half of the limit is for fetched bytes, the other half for requests in flight.
-    const room = this.rules.prefetchBytes / 2
-    if (byLeader.size > 0 && this.chunks.heldBytes >= room) this.discardWaiting()
-    const leaders = new Set([...byLeader.keys(), ...this.fetching]).size
+    if (wanted.length === 0) return dueMs
+    const plan = scheduler.plan(wanted, leases)
+    const byLeader = Map.groupBy(plan.leases, ({ lastLeader }) => lastLeader)
+    const leaders = new Set([...wanted.map(({ lastLeader }) => lastLeader), ...this.fetching]).size
     // An answer may be larger than asked for by one batch, and must still fit into a frame.
-    const largest = this.context.cluster.options.maxFrameBytes / 2
-    const share = Math.max(1, Math.floor(Math.min(room / leaders, largest)))
-    for (const [leader, positions] of byLeader)
-      if (!this.fetching.has(leader) && this.chunks.heldBytes < room) void this.fetch(leader, positions, share)
-    this.wakeAt(next, now)
+    const bytes = Math.max(1, Math.floor(Math.min(plan.bytes / leaders, this.place.cluster.options.maxFrameBytes / 2)))
+    for (const [leader, own] of byLeader)
+      if (!this.fetching.has(leader)) void this.fetch(leader, { ...plan, leases: own, bytes })
+    return dueMs
   }
 
-  /** Records of paused partitions give way to those that somebody waits for. They are fetched again later. */
-  private discardWaiting(): void {
-    for (const { position, from } of this.chunks.discard(isWaiting)) this.fetchAgain(position, from)
-    this.context.giveBack?.()
-  }
-
-  private fetchAgain(position: FetchPosition, offset: number): void {
-    position.next = offset
-    position.generation++
-  }
-
-  /** Adds a partition to the request for its leader. Returns the time of the next attempt if there is no leader, otherwise `Infinity`. */
-  private addToLeader(position: FetchPosition, byLeader: Map<number, FetchPosition[]>): number {
-    const { cluster } = this.context
-    const { topic, partition } = position
+  /** Whether a lease can be fetched from `lastLeader`. If not, this begins what is missing. */
+  private isReady(lease: Lease, nowMs: number): boolean {
+    const { cluster, group } = this.place
+    const { topic, partition, terms } = lease
     const known = cluster.known(topic)
-    const ageMs = known === null || !this.rules.wholeTopics.has(topic) ? 0 : cluster.world.now() - known.fetchedAt
+    const ageMs = known === null || !this.rules.wholeTopics.has(topic) ? 0 : nowMs - known.fetchedAt
     if (cluster.stale(topic) || ageMs > NEW_PARTITIONS_MS) this.refresher.ask(topic)
-    const isGone = known !== null && partition >= known.partitions.length
-    if (cluster.isReplaced(position) && !isGone) {
-      void this.reposition(position, true)
-      return Number.POSITIVE_INFINITY
-    }
     // The first id of a topic is no change of it.
-    if (known !== null && position.topicId === ZERO_UUID) position.topicId = known.topicId
-    const leader = cluster.leader(topic, partition)
-    position.lastLeader = leader
-    if (leader < 0) {
+    if (known !== null && lease.topicId === ZERO_UUID) lease.topicId = known.topicId
+    lease.lastLeader = cluster.leader(topic, partition)
+    if (cluster.isReplaced(lease) && partition < (known?.partitions.length ?? 0)) {
+      // A group gives the records of a deleted topic up, because their offsets cannot be committed.
+      if (group !== null || this.isFinished(lease)) this.leaveLog(lease, null)
+    } else if (lease.lastLeader < 0) {
       const code = known === null ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : ErrorCode.LEADER_NOT_AVAILABLE
-      this.retryLater(position, new KafkaError(code, `topic ${topic} partition ${partition}`))
-      return position.notBefore
-    }
-    if (position.start !== null) {
-      void this.locate(position, position.start)
-      return Number.POSITIVE_INFINITY
-    }
-    const positions = byLeader.get(leader)
-    if (positions === undefined) byLeader.set(leader, [position])
-    else positions.push(position)
-    return Number.POSITIVE_INFINITY
-  }
-
-  private wakeAt(time: number, now: number): void {
-    this.timer?.cancel()
-    this.timer =
-      time === Number.POSITIVE_INFINITY
-        ? null
-        : this.context.cluster.world.after(Math.max(1, time - now), () => this.fetchDue())
+      this.retryLater(lease, new KafkaError(code, whatOf(lease)))
+    } else if (terms.search !== null) void this.lookUp(lease, (rules) => this.findStart(lease, rules))
+    else return true
+    return false
   }
 
   /** Never rejects. */
-  private async fetch(leader: number, partitions: readonly FetchPosition[], maxBytes: number): Promise<void> {
-    // The broker fills its answer in the order of the partitions, and returns a batch above the limit only for the first one that has records.
-    const positions = partitions.toSorted((a, b) => a.turn - b.turn)
-    const generations = positions.map(({ generation }) => generation)
+  private async fetch(
+    leader: number,
+    { leases, bytes: maxBytes, partitionBytes, isPartial }: FetchPlan,
+  ): Promise<void> {
+    const positions = leases.map((lease): Asked => {
+      const { topic, topicId, partition, queue } = lease
+      return { topic, topicId, partition, next: queue.fetched.offset, epoch: queue.fetched.epoch, lease }
+    })
+    const maxWaitMs = isPartial ? Math.min(PARTIAL_WAIT_MS, this.rules.maxWaitMs) : this.rules.maxWaitMs
+    const rules = {
+      ...this.rules,
+      maxWaitMs,
+      maxPartitionBytes: Math.min(partitionBytes, this.rules.maxPartitionBytes),
+    }
     this.fetching.add(leader)
-    for (const position of positions) position.busy = true
-    const answer = await fetchRecords(this.context, { leader, positions, maxBytes }, this.rules).catch(
-      (error: Error) => error,
-    )
-    for (const position of positions) position.busy = false
+    for (const lease of leases) lease.isAsking = true
+    const answer = await fetchRecords(this.place, { leader, positions, maxBytes }, rules).catch((error: Error) => error)
+    for (const lease of leases) lease.isAsking = false
     this.fetching.delete(leader)
-    if (this.context.signal.aborted) return
-    if (answer instanceof Error) for (const position of positions) this.retryLater(position, answer)
-    else this.takeAll(answer, positions, generations)
-    this.fetchDue()
-    this.context.changed()
+    if (this.reading.isStopped) return
+    if (answer instanceof Error) for (const lease of leases) this.retryLater(lease, answer)
+    else this.takeAll(answer, positions)
+    this.reading.answered()
   }
 
-  private takeAll(answer: FetchResponse, positions: readonly FetchPosition[], generations: readonly number[]): void {
+  private takeAll(answer: FetchResponse, positions: readonly Asked[]): void {
     const names = new Map(positions.map(({ topic, topicId }) => [topicId, topic]))
-    const indexes = new Map(positions.map((position, at) => [`${position.topic}/${position.partition}`, at]))
-    for (const { topic, topicId, partitions } of answer.responses) {
+    const open = new Map(positions.map((asked) => [nameOf(asked), asked]))
+    for (const { topic, topicId, partitions } of answer.responses)
       for (const data of partitions) {
-        const at = indexes.get(`${topic || names.get(topicId)}/${data.partitionIndex}`)
-        const position = at === undefined ? undefined : positions[at]
-        // Ignores partitions with a newer `seek`, and those that were not requested.
-        if (position === undefined || position.generation !== generations[at as number]) continue
-        this.take(position, data, at === 0)
+        const asked = open.get(`${topic || names.get(topicId)}/${data.partitionIndex}`)
+        // The queue may have been trimmed meanwhile.
+        if (asked?.lease.isLive === true && asked.next === asked.lease.queue.fetched.offset)
+          this.take(asked.lease, data, asked === positions[0])
       }
-    }
   }
 
-  private take(position: FetchPosition, data: PartitionData, first: boolean): void {
+  private take(lease: Lease, data: PartitionData, isFirst: boolean): void {
+    const { cluster } = this.place
+    const { queue } = lease
     const code = data.errorCode as ErrorCode
-    if (code === ErrorCode.OFFSET_OUT_OF_RANGE) return void this.reposition(position, false)
-    if (code !== ErrorCode.NONE) {
-      const error = new KafkaError(code, `topic ${position.topic} partition ${position.partition}`)
-      const isNewLeader = this.context.cluster.updateLeader(position.topic, position.partition, data.currentLeader)
-      this.retryLater(position, error)
-      if (isNewLeader && position.failures === 1) position.notBefore = 0
-      return
+    const { epoch, endOffset } = data.divergingEpoch
+    if (code === ErrorCode.OFFSET_OUT_OF_RANGE) {
+      // Brokers also say this if they do not know the epoch.
+      if (queue.fetched.epoch >= 0) queue.fetched = { ...queue.fetched, epoch: -1 }
+      else if (this.isFinished(lease)) this.leaveLog(lease, null)
+    } else if (code !== ErrorCode.NONE) {
+      const isNewLeader = cluster.updateLeader(lease.topic, lease.partition, data.currentLeader)
+      this.retryLater(lease, new KafkaError(code, whatOf(lease)))
+      if (isNewLeader && lease.failures === 1) lease.notBefore = 0
+    } else if (endOffset >= 0) {
+      // If the leader has no record of the last epoch, all records of that epoch are lost.
+      const lost = epoch < queue.fetched.epoch ? queue.epochStart : queue.fetched.offset
+      if (this.isFinished(lease)) this.leaveLog(lease, Math.min(endOffset, lost))
+    } else {
+      lease.failures = 0
+      lease.failingSince = null
+      lease.logEnd = this.rules.committedOnly && data.lastStableOffset >= 0 ? data.lastStableOffset : data.highWatermark
+      lease.logEndAt = cluster.world.now()
+      if (data.records !== null && data.records.length > 0) this.keep(lease, data, isFirst)
     }
-    position.failures = 0
-    position.failingSince = null
-    position.logEnd =
-      this.rules.committedOnly && data.lastStableOffset >= 0 ? data.lastStableOffset : data.highWatermark
-    position.logEndAt = this.context.cluster.world.now()
-    if (data.records !== null && data.records.length > 0) this.keep(position, data, first)
   }
 
-  private keep(position: FetchPosition, data: PartitionData, first: boolean): void {
+  private keep(lease: Lease, data: PartitionData, isFirst: boolean): void {
     const records = data.records as Uint8Array
-    const { bytes, next, malformed } = extentOf(records)
-    if (bytes === 0 && !malformed && !first) return
-    if (next <= position.next)
-      return this.fail(
-        new ProtocolError(
-          `topic ${position.topic} partition ${position.partition}: the answer for offset ${position.next} has ${
-            malformed ? 'no batch of format 2' : 'no complete batch from there on'
-          }`,
-        ),
-      )
-    position.turn = ++this.turns
-    this.context.cluster.options.telemetry.counts.bytesRead += bytes
-    this.push(position, next, {
-      bytes: records.subarray(0, bytes),
-      aborted: this.rules.committedOnly ? (data.abortedTransactions ?? []) : [],
-    })
-  }
-
-  private push(position: FetchPosition, next: number, data: Pick<FetchedChunk, 'bytes' | 'aborted'>): void {
-    const { generation, end: below } = position
-    this.chunks.add({ position, generation, from: position.next, below, ...data })
-    position.next = next
-  }
-
-  /** Called if the position is not in the log: its offset was deleted or never existed, or the topic was created again. */
-  private async reposition(position: FetchPosition, recreated: boolean): Promise<void> {
-    const { topic, partition, next, generation } = position
-    const { onOutOfRange } = this.rules
-    const { cluster } = this.context
-    if (onOutOfRange === 'fail') {
-      const why = recreated ? 'the topic was deleted and created again' : `offset ${next} is not in its log`
-      return this.fail(new KafkaError(ErrorCode.OFFSET_OUT_OF_RANGE, `topic ${topic} partition ${partition}`, why))
+    const { topic, partition, queue, terms } = lease
+    const from = queue.fetched.offset
+    const { bytes, next, epoch, malformed } = extentOf(records)
+    if (bytes === 0 && !malformed && !isFirst) return
+    if (next <= from) {
+      const lacking = malformed ? 'no batch of format 2' : 'no complete batch from there on'
+      return this.fail(new ProtocolError(`${whatOf(lease)}: the answer for offset ${from} has ${lacking}`))
     }
-    await this.whileBusy(position, async (rules) => {
-      const offset = await findNextOffset(cluster, position, { recreated, to: onOutOfRange, rules })
-      if (position.generation === generation) this.goOn(position, offset, recreated)
-      // The new topic may have more partitions than the one before.
-      if (recreated && this.rules.wholeTopics.has(topic)) this.addPartitions(topic)
+    this.place.cluster.options.telemetry.counts.bytesRead += bytes
+    const aborted = this.rules.committedOnly ? (data.abortedTransactions ?? []) : []
+    const range = { topic, partition, from, below: terms.end, aborted }
+    queue.add(new BatchReader(records.subarray(0, bytes), range), { offset: next, epoch })
+    this.reading.scheduler.filled(lease)
+  }
+
+  /** Whether all records of a lease are handled, so that it can be replaced without losing any. If not, it is looked at again later. */
+  private isFinished(lease: Lease): boolean {
+    const { cluster } = this.place
+    if (lease.queue.isEmpty && lease.owner.running === 0) return true
+    lease.notBefore = cluster.world.now() + backoff(cluster.retryRules(), lease.failures++)
+    return false
+  }
+
+  /** The position is not in the log: the topic was created again, the log was truncated to `truncatedTo`, or the offset was deleted or never existed. */
+  private leaveLog(lease: Lease, truncatedTo: number | null): void {
+    const { offset } = lease.queue.fetched
+    if (this.rules.onOutOfRange !== 'fail')
+      return void this.lookUp(lease, (rules) => this.findSequel(lease, truncatedTo, rules))
+    const why = this.place.cluster.isReplaced(lease)
+      ? 'the topic was deleted and created again'
+      : truncatedTo === null
+        ? `offset ${offset} is not in its log`
+        : `its log was truncated from offset ${offset} to ${truncatedTo} by an unclean leader election`
+    this.fail(new KafkaError(ErrorCode.OFFSET_OUT_OF_RANGE, whatOf(lease), why))
+  }
+
+  private async findSequel(lease: Lease, truncatedTo: number | null, rules: OffsetRules): Promise<void> {
+    const { cluster, group } = this.place
+    const { topic, partition, owner, terms } = lease
+    const isRecreated = cluster.isReplaced(lease)
+    const topicId = cluster.known(topic)?.topicId ?? lease.topicId
+    const timestamps = [this.rules.onOutOfRange === 'earliest' ? EARLIEST : LATEST, LATEST]
+    const queries = timestamps.map((timestamp) => ({ topic, partition, timestamp }))
+    const [first, last] = (await listOffsets(cluster, queries, rules)) as [FoundOffset, FoundOffset]
+    // Requests for offsets have only names: the answer may be about the next topic already.
+    if (cluster.isReplaced({ topic, topicId })) throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, `topic ${topic}`)
+    if (!lease.isLive || owner.state !== 'reading') return
+    // An unclean election has made the log shorter: all that is left was read. Without an id it may be another topic.
+    const isShorter = !isRecreated && topicId !== ZERO_UUID && lease.queue.fetched.offset > last.offset
+    const offset = truncatedTo ?? (isShorter ? last : first).offset
+    const end = !terms.untilEnd ? terms.end : isRecreated ? last.offset : Math.min(terms.end, last.offset)
+    owner.renew({ topicId, start: { offset, epoch: -1 }, search: null, end })
+    if (!isRecreated) return
+    group?.recreated(owner)
+    // The new topic may have more partitions than the one before.
+    if (this.rules.wholeTopics.has(topic)) this.addPartitions(topic)
+  }
+
+  private async findStart(lease: Lease, rules: OffsetRules): Promise<void> {
+    const { topic, partition, terms } = lease
+    const starts = [{ topic, partition, from: terms.search as StartPosition }]
+    const ranges = await readingRanges(this.place.cluster, starts, { ...rules, untilEnd: terms.untilEnd })
+    const { start: offset, end } = ranges[0] as ReadingRange
+    if (lease.isLive) lease.owner.renew({ start: { offset, epoch: -1 }, search: null, end: Math.min(terms.end, end) })
+  }
+
+  /** Looks up offsets for a lease, which is not fetched meanwhile. Never rejects: after an error the lease is tried again later. */
+  private async lookUp(lease: Lease, find: (rules: OffsetRules) => Promise<void>): Promise<void> {
+    const { pool, signal } = this.place
+    lease.isAsking = true
+    await find({ pool, signal, committedOnly: this.rules.committedOnly }).catch((error: Error) => {
+      if (!signal.aborted) this.retryLater(lease, error)
     })
+    lease.isAsking = false
+    this.reading.changed()
   }
 
-  /** Finds the first offset of a partition that had no leader before, or that is new. */
-  private async locate(position: FetchPosition, { from, untilEnd }: FetchStart): Promise<void> {
-    const { topic, partition, generation } = position
-    await this.whileBusy(position, async (rules) => {
-      const starts = [{ topic, partition, from }]
-      const [range] = (await readingRanges(this.context.cluster, starts, { ...rules, untilEnd })) as [ReadingRange]
-      if (position.generation === generation) setRange(position, range)
-    })
-  }
-
-  /** Looks up offsets of a partition, which is not fetched meanwhile. Never rejects: after an error the partition is tried again later. */
-  private async whileBusy(position: FetchPosition, lookUp: (rules: OffsetRules) => Promise<void>): Promise<void> {
-    const { committedOnly } = this.rules
-    const { pool, signal } = this.context
-    position.busy = true
-    try {
-      await lookUp({ pool, committedOnly, signal })
-    } catch (error) {
-      if (!signal.aborted) this.retryLater(position, error as Error)
-    }
-    position.busy = false
-    this.fetchDue()
-    this.context.changed()
-  }
-
-  private goOn(position: FetchPosition, offset: number, recreated: boolean): void {
-    const { recreated: report } = this.context
-    if (recreated && report !== undefined) return report(position, offset)
-    position.next = offset
-    this.push(position, offset, { bytes: NOTHING, aborted: [] })
-  }
-
-  private retryLater(position: FetchPosition, error: Error): void {
-    const { cluster } = this.context
-    const { retryTimeoutMs } = cluster.options
+  private retryLater(lease: Lease, error: Error): void {
+    const { cluster, group } = this.place
+    const { giveUpAfterMs } = this.rules
     const now = cluster.world.now()
-    position.failingSince ??= now
-    const unknown = error instanceof KafkaError && IS_UNKNOWN.has(error.code)
-    const { giveUpAfterMs, failsWithoutTopic } = this.rules
-    const timeoutMs = unknown && failsWithoutTopic ? Math.min(retryTimeoutMs, giveUpAfterMs) : giveUpAfterMs
+    if (!lease.isLive) return
+    lease.failingSince ??= now
     // A group takes the partitions of a deleted topic away by itself.
-    const goesOn = (unknown && !failsWithoutTopic) || mayGoOn(error)
-    if (!goesOn || now - position.failingSince > timeoutMs) return this.fail(error)
-    position.notBefore = now + backoff(cluster.retryRules(), position.failures++)
-    this.refresher.ask(position.topic)
+    const isUnknown = error instanceof KafkaError && IS_UNKNOWN.has(error.code)
+    const timeoutMs =
+      isUnknown && group === null ? Math.min(cluster.options.retryTimeoutMs, giveUpAfterMs) : giveUpAfterMs
+    const goesOn = (isUnknown && group !== null) || mayGoOn(error)
+    if (!goesOn || now - lease.failingSince > timeoutMs) return this.fail(error)
+    lease.notBefore = now + backoff(cluster.retryRules(), lease.failures++)
+    this.refresher.ask(lease.topic)
   }
 
   private fail(error: Error): void {
-    this.failedWith ??= error
-    this.context.changed()
+    this.failure ??= error
+    this.reading.changed()
   }
 
   private refreshed(): void {
-    const { cluster, signal } = this.context
-    if (signal.aborted) return
+    const { cluster } = this.place
+    if (this.reading.isStopped) return
     const soon = cluster.world.now() + cluster.options.retryBackoffMs
-    for (const position of this.positions)
-      if (cluster.leader(position.topic, position.partition) !== position.lastLeader)
-        position.notBefore = Math.min(position.notBefore, position.lastLeader < 0 ? 0 : soon)
+    for (const { lease } of this.reading.all)
+      if (cluster.leader(lease.topic, lease.partition) !== lease.lastLeader)
+        lease.notBefore = Math.min(lease.notBefore, lease.lastLeader < 0 ? 0 : soon)
     for (const topic of this.rules.wholeTopics) this.addPartitions(topic)
-    this.fetchDue()
+    this.reading.changed()
   }
 
   /** Adds new partitions of a topic that is read completely. They are read from the first offset. */
   private addPartitions(topic: string): void {
-    const { cluster } = this.context
+    const { cluster } = this.place
     const known = cluster.known(topic)
-    const mine = this.positions.filter((position) => position.topic === topic)
-    if (known === null || mine.some((position) => cluster.isReplaced(position))) return
+    const mine = this.reading.all.filter((owner) => owner.topic === topic)
+    if (known === null || mine.length === 0 || mine.some(({ lease }) => cluster.isReplaced(lease))) return
     for (let partition = mine.length; partition < known.partitions.length; partition++)
-      this.positions.push({
-        ...newPosition({ topic, partition, topicId: known.topicId }, 0, Number.POSITIVE_INFINITY),
-        start: { from: 'earliest', untilEnd: false },
-      })
+      this.reading.add({ topic, partition }, { ...FOLLOWING, topicId: known.topicId })
   }
+}
+
+function whatOf({ topic, partition }: Lease): string {
+  return `topic ${topic} partition ${partition}`
 }

@@ -28,7 +28,7 @@ export interface ConsumerOptions<K = Uint8Array, V = Uint8Array> extends Decodin
   readonly minBytes?: number
   /** The limit for one partition in one fetch. A single larger batch is still returned whole. Default 1 MiB. */
   readonly maxPartitionBytes?: number
-  /** The limit for fetched and requested bytes in memory, before decompression. Default 32 MiB. */
+  /** The memory for records that are requested, wait, or are being handled. A single larger batch is still read. Default 32 MiB. */
   readonly prefetchBytes?: number
   /** Skip records of aborted transactions, and wait for the end of open ones. Default true. */
   readonly committedOnly?: boolean
@@ -44,8 +44,7 @@ export interface ConsumerOptions<K = Uint8Array, V = Uint8Array> extends Decodin
 }
 
 /** The options with their defaults. */
-export type ConsumerSettings = Omit<FetchRules, 'wholeTopics' | 'failsWithoutTopic'> &
-  Pick<ConsumerOptions, 'assign' | 'until'>
+export type ConsumerSettings = FetchRules & Pick<ConsumerOptions, 'assign' | 'until'>
 
 export const FETCHING_DEFAULTS = {
   maxWaitMs: 500,
@@ -109,7 +108,9 @@ export function consumerSettings<K, V>(options: ConsumerOptions<K, V>, retryTime
   check('client.consumer', CONSUMER_OPTIONS, options)
   checkAssignment(options.assign)
   const giveUpAfterMs = options.until === 'end' ? retryTimeoutMs : Number.POSITIVE_INFINITY
-  return withDefaults({ ...FETCHING_DEFAULTS, onOutOfRange: 'fail', giveUpAfterMs }, options)
+  const settings = withDefaults({ ...FETCHING_DEFAULTS, onOutOfRange: 'fail' as const, giveUpAfterMs }, options)
+  const whole = options.assign.filter(({ partition, to }) => (partition ?? to ?? options.until) === undefined)
+  return { ...settings, wholeTopics: new Set(whole.map(({ topic }) => topic)) }
 }
 
 function checkAssignment(assign: readonly Assignment[]): void {

@@ -2,13 +2,15 @@ import { ErrorCode, isRetriable } from '@millrace/base'
 import type { Cluster } from '../cluster/cluster.ts'
 import { type OffsetRules, type ReadingRange, readingRanges, type StartPosition } from '../cluster/list-offsets.ts'
 import { ClosedError, KafkaError } from '../errors.ts'
-import { type FetchPosition, newPosition, setRange } from './fetch-position.ts'
+import type { TopicPartition } from '../records/topic-partition.ts'
+import { FOLLOWING, type Terms } from './lease.ts'
 import type { Assignment } from './options.ts'
 
 /** A partition, and where to begin in it. */
 interface Start {
-  readonly place: FetchPosition
+  readonly place: TopicPartition
   readonly from: StartPosition
+  terms: Terms
 }
 
 /** How offsets are looked up, and whether reading stops after the records that are there at the start. */
@@ -22,24 +24,24 @@ export async function startPositions(
   cluster: Cluster,
   assign: readonly Assignment[],
   rules: StartRules,
-): Promise<readonly FetchPosition[]> {
+): Promise<readonly Start[]> {
   const starts: Start[] = []
-  for (const one of assign) starts.push(...(await startsOf(cluster, one, rules.signal)))
+  for (const one of assign) starts.push(...(await startsOf(cluster, one, rules)))
   const beganAt = cluster.world.wallMs()
   const located = new Set(await locate(cluster, starts, rules))
   if (rules.signal.aborted) throw new ClosedError('the consumer was closed')
   for (const start of starts) {
     // Records that are written before it is found out where the log ended are new, too.
-    const from = start.from === 'latest' ? { timestamp: beganAt } : start.from
-    if (!located.has(start)) start.place.start = { from, untilEnd: rules.untilEnd }
+    const search = start.from === 'latest' ? { timestamp: beganAt } : start.from
+    if (!located.has(start)) start.terms = { ...start.terms, search }
   }
-  return starts.map(({ place }) => place)
+  return starts
 }
 
 async function startsOf(
   cluster: Cluster,
   { topic, partition, from = 'earliest', to = Number.POSITIVE_INFINITY }: Assignment,
-  signal: AbortSignal,
+  { signal, untilEnd }: StartRules,
 ): Promise<readonly Start[]> {
   const { partitions, topicId } = await cluster.topicWith(partition ?? Number.POSITIVE_INFINITY, topic, signal)
   if (partition !== undefined && partition >= partitions.length)
@@ -49,8 +51,9 @@ async function startsOf(
       `it has partitions 0 to ${partitions.length - 1}`,
     )
   return Array.from(partition === undefined ? partitions.keys() : [partition], (one) => ({
-    place: newPosition({ topic, partition: one, topicId }, 0, to),
+    place: { topic, partition: one },
     from,
+    terms: { ...FOLLOWING, topicId, end: to, untilEnd },
   }))
 }
 
@@ -76,6 +79,9 @@ async function locate(cluster: Cluster, starts: readonly Start[], rules: StartRu
 async function find(cluster: Cluster, starts: readonly Start[], rules: StartRules): Promise<readonly Start[]> {
   const froms = starts.map(({ place: { topic, partition }, from }) => ({ topic, partition, from }))
   const ranges = await readingRanges(cluster, froms, rules)
-  for (const [at, { place }] of starts.entries()) setRange(place, ranges[at] as ReadingRange)
+  for (const [at, one] of starts.entries()) {
+    const { start: offset, end } = ranges[at] as ReadingRange
+    one.terms = { ...one.terms, start: { offset, epoch: -1 }, search: null, end: Math.min(one.terms.end, end) }
+  }
   return starts
 }

@@ -7,6 +7,8 @@ const CLOSE_MS = 30_000
 export interface EndingSteps {
   /** Finishes what is under way, and leaves the group. `late` is aborted when the time for that is over. */
   readonly finish: (late: AbortSignal) => Promise<void>
+  /** No record may begin any more, not even one that others have overtaken. */
+  readonly halt: () => void
   /** The time is over: what is still being handled comes again. */
   readonly abandon: () => void
   /** Called last. */
@@ -21,6 +23,7 @@ export class Ending {
   private readonly stopping = new AbortController()
   private readonly late = new AbortController()
   private readonly limit: CloseLimit
+  private readonly drainLimit: CloseLimit
   private readonly forgetSignals: (() => void)[] = []
   private closing: Promise<void> | null = null
   private failure: { readonly error: unknown } | null = null
@@ -28,6 +31,7 @@ export class Ending {
   constructor({ world, signal }: Cluster, steps: EndingSteps) {
     this.steps = steps
     this.stopped = closingSignal(this.stopping, signal)
+    this.drainLimit = new CloseLimit(world, () => steps.halt())
     this.limit = new CloseLimit(world, () => {
       this.late.abort()
       steps.abandon()
@@ -42,6 +46,7 @@ export class Ending {
   /** Never rejects. The shortest time of all calls counts. */
   close(timeoutMs: number = CLOSE_MS): Promise<void> {
     this.closing ??= this.shutDown()
+    this.drainLimit.add(timeoutMs / 2)
     this.limit.add(timeoutMs)
     return this.closing
   }
@@ -49,6 +54,7 @@ export class Ending {
   /** Closes the consumer because of an error. */
   fail(error: unknown): void {
     this.failure ??= { error }
+    this.steps.halt()
     void this.close()
   }
 
@@ -58,16 +64,6 @@ export class Ending {
     if (this.failure !== null) throw this.failure.error
   }
 
-  /** The result of a step. An error ends the consumer, unless it comes from its end; then the result is null. */
-  async unlessStopped<T>(step: () => Promise<T> | undefined): Promise<T | null> {
-    try {
-      return (await step()) ?? null
-    } catch (error) {
-      if (!this.stopped.aborted) this.fail(error)
-      return null
-    }
-  }
-
   private async shutDown(): Promise<void> {
     this.stopping.abort()
     for (const forget of this.forgetSignals) forget()
@@ -75,6 +71,7 @@ export class Ending {
       this.late.signal.addEventListener('abort', () => resolve(), { once: true }),
     )
     await Promise.race([this.steps.finish(this.late.signal), inTime])
+    this.drainLimit.end()
     this.limit.end()
     this.steps.closed()
   }

@@ -1,12 +1,14 @@
-import { ErrorCode, MillraceError } from '@millrace/base'
+import { MillraceError } from '@millrace/base'
 import { CLOSE_OPTIONS, type CloseOptions, closingSignal } from '../closing.ts'
 import { type Cluster, needsCluster } from '../cluster/cluster.ts'
 import { NEW_OFFSETS, type NewOffset } from '../cluster/committed-offsets.ts'
 import { ConnectionPool } from '../cluster/connection-pool.ts'
 import { Coordinators } from '../cluster/coordinators.ts'
-import { START_POSITION, startOffsets, type StartPosition } from '../cluster/list-offsets.ts'
-import { RecordPreparation } from '../consumer/record-preparation.ts'
-import { KafkaError, mayGoOn } from '../errors.ts'
+import { START_POSITION, type StartPosition } from '../cluster/list-offsets.ts'
+import type { Ownership } from '../consumer/lease.ts'
+import { Reading } from '../consumer/reading.ts'
+import { RecordLoop } from '../consumer/record-loop.ts'
+import { mayGoOn } from '../errors.ts'
 import { check, HANDLER, validOrDefaults } from '../options.ts'
 import type { Producer } from '../producer/producer.ts'
 import type { GroupProgress } from '../producer/transactions/transaction.ts'
@@ -14,24 +16,21 @@ import { RecordDecoder } from '../records/decoder.ts'
 import type { ConsumedRecord } from '../records/record.ts'
 import { PARTITION, type TopicPartition } from '../records/topic-partition.ts'
 import type { ConsumerLag, MemberLag } from '../telemetry/metrics.ts'
-import type { RebalanceEvent } from '../telemetry/telemetry.ts'
 import { sleep } from '../world.ts'
 import { Ending } from './ending.ts'
-import { GroupReading } from './group-reading.ts'
-import { RUN_OPTIONS, type RunOptions } from './handling/options.ts'
-import type { RecordHandler } from './handling/parallel-handling.ts'
-import { type LoopPlace, RecordLoop } from './handling/record-loop.ts'
+import { GroupPartitions, isStarting } from './group-partitions.ts'
+import { type RecordHandler, RUN_OPTIONS, type RunOptions } from './handling/options.ts'
 import { runHandler } from './handling/run-handler.ts'
-import { handleInTransactions, type TransactionHandler, TransactionProgress } from './handling/transaction-progress.ts'
+import { handleInTransactions, type TransactionHandler } from './handling/run-in-transactions.ts'
 import { Member } from './membership/member.ts'
 import type { PartitionsChange } from './membership/membership.ts'
 import { SubscribedTopics } from './membership/subscribed-topics.ts'
-import { Commits } from './offsets/commits.ts'
+import { Committer } from './offsets/committer.ts'
 import { GroupBeginning } from './offsets/group-beginning.ts'
 import { GroupOffsets } from './offsets/group-offsets.ts'
 import { currentLag, knownLag } from './offsets/lag.ts'
+import { TransactionProgress } from './offsets/transaction-progress.ts'
 import { type GroupConsumerOptions, type GroupRules, groupRules } from './options.ts'
-import { type OwnedBatch, type OwnedPartition, OwnedPartitions } from './owned-partitions.ts'
 
 /**
  * Reads topics as a member of a group, which shares the partitions among its members. Iterate it (`for await`), or give `run` a handler; once. A
@@ -51,86 +50,77 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   private readonly ending: Ending
   private readonly stopped: AbortSignal
   private readonly leaving = new AbortController()
-  private readonly partitions: OwnedPartitions
+  private readonly decoder: RecordDecoder<K, V>
+  private readonly reading: Reading
+  private readonly loop: RecordLoop<K, V>
   private readonly member: Member
   private readonly beginning: GroupBeginning
-  private readonly commits: Commits
-  private readonly reading: GroupReading
-  private readonly topics: SubscribedTopics
-  private readonly decoder: RecordDecoder<K, V>
-  private readonly preparation: RecordPreparation
-  /** Shared by the `for await` loop and `run`. */
-  private readonly loopPlace: LoopPlace<K, V>
-  private readonly loop: RecordLoop<K, V>
+  private readonly committer: Committer
+  private readonly partitions: GroupPartitions
   private readonly handledInTransaction: TransactionProgress
-  private readonly onRebalance: (event: RebalanceEvent) => unknown
+  private readonly options: GroupConsumerOptions<K, V>
   private readonly whenClosed: () => void
+  /** Callbacks of the program that have not ended. */
+  private calling = 0
   private isUsed = false
 
   constructor(cluster: Cluster, options: GroupConsumerOptions<K, V>, whenClosed: () => void = () => undefined) {
     needsCluster(cluster, 'client.consumer({ group, topics })')
+    const rules = groupRules(options)
     this.cluster = cluster
-    this.rules = groupRules(options)
-    this.onRebalance = options.onRebalance ?? (() => undefined)
+    this.rules = rules
+    this.options = options
     this.whenClosed = whenClosed
     this.fetches = new ConnectionPool(cluster.options)
     this.requests = new ConnectionPool(cluster.options)
     this.joins = new ConnectionPool(cluster.options)
     this.ending = new Ending(cluster, {
       finish: (late) => this.finishAndLeave(late),
-      abandon: () => {
-        for (const { abandoned } of this.partitions.all) abandoned.abort()
-      },
+      halt: () => partitions.halt(reading.all),
+      abandon: () => partitions.drop(reading.all),
       closed: () => this.closed(),
     })
-    this.stopped = this.ending.stopped
-    const fail = (error: unknown): void => this.ending.fail(error)
+    const { fail } = this
+    const { world, telemetry } = cluster.options
+    const signal = this.ending.stopped
+    const left = closingSignal(this.leaving, cluster.signal)
     const coordinators = new Coordinators(cluster, this.requests)
-    const fetching = { cluster, pool: this.fetches, signal: this.stopped }
-    this.partitions = new OwnedPartitions({ ...fetching, onRecreated: options.onRecreated }, this.rules)
-    const signal = closingSignal(this.leaving, cluster.signal)
-    const reading = {
-      start: (partitions: readonly TopicPartition[]) => this.reading.start(partitions),
-      stop: (partitions: readonly TopicPartition[]) => this.reading.stop(partitions),
-      drop: (partitions: readonly TopicPartition[]) => this.reading.drop(partitions),
+    const offsets = new GroupOffsets(cluster, rules.group, coordinators)
+    const beginning = new GroupBeginning(cluster, offsets, rules)
+    const decoder = new RecordDecoder(options, cluster.retryRules(signal))
+    const group = {
+      doubtAt: (wallMs: number) => member.doubtAt(wallMs),
+      recreated: (owner: Ownership) => this.recreated(owner),
     }
-    const place = { cluster, coordinators, waitingPool: this.joins, signal, fail }
-    this.member = new Member({ ...place, reading, onRebalance: (change) => this.rebalanced(change) }, this.rules)
-    const { telemetry } = cluster.options
-    const offsets = new GroupOffsets(cluster, this.rules.group, coordinators)
-    const beginning = new GroupBeginning(cluster, offsets, this.rules.from)
-    this.beginning = beginning
-    this.commits = new Commits(cluster.world, { offsets, beginning }, this.member)
-    this.reading = new GroupReading(fetching, this.rules, {
-      partitions: this.partitions,
-      offsets,
-      beginning,
-      commits: this.commits,
-      revoking: async (partitions) => options.onRevoke?.(partitions),
-      fail,
-    })
-    this.topics = new SubscribedTopics(cluster, this.rules.topics)
-    this.decoder = new RecordDecoder(options, cluster.retryRules(this.stopped))
-    this.preparation = new RecordPreparation(cluster, this.decoder)
-    this.loopPlace = {
-      decoder: this.decoder,
+    const fetching = { ...rules, giveUpAfterMs: Number.POSITIVE_INFINITY, wholeTopics: new Set<string>() }
+    const reading = new Reading({ cluster, pool: this.fetches, decoder, signal, fail, group }, fetching)
+    const committer = new Committer({ world, offsets, beginning, member: () => member, signal: left })
+    const revoking = (places: readonly TopicPartition[]): Promise<void> => this.call(() => options.onRevoke?.(places))
+    const parts = { cluster, reading, offsets, beginning, committer, signal, revoking, fail }
+    const partitions = new GroupPartitions(parts, rules)
+    const place = { cluster, coordinators, waitingPool: this.joins, signal: left, fail, reading: partitions }
+    const member: Member = new Member({ ...place, onRebalance: (change) => this.rebalanced(change) }, rules)
+    this.stopped = signal
+    this.decoder = decoder
+    this.reading = reading
+    this.loop = new RecordLoop({
+      reading,
+      decoder,
       counts: telemetry.counts,
-      signal: this.stopped,
-      doubt: () => this.member.doubt,
-      next: () => this.nextBatch(),
-      ended: () => this.reading.changed(),
-      fail,
-      close: () => this.ending.closeAndRethrow(),
-    }
-    this.loop = new RecordLoop(this.loopPlace)
-    const { partitions, loop } = this
-    const { group } = this.rules
+      isAtEnd: () => false,
+      close: this.rethrow,
+    })
+    this.member = member
+    this.beginning = beginning
+    this.committer = committer
+    this.partitions = partitions
+    const passCurrent = (): unknown => this.passCurrent()
     this.handledInTransaction = new TransactionProgress({
-      group,
+      ...parts,
+      group: rules.group,
       partitions,
-      loop,
-      beginning,
-      committer: () => this.member.committer,
+      member,
+      passCurrent,
     })
     this.ending.follow(options.signal)
     telemetry.lags.add(this.knownLag)
@@ -142,12 +132,12 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   }
 
   /**
-   * Null as long as this member certainly has its partitions. When the process has stood still for long, for example in a suspended machine, a promise that resolves
+   * Null as long as this member certainly has its partitions. When its session may be over, because the process has stood still or does not reach the coordinator, a promise that resolves
    * when the coordinator has answered again, or the consumer is closed. Partitions that may be lost are told to `onRebalance` before. No records are handed out meanwhile; a program that keeps
    * records and writes them later should wait, too.
    */
   get doubt(): Promise<void> | null {
-    return this.member.doubt
+    return this.member.doubtAt(this.cluster.world.wallMs())
   }
 
   [Symbol.asyncIterator](): AsyncIterator<ConsumedRecord<K, V>, undefined> {
@@ -178,10 +168,8 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     check('consumer.run', HANDLER, { handler })
     this.begin()
     this.ending.follow(options.signal)
-    const { cluster, partitions, loopPlace } = this
-    const { group, prefetchBytes: aheadBytes } = this.rules
-    const hold = (partition: OwnedPartition, isHeld: boolean): void => partitions.hold(partition, isHeld)
-    await runHandler({ ...loopPlace, cluster, group, aheadBytes, hold }, options, handler)
+    const { cluster, reading, decoder, stopped: signal, fail, rethrow: close } = this
+    await runHandler({ cluster, group: this.rules.group, reading, decoder, signal, fail, close }, options, handler)
   }
 
   /**
@@ -191,12 +179,12 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   async lag(): Promise<readonly ConsumerLag[]> {
     const { committedOnly, maxWaitMs } = this.rules
     const rules = { pool: this.requests, committedOnly, maxWaitMs, signal: this.stopped }
-    return currentLag(this.cluster, this.partitions.all, rules)
+    return currentLag(this.cluster, this.reading.all, rules)
   }
 
   /**
    * Reads, processes and writes exactly once: calls the handler for each batch in a transaction of the producer, which also commits the batch's
-   * offsets. When a transaction is aborted because of a temporary error or a rebalance, its records come again. When the handler fails, the
+   * offsets. Batches that wait share a transaction. When a transaction is aborted because of a temporary error or a rebalance, its records come again. When the handler fails, the
    * transaction is aborted, the consumer closes, and the error is thrown.
    */
   async runInTransactions<OutK, OutV>(
@@ -205,11 +193,9 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   ): Promise<void> {
     check('consumer.runInTransactions', HANDLER, { handler })
     this.rules.commit = 'manual'
-    const { progress, stopped: signal } = this
+    const { progress, loop, stopped: signal } = this
     const { world } = this.cluster
-    const signalOf = (place: TopicPartition): AbortSignal =>
-      this.partitions.find(place)?.abandoned.signal ?? AbortSignal.abort()
-    await handleInTransactions({ world, batches: this.batches(), progress, signal, signalOf }, producer, handler)
+    await handleInTransactions({ world, loop, batches: this.batches(), progress, signal }, producer, handler)
   }
 
   /** For `commitOffsets` of a transaction. */
@@ -221,42 +207,46 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   }
 
   /**
-   * Commits all records that were handled, and the one that the loop is handling now. With `offsets` it commits these instead, for a program with
+   * Commits all records that were handled, and the one that the loop is handling now, unless a callback such as `onRevoke` runs. With `offsets` it commits these instead, for a program with
    * `commit: 'manual'` that stores records later. Those of partitions that the member has lost are left out. When it has a partition again, so are those below
    * the offset at which it began anew, because others have read on; `seek` allows them.
    */
   async commit(offsets?: readonly NewOffset[]): Promise<void> {
-    if (offsets !== undefined) {
-      check('consumer.commit', NEW_OFFSETS, offsets)
-      return this.reading.commitOffsets(offsets, this.leaving.signal)
+    const { reading, committer } = this
+    if (offsets === undefined) {
+      // The commit must fail if the group has already given the partition of the current record to another member.
+      const current = this.calling === 0 ? this.passCurrent() : []
+      return committer.commit([...new Set([...reading.all, ...current])])
     }
-    const current = this.loop.passCurrent()
-    // The commit must fail if the group has already given this partition to another member.
-    const lost = current?.lost === true ? [current] : []
-    await this.commits.commit([...this.partitions.all, ...lost], this.stopped)
+    check('consumer.commit', NEW_OFFSETS, offsets)
+    const given = offsets.flatMap((offset) => {
+      const owner = reading.find(offset)
+      return owner === undefined ? [] : [[owner, { ...offset }] as const]
+    })
+    // The program may have been told of the partitions a moment ago.
+    const isKnown = (): boolean => !given.some(([owner]) => isStarting(owner))
+    if (!isKnown()) await reading.until(isKnown)
+    const isOwn = ([{ isHeld, lease, lowest }, { offset }]: (typeof given)[number]): boolean =>
+      isHeld && lease.terms.search !== 'committed' && offset >= lowest
+    return committer.commitOffsets(given.filter(isOwn))
   }
 
   /** Goes on at another place and resolves with the offset. Rejects with `KafkaError` when this member does not have the partition. */
   async seek(place: TopicPartition, to: StartPosition): Promise<number> {
     check('consumer.seek', PARTITION, place)
     check('consumer.seek', START_POSITION, to)
-    const { committedOnly } = this.rules
-    const rules = { pool: this.fetches, committedOnly, signal: this.stopped }
-    const [offset] = (await startOffsets(this.cluster, [{ ...place, from: to }], rules)) as [number]
-    this.change(place, (partition) => {
-      this.loop.drop(partition)
-      this.partitions.seek(partition, offset)
-    })
-    return offset
+    return this.reading.seek(place, to)
   }
 
   /** Hands out no records of a partition until `resume`; this member keeps it. */
   pause(place: TopicPartition): void {
-    this.change(place, (partition) => this.partitions.pause(partition, true))
+    this.reading.assigned(place).isPaused = true
+    this.reading.changed()
   }
 
   resume(place: TopicPartition): void {
-    this.change(place, (partition) => this.partitions.pause(partition, false))
+    this.reading.assigned(place).isPaused = false
+    this.reading.changed()
   }
 
   /**
@@ -278,74 +268,83 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
       })
     this.isUsed = true
     if (this.stopped.aborted) return
-    void this.ending.unlessStopped(() => this.join())
+    this.join().catch((error: unknown) => {
+      if (!this.stopped.aborted) this.fail(error)
+    })
+    if (this.rules.from === 'latest') void this.partitions.commitStarts()
     if (this.rules.commit === 'handled') void this.commitRegularly()
   }
 
   private async join(): Promise<void> {
-    const topics = await this.topics.names()
+    const subscribed = new SubscribedTopics(this.cluster, this.rules.topics)
+    const topics = await subscribed.names()
     await this.beginning.look(topics, this.stopped)
     await this.member.join(topics)
-    await this.topics.follow(topics, this.stopped, (names) => this.member.subscribe(names))
+    await subscribed.follow(topics, this.stopped, (names) => this.member.subscribe(names))
   }
 
+  /** Goes on while the consumer closes, because a handler may hang until the time for that is over. */
   private async commitRegularly(): Promise<void> {
-    const { commitIntervalMs } = this.rules
-    while (!this.stopped.aborted) {
-      await sleep(this.cluster.world, commitIntervalMs, this.stopped)
-      if (this.stopped.aborted) return
-      await this.commits.commit(this.partitions.all, this.stopped).catch((error: Error) => {
-        if (!mayGoOn(error) && !this.stopped.aborted) this.ending.fail(error)
+    const signal = closingSignal(this.leaving, this.cluster.signal)
+    for (;;) {
+      await sleep(this.cluster.world, this.rules.commitIntervalMs, signal)
+      if (signal.aborted) return
+      await this.committer.commit(this.reading.all).catch((error: unknown) => {
+        if (!mayGoOn(error) && !this.stopped.aborted) this.fail(error)
       })
     }
   }
 
-  /** The next batch whose formats have what they need; null when the consumer has ended. */
-  private async nextBatch(): Promise<OwnedBatch | null> {
-    for (;;) {
-      const batch = await this.ending.unlessStopped(() => this.partitions.next())
-      if (batch === null || this.stopped.aborted) return null
-      const preparing = this.preparation.delayMs(batch.partition.position, batch.records)
-      const delayMs = typeof preparing === 'number' ? preparing : await this.ending.unlessStopped(() => preparing)
-      if (this.stopped.aborted) return null
-      if (delayMs === 0) {
-        this.cluster.options.telemetry.counts.recordsRead += batch.records.length
-        return batch
-      }
-      this.partitions.readAgain(batch, delayMs ?? 0)
-    }
+  /** Counts what the loop is handling now as handled, for a commit in its midst. Returns its partition, if there is one. */
+  private passCurrent(): readonly Ownership[] {
+    const { current } = this.loop
+    if (current !== null) this.reading.pass(current)
+    return current === null ? [] : [current.lease.owner]
   }
 
-  private change(place: TopicPartition, act: (partition: OwnedPartition) => void): void {
-    if (this.reading.whenStarted(place, act)) return
-    const what = `partition ${place.partition} of topic ${place.topic}`
-    throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, what, 'it is not assigned to this consumer')
-  }
-
+  private readonly fail = (error: unknown): void => this.ending.fail(error)
+  private readonly rethrow = (): Promise<void> => this.ending.closeAndRethrow()
   private readonly knownLag = (): readonly MemberLag[] =>
-    knownLag(this.partitions.all).map((lag) => ({ group: this.rules.group, ...lag }))
+    knownLag(this.reading.all).map((lag) => ({ group: this.rules.group, ...lag }))
 
-  /** An error of the program ends the consumer, also one that comes later, from an async function. */
+  /** An error of a callback ends the consumer, also one that comes later, from an async function. */
+  private async call(callback: () => unknown): Promise<void> {
+    this.calling++
+    try {
+      const result = callback()
+      if (result !== undefined) await result
+    } catch (error) {
+      this.fail(error)
+    }
+    this.calling--
+  }
+
   private rebalanced(change: PartitionsChange): void {
     const { memberId, epoch: generation } = this.member.committer
     const event = { ...change, memberId, generation }
     this.cluster.options.telemetry.rebalanced({ group: this.rules.group, ...event })
-    const telling = async (): Promise<unknown> => this.onRebalance(event)
-    void telling().catch((error: unknown) => this.ending.fail(error))
+    void this.call(() => this.options.onRebalance?.(event))
+  }
+
+  /** The offsets of the deleted topic say nothing about the new one. */
+  private recreated(owner: Ownership): void {
+    const { topic, partition } = owner
+    owner.committed = -1
+    owner.unsettled = null
+    owner.mustCommitStart = this.rules.from === 'latest'
+    void this.call(() => this.options.onRecreated?.({ topic, partition }))
   }
 
   private closed(): void {
     this.leaving.abort()
+    this.reading.close()
     for (const pool of [this.fetches, this.requests, this.joins]) pool.close()
     this.cluster.options.telemetry.lags.delete(this.knownLag)
     this.whenClosed()
   }
 
   private async finishAndLeave(late: AbortSignal): Promise<void> {
-    await this.reading.handled(this.partitions.all)
-    if (this.rules.commit === 'handled') await this.commits.commit(this.partitions.all, late).catch(() => undefined)
-    await this.reading.revoked(this.partitions.all)
-    await this.commits.ended()
+    await this.partitions.handOver(this.reading.all)
     if (!late.aborted) this.member.handedOver()
     this.leaving.abort()
     // A JoinGroup that waits for the other members is broken off.

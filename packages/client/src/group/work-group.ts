@@ -89,7 +89,7 @@ export class WorkGroup implements AsyncDisposable {
       coordinators: this.coordinators,
       signal: closingSignal(this.closing, cluster.signal),
       target: this.reconciler,
-      standstill: this.watch,
+      session: this.watch,
       waiting: new Coordinators(cluster, this.joins),
       work: this.sharedWork(),
     }
@@ -137,11 +137,14 @@ export class WorkGroup implements AsyncDisposable {
     const { group } = this.options
     const named = offsets.map((offset) => ({ ...offset, topicId: ZERO_UUID }))
     const isHeld = this.lease()
-    const refused = await this.offsets.commit(named, () => {
-      // When the member has joined again, the group would take the offsets for those of its new parts.
-      if (!isHeld()) throw new KafkaError(ErrorCode.UNKNOWN_MEMBER_ID, `commit of group ${group}`)
-      return { ...this.member.identity, instanceId: null }
-    })
+    const refused = await this.offsets.commit(
+      () => named,
+      () => {
+        // When the member has joined again, the group would take the offsets for those of its new parts.
+        if (!isHeld()) throw new KafkaError(ErrorCode.UNKNOWN_MEMBER_ID, `commit of group ${group}`)
+        return { ...this.member.identity, instanceId: null }
+      },
+    )
     for (const [partition, code] of refused) throw new KafkaError(code, `offset of group ${group} for ${partition}`)
   }
 

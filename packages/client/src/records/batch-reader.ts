@@ -6,6 +6,7 @@ import {
   inflate,
   isControl,
   isTransactional,
+  leaderEpoch,
   MALFORMED,
   mendCompacted,
   nextOffset,
@@ -42,6 +43,8 @@ export interface FetchedExtent {
   readonly bytes: number
   /** The offset after the last complete batch; -1 if there is none. */
   readonly next: number
+  /** The leader epoch of that batch. */
+  readonly epoch: number
   /** The bytes after them are not a batch of format 2. */
   readonly malformed: boolean
 }
@@ -49,16 +52,20 @@ export interface FetchedExtent {
 /** Finds the end of the complete batches. Reads only their headers. */
 export function extentOf(records: Uint8Array): FetchedExtent {
   let next = -1
+  let epoch = -1
   for (let at = 0; ;) {
     const size = wholeBatchBytes(records, at)
-    if (size <= 0) return { bytes: at, next, malformed: size === MALFORMED }
+    if (size <= 0) return { bytes: at, next, epoch, malformed: size === MALFORMED }
     next = nextOffset(records, at)
+    epoch = leaderEpoch(records, at)
     at += size
   }
 }
 
 /** Decodes fetched bytes one batch at a time, so that only one batch is decompressed in memory. */
 export class BatchReader {
+  /** The leader epoch of the last batch that was read. */
+  epoch = -1
   private readonly bytes: Uint8Array
   private readonly range: ReadRange
   private readonly filter: AbortedFilter
@@ -83,6 +90,11 @@ export class BatchReader {
     return this.at >= this.bytes.length || this.nextRead >= this.range.below
   }
 
+  /** The bytes that are still to be read. */
+  get restBytes(): number {
+    return this.done ? 0 : this.bytes.length - this.at
+  }
+
   /** The records of the next batch that belong to the range; empty if there are none, and at the end. Throws `ProtocolError` for a corrupt batch. */
   read(): ConsumedRecord[] {
     if (this.done) return []
@@ -102,6 +114,7 @@ export class BatchReader {
       )
     }
     this.at += batch.length
+    this.epoch = leaderEpoch(batch, 0)
     this.nextRead = Math.max(this.nextRead, nextOffset(batch, 0))
     return records
   }

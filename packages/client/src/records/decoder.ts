@@ -28,6 +28,9 @@ interface Loading {
   readonly done: Promise<void>
 }
 
+/** Formats that have got an answer, with any consumer. */
+const ANSWERED = new WeakSet<object>()
+
 /** Decodes the records of one consumer, and first loads what its formats lack. */
 export class RecordDecoder<K, V> {
   private readonly options: DecodingOptions<K, V>
@@ -37,8 +40,6 @@ export class RecordDecoder<K, V> {
   private readonly loadingParts: readonly Part[]
   /** Records that a format refused before it decoded them. */
   private readonly refused = new WeakMap<ConsumedRecord, DecodingError>()
-  /** Whether a format has ever got an answer. Before, an error is probably a mistake in the program, such as a wrong address. */
-  hasLoaded = false
 
   constructor(options: DecodingOptions<K, V>, rules: RetryRules) {
     this.options = options
@@ -47,7 +48,12 @@ export class RecordDecoder<K, V> {
     this.loadingParts = (['key', 'value'] as const).filter((part) => options[part]?.prepareDecode !== undefined)
   }
 
-  /** Loads what the formats need for these records; undefined when nothing is missing. Rejects when that does not succeed within `timeoutMs`. */
+  /** Whether a format has ever got an answer. Before, an error is probably a mistake in the program, such as a wrong address. */
+  get hasLoaded(): boolean {
+    return this.loadingParts.some((part) => ANSWERED.has(this.options[part] as object))
+  }
+
+  /** Loads what the formats need for these records; undefined when nothing is missing. Failed attempts are repeated for `timeoutMs`. */
   prepare(records: readonly ConsumedRecord[], timeoutMs: number): Promise<void> | undefined {
     if (this.loadingParts.length === 0) return undefined
     const missing = this.missing(records)
@@ -127,7 +133,7 @@ export class RecordDecoder<K, V> {
 
   private async loaded({ record, part, done }: Loading, rules: RetryRules): Promise<void> {
     const what = `what the format needs for the ${part} of topic ${record.topic} partition ${record.partition} offset ${record.offset}`
-    const { world, signal, timeoutMs } = rules
+    const { world, signal, timeoutMs } = this.rules
     await retrying(what, rules, async (tries) => {
       try {
         const loading = tries === 0 ? done : this.begin(record, part)
@@ -140,7 +146,7 @@ export class RecordDecoder<K, V> {
         this.refused.set(record, new DecodingError(record, part, error))
       }
     })
-    this.hasLoaded = true
+    ANSWERED.add(this.options[part] as object)
   }
 }
 

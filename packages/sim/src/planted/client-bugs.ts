@@ -49,8 +49,8 @@ export const CLIENT_BUGS: readonly PlantedBug[] = [
     'for (const pool of [this.requests, this.joins]) pool.close()',
   ]),
   bug('a consumer skips records whose schema is missing', [
-    'client/src/group/group-consumer.ts',
-    'this.partitions.readAgain(batch, delayMs ?? 0)',
-    '',
+    'client/src/consumer/record-preparation.ts',
+    '    lease.queue.trim()\n',
+    '    lease.queue.done(lease.queue.cut(Number.POSITIVE_INFINITY))\n',
   ]),
 ].map((one) => rare('real-clients', one))

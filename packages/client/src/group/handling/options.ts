@@ -1,7 +1,30 @@
 import { argument } from '@millrace/base'
 import { abortSignal, topicName } from '../../options.ts'
+import type { ConsumedRecord } from '../../records/record.ts'
 
 const { numberFrom, objectOf, oneOf, optional, wholeFrom } = argument
+
+/** What a handler may want to know besides the record. */
+export interface HandlerContext {
+  /** 1 for the first attempt. It begins anew when another member, or this one after a restart, gets the record. */
+  readonly attempt: number
+  /**
+   * Aborted when the result no longer counts, because the group has given the partition to another member, or the time for `close()` is over. The record comes again,
+   * and an error of the handler is ignored. Pass it on to requests and pauses.
+   */
+  readonly signal: AbortSignal
+}
+
+export type RecordHandler<K = Uint8Array, V = Uint8Array> = (
+  record: ConsumedRecord<K, V>,
+  context: HandlerContext,
+) => unknown
+
+/** Thrown by a handler to say that another attempt cannot succeed. Any other error whose `retriable` is false says the same. */
+export class NonRetriableError extends Error {
+  override readonly name = 'NonRetriableError'
+  readonly retriable = false
+}
 
 /** How often a failing record is handled, and when. */
 export interface RetryOptions {

@@ -1,39 +1,88 @@
 import type { Cluster } from '../../cluster/cluster.ts'
+import type { Reading } from '../../consumer/reading.ts'
+import type { Task } from '../../consumer/scheduler.ts'
+import { isFinal } from '../../errors.ts'
+import { withDefaults } from '../../options.ts'
 import type { RecordDecoder } from '../../records/decoder.ts'
 import { DecodingError } from '../../records/formats.ts'
 import type { ConsumedRecord } from '../../records/record.ts'
+import { backoff } from '../../retry.ts'
 import { HANDLED } from '../../telemetry/telemetry.ts'
-import type { Tracing } from '../../telemetry/tracing.ts'
-import type { ClientWorld } from '../../world.ts'
 import { DeadLetters } from './dead-letters.ts'
-import type { RunOptions } from './options.ts'
-import { type HandlingPlace, ParallelHandling, type RecordHandler } from './parallel-handling.ts'
-import type { LoopPlace } from './record-loop.ts'
-import { Retries } from './retries.ts'
+import type { HandlerContext, RecordHandler, RunOptions } from './options.ts'
 
 /** What a run shares with its consumer. */
-export interface RunPlace<K, V> extends LoopPlace<K, V>, Pick<HandlingPlace, 'aheadBytes' | 'hold'> {
+export interface RunPlace<K, V> {
   readonly cluster: Cluster
   readonly group: string
+  readonly reading: Reading
+  readonly decoder: RecordDecoder<K, V>
+  /** Aborted when the consumer begins to close. */
+  readonly signal: AbortSignal
+  readonly fail: (error: unknown) => void
+  /** Closes the consumer. Rejects with the error that ended it. */
+  readonly close: () => Promise<void>
 }
 
-/** Calls a handler for each record until the consumer ends; see `GroupConsumer.run`. */
+const RETRY_DEFAULTS = { attempts: 5, delayMs: 1_000, maxDelayMs: 60_000 }
+
+/** Calls a handler for the tasks of a reading, several at a time, until the consumer ends; see `GroupConsumer.run`. */
 export async function runHandler<K, V>(
   place: RunPlace<K, V>,
-  options: RunOptions,
+  { concurrency = 1, orderBy = 'partition', retry = { attempts: 1 }, deadLetter: topic }: RunOptions,
   handler: RecordHandler<K, V>,
 ): Promise<void> {
-  const { cluster, group, decoder, signal, next } = place
+  const { cluster, group, reading, signal } = place
   const { world } = cluster
-  const { deadLetter: topic, retry } = options
+  const { counts } = cluster.options.telemetry
+  const { attempts, delayMs: backoffMs, maxDelayMs: backoffMaxMs } = withDefaults(RETRY_DEFAULTS, retry)
   const deadLetters = topic === undefined ? null : new DeadLetters({ cluster, group, topic, signal })
-  const observed = observedHandler({ group, world, decoder, tracing: cluster.options.tracing }, handler)
-  const retries = new Retries(world, retry, deadLetters, signal)
-  const handling = new ParallelHandling({ ...place, world, retries }, options, observed)
+  const observed = observedHandler(place, handler)
+  let running = 0
+
+  /** Resolves with the time of the next attempt, or with null when the record is in the dead-letter topic. Rejects when there is neither. */
+  const afterFailure = async ({ lease, entry }: Task, error: unknown): Promise<number | null> => {
+    const { failures, records } = entry
+    counts.handlerErrors++
+    if (!lease.owner.isHeld) throw error
+    if (failures + 1 < attempts && !isFinal(error))
+      return world.now() + backoff({ world, backoffMs, backoffMaxMs }, failures)
+    if (deadLetters === null) throw error
+    // The failure may come from the shutdown. The record comes again at the next start.
+    if (signal.aborted) return 0
+    await deadLetters.write(records[0] as ConsumedRecord, { error, attempts: failures + 1 })
+    return null
+  }
+  const handle = async (task: Task): Promise<void> => {
+    const { lease, entry } = task
+    let dueMs: number | null = null
+    try {
+      try {
+        await observed(entry.records[0] as ConsumedRecord, { attempt: entry.failures + 1, signal: lease.owner.signal })
+        counts.recordsHandled++
+      } catch (error) {
+        dueMs = await afterFailure(task, error)
+      }
+      if (dueMs === null) reading.pass(task)
+      reading.end(task, dueMs)
+    } catch (error) {
+      reading.failed(task, error)
+    }
+    running--
+    begin()
+  }
+  const begin = (): boolean => {
+    for (let task; running < concurrency && (task = reading.take()) !== null; void handle(task)) running++
+    return false
+  }
+
+  reading.scheduler.manner = { records: 1, order: orderBy }
   await deadLetters?.check().catch((error: unknown) => {
     if (!signal.aborted) place.fail(error)
   })
-  for (let batch = await next(); batch !== null; batch = await next()) await handling.add(batch)
+  // Also while the consumer closes, because it may have records to drain.
+  void reading.until(begin)
+  await reading.until(() => reading.isStopped)
   try {
     await place.close()
   } finally {
@@ -41,41 +90,30 @@ export async function runHandler<K, V>(
   }
 }
 
-interface HandlerPlace<K, V> {
-  readonly group: string
-  readonly world: ClientWorld
-  readonly decoder: RecordDecoder<K, V>
-  /** Null without OpenTelemetry. */
-  readonly tracing: Tracing | null
-}
-
 /** A handler of raw records: it decodes them for the program's handler, in a span where traces are wanted, and reports each attempt. */
-function observedHandler<K, V>(place: HandlerPlace<K, V>, handler: RecordHandler<K, V>): RecordHandler {
-  const { group, decoder, tracing } = place
+function observedHandler<K, V>(
+  { cluster, group, decoder }: RunPlace<K, V>,
+  handler: RecordHandler<K, V>,
+): RecordHandler {
+  const { world, tracing } = cluster.options
   const handle: RecordHandler = (raw, context) => {
     const record = decoder.decode(raw)
     return record instanceof DecodingError ? decoder.undecodable(record) : handler(record, context)
   }
   const traced: RecordHandler =
     tracing === null ? handle : (raw, context) => tracing.process(group, raw, () => handle(raw, context))
-  return (raw, context) =>
-    HANDLED.hasSubscribers ? reported(place, raw, () => traced(raw, context)) : traced(raw, context)
-}
-
-async function reported<K, V>(
-  { group, world }: HandlerPlace<K, V>,
-  record: ConsumedRecord,
-  handle: () => unknown,
-): Promise<void> {
-  const start = world.now()
-  const { topic, partition, offset } = record
-  const report = (error: unknown): void =>
-    HANDLED.publish({ group, topic, partition, offset, durationMs: world.now() - start, error })
-  try {
-    await handle()
-  } catch (error) {
-    report(error)
-    throw error
+  const reported = async (raw: ConsumedRecord, context: HandlerContext): Promise<void> => {
+    const start = world.now()
+    const { topic, partition, offset } = raw
+    const report = (error: unknown): void =>
+      HANDLED.publish({ group, topic, partition, offset, durationMs: world.now() - start, error })
+    try {
+      await traced(raw, context)
+    } catch (error) {
+      report(error)
+      throw error
+    }
+    report(null)
   }
-  report(null)
+  return (raw, context) => (HANDLED.hasSubscribers ? reported(raw, context) : traced(raw, context))
 }

@@ -13,6 +13,7 @@ import type { Coordinators } from '../../cluster/coordinators.ts'
 import { reactionTo } from '../../error-reactions.ts'
 import { mayGoOn } from '../../errors.ts'
 import type { TopicPartition } from '../../records/topic-partition.ts'
+import { sleep } from '../../world.ts'
 import type { GroupRules } from '../options.ts'
 import { type Assignments, type AssignorMember, ASSIGNORS, type CostOf } from './assignors.ts'
 import type { MembershipPlace } from './consumer-protocol.ts'
@@ -76,6 +77,8 @@ export class ClassicMember implements Membership {
   private readonly rules: ClassicRules
   private readonly work: SharedWork
   private readonly wakeUp: WakeUp
+  /** For so long the group keeps a silent member, also if it rebalances. */
+  private readonly sessionMs: number
   private readonly heartbeatMs: number
   private topics: readonly string[]
   private memberId = ''
@@ -99,7 +102,8 @@ export class ClassicMember implements Membership {
     this.rules = rules
     this.subscriptions = new Subscriptions(place.cluster.world, rules.group)
     this.topics = topics
-    this.heartbeatMs = Math.min(3_000, rules.sessionTimeoutMs / 3)
+    this.sessionMs = Math.min(rules.sessionTimeoutMs, rules.rebalanceTimeoutMs)
+    this.heartbeatMs = Math.min(3_000, this.sessionMs / 3)
   }
 
   get identity(): MemberIdentity {
@@ -167,15 +171,31 @@ export class ClassicMember implements Membership {
   }
 
   private async heartbeat(): Promise<void> {
+    const { errorCode, sentMs } = await this.beat()
+    this.joinsAgainAfter(errorCode)
+    if (reactionTo(errorCode) !== 'join') this.place.session.confirmed(sentMs, this.sessionMs)
+    if (this.divided !== null) this.lookForPartitions(this.divided)
+  }
+
+  private async beat(): Promise<{ readonly errorCode: number; readonly sentMs: number }> {
     const { memberId, generation: generationId } = this
     const { group: groupId, instanceId: groupInstanceId } = this.rules
+    const { coordinators, signal, session } = this.place
     const request = { groupId, generationId, memberId, groupInstanceId }
-    const sentMs = this.place.standstill.look()
-    const { coordinators, signal } = this.place
+    const sentMs = session.look()
     const { errorCode } = await coordinators.send(groupId, HeartbeatApi, request, { timeoutMs: ANSWER_MS, signal })
-    this.joinsAgainAfter(errorCode)
-    if (reactionTo(errorCode) !== 'join') this.place.standstill.confirmed(sentMs)
-    if (this.divided !== null) this.lookForPartitions(this.divided)
+    return { errorCode, sentMs }
+  }
+
+  /** A member reads on while it waits for the others, so it has to know that the group still has it. Never rejects. */
+  private async beatUntil(joined: AbortSignal): Promise<void> {
+    const { cluster, target, session } = this.place
+    for (;;) {
+      await sleep(cluster.world, this.heartbeatMs, joined)
+      if (joined.aborted || target.owned.length === 0) return
+      const answer = await this.beat().catch(() => null)
+      if (answer?.errorCode === ErrorCode.REBALANCE_IN_PROGRESS) session.confirmed(answer.sentMs, this.sessionMs)
+    }
   }
 
   /** The leader finds new partitions, and topics that did not exist before. What it learns now counts at the next heartbeat. */
@@ -192,21 +212,25 @@ export class ClassicMember implements Membership {
     const { assignor } = this.rules
     // The range assignor does not know who owns what, so everybody gives up everything first.
     if (assignor === 'range' && target.owned.length > 0) return target.assign([])
+    const waiting = new AbortController()
+    void this.beatUntil(waiting.signal)
     try {
       const joined = await this.askToJoin()
       if (this.joinsAgainAfter(joined.errorCode)) return
-      const sentMs = this.place.standstill.look()
+      const sentMs = this.place.session.look()
       const synced = await this.sync(joined)
       if (this.joinsAgainAfter(synced.errorCode)) return
       this.reason = null
       const { partitions, userData } = decodeAssignment(synced.assignment)
-      this.place.standstill.confirmed(sentMs)
+      this.place.session.confirmed(sentMs, this.sessionMs)
       this.hasJoined = true
       this.work.assigned(userData)
       target.assign(partitions)
     } catch (error) {
       this.mustJoin = true
       throw error
+    } finally {
+      waiting.abort()
     }
   }
 

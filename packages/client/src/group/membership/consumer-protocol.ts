@@ -13,7 +13,7 @@ import { byTopic, type TopicPartition } from '../../records/topic-partition.ts'
 import type { GroupRules } from '../options.ts'
 import { leaveSoon } from './leaving.ts'
 import type { AssignmentTarget, MemberIdentity, Membership } from './membership.ts'
-import type { Standstill } from './standstill.ts'
+import type { Session } from './session.ts'
 import { WakeUp } from './wake-up.ts'
 
 /** Member epochs with a meaning of their own. */
@@ -22,6 +22,8 @@ const LEAVE = -1
 const LEAVE_FOR_A_WHILE = -2
 /** A heartbeat is answered from memory. A coordinator that needs longer is gone, and the session goes on counting. */
 const ANSWER_MS = 10_000
+/** The broker does not tell the length of a session, which is at least this, and several heartbeats. */
+const SHORTEST_SESSION_MS = 6_000
 /** Before the first answer tells the interval. */
 const FIRST_INTERVAL_MS = 1_000
 
@@ -32,7 +34,7 @@ export interface MembershipPlace {
   readonly coordinators: Coordinators
   readonly signal: AbortSignal
   readonly target: AssignmentTarget
-  readonly standstill: Pick<Standstill, 'look' | 'confirmed'>
+  readonly session: Pick<Session, 'look' | 'confirmed'>
 }
 
 /** A member of a group in which the coordinator assigns the partitions (KIP-848). Everything travels in heartbeats. */
@@ -115,7 +117,7 @@ export class ConsumerProtocolMember implements Membership {
 
   /** Resolves with the time until the next one. */
   private async heartbeat(): Promise<number> {
-    const sentMs = this.place.standstill.look()
+    const sentMs = this.place.session.look()
     const { epoch } = this
     const response = await this.ask(epoch, this.place.signal)
     // A commit was refused meanwhile, because the group no longer knows this member. The answer belongs to its earlier membership.
@@ -132,7 +134,8 @@ export class ConsumerProtocolMember implements Membership {
     checkAnswer(response, `group ${this.rules.group}`)
     this.epoch = memberEpoch
     this.hasJoined = true
-    this.place.standstill.confirmed(sentMs)
+    const shortestMs = Math.min(SHORTEST_SESSION_MS, this.rules.sessionTimeoutMs)
+    this.place.session.confirmed(sentMs, Math.max(shortestMs, 3 * heartbeatIntervalMs))
     this.unnamed = assignment?.topicPartitions ?? this.unnamed
     if (this.unnamed !== null) await this.take(this.unnamed)
     return this.unnamed === null ? heartbeatIntervalMs : Math.min(FIRST_INTERVAL_MS, heartbeatIntervalMs)

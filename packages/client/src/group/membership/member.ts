@@ -11,7 +11,7 @@ import { AssignmentReconciler, type PartitionReading } from './assignment-reconc
 import { ClassicMember } from './classic-protocol.ts'
 import { ConsumerProtocolMember } from './consumer-protocol.ts'
 import type { Membership, PartitionsChange } from './membership.ts'
-import { Standstill } from './standstill.ts'
+import { Session } from './session.ts'
 
 export interface MemberPlace {
   readonly cluster: Cluster
@@ -32,7 +32,7 @@ export class Member {
   private readonly rules: GroupRules
   private readonly reconciler: AssignmentReconciler
   private membership: Membership | null = null
-  private standstill: Standstill | null = null
+  private session: Session | null = null
   private topics: readonly string[] = []
   private hasHandedOver = false
 
@@ -58,9 +58,9 @@ export class Member {
     return this.reconciler.owned
   }
 
-  /** Null when records may be handed out. After a standstill of this process, a promise of the time when they may. */
-  get doubt(): Promise<void> | null {
-    return this.standstill?.doubt ?? null
+  /** Null while the session lasts, otherwise a promise of the time when the coordinator has answered again. */
+  doubtAt(wallMs: number): Promise<void> | null {
+    return this.session === null ? null : this.session.doubtAt(wallMs)
   }
 
   async join(topics: readonly string[]): Promise<void> {
@@ -94,10 +94,10 @@ export class Member {
 
   private begin(isClassic: boolean): void {
     const { cluster, coordinators, waitingPool, signal } = this.place
-    this.standstill ??= new Standstill(signal, cluster.world, () => {
+    this.session ??= new Session(signal, cluster.world, () => {
       if (!this.hasHandedOver) this.reconciler.lose()
     })
-    const place = { cluster, coordinators, signal, target: this.reconciler, standstill: this.standstill }
+    const place = { cluster, coordinators, signal, target: this.reconciler, session: this.session }
     this.membership = isClassic
       ? new ClassicMember({ ...place, waiting: new Coordinators(cluster, waitingPool) }, this.rules, this.topics)
       : new ConsumerProtocolMember(place, this.rules, this.topics)

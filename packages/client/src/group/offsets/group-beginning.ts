@@ -1,13 +1,15 @@
-import { ErrorCode, ZERO_UUID } from '@millrace/base'
+import { ZERO_UUID } from '@millrace/base'
 import { areOfDifferentTopics, type Cluster } from '../../cluster/cluster.ts'
 import type { CommittedOffset, IdentifiedPartition } from '../../cluster/committed-offsets.ts'
+import type { StartPosition } from '../../cluster/list-offsets.ts'
 import { KafkaError } from '../../errors.ts'
+import { nameOf } from '../../records/topic-partition.ts'
 import { retrying } from '../../retry.ts'
 import type { GroupRules } from '../options.ts'
 import type { GroupOffsets } from './group-offsets.ts'
 
 /** The metadata that is committed with the offsets. */
-const MARK = /^partitions=(\d+)$/
+const MARK = /^partitions=(\d+)(?: since=(\d+))?$/
 
 interface Beginning {
   readonly topicId: string
@@ -23,21 +25,24 @@ interface Beginning {
 export class GroupBeginning {
   private readonly cluster: Cluster
   private readonly offsets: GroupOffsets
-  private readonly from: GroupRules['from']
+  private readonly rules: Pick<GroupRules, 'from' | 'topics'>
   /** By topic. Those that are missing were created after this member had begun. */
   private readonly beginnings = new Map<string, Beginning>()
-  /** Questions that have no answer yet, by topic. */
-  private readonly asking = new Map<string, Promise<void>>()
+  /** The topics for which the group has committed offsets. */
+  private readonly begun = new Set<string>()
+  /** When this member and the group began, in milliseconds since 1970. Noted only where topics can be added. */
+  private since = { member: Number.POSITIVE_INFINITY, group: Number.POSITIVE_INFINITY }
 
-  constructor(cluster: Cluster, offsets: GroupOffsets, from: GroupRules['from']) {
+  constructor(cluster: Cluster, offsets: GroupOffsets, rules: GroupBeginning['rules']) {
     this.cluster = cluster
     this.offsets = offsets
-    this.from = from
+    this.rules = rules
   }
 
   /** Notes which partitions there are. Called before the member joins its group. */
   async look(topics: readonly string[], signal: AbortSignal): Promise<void> {
-    if (this.from !== 'latest') return
+    if (this.rules.from !== 'latest') return
+    const beganMs = Math.floor(this.cluster.world.wallMs())
     const errors = await retrying('topics', this.cluster.retryRules(signal), () => this.cluster.update(topics))
     for (const topic of topics) {
       const { topicId = ZERO_UUID, partitions = null } = this.cluster.known(topic) ?? {}
@@ -45,20 +50,39 @@ export class GroupBeginning {
       const unknown = errors.has(topic) ? Number.POSITIVE_INFINITY : 0
       this.beginnings.set(topic, { topicId, partitions: partitions?.length ?? unknown })
     }
+    if (this.rules.topics.some((topic) => topic instanceof RegExp || this.cluster.known(topic) === null))
+      this.since.member = beganMs
   }
 
-  async startIn(place: IdentifiedPartition): Promise<GroupRules['from']> {
-    const isNew = (): boolean => this.from === 'earliest' || place.partition >= this.countOf(place)
-    // Another member may have begun before this one.
-    if (!isNew()) await this.ask(place)
-    return isNew() ? 'earliest' : 'latest'
+  /** Learns what members that began earlier have noted. Called before `startIn`. */
+  async ask(): Promise<void> {
+    const places = [...this.beginnings.keys()].flatMap((topic) => {
+      const { topicId = ZERO_UUID, partitions = [] } = this.cluster.known(topic) ?? {}
+      return partitions.map(({ partition }) => ({ topic, partition, topicId }))
+    })
+    if (places.length === 0) return
+    const committed = await this.offsets.fetch(places, { requireStable: false })
+    for (const place of places) {
+      const answer = committed.get(nameOf(place)) as CommittedOffset | KafkaError
+      if (!(answer instanceof KafkaError)) this.learn(place, answer)
+    }
+  }
+
+  startIn(place: IdentifiedPartition): StartPosition {
+    if (this.rules.from === 'earliest' || place.partition >= this.countOf(place)) return 'earliest'
+    // The topic may have been created while no member ran.
+    const { group: timestamp, member } = this.since
+    return timestamp < member && !this.begun.has(place.topic) ? { timestamp } : 'latest'
   }
 
   /** Learns from a committed offset what members that began earlier have noted. */
-  learn(place: IdentifiedPartition, { metadata }: Pick<CommittedOffset, 'metadata'>): void {
-    const partitions = Number(MARK.exec(metadata)?.[1] ?? Number.POSITIVE_INFINITY)
+  learn(place: IdentifiedPartition, { offset, metadata }: Pick<CommittedOffset, 'offset' | 'metadata'>): void {
     const { topic, topicId } = place
-    if (partitions < this.countOf(place)) this.beginnings.set(topic, { topicId, partitions })
+    const [, partitions = 'Infinity', since = 'Infinity'] = MARK.exec(metadata) ?? []
+    if (offset >= 0) this.begun.add(topic)
+    if (Number(partitions) < this.countOf(place))
+      this.beginnings.set(topic, { topicId, partitions: Number(partitions) })
+    this.since.group = Math.min(this.since.group, Number(since))
   }
 
   /**
@@ -66,8 +90,10 @@ export class GroupBeginning {
    * enough.
    */
   mark(place: IdentifiedPartition): { readonly metadata?: string } {
-    const partitions = this.from === 'latest' ? this.countOf(place) : Number.POSITIVE_INFINITY
-    return partitions === Number.POSITIVE_INFINITY ? {} : { metadata: `partitions=${partitions}` }
+    const partitions = this.rules.from === 'latest' ? this.countOf(place) : Number.POSITIVE_INFINITY
+    if (partitions === Number.POSITIVE_INFINITY) return {}
+    const since = Math.min(this.since.member, this.since.group)
+    return { metadata: `partitions=${partitions}${since === Number.POSITIVE_INFINITY ? '' : ` since=${since}`}` }
   }
 
   /** A topic that was created again has none of the partitions of the one before. */
@@ -75,22 +101,5 @@ export class GroupBeginning {
     const known = this.beginnings.get(topic)
     if (known === undefined) return 0
     return areOfDifferentTopics(known.topicId, topicId) ? 0 : known.partitions
-  }
-
-  private ask({ topic, topicId }: IdentifiedPartition): Promise<void> {
-    const running = this.asking.get(topic)
-    if (running !== undefined) return running
-    const asking = this.askAbout(topic, topicId).finally(() => this.asking.delete(topic))
-    this.asking.set(topic, asking)
-    return asking
-  }
-
-  private async askAbout(topic: string, topicId: string): Promise<void> {
-    const count = this.cluster.known(topic)?.partitions.length ?? 0
-    const places = Array.from({ length: count }, (_, partition) => ({ topic, partition, topicId }))
-    if (count === 0) throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${topic}`)
-    const committed = await this.offsets.fetch(places, { requireStable: false })
-    for (const answer of committed.values())
-      if (!(answer instanceof KafkaError)) this.learn({ ...answer, topicId }, answer)
   }
 }

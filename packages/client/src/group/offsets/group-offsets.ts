@@ -8,8 +8,8 @@ import {
   type CommittedOffset,
   type Committer,
   type IdentifiedPartition,
-  type NewOffset,
   OffsetCommitByNameApi,
+  type ReadOffset,
 } from '../../cluster/committed-offsets.ts'
 import type { Connection } from '../../cluster/connection.ts'
 import { COORDINATOR_ERRORS, type Coordinators } from '../../cluster/coordinators.ts'
@@ -17,7 +17,7 @@ import { KafkaError } from '../../errors.ts'
 import { nameOf } from '../../records/topic-partition.ts'
 
 /** An offset in a certain topic. */
-export type OffsetInTopic = NewOffset & IdentifiedPartition
+export type OffsetInTopic = ReadOffset & IdentifiedPartition
 
 type Refused = Map<string, ErrorCode>
 
@@ -58,15 +58,17 @@ export class GroupOffsets {
 
   /**
    * Resolves with the error of each partition whose offset was not committed. Rejects when no coordinator answered within the client's retry
-   * timeout.
+   * timeout. The functions are called for each attempt.
    */
-  async commit(offsets: readonly OffsetInTopic[], member: () => Committer): Promise<ReadonlyMap<string, ErrorCode>> {
+  async commit(open: () => readonly OffsetInTopic[], member: () => Committer): Promise<ReadonlyMap<string, ErrorCode>> {
     const { telemetry } = this.cluster.options
+    let offsets = open()
     const report = (error: Error | null): void => telemetry.committed({ group: this.groupId, offsets, error })
     try {
-      const refused = await this.coordinators.askOne(this.groupId, (connection) =>
-        this.send(connection, offsets, member),
-      )
+      const refused = await this.coordinators.askOne(this.groupId, (connection) => {
+        offsets = open()
+        return this.send(connection, offsets, member)
+      })
       const [first] = refused
       report(first === undefined ? null : new KafkaError(first[1], `commit for ${first[0]}`))
       return refused

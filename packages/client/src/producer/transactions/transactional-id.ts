@@ -73,6 +73,7 @@ export interface TransactionalIdPlace {
 /** Offsets of a group that a transaction commits. */
 export interface TransactionOffsets {
   readonly group: string
+  /** Read for each attempt, because partitions may have gone to other members meanwhile. */
   readonly offsets: readonly NewOffset[]
   /** The member that commits them now. Throws if the group has given some of the partitions away. */
   readonly member: () => Committer
@@ -279,7 +280,8 @@ export class TransactionalId implements ProducerIds {
     for (const one of missing) this.added.add(nameOf(one))
   }
 
-  private async sendOffsets({ group, offsets, member }: TransactionOffsets): Promise<void> {
+  private async sendOffsets(committed: TransactionOffsets): Promise<void> {
+    const { group, member } = committed
     const { transactionalId, producer, protocol } = this
     const what = `${this.name}: offsets of group ${group}`
     if (!protocol.raisesEpoch)
@@ -298,7 +300,7 @@ export class TransactionalId implements ProducerIds {
           generationId: epoch,
           memberId,
           groupInstanceId: instanceId,
-          topics: offsetsByTopic(offsets),
+          topics: offsetsByTopic(committed.offsets),
         })
         for (const { errorCode } of topics.flatMap(({ partitions }) => partitions)) {
           if (errorCode === ErrorCode.NONE) continue

@@ -121,11 +121,11 @@ describe('a handler', () => {
       await mayEnd.promise
       handled++
     })
-    await expect.poll(() => client.metrics().recordsRead).toBeGreaterThan(9)
+    await expect.poll(() => client.metrics().bytesRead).toBeGreaterThan(4_000)
     // So many heartbeats would be time enough to read everything.
     const beats = cluster.count(ConsumerGroupHeartbeatApi)
     await expect.poll(() => cluster.count(ConsumerGroupHeartbeatApi)).toBeGreaterThan(beats + 20)
-    expect(client.metrics().recordsRead).toBeLessThan(20)
+    expect(client.metrics().bytesRead).toBeLessThanOrEqual(10_000)
     mayEnd.resolve()
     await expect.poll(() => handled).toBe(count)
     await consumer.close()

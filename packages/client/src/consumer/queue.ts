@@ -1,0 +1,212 @@
+import type { BatchReader } from '../records/batch-reader.ts'
+import type { ConsumedRecord } from '../records/record.ts'
+
+/** A place in a log. */
+export interface Position {
+  readonly offset: number
+  /** The leader epoch of the batch before it, by which a truncation of the log is detected (KIP-320); -1 if it is unknown. */
+  readonly epoch: number
+}
+
+/** The memory of all queues of a consumer. */
+export interface Budget {
+  bytes: number
+  /** The part that is in records, after decompression. */
+  openBytes: number
+}
+
+/** Records that are handed out together: a single one, or those of a batch. */
+export interface Entry {
+  /** Empty for control records and gaps, and when they are done. */
+  records: readonly ConsumedRecord[]
+  readonly count: number
+  /** Where reading goes on after them. */
+  readonly next: number
+  readonly epoch: number
+  readonly bytes: number
+  isDone: boolean
+  /** Set where records with the same key follow each other. */
+  key: string | null
+  /** How often it has failed, and when it is due again. */
+  failures: number
+  dueMs: number
+}
+
+/** What a record needs beside its data, roughly. */
+const RECORD_BYTES = 32
+const NONE: readonly ConsumedRecord[] = []
+
+/**
+ * The records of a lease from their fetch until they are done: first as fetched bytes, then as the records of the open batch, then as entries. Entries are cut in
+ * order and may be done in any order; `handled` never passes one that is not.
+ */
+export class RecordQueue {
+  /** Where the next fetch begins. */
+  fetched: Position
+  /** Everything before this offset is done. */
+  handled: number
+  /** The offset after the last record that was handed out; 0 if there is none. */
+  begun = 0
+  /** Whether that was another attempt. */
+  wasRetry = false
+  bytes = 0
+  openBytes = 0
+  /** Since when the consumer lacks memory and no entry is done; otherwise null. */
+  idleSince: number | null = null
+  /** The first offset that was seen of the last leader epoch. */
+  epochStart: number
+  /** From the oldest that is not done. */
+  readonly entries: Entry[] = []
+  /** Entries that have failed, by the time when they are due. */
+  readonly retries: Entry[] = []
+  /** Entries that have waited for another one of their key, and may begin now. */
+  readonly ready: Entry[] = []
+  /** For each key with an entry that is not done: those that wait behind it. */
+  readonly lines = new Map<string, Entry[]>()
+  private budget: Budget
+  private readonly chunks: BatchReader[] = []
+  private batch = { records: NONE, next: 0, epoch: -1 }
+  private at = 0
+  private handledEpoch: number
+
+  constructor(start: Position, budget: Budget) {
+    this.fetched = start
+    this.handled = start.offset
+    this.handledEpoch = start.epoch
+    this.epochStart = start.offset
+    this.budget = budget
+  }
+
+  get position(): Position {
+    return { offset: this.handled, epoch: this.handledEpoch }
+  }
+
+  get hasOpenRecords(): boolean {
+    return this.at < this.batch.records.length
+  }
+
+  /** Whether there are records that are not entries yet. */
+  get hasMore(): boolean {
+    return this.hasOpenRecords || this.chunks.length > 0
+  }
+
+  get isEmpty(): boolean {
+    return !this.hasMore && this.entries.length === 0
+  }
+
+  add(chunk: BatchReader, end: Position): void {
+    this.chunks.push(chunk)
+    this.charge(chunk.restBytes, 0)
+    this.fetched = end
+  }
+
+  /** Decodes the next batch that has records, and returns these; none if there is no such batch. Throws `ProtocolError` for a corrupt one. */
+  open(): readonly ConsumedRecord[] {
+    for (let chunk = this.chunks[0]; chunk !== undefined; chunk = this.chunks[0]) {
+      const { restBytes, next: from } = chunk
+      const records = chunk.read()
+      if (chunk.done) this.chunks.shift()
+      if (chunk.epoch !== this.batch.epoch) this.epochStart = from
+      this.batch = { records, next: chunk.next, epoch: chunk.epoch }
+      this.at = 0
+      this.charge(chunk.restBytes - restBytes, sizeOf(records))
+      if (records.length > 0) return records
+      this.done(this.cut(0))
+    }
+    return NONE
+  }
+
+  /** Makes an entry of the next records of the open batch. */
+  cut(most: number): Entry {
+    const { records: all, next: end, epoch } = this.batch
+    const records = most === 1 ? [all[this.at] as ConsumedRecord] : this.at === 0 ? all : all.slice(this.at)
+    this.at += records.length
+    const isLast = this.at === all.length
+    const next = isLast ? end : (records[0] as ConsumedRecord).offset + 1
+    if (isLast) this.batch.records = NONE
+    const count = records.length
+    const entry = {
+      records,
+      count,
+      next,
+      epoch,
+      bytes: sizeOf(records),
+      isDone: false,
+      key: null,
+      failures: 0,
+      dueMs: 0,
+    }
+    this.entries.push(entry)
+    return entry
+  }
+
+  done(entry: Entry): void {
+    if (entry.isDone) return
+    entry.isDone = true
+    entry.records = NONE
+    this.idleSince = null
+    this.charge(0, -entry.bytes)
+    for (let first = this.entries[0]; first?.isDone === true; first = this.entries[0]) {
+      this.handled = first.next
+      this.handledEpoch = first.epoch
+      this.entries.shift()
+    }
+  }
+
+  retry(entry: Entry, dueMs: number): void {
+    // A view would keep the whole answer of its fetch in memory.
+    if (entry.failures++ === 0 && entry.records.length === 1) copyBytes(entry.records[0] as ConsumedRecord)
+    entry.dueMs = dueMs
+    this.retries.splice(this.retries.findLastIndex((other) => other.dueMs <= dueMs) + 1, 0, entry)
+  }
+
+  /** Lets the next entry of a key begin. */
+  leave(key: string): void {
+    const next = this.lines.get(key)?.shift()
+    if (next === undefined) this.lines.delete(key)
+    else this.ready.push(next)
+  }
+
+  /** Frees the records that are not entries yet. They are fetched again. */
+  trim(): void {
+    const last = this.entries.at(-1)
+    const fetchedBytes = this.bytes - this.openBytes
+    this.charge(-fetchedBytes, -sizeOf(this.batch.records.slice(this.at)))
+    this.chunks.length = 0
+    this.batch.records = NONE
+    this.fetched = last === undefined ? this.position : { offset: last.next, epoch: last.epoch }
+  }
+
+  /** Frees everything. `handled` stays, and what happens to the queue from now on does not count. */
+  discard(): void {
+    this.trim()
+    this.charge(0, -this.openBytes)
+    this.budget = { bytes: 0, openBytes: 0 }
+    for (const list of [this.entries, this.retries, this.ready]) list.length = 0
+    this.lines.clear()
+  }
+
+  private charge(fetchedBytes: number, openBytes: number): void {
+    this.bytes += fetchedBytes + openBytes
+    this.openBytes += openBytes
+    this.budget.bytes += fetchedBytes + openBytes
+    this.budget.openBytes += openBytes
+  }
+}
+
+function sizeOf(records: readonly ConsumedRecord[]): number {
+  let bytes = 0
+  for (let at = 0; at < records.length; at++) {
+    const { key, value, headers } = records[at] as ConsumedRecord
+    bytes += RECORD_BYTES + (key === null ? 0 : key.length) + (value === null ? 0 : value.length)
+    if (headers.length > 0) for (const header of headers) bytes += header.key.length + (header.value?.length ?? 0)
+  }
+  return bytes
+}
+
+/** Changes the record itself, because a decoder knows it by its identity. */
+function copyBytes(record: ConsumedRecord): void {
+  const own = (bytes: Uint8Array | null): Uint8Array | null => (bytes === null ? null : Buffer.from(bytes))
+  const headers = record.headers.map(({ key, value }) => ({ key, value: own(value) }))
+  Object.assign(record, { key: own(record.key), value: own(record.value), headers })
+}

@@ -1,0 +1,241 @@
+import type { Cluster } from '../cluster/cluster.ts'
+import type { ConnectionPool } from '../cluster/connection-pool.ts'
+import { startOffsets, type StartPosition } from '../cluster/list-offsets.ts'
+import { ErrorCode } from '@millrace/base'
+import { KafkaError } from '../errors.ts'
+import type { RecordDecoder } from '../records/decoder.ts'
+import { nameOf, type TopicPartition } from '../records/topic-partition.ts'
+import type { ClientTimer } from '../world.ts'
+import type { FetchRules } from './fetch-requests.ts'
+import { Fetcher } from './fetcher.ts'
+import { type Lease, Ownership, type Terms } from './lease.ts'
+import { RecordPreparation } from './record-preparation.ts'
+import { Scheduler, type Task } from './scheduler.ts'
+
+/** What a reading shares with its consumer. */
+export interface ReadingPlace {
+  readonly cluster: Cluster
+  readonly pool: ConnectionPool
+  readonly decoder: Pick<RecordDecoder<unknown, unknown>, 'prepare' | 'hasLoaded'>
+  /** Aborted when the consumer begins to close. */
+  readonly signal: AbortSignal
+  /** Ends the consumer. */
+  readonly fail: (error: unknown) => void
+  /** Null without a group. */
+  readonly group: {
+    /** Null while the session lasts, otherwise a promise of the time when it is certain again. */
+    doubtAt(wallMs: number): Promise<void> | null
+    /** The topic was created again, and the owner has a lease for the new one. */
+    recreated(owner: Ownership): void
+  } | null
+}
+
+/** Records are handed out for so long before the event loop gets a turn, for heartbeats, commits and fetches. */
+const SLICE_MS = 20
+
+/** The partitions of a consumer on their way from the brokers to the program: it gives the scheduler its clock, and carries out what that decides. */
+export class Reading {
+  readonly scheduler: Scheduler
+  /** A copy of `signal.aborted`, which is too slow to read for every record. */
+  isStopped = false
+  isClosed = false
+  private readonly place: ReadingPlace
+  private readonly rules: FetchRules
+  private readonly fetcher: Fetcher
+  private readonly owners = new Map<string, Ownership>()
+  private listeners: (() => void)[] = []
+  private timer: ClientTimer | null = null
+  /** The next turn of the event loop, and whether the scheduler and the program have to look again then. */
+  private turn: { readonly timer: ClientTimer; readonly sinceMs: number; plans: boolean; tells: boolean } | null = null
+  private doubt: Promise<void> | null = null
+
+  constructor(place: ReadingPlace, rules: FetchRules) {
+    this.place = place
+    this.rules = rules
+    const changed = (): void => this.changed()
+    const preparation = new RecordPreparation({ ...place, changed }, rules.giveUpAfterMs)
+    this.scheduler = new Scheduler(rules.prefetchBytes, (lease, records) => preparation.begin(lease, records))
+    this.fetcher = new Fetcher(this, place, rules)
+    if (place.signal.aborted) this.stop()
+    else place.signal.addEventListener('abort', () => this.stop(), { once: true })
+  }
+
+  get all(): readonly Ownership[] {
+    return [...this.owners.values()]
+  }
+
+  find(place: TopicPartition): Ownership | undefined {
+    return this.owners.get(nameOf(place))
+  }
+
+  /** Throws `KafkaError` unless the consumer has the partition, and keeps it. */
+  assigned(place: TopicPartition): Ownership {
+    const owner = this.find(place)
+    if (owner !== undefined && (owner.state === 'reading' || this.isStopped)) return owner
+    const what = `partition ${place.partition} of topic ${place.topic}`
+    throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, what, 'it is not assigned to this consumer')
+  }
+
+  add(place: TopicPartition, terms: Terms): Ownership {
+    const owner = new Ownership(place, terms, this.scheduler.budget)
+    if (this.isStopped) owner.state = 'stopped'
+    this.owners.set(nameOf(place), owner)
+    this.changed()
+    return owner
+  }
+
+  remove(owner: Ownership, state: 'released' | 'lost'): void {
+    if (this.find(owner) === owner) this.owners.delete(nameOf(owner))
+    owner.end(state)
+    this.changed()
+  }
+
+  /** Goes on at another place, and resolves with its offset. Nothing of the partition is handed out meanwhile. Of several calls the last one counts. */
+  async seek(place: TopicPartition, to: StartPosition): Promise<number> {
+    const owner = this.assigned(place)
+    const seeking = this.offsetOf(place, to)
+    owner.seeking = seeking
+    try {
+      const offset = await seeking
+      const { topicId, terms } = owner.lease
+      if (owner.seeking !== seeking || !owner.isHeld) return offset
+      owner.unsettled = null
+      owner.renew({
+        topicId: terms.search === 'committed' ? (this.place.cluster.known(owner.topic)?.topicId ?? topicId) : topicId,
+        start: { offset, epoch: -1 },
+        // The end of the log may still have to be found.
+        search: terms.search !== null && terms.untilEnd ? { offset } : null,
+      })
+      return offset
+    } finally {
+      if (owner.seeking === seeking) owner.seeking = null
+      this.changed()
+    }
+  }
+
+  /** Begins the next task. After null, `change` tells when there may be one. */
+  take(): Task | null {
+    const { scheduler } = this
+    if (this.isClosed || !this.mayGoOn()) return null
+    try {
+      const task = scheduler.take(scheduler.manner.order === 'loop' ? 0 : this.place.cluster.world.now())
+      // Records that were fetched before an error are still valid.
+      if (task === null && this.fetcher.failure !== null) throw this.fetcher.failure
+      return task
+    } catch (error) {
+      if (!this.isStopped) this.place.fail(error)
+      return null
+    }
+  }
+
+  /** Counts the records of a task as handled, so that they can be committed. */
+  pass({ lease, entry }: Task): void {
+    lease.queue.done(entry)
+  }
+
+  /** The program has ended a task. Records that were not passed are handed out again at `dueMs`, or never. */
+  end(task: Task, dueMs: number | null = null): void {
+    this.scheduler.end(task, dueMs)
+    if (task.lease.owner.state !== 'reading') this.tell()
+  }
+
+  /** The one rule for errors of the program: they end the consumer, unless the result no longer counts. The records come again in both cases. */
+  failed(task: Task, error: unknown): void {
+    if (task.lease.owner.state !== 'lost') this.place.fail(error)
+    this.end(task)
+  }
+
+  /** Resolves after the next change. */
+  change(): Promise<void> {
+    return new Promise((resolve) => void this.listeners.push(resolve))
+  }
+
+  /** Resolves when a condition holds, or the consumer is closed. */
+  async until(holds: () => boolean): Promise<void> {
+    while (!this.isClosed && !holds()) await this.change()
+  }
+
+  /** Called after anything that can change what is fetched or handed out. */
+  changed(): void {
+    if (this.isClosed) return
+    this.nextTurn().plans = true
+    this.tell()
+  }
+
+  /** The same for the answer of a broker: its next request leaves before the records are handled. */
+  answered(): void {
+    this.plan()
+    this.tell()
+  }
+
+  close(): void {
+    this.isClosed = true
+    this.timer?.cancel()
+    this.turn?.timer.cancel()
+    for (const { lease } of this.owners.values()) lease.queue.discard()
+    this.tell()
+  }
+
+  private async offsetOf(place: TopicPartition, from: StartPosition): Promise<number> {
+    const { cluster, pool, signal } = this.place
+    const rules = { pool, signal, committedOnly: this.rules.committedOnly }
+    return (await startOffsets(cluster, [{ topic: place.topic, partition: place.partition, from }], rules))[0] as number
+  }
+
+  /** False when the session is in doubt, or the event loop is due. */
+  private mayGoOn(): boolean {
+    const { cluster, group } = this.place
+    // Without heartbeats it is enough to read the clock for each batch.
+    if (group === null && this.scheduler.isInBatch) return true
+    const wallMs = cluster.world.wallMs()
+    const doubt = group === null ? null : group.doubtAt(wallMs)
+    const turn = this.turn ?? this.nextTurn()
+    if (doubt === null && Math.abs(wallMs - turn.sinceMs) < SLICE_MS) return true
+    this.scheduler.isStarving = false
+    if (doubt === null) turn.tells = true
+    else if (doubt !== this.doubt) void doubt.then(() => this.changed())
+    this.doubt = doubt
+    return false
+  }
+
+  private nextTurn(): NonNullable<Reading['turn']> {
+    const { world } = this.place.cluster
+    this.turn ??= {
+      timer: world.afterReading(() => this.turned()),
+      sinceMs: world.wallMs(),
+      plans: false,
+      tells: false,
+    }
+    return this.turn
+  }
+
+  private turned(): void {
+    const { plans = false, tells = false } = this.turn ?? {}
+    this.turn = null
+    if (plans || this.scheduler.mayFetch) this.plan()
+    if (tells) this.tell()
+  }
+
+  private plan(): void {
+    if (this.isStopped) return
+    const { world } = this.place.cluster
+    const nowMs = world.now()
+    const leases: readonly Lease[] = Array.from(this.owners.values(), ({ lease }) => lease)
+    const dueMs = Math.min(this.scheduler.review(leases, nowMs), this.fetcher.fetchDue(leases, nowMs))
+    this.timer?.cancel()
+    this.timer =
+      dueMs === Number.POSITIVE_INFINITY ? null : world.after(Math.max(1, dueMs - nowMs), () => this.changed())
+  }
+
+  private tell(): void {
+    const { listeners } = this
+    this.listeners = []
+    for (const listener of listeners) listener()
+  }
+
+  private stop(): void {
+    this.isStopped = true
+    for (const owner of this.owners.values()) if (owner.state === 'reading') owner.state = 'draining'
+    this.tell()
+  }
+}

@@ -1,0 +1,149 @@
+import type { RecordDecoder } from '../records/decoder.ts'
+import { DecodingError } from '../records/formats.ts'
+import type { ConsumedRecord } from '../records/record.ts'
+import type { ClientCounts } from '../telemetry/metrics.ts'
+import type { Reading } from './reading.ts'
+import { mayHandOut, type Task } from './scheduler.ts'
+
+/** What a loop shares with its consumer. */
+export interface LoopPlace<K, V> {
+  readonly reading: Reading
+  readonly decoder: RecordDecoder<K, V>
+  /** Null if records are done when the loop gets them, not when it asks for the next ones. */
+  readonly counts: ClientCounts | null
+  /** Called when there is no record now. True if none will come. */
+  readonly isAtEnd: () => boolean
+  /** Closes the consumer. Rejects with the error that ended it. */
+  readonly close: () => Promise<void>
+}
+
+type Batch<K, V> = readonly ConsumedRecord<K, V>[]
+/** Null when there is nothing now. A promise of null means that there may be more. */
+type Ready<T> = T | null | Promise<T | null>
+
+const DONE = { value: undefined, done: true } as const
+
+/** Hands the tasks of a reading to a program that takes one after the other. */
+export class RecordLoop<K, V> {
+  /** What the program is handling. */
+  current: Task | null = null
+  private readonly place: LoopPlace<K, V>
+  /** Earlier tasks that it has joined with the current one. */
+  private readonly joined: Task[] = []
+  private pulls = 0
+  private pulling: Promise<unknown> = Promise.resolve()
+  private isOver = false
+
+  constructor(place: LoopPlace<K, V>) {
+    this.place = place
+  }
+
+  records(): AsyncIterator<ConsumedRecord<K, V>, undefined> {
+    return this.iterate(() => this.nextRecord())
+  }
+
+  batches(): AsyncIterator<Batch<K, V>, undefined> {
+    this.place.reading.scheduler.manner = { records: Number.POSITIVE_INFINITY, order: 'loop' }
+    return this.iterate(() => this.batchOf(this.nextTask()))
+  }
+
+  /** A further batch, if one waits. The earlier ones count as handled, but keep their partitions until the loop asks for the next one. */
+  joinBatch(): Ready<Batch<K, V>> {
+    if (this.current !== null) {
+      this.place.reading.pass(this.current)
+      this.joined.push(this.current)
+    }
+    this.current = null
+    return this.batchOf(this.place.reading.take())
+  }
+
+  private batchOf(task: Task | null): Ready<Batch<K, V>> {
+    if (task === null) return null
+    const records = this.place.decoder.decodeAll(task.entry.records)
+    return records instanceof Promise ? this.afterUndecodable(task, records) : this.handed(task, records)
+  }
+
+  private nextRecord(): Ready<ConsumedRecord<K, V>> {
+    const task = this.nextTask()
+    if (task === null) return null
+    const { decoder } = this.place
+    const record = decoder.decode(task.entry.records[0] as ConsumedRecord)
+    if (!(record instanceof DecodingError)) return this.handed(task, record)
+    const nothing = decoder.undecodable(record).then(() => [])
+    return this.afterUndecodable(task, nothing).then(() => null)
+  }
+
+  private nextTask(): Task | null {
+    if (this.joined.length > 0) for (const task of this.joined.splice(0)) this.finish(task)
+    if (this.current !== null) this.finish(this.current)
+    this.current = null
+    return this.place.reading.take()
+  }
+
+  private handed<T>(task: Task, value: T): T {
+    if (this.place.counts === null) this.finish(task)
+    else this.current = task
+    return value
+  }
+
+  private finish(task: Task): void {
+    const { reading, counts } = this.place
+    if (counts !== null && task.lease.isLive) counts.recordsHandled += task.entry.count
+    reading.pass(task)
+    reading.end(task)
+  }
+
+  /** Waits until the program has handled records as bytes. Meanwhile it may have paused, closed or gone on elsewhere. */
+  private async afterUndecodable(task: Task, others: Promise<Batch<K, V>>): Promise<Batch<K, V> | null> {
+    const { reading } = this.place
+    const { lease, entry } = task
+    try {
+      const records = await others
+      const isWanted = lease.isLive && lease.owner.state === 'reading' && mayHandOut(lease.owner)
+      if (isWanted && records.length > 0) return this.handed(task, records)
+      if (isWanted || (entry.count === 1 && records.length === 0)) this.finish(task)
+      else reading.end(task, 0)
+    } catch (error) {
+      reading.failed(task, error)
+    }
+    return null
+  }
+
+  private iterate<T>(ready: () => Ready<T>): AsyncIterator<T, undefined> {
+    return {
+      next: () => {
+        // Records that are there already need no turn of their own.
+        const value = this.pulls === 0 ? ready() : null
+        if (value !== null && !(value instanceof Promise)) return Promise.resolve({ value, done: false })
+        // Calls are answered in order, also if the caller does not wait.
+        this.pulls++
+        const result = this.pulling.then(() => this.pull(ready, value)).finally(() => this.pulls--)
+        this.pulling = result.catch(() => undefined)
+        return result
+      },
+      // The loop was left in the midst of a record, perhaps by an error: it does not count as handled.
+      return: async () => {
+        for (const task of [...this.joined.splice(0), this.current]) if (task !== null) this.place.reading.end(task)
+        this.current = null
+        this.isOver = true
+        await this.place.close().catch(() => undefined)
+        return DONE
+      },
+    }
+  }
+
+  private async pull<T>(ready: () => Ready<T>, first: Ready<T>): Promise<IteratorResult<T, undefined>> {
+    const { reading, isAtEnd, close } = this.place
+    for (let next = first ?? ready(); ; next = ready()) {
+      const value = next instanceof Promise ? await next : next
+      if (value !== null) return { value, done: false }
+      if (next !== null) continue
+      if (reading.isStopped || isAtEnd()) break
+      await reading.change()
+    }
+    if (this.isOver) return DONE
+    this.isOver = true
+    await close()
+    return DONE
+  }
+}

@@ -1,0 +1,241 @@
+import type { ConsumedRecord } from '../records/record.ts'
+import type { Lease, Ownership } from './lease.ts'
+import type { Budget, Entry } from './queue.ts'
+
+/** An entry that the program is handling. */
+export interface Task {
+  readonly lease: Lease
+  readonly entry: Entry
+}
+
+/** How a program takes its records. */
+export interface Manner {
+  /** 1, or `Infinity` for whole batches. */
+  readonly records: number
+  /** What follows each other. `loop` is for programs that handle one task after the other by themselves. */
+  readonly order: 'loop' | 'partition' | 'key'
+}
+
+/** What may be fetched now. */
+export interface FetchPlan {
+  /** Those that have waited longest come first, because a broker fills its answer in this order. */
+  readonly leases: readonly Lease[]
+  /** For all requests together, and for each partition. */
+  readonly bytes: number
+  readonly partitionBytes: number
+  /** Others were left out for lack of memory. They must not wait long for these requests. */
+  readonly isPartial: boolean
+}
+
+/** A partition is read on to so many records after one that is not done. */
+const AHEAD = 10_000
+/** A partition whose handler has not ended for so long gives its memory to others. */
+const STALL_MS = 2_000
+
+/**
+ * Decides what is handed out and what is fetched. It has no clock and sends nothing.
+ *
+ * Half of `prefetchBytes` is for records that wait, the other half for requests in flight. Above the half, only partitions without records are fetched, and only
+ * for a program that has nothing to do. Above three quarters, partitions that do not move give their records back.
+ */
+export class Scheduler {
+  readonly budget: Budget = { bytes: 0, openBytes: 0 }
+  manner: Manner = { records: 1, order: 'loop' }
+  /** The program has asked for a task, and there was none. */
+  isStarving = false
+  private readonly half: number
+  /** Called with each batch that is opened. Its records wait if it sets `isLoading`. */
+  private readonly opened: (lease: Lease, records: readonly ConsumedRecord[]) => void
+  /** The leases that have records, in the order of their turns. */
+  private readonly waiting = new Set<Lease>()
+  /** A loop gets all records of a batch before those of another partition. */
+  private current: Lease | null = null
+  /** A single record above the limit must not hold up the other partitions. */
+  private largestRecord = 0
+  private turns = 0
+
+  constructor(prefetchBytes: number, opened: Scheduler['opened']) {
+    this.half = prefetchBytes / 2
+    this.opened = opened
+  }
+
+  /** Whether a fetch can be due. */
+  get mayFetch(): boolean {
+    return this.isStarving || this.budget.bytes < this.half
+  }
+
+  /** Whether the next task is from the same batch as the last one. */
+  get isInBatch(): boolean {
+    return this.current !== null && this.current.queue.hasOpenRecords
+  }
+
+  /** Called when a lease has got records. */
+  filled(lease: Lease): void {
+    lease.owner.turn = ++this.turns
+    this.waiting.add(lease)
+  }
+
+  /** Begins the next task, if there is one. Throws `ProtocolError` at a corrupt batch. */
+  take(nowMs: number): Task | null {
+    const task = (this.isInBatch ? this.begin(this.current as Lease, nowMs) : null) ?? this.beginNext(nowMs)
+    this.isStarving = task === null
+    return task
+  }
+
+  /** Ends a task. If its entry is not done, it is handed out again at `dueMs`, or never. */
+  end({ lease, entry }: Task, dueMs: number | null): void {
+    const { owner } = lease
+    owner.running--
+    if (dueMs !== null) lease.queue.retry(entry, dueMs)
+    if (entry.key === null) return
+    owner.runningKeys.delete(entry.key)
+    if (entry.isDone || !lease.isLive) owner.lease.queue.leave(entry.key)
+  }
+
+  /** Whether a partition that is being given up has no more work. */
+  isDrained(owner: Ownership): boolean {
+    return !owner.isHeld || (owner.running === 0 && (!mayHandOut(owner) || overtaken(owner.lease) === -1))
+  }
+
+  /** Frees memory that others need. Returns the time at which something is due without another change. */
+  review(leases: readonly Lease[], nowMs: number): number {
+    if (this.budget.bytes >= this.half && leases.some(({ owner }) => !owner.isPaused))
+      for (const { owner, queue } of this.waiting) if (owner.isPaused) queue.trim()
+    if (!this.isStarving) return Number.POSITIVE_INFINITY
+    const isShort =
+      this.budget.bytes >= this.limit && leases.some((one) => this.isHungry(one, leases) || this.lacksRoom(one))
+    let dueMs = Number.POSITIVE_INFINITY
+    for (const lease of this.waiting) {
+      const { owner, queue } = lease
+      if (owner.state === 'reading' && mayHandOut(owner)) dueMs = Math.min(dueMs, queue.retries[0]?.dueMs ?? dueMs)
+      if (!isShort || !queue.hasMore || this.takesMore(lease)) continue
+      queue.idleSince ??= nowMs
+      if (this.isStalled(lease, nowMs)) queue.trim()
+      else dueMs = Math.min(dueMs, queue.idleSince + STALL_MS)
+    }
+    // What was freed lets a batch be opened.
+    return leases.some((one) => this.takesMore(one) && one.queue.hasMore && !this.lacksRoom(one)) ? nowMs : dueMs
+  }
+
+  /** Whether more records of a lease are wanted, if there is memory for them. */
+  wants(lease: Lease, nowMs: number): boolean {
+    const { owner, terms, queue } = lease
+    if (owner.state !== 'reading') return false
+    if (terms.search !== null) return terms.search !== 'committed'
+    return !owner.isPaused && queue.fetched.offset < terms.end && !this.isStalled(lease, nowMs)
+  }
+
+  /** Chooses among the wanted leases that can be fetched now. */
+  plan(wanted: readonly Lease[], all: readonly Lease[]): FetchPlan {
+    const byTurn = (a: Lease, b: Lease): number => a.owner.turn - b.owner.turn
+    if (this.budget.bytes < this.half)
+      return { leases: wanted.toSorted(byTurn), bytes: this.half, partitionBytes: this.half, isPartial: false }
+    const hasRoom = this.isStarving && this.budget.bytes < this.limit
+    const leases = hasRoom ? wanted.filter((lease) => this.isHungry(lease, all)).sort(byTurn) : []
+    const bytes = this.half / 2
+    return { leases, bytes, partitionBytes: bytes / leases.length, isPartial: leases.length < wanted.length }
+  }
+
+  private get limit(): number {
+    return 1.5 * this.half + this.largestRecord
+  }
+
+  private beginNext(nowMs: number): Task | null {
+    for (const lease of this.waiting) {
+      const task = this.begin(lease, nowMs)
+      if (task !== null || lease.queue.isEmpty) this.waiting.delete(lease)
+      if (task === null) continue
+      this.waiting.add(lease)
+      this.current = this.manner.order === 'loop' ? lease : null
+      return task
+    }
+    return null
+  }
+
+  private begin(lease: Lease, nowMs: number): Task | null {
+    const { owner, queue } = lease
+    const entry = mayHandOut(owner) ? this.nextEntry(lease, nowMs) : undefined
+    if (entry === undefined) return null
+    owner.running++
+    if (entry.next > queue.begun) queue.begun = entry.next
+    owner.unsettled ??= queue.position
+    if (entry.key !== null) owner.runningKeys.add(entry.key)
+    if (this.manner.records === 1 && entry.bytes > this.largestRecord) this.largestRecord = entry.bytes
+    return { lease, entry }
+  }
+
+  private nextEntry(lease: Lease, nowMs: number): Entry | undefined {
+    const { queue } = lease
+    const { ready, retries } = queue
+    if (lease.owner.state === 'draining') {
+      const at = overtaken(lease)
+      return at === -1 ? undefined : ready.splice(at, 1)[0]
+    }
+    // Retries and other records take turns, because either may never end.
+    const isDue = retries.length > 0 && (retries[0] as Entry).dueMs <= nowMs
+    const other = isDue && !queue.wasRetry ? undefined : ready.length > 0 ? ready.shift() : this.newEntry(lease)
+    queue.wasRetry = isDue && other === undefined
+    return queue.wasRetry ? retries.shift() : other
+  }
+
+  private newEntry(lease: Lease): Entry | undefined {
+    const { owner, queue } = lease
+    while (this.takesMore(lease)) {
+      if (!queue.hasOpenRecords) {
+        const records = this.budget.openBytes < this.limit ? queue.open() : []
+        if (records.length === 0) return undefined
+        this.opened(lease, records)
+        continue
+      }
+      const entry = queue.cut(this.manner.records)
+      const { key } = entry.records[0] as ConsumedRecord
+      if (this.manner.order !== 'key' || key === null) return entry
+      entry.key = Buffer.from(key).toString('latin1')
+      const line = queue.lines.get(entry.key) ?? []
+      const mustWait = queue.lines.has(entry.key) || owner.runningKeys.has(entry.key)
+      queue.lines.set(entry.key, line)
+      if (!mustWait) return entry
+      line.push(entry)
+    }
+    return undefined
+  }
+
+  /** Whether a further record of the lease could become an entry now. */
+  private takesMore({ owner, queue, isLoading }: Lease): boolean {
+    const { order } = this.manner
+    if (isLoading || owner.state !== 'reading' || !mayHandOut(owner)) return false
+    if (order !== 'key') return queue.retries.length === 0 && (order === 'loop' || owner.running === 0)
+    const mayGoOn = queue.hasOpenRecords || queue.entries.length === 0 || queue.openBytes < this.half
+    return mayGoOn && queue.entries.length < AHEAD
+  }
+
+  private lacksRoom(lease: Lease): boolean {
+    return this.budget.openBytes >= this.limit && lease.queue.hasMore && this.takesMore(lease)
+  }
+
+  /** Whether the lease has nothing to hand out, and less than its share of the memory. */
+  private isHungry(lease: Lease, all: readonly Lease[]): boolean {
+    const { queue, terms } = lease
+    const isAtEnd = queue.fetched.offset >= terms.end
+    return !queue.hasMore && !isAtEnd && queue.bytes < this.half / all.length && this.takesMore(lease)
+  }
+
+  private isStalled(lease: Lease, nowMs: number): boolean {
+    const { retries, idleSince } = lease.queue
+    const isLong = idleSince !== null && nowMs - idleSince >= STALL_MS
+    return (isLong || retries.length > 0) && !this.takesMore(lease)
+  }
+}
+
+/** Whether the program may get records of this partition now. */
+export function mayHandOut({ state, isPaused, seeking, mustCommitStart }: Ownership): boolean {
+  return (state === 'reading' || state === 'draining') && !isPaused && seeking === null && !mustCommitStart
+}
+
+/**
+ * The index of a ready entry that a later one has overtaken; -1 for none. Unless it is handled, the later ones come again. Behind an entry that waits for another
+ * attempt they do so in any case.
+ */
+function overtaken({ queue: { ready, retries, begun } }: Lease): number {
+  return retries.length > 0 ? -1 : ready.findIndex(({ next }) => next < begun)
+}

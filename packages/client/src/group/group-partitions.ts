@@ -1,0 +1,190 @@
+import { ErrorCode, ZERO_UUID } from '@millrace/base'
+import { CloseLimit } from '../closing.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import type { CommittedOffset } from '../cluster/committed-offsets.ts'
+import { FOLLOWING, type Ownership } from '../consumer/lease.ts'
+import type { Reading } from '../consumer/reading.ts'
+import { KafkaError, mayGoOn } from '../errors.ts'
+import { nameOf, type TopicPartition } from '../records/topic-partition.ts'
+import { sleep } from '../world.ts'
+import type { PartitionReading } from './membership/assignment-reconciler.ts'
+import type { Committer } from './offsets/committer.ts'
+import type { GroupBeginning } from './offsets/group-beginning.ts'
+import type { GroupOffsets } from './offsets/group-offsets.ts'
+import type { GroupRules } from './options.ts'
+
+const RETRY_MS = 500
+/** Before a partition is given up, records that others have overtaken are handed out for at most this time. */
+const DRAIN_MS = 15_000
+
+export interface GroupPartitionsParts {
+  readonly cluster: Cluster
+  readonly reading: Reading
+  readonly offsets: GroupOffsets
+  readonly beginning: GroupBeginning
+  readonly committer: Committer
+  /** Aborted when the consumer begins to close. */
+  readonly signal: AbortSignal
+  /** Lets the program store and commit what it has kept of partitions that are given up. Never rejects. */
+  readonly revoking: (partitions: readonly TopicPartition[]) => Promise<unknown>
+  readonly fail: (error: unknown) => void
+}
+
+/** Starts partitions at the group's committed offsets, and gives them up once their records are handled and committed. */
+export class GroupPartitions implements PartitionReading {
+  /** Whether a partition has gone of which records were handed out since the last transaction. */
+  hasLostProgress = false
+  private readonly parts: GroupPartitionsParts
+  private readonly rules: GroupRules
+  /** The names of the partitions that this member has had before. */
+  private readonly earlier = new Set<string>()
+  /** The program is asked once for each, also if the consumer is closed meanwhile: it would otherwise store what it has kept twice. */
+  private readonly revoking = new WeakMap<Ownership, Promise<unknown>>()
+
+  constructor(parts: GroupPartitionsParts, rules: GroupRules) {
+    this.parts = parts
+    this.rules = rules
+  }
+
+  /** Waits only for the first answer of the group: one partition must not keep the others from being read or given up. */
+  async start(partitions: readonly TopicPartition[]): Promise<void> {
+    const { cluster, reading, signal } = this.parts
+    const owners = partitions.map((place) => {
+      const owner = reading.add(place, { ...FOLLOWING, topicId: ZERO_UUID, search: 'committed' })
+      if (this.earlier.has(nameOf(place))) owner.lowest = Number.POSITIVE_INFINITY
+      return owner
+    })
+    const goOn = async (): Promise<void> => {
+      for (let left = owners.filter(isStarting); left.length > 0; left = left.filter(isStarting)) {
+        await sleep(cluster.world, RETRY_MS, signal)
+        if (!signal.aborted) await this.tryToStart(left, topicsOf(left))
+      }
+    }
+    const unknown = topicsOf(owners).filter((topic) => cluster.known(topic) === null)
+    await Promise.race([this.tryToStart(owners, unknown), reading.until(() => !owners.some(isStarting))])
+    void goOn()
+  }
+
+  async stop(partitions: readonly TopicPartition[]): Promise<void> {
+    const owners = this.ownersOf(partitions)
+    const limit = new CloseLimit(this.parts.cluster.world, () => this.halt(owners))
+    limit.add(Math.min(DRAIN_MS, this.rules.rebalanceTimeoutMs / 2))
+    await this.handOver(owners)
+    limit.end()
+    for (const owner of owners) this.remove(owner, 'released')
+  }
+
+  drop(partitions: readonly TopicPartition[]): void {
+    for (const owner of this.ownersOf(partitions)) this.remove(owner, 'lost')
+  }
+
+  /** Hands out no more records of these partitions, not even those that others have overtaken. */
+  halt(owners: readonly Ownership[]): void {
+    for (const owner of owners) if (owner.isHeld) owner.state = 'stopped'
+    this.parts.reading.changed()
+  }
+
+  /** Resolves when the records under way are handled and committed, and the program has done what it wants to do before it gives the partitions up. */
+  async handOver(owners: readonly Ownership[]): Promise<void> {
+    const { reading, committer } = this.parts
+    const isDrained = (owner: Ownership): boolean => reading.scheduler.isDrained(owner)
+    const held = (): readonly Ownership[] => owners.filter(({ isHeld }) => isHeld)
+    for (const owner of owners) if (owner.state === 'reading') owner.state = 'draining'
+    reading.changed()
+    // A handler that hangs does not keep the other partitions from being committed.
+    for (let busy = owners; !reading.isClosed; await reading.until(() => busy.some(isDrained))) {
+      this.halt(busy.filter(isDrained))
+      busy = busy.filter((owner) => !isDrained(owner))
+      // What was not committed is read again by the next owner.
+      if (this.rules.commit === 'handled') await committer.commit(held()).catch(() => undefined)
+      if (busy.length === 0) break
+    }
+    const open = held().filter((owner) => owner.lease.terms.search === null && !this.revoking.has(owner))
+    const asked =
+      open.length === 0 ? null : this.parts.revoking(open.map(({ topic, partition }) => ({ topic, partition })))
+    for (const owner of open) this.revoking.set(owner, asked as Promise<unknown>)
+    await Promise.all(held().map(async (owner) => this.revoking.get(owner)))
+    // A commit that is sent again after another member has got the partition would undo the commits of that member.
+    await committer.ended
+  }
+
+  /** Commits where the group begins in new partitions, until the consumer closes. Otherwise it would begin at a later end after a restart. */
+  async commitStarts(): Promise<void> {
+    const { cluster, reading, committer, signal } = this.parts
+    const open = (): readonly Ownership[] =>
+      reading.all.filter(({ mustCommitStart, lease }) => mustCommitStart && lease.terms.search === null)
+    for (;;) {
+      await reading.until(() => signal.aborted || open().length > 0)
+      if (signal.aborted) return
+      const owners = open()
+      await committer.commit(owners).catch((error: unknown) => this.failUnlessPassing(error))
+      reading.changed()
+      if (owners.some(({ mustCommitStart }) => mustCommitStart)) await sleep(cluster.world, RETRY_MS, signal)
+    }
+  }
+
+  private ownersOf(partitions: readonly TopicPartition[]): readonly Ownership[] {
+    return partitions.flatMap((place) => this.parts.reading.find(place) ?? [])
+  }
+
+  private remove(owner: Ownership, state: 'released' | 'lost'): void {
+    if (owner.isHeld && owner.unsettled !== null) this.hasLostProgress = true
+    this.earlier.add(nameOf(owner))
+    this.parts.reading.remove(owner, state)
+  }
+
+  /**
+   * Starts the partitions whose committed offset is certain. For the others a broker has not heard of the topic yet, or a transaction is about to commit an offset.
+   * Never rejects.
+   */
+  private async tryToStart(owners: readonly Ownership[], refreshed: readonly string[]): Promise<void> {
+    const { cluster, offsets, beginning, reading } = this.parts
+    try {
+      if (refreshed.length > 0) await cluster.refresh(refreshed)
+      // An offset belongs to a topic, not to a name, so the topic's id has to be known first.
+      const known = owners.filter(isStarting).flatMap((owner) => {
+        const { topic, partition } = owner
+        const topicId = cluster.known(topic)?.topicId
+        return topicId === undefined ? [] : [{ topic, partition, topicId, owner }]
+      })
+      if (known.length === 0) return
+      const answers = await offsets.fetch(known)
+      if ([...answers.values()].some((found) => 'offset' in found && found.offset < 0)) await beginning.ask()
+      for (const { owner, topicId } of known.filter((one) => isStarting(one.owner))) {
+        const found = answers.get(nameOf(owner)) as CommittedOffset | KafkaError
+        if (found instanceof KafkaError) this.failUnlessPassing(found)
+        else this.begin(owner, topicId, found)
+      }
+      reading.answered()
+    } catch (error) {
+      this.failUnlessPassing(error)
+    }
+  }
+
+  private begin(owner: Ownership, topicId: string, found: CommittedOffset): void {
+    const { cluster, beginning } = this.parts
+    const { topic, partition, offset, leaderEpoch } = found
+    beginning.learn({ topic, partition, topicId }, found)
+    owner.committed = offset
+    owner.mustCommitStart = offset < 0 && this.rules.from === 'latest'
+    if (offset < 0) return owner.renew({ topicId, search: beginning.startIn({ topic, partition, topicId }) })
+    // An epoch that the partition has not reached is that of another cluster, from which the offset was copied.
+    const isOwn = leaderEpoch <= (cluster.known(topic)?.partitions[partition]?.leaderEpoch ?? -1)
+    owner.renew({ topicId, search: null, start: { offset, epoch: isOwn ? Math.max(-1, leaderEpoch) : -1 } })
+  }
+
+  /** The partitions of a deleted topic are taken away soon, or it comes back. */
+  private failUnlessPassing(error: unknown): void {
+    const isUnknown = error instanceof KafkaError && error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    if (!isUnknown && !mayGoOn(error) && !this.parts.signal.aborted) this.parts.fail(error)
+  }
+}
+
+/** Whether the partition waits for its committed offset. */
+export function isStarting({ state, lease }: Ownership): boolean {
+  return state === 'reading' && lease.terms.search === 'committed'
+}
+
+function topicsOf(partitions: readonly TopicPartition[]): readonly string[] {
+  return [...new Set(partitions.map(({ topic }) => topic))]
+}

@@ -1,0 +1,112 @@
+import { isRetriable } from '@millrace/base'
+import type { Ownership } from '../../consumer/lease.ts'
+import type { RecordLoop } from '../../consumer/record-loop.ts'
+import type { Task } from '../../consumer/scheduler.ts'
+import { reactionTo } from '../../error-reactions.ts'
+import { KafkaError, TimeoutError } from '../../errors.ts'
+import type { Producer } from '../../producer/producer.ts'
+import type { GroupProgress, Transaction } from '../../producer/transactions/transaction.ts'
+import type { ConsumedRecord } from '../../records/record.ts'
+import { backoff } from '../../retry.ts'
+import { type ClientWorld, sleep } from '../../world.ts'
+import type { HandlerContext } from './options.ts'
+
+/** Handles records and sends others in the same transaction. */
+export type TransactionHandler<K, V, OutK, OutV> = (
+  records: readonly ConsumedRecord<K, V>[],
+  transaction: Transaction<OutK, OutV>,
+  context: HandlerContext,
+) => unknown
+
+export interface TransactionPlace<K, V> {
+  readonly world: ClientWorld
+  readonly loop: RecordLoop<K, V>
+  readonly batches: AsyncIterable<readonly ConsumedRecord<K, V>[]>
+  readonly progress: GroupProgress
+  /** Aborted when the consumer begins to close. */
+  readonly signal: AbortSignal
+}
+
+const RETRY = { backoffMs: 50, backoffMaxMs: 1_000 }
+/** A transaction takes batches that wait for so long after its start. */
+const JOIN_MS = 100
+/** After an abort, each batch has its own transaction for so long, so that one that fails again and again does not take the others with it. */
+const ALONE_MS = 10_000
+
+/** Handles batches in transactions. After a temporary error, or when the group has given partitions away, the records since the last commit come again. */
+export async function handleInTransactions<K, V, OutK, OutV>(
+  { world, loop, batches, progress, signal }: TransactionPlace<K, V>,
+  producer: Producer<OutK, OutV>,
+  handler: TransactionHandler<K, V, OutK, OutV>,
+): Promise<void> {
+  let failures = 0
+  let failedAt = Number.NEGATIVE_INFINITY
+  // By partition, because batches of others come between two attempts.
+  const attempts = new WeakMap<Ownership, Map<number, number>>()
+  for await (const first of batches) {
+    const begun: (readonly [Ownership, number])[] = []
+    const handleAll = async (transaction: Transaction<OutK, OutV>): Promise<void> => {
+      const untilMs = world.now() - failedAt > ALONE_MS ? world.now() + JOIN_MS : Number.NEGATIVE_INFINITY
+      transaction.commitOffsets({ progress })
+      for (let records: typeof first | null = first; records !== null;) {
+        const { owner } = (loop.current as Task).lease
+        const { offset } = records[0] as ConsumedRecord<K, V>
+        const tried = attempts.get(owner) ?? new Map<number, number>()
+        const attempt = (tried.get(offset) ?? 0) + 1
+        attempts.set(owner, tried.set(offset, attempt))
+        begun.push([owner, offset])
+        await handler(records, transaction, { attempt, signal: owner.signal })
+        records = world.now() < untilMs && !transaction.signal.aborted ? await loop.joinBatch() : null
+      }
+    }
+    try {
+      await producer.transaction(handleAll)
+      for (const [owner, offset] of begun) attempts.get(owner)?.delete(offset)
+      failures = 0
+    } catch (error) {
+      failedAt = world.now()
+      if (isUndecided(error)) {
+        await settled(producer, error, { world, signal })
+        continue
+      }
+      // Also if the transaction could not begin.
+      progress.aborted()
+      if (!isPassing(error) && begun.every(([owner]) => owner.isHeld)) throw error
+      await sleep(world, backoff({ ...RETRY, world }, failures++), signal)
+    }
+  }
+}
+
+/** Whether the coordinator has not told whether it has committed the transaction. */
+function isUndecided(error: unknown): error is Error {
+  return (error as { readonly maybeCommitted?: boolean } | null)?.maybeCommitted === true
+}
+
+/**
+ * Asks until the coordinator tells what has become of the last transaction. The producer passes that on to the consumer, whose records come again if it was
+ * aborted. Rejects with `undecided` when nobody will know it: the consumer or the producer was closed, or another one has the transactional id.
+ */
+async function settled<K, V>(
+  producer: Producer<K, V>,
+  undecided: Error,
+  { world, signal }: { readonly world: ClientWorld; readonly signal: AbortSignal },
+): Promise<void> {
+  for (let failures = 0; !signal.aborted; failures++)
+    try {
+      // Each transaction settles the one before it first.
+      return await producer.transaction(() => undefined)
+    } catch (error) {
+      // The answer that the cluster has aborted the transaction is such an error, too.
+      if (!isRetriable(error) && !(error instanceof TimeoutError)) throw undecided
+      await sleep(world, backoff({ ...RETRY, world }, failures), signal)
+    }
+  throw undecided
+}
+
+/** Whether the transaction was aborted for a reason that the next one need not have. */
+function isPassing(error: unknown): boolean {
+  if (isRetriable(error)) return true
+  const reaction = error instanceof KafkaError ? reactionTo(error.code) : null
+  // The group has given partitions to other members, or will do so.
+  return reaction === 'join' || reaction === 'rebalance'
+}

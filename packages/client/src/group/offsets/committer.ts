@@ -1,0 +1,137 @@
+import { ErrorCode } from '@millrace/base'
+import type { NewOffset } from '../../cluster/committed-offsets.ts'
+import { type Ownership, UNCERTAIN } from '../../consumer/lease.ts'
+import { reactionTo } from '../../error-reactions.ts'
+import { KafkaError } from '../../errors.ts'
+import { nameOf } from '../../records/topic-partition.ts'
+import { type ClientWorld, sleep } from '../../world.ts'
+import type { Member } from '../membership/member.ts'
+import type { GroupBeginning } from './group-beginning.ts'
+import type { GroupOffsets, OffsetInTopic } from './group-offsets.ts'
+
+/** The topic was deleted, or a broker has not heard of it yet. The offset stays open, in case the topic is still there. */
+const IS_GONE: ReadonlySet<number> = new Set([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_ID])
+const RETRY_MS = 100
+
+export interface CommitterParts {
+  readonly world: ClientWorld
+  readonly offsets: GroupOffsets
+  readonly beginning: Pick<GroupBeginning, 'mark'>
+  readonly member: () => Pick<Member, 'committer' | 'fenced'>
+  /** Aborted when the member leaves its group. */
+  readonly signal: AbortSignal
+}
+
+/** An offset that the group has not committed yet. */
+export interface OpenOffset extends OffsetInTopic {
+  readonly owner: Ownership
+}
+
+/** Commits offsets, one request after the other, so that an older one never overwrites a newer one. Each attempt derives them anew from the live leases. */
+export class Committer {
+  /** Resolves when the commits that were begun have ended. */
+  ended: Promise<void> = Promise.resolve()
+  private readonly parts: CommitterParts
+
+  constructor(parts: CommitterParts) {
+    this.parts = parts
+  }
+
+  /** What is handled in these partitions and not committed. Where nothing is handled yet, that is the start position. */
+  handledIn(owners: readonly Ownership[]): readonly OpenOffset[] {
+    return owners
+      .filter(({ lease, committed }) => lease.terms.search === null && lease.queue.handled !== committed)
+      .map((owner) => {
+        const { offset, epoch: batchEpoch } = owner.lease.queue.position
+        return { ...this.placeOf(owner), offset, batchEpoch }
+      })
+  }
+
+  /**
+   * Resolves when all that was handled before the call is committed. Rejects with `KafkaError` when the group no longer knows this member: its
+   * partitions are read by others, from the last commit on.
+   */
+  commit(owners: readonly Ownership[]): Promise<void> {
+    return this.inOrder(() => this.handledIn(owners))
+  }
+
+  /** Commits these offsets, whatever was handled, unless their topics are created again meanwhile. */
+  commitOffsets(given: readonly (readonly [Ownership, NewOffset])[]): Promise<void> {
+    const offsets = given.map(([owner, { offset, metadata }]) => ({
+      open: { ...this.placeOf(owner), offset, ...(metadata === undefined ? {} : { metadata }) },
+      isNew: () => owner.committed !== offset || metadata !== undefined,
+    }))
+    return this.inOrder(() =>
+      offsets.filter(({ open, isNew }) => isOfPresentTopic(open) && isNew()).map(({ open }) => open),
+    )
+  }
+
+  /** Notes that the group has committed an offset. */
+  committed(open: OpenOffset): void {
+    if (!isOfPresentTopic(open)) return
+    open.owner.committed = open.offset
+    open.owner.mustCommitStart = false
+  }
+
+  private placeOf(owner: Ownership): Omit<OpenOffset, 'offset'> {
+    const { topic, partition, topicId } = owner.lease
+    return { topic, partition, topicId, owner, ...this.parts.beginning.mark(owner.lease) }
+  }
+
+  private inOrder(derive: () => readonly OpenOffset[]): Promise<void> {
+    const committing = this.ended.then(() => this.send(() => derive().filter(isAllowed)))
+    this.ended = committing.catch(() => undefined)
+    return committing
+  }
+
+  private async send(derive: () => readonly OpenOffset[]): Promise<void> {
+    const { world, offsets, member, signal } = this.parts
+    while (derive().length > 0) {
+      let sent: readonly OpenOffset[] = []
+      const attempt = (): readonly OffsetInTopic[] => {
+        sent = derive()
+        // Until the answer has come.
+        for (const { owner } of sent) owner.committed = UNCERTAIN
+        return sent.map(withoutOwner)
+      }
+      const refused = await offsets.commit(attempt, () => member().committer)
+      let passing: KafkaError | null = null
+      let failure: KafkaError | null = null
+      for (const open of sent) {
+        const code = refused.get(nameOf(open)) ?? ErrorCode.NONE
+        if (code === ErrorCode.NONE) this.committed(open)
+        if (code === ErrorCode.NONE || IS_GONE.has(code)) continue
+        const error = new KafkaError(code, whatOf(open))
+        // The group may have begun a generation of which this member hears in a moment. If it no longer knows the member, the next heartbeat tells that.
+        const reaction = code === ErrorCode.ILLEGAL_GENERATION ? 'rebalance' : reactionTo(code)
+        if (reaction === 'join' && open.owner.isHeld) member().fenced()
+        if (reaction === 'rebalance') passing = error
+        else failure ??= error
+      }
+      if (failure !== null) throw failure
+      if (passing === null) return
+      if (signal.aborted) throw passing
+      await sleep(world, RETRY_MS, signal)
+    }
+  }
+}
+
+/** An offset as programs may see it. */
+export function withoutOwner(open: OpenOffset): OffsetInTopic {
+  const { owner: _, ...offset } = open
+  return offset
+}
+
+function isOfPresentTopic({ owner, topicId }: OpenOffset): boolean {
+  return owner.lease.topicId === topicId
+}
+
+/** Others read on in a partition that is not held any more. The member may be in the group again, so that the coordinator would accept the old offset. */
+function isAllowed(open: OpenOffset): boolean {
+  if (open.owner.state !== 'lost') return open.owner.isHeld
+  throw new KafkaError(ErrorCode.UNKNOWN_MEMBER_ID, whatOf(open), 'the group has given the partition to another member')
+}
+
+function whatOf({ topic, partition }: OpenOffset): string {
+  return `commit for topic ${topic} partition ${partition}`
+}
