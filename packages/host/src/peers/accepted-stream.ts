@@ -33,7 +33,7 @@ export class AcceptedStream implements PeerStream {
       () => this.end(status.DEADLINE_EXCEEDED, `no hello within ${HELLO_TIMEOUT_MS} ms`),
       HELLO_TIMEOUT_MS,
     )
-    this.stream = lane === 'replication' ? this.takeStream() : null
+    this.stream = this.takeStream()
     call.on('data', this.received)
     call.on('end', () => setImmediate(() => this.halfClosed()))
     call.on('cancelled', () => this.closed('broken', 'the connection to the peer broke'))
@@ -66,7 +66,7 @@ export class AcceptedStream implements PeerStream {
   private takeStream(): Http2Stream | null {
     const stream = arrivingStream()
     const invalid = (code: status, details: string): void => this.closed('broken', details, code)
-    return stream !== null && takeMessages(stream, { message: this.received, invalid }) ? stream : null
+    return stream !== null && takeMessages(stream, this.lane, { message: this.received, invalid }) ? stream : null
   }
 
   private readonly received = (frame: Uint8Array): void => {

@@ -1,9 +1,10 @@
-// Finds the HTTP/2 stream of a replication call, so that its messages need not pass the streams, filters and promises of grpc-js. Connections,
+// Finds the HTTP/2 stream of a call, so that its messages need not pass the streams, filters and promises of grpc-js. Connections,
 // TLS, keepalive, headers and the status stay with grpc-js. It does not offer its HTTP/2 streams, but Node reports them on diagnostics
 // channels. If Node does not, or grpc-js uses a stream in another way than expected, all messages go through grpc-js.
 import { subscribe } from 'node:diagnostics_channel'
 import type { Http2Session, Http2Stream, IncomingHttpHeaders } from 'node:http2'
 import { Metadata } from '@grpc/grpc-js'
+import type { Lane } from '@millrace/base'
 import { MessageReader, type MessageReceiver } from './grpc-messages.ts'
 
 /** A request header by which the opener recognizes the stream of its call. The other node ignores it. */
@@ -53,13 +54,25 @@ export function arrivingStream(): Http2Stream | null {
 }
 
 /** Reads the messages of the stream instead of grpc-js. Returns false, and changes nothing, unless grpc-js is waiting for the first `data` event. */
-export function takeMessages(stream: Http2Stream, receiver: MessageReceiver): boolean {
+export function takeMessages(stream: Http2Stream, lane: Lane, receiver: MessageReceiver): boolean {
   if (stream.readableDidRead || stream.listenerCount('data') !== 1 || stream.listenerCount('readable') > 0) return false
-  const reader = new MessageReader(receiver)
+  const reader = new MessageReader(lane === 'replication' ? receiver : copying(receiver))
   stream.removeAllListeners('data')
   stream.on('data', (chunk: Buffer) => reader.read(chunk))
+  // A chunk that overtakes none goes straight to the reader. As an event it would cost a further callback of the event loop.
+  const push = stream.push.bind(stream)
+  stream.push = (chunk: Buffer | null): boolean => {
+    if (chunk === null || stream.readableLength > 0 || stream.readableFlowing !== true) return push(chunk)
+    reader.read(chunk)
+    return true
+  }
   stream.resume()
   return true
+}
+
+/** A message is a view of all that was read with it. Only those of replication are never kept for long. */
+function copying({ message, invalid }: MessageReceiver): MessageReceiver {
+  return { message: (bytes) => message(Buffer.from(bytes)), invalid }
 }
 
 function requested({ stream, headers }: Created): void {

@@ -1,5 +1,5 @@
 import type { Http2Stream } from 'node:http2'
-import { Client, credentials, Metadata, status } from '@grpc/grpc-js'
+import { Client, credentials, status } from '@grpc/grpc-js'
 import type { ClientDuplexStream, StatusObject } from '@grpc/grpc-js'
 import { type Address, addressText, type Lane, type PeerHandler, type PeerStream } from '@millrace/base'
 import type { ChannelSecurity } from '../tls/peer-security.ts'
@@ -30,7 +30,7 @@ export class OpenedStream implements PeerStream {
   private readonly call: ClientDuplexStream<Uint8Array, Uint8Array>
   private readonly queue: FrameQueue
   private readonly handler: PeerHandler
-  private readonly expected: ExpectedStream | null
+  private readonly expected: ExpectedStream
   private timeout: NodeJS.Timeout
   /** Why this side has cancelled the call, if something was wrong with it. */
   private problem: string | null = null
@@ -42,8 +42,8 @@ export class OpenedStream implements PeerStream {
     const options = { ...CHANNEL_OPTIONS, ...security?.options }
     this.client = new Client(target(to), security?.credentials ?? credentials.createInsecure(), options)
     const { path, requestSerialize, responseDeserialize } = method
-    this.expected = lane === 'replication' ? expectStream((stream) => this.takeStream(stream)) : null
-    const metadata = this.expected?.metadata ?? new Metadata()
+    this.expected = expectStream((stream) => this.takeStream(stream, lane))
+    const { metadata } = this.expected
     this.call = this.client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize, metadata)
     this.queue = new FrameQueue(this.call, () => this.notify(() => handler.drained()))
     this.call.on('data', this.received)
@@ -76,9 +76,9 @@ export class OpenedStream implements PeerStream {
     setImmediate(() => this.handler.closed('local', reason))
   }
 
-  private takeStream(stream: Http2Stream): void {
+  private takeStream(stream: Http2Stream, lane: Lane): void {
     const invalid = (code: status, details: string): void => this.fail(`${details} (${status[code]})`)
-    if (takeMessages(stream, { message: this.received, invalid })) this.queue.useStream(stream)
+    if (takeMessages(stream, lane, { message: this.received, invalid })) this.queue.useStream(stream)
   }
 
   private readonly received = (frame: Uint8Array): void => {
@@ -97,7 +97,7 @@ export class OpenedStream implements PeerStream {
   /** Called when either side has ended the call. */
   private ended(end: StatusObject): void {
     clearTimeout(this.timeout)
-    this.expected?.forget()
+    this.expected.forget()
     this.client.close()
     if (this.over) return
     this.over = true

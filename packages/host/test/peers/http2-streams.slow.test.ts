@@ -1,4 +1,4 @@
-// The messages of the replication lane bypass grpc-js. Here the other side is grpc-js as it comes, or an HTTP/2 server that follows a script.
+// The messages between nodes bypass grpc-js. Here the other side is grpc-js as it comes, or an HTTP/2 server that follows a script.
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import { connect, constants, createServer, type Http2Stream, type ServerHttp2Stream } from 'node:http2'
@@ -163,6 +163,19 @@ test('messages go through grpc-js when HTTP/2 streams are read in an unexpected 
   }
   expect(await callWithGrpc(PLAIN)).toEqual(digits([HELLO, ...FRAMES]))
   expect(await answerWithGrpc(PLAIN)).toEqual(digits([...FRAMES, ...FRAMES]))
+})
+
+test('a frame of the control lane does not keep the memory of those that arrived with it', async () => {
+  const { port, far } = await echoingNode(new GrpcPeers())
+  const near = new Recorder()
+  const stream = new GrpcPeers().open({ host: '127.0.0.1', port }, 'control', HELLO, near)
+  cleanUps.push(() => stream.close('done'))
+  await untilReal(() => near.isOpen, 'the hello')
+  for (let count = 0; count < 200; count++) stream.send(Buffer.alloc(1000, count))
+  await untilReal(() => near.frames.length === 200, 'the frames')
+  // Copies come from the pool of Node's buffers, in which nothing but padding lies between them.
+  for (const { byteOffset, buffer } of [...near.frames, ...far.frames])
+    expect([byteOffset % 8, buffer.byteLength <= Buffer.poolSize + 64]).toEqual([0, true])
 })
 
 const hex = (text: string): Buffer => Buffer.from(text.replaceAll(' ', ''), 'hex')
