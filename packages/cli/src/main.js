@@ -21,6 +21,9 @@ keepAfterHangup()
 // A worker for connectors has a smaller heap, which is collected more often: that saves a fifth of its memory for a sixth more processor time.
 setFlagsFromString(`--heap-growing-percent=${process.argv[2] === 'connect' ? 50 : 200}`)
 setFlagsFromString('--semi-space-growth-factor=1')
+// So small a generation is collected sooner than another thread wakes up to help, and collecting it early, between two events, only makes that more frequent.
+setFlagsFromString('--no-parallel-scavenge')
+setFlagsFromString('--no-minor-gc-task')
 
 const { runCommandLine } = await import('./command-line.ts')
 await runCommandLine(process.argv)
