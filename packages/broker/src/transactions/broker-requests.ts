@@ -4,7 +4,7 @@ import { BrokerRequest, BrokerResponse, Hello, RpcDecodeError } from '@millrace/
 import { decode, DecodeError, encodeToBytes } from '@millrace/schema'
 import { peerAddressOf } from '../controller-link/listener-names.ts'
 import type { Membership } from '../controller-link/membership.ts'
-import { TimeoutQueue } from '../coordinators/runtime/timeout-queue.ts'
+import { TimeoutQueue, WaitingIn } from '../coordinators/runtime/timeout-queue.ts'
 import { RoutedStream } from '../relay/routed-stream.ts'
 
 const TIMEOUT_MS = 10_000
@@ -77,15 +77,7 @@ export class BrokerRequests {
     const requestId = this.nextId++
     const open = connection?.open ?? this.own
     open.set(requestId, { done: finish })
-    this.timeouts.add({
-      get isDone() {
-        return !open.has(requestId)
-      },
-      timedOut: () => {
-        open.delete(requestId)
-        done(null)
-      },
-    })
+    this.timeouts.add(new WaitingIn(open, requestId, () => done(null)))
     if (connection === null) this.serveOwn(api.key, version, body, (answer) => this.finish(open, requestId, answer))
     else
       connection.stream.send(

@@ -1,5 +1,5 @@
 import { ErrorCode, type World } from '@millrace/base'
-import { TimeoutQueue } from './timeout-queue.ts'
+import { TimeoutQueue, WaitingIn } from './timeout-queue.ts'
 
 /** Shorter than the timeout of any client. */
 const TIMEOUT_MS = 5_000
@@ -25,15 +25,7 @@ export class EarlyRequests {
     const { waiting } = this
     const request: EarlyRequest = { send, failed, drop: () => void waiting.delete(request) }
     waiting.add(request)
-    this.timeouts.add({
-      get isDone() {
-        return !waiting.has(request)
-      },
-      timedOut: () => {
-        waiting.delete(request)
-        failed(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
-      },
-    })
+    this.timeouts.add(new WaitingIn(waiting, request, () => failed(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)))
     return () => request.drop()
   }
 

@@ -1,7 +1,7 @@
 import { type CoordinatorResponse, ErrorCode, type Reply, type World } from '@millrace/base'
 import { coordinatorError } from './append-errors.ts'
 import { type PendingAppend, PendingAppends } from './pending-appends.ts'
-import { TimeoutQueue } from './timeout-queue.ts'
+import { TimeoutQueue, WaitingIn } from './timeout-queue.ts'
 
 /** Receives the outcome of a request: one of the two methods is called once, or none if the request was dropped. */
 export interface Requester<R> {
@@ -55,15 +55,7 @@ export class OpenRequests {
     const append = this.appends.lastOf(response.id)
     if (append === null) return response.reply(response.response)
     append.responses.add(response)
-    this.timeouts.add({
-      get isDone() {
-        return !append.responses.has(response)
-      },
-      timedOut: () => {
-        append.responses.delete(response)
-        this.timedOut(response)
-      },
-    })
+    this.timeouts.add(new WaitingIn(append.responses, response, () => this.timedOut(response)))
   }
 
   /** One batch is committed. After the last one the waiting responses are sent. */

@@ -7,6 +7,28 @@ export interface Waiting {
   timedOut(): void
 }
 
+/** Waits as long as a set or map has its key. A timeout removes the key. */
+export class WaitingIn<Key> implements Waiting {
+  private readonly open: Set<Key> | Map<Key, unknown>
+  private readonly key: Key
+  private readonly onTimeout: () => void
+
+  constructor(open: Set<Key> | Map<Key, unknown>, key: Key, onTimeout: () => void) {
+    this.open = open
+    this.key = key
+    this.onTimeout = onTimeout
+  }
+
+  get isDone(): boolean {
+    return !this.open.has(this.key)
+  }
+
+  timedOut(): void {
+    this.open.delete(this.key)
+    this.onTimeout()
+  }
+}
+
 interface Entry {
   readonly waiting: Waiting
   readonly untilUs: number
@@ -33,14 +55,12 @@ export class TimeoutQueue {
     this.startTimer()
   }
 
-  /** Call this after entries are done, so that they can be freed. */
+  /** Call this after entries are done, so that they can be freed. The timer runs on, or each request would start and cancel one. */
   removeDone(): void {
     while (this.entries[this.head]?.waiting.isDone === true) this.head++
-    if (this.head === this.entries.length) this.clear()
-    else if (this.head >= LIMITS.queueCompactionEntries) {
-      this.entries = this.entries.slice(this.head)
-      this.head = 0
-    }
+    if (this.head < this.entries.length && this.head < LIMITS.queueCompactionEntries) return
+    this.entries = this.entries.slice(this.head)
+    this.head = 0
   }
 
   clear(): void {

@@ -37,7 +37,7 @@ test('each entry times out once, in the order in which it was added, with a sing
   expect(time.pendingTimers).toBe(0)
 })
 
-test('finished entries do not time out, and without other entries there is no timer', () => {
+test('finished entries do not time out, and without other entries the timer is not renewed', () => {
   const { time, queue } = emptyQueue()
   const entries = add(3000, { time, queue })
   for (const entry of entries.slice(0, 2000)) entry.isDone = true
@@ -47,5 +47,20 @@ test('finished entries do not time out, and without other entries there is no ti
   const [last] = add(1, { time, queue })
   if (last !== undefined) last.isDone = true
   queue.removeDone()
+  time.pass(1001)
+  expect(last?.timeouts).toBe(0)
+  expect(time.pendingTimers).toBe(0)
+})
+
+test('an entry gets its whole time under the timer of an earlier one, and clear ends that timer', () => {
+  const { time, queue } = emptyQueue()
+  for (const entry of add(1, { time, queue }, 600)) entry.isDone = true
+  queue.removeDone()
+  const [second] = add(1, { time, queue }, 999)
+  expect(second?.timeouts).toBe(0)
+  time.pass(2)
+  expect(second?.timeouts).toBe(1)
+  add(1, { time, queue })
+  queue.clear()
   expect(time.pendingTimers).toBe(0)
 })
