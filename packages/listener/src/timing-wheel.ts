@@ -4,6 +4,8 @@ import type { Clock, Timer, Timers } from '@millrace/base'
 const TICK_US = 10_000
 /** One revolution takes 10.24 s. A later deadline stays in its slot for several revolutions. */
 const SLOTS = 1024
+/** The timer skips empty slots, because most deadlines are cancelled long before they are due. It looks so many slots ahead. */
+const MOST_SKIPPED_TICKS = 10
 
 /**
  * Something with a timeout. Extend this class: the object is its own entry in the wheel, so waiting allocates nothing.
@@ -40,6 +42,8 @@ export class TimingWheel {
   private tick = 0
   private count = 0
   private timer: Timer | null = null
+  /** The tick at which the timer ends. No deadline is due before it. */
+  private timerTick = 0
   private readonly onTimer = (): void => this.advance()
 
   constructor(clock: Clock, timers: Timers) {
@@ -68,7 +72,7 @@ export class TimingWheel {
     this.slots[slot] = deadline
     deadline.wheel = this
     this.count++
-    this.startTimer()
+    if (this.timer === null || deadline.dueTick < this.timerTick) this.startTimer()
   }
 
   remove(deadline: Deadline): void {
@@ -92,8 +96,12 @@ export class TimingWheel {
   }
 
   private startTimer(): void {
-    if (this.timer !== null || this.count === 0) return
-    const nextUs = this.startUs + (this.tick + 1) * TICK_US
+    if (this.count === 0) return
+    let tick = this.tick + 1
+    while (tick < this.tick + MOST_SKIPPED_TICKS && this.slots[tick % SLOTS] === null) tick++
+    this.timer?.cancel()
+    this.timerTick = tick
+    const nextUs = this.startUs + tick * TICK_US
     this.timer = this.timers.after(Math.max(0, nextUs - this.clock.monotonicUs()), this.onTimer)
   }
 

@@ -1,3 +1,4 @@
+import type { Timers } from '@millrace/base'
 import { describe, expect, test } from 'vitest'
 import { Deadline, TimingWheel } from '../src/timing-wheel.ts'
 import { VirtualTime } from '@millrace/virtual-world'
@@ -50,6 +51,23 @@ describe('the timing wheel', () => {
     time.pass(1000)
     expect(time.pendingTimers).toBe(0)
     expect(deadlines.every(({ at }) => at === -1)).toBe(true)
+  })
+
+  test('sleeps through empty slots, and wakes for an earlier deadline', () => {
+    const time = new VirtualTime()
+    let timers = 0
+    const after: Timers['after'] = (delayUs, run) => {
+      timers++
+      return time.after(delayUs, run)
+    }
+    const wheel = new TimingWheel(time, { after, endOfTurn: (run) => time.endOfTurn(run) })
+    const [far, near] = [new Recorded(time), new Recorded(time)]
+    wheel.add(far, 1000)
+    time.pass(205)
+    wheel.add(near, 15)
+    time.pass(1000)
+    expect([near.at, far.at]).toEqual([220, 1000])
+    expect(timers).toBeLessThan(15)
   })
 
   test('does not expire a deadline that another one of the same tick has added again', () => {

@@ -290,7 +290,8 @@ class PendingProduce extends Deadline {
   }
 
   private leaderEndpoints(): ProduceResponse['nodeEndpoints'] {
-    if (this.exchange.version < CURRENT_LEADER_SINCE) return []
+    const namesLeaders = this.partitions.some(({ error }) => error === ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    if (!namesLeaders || this.exchange.version < CURRENT_LEADER_SINCE) return []
     return endpointsOf(
       this.services,
       this.partitions.map(({ currentLeader }) => currentLeader),

@@ -68,8 +68,12 @@ export const offsetCommitChanges: Describe<OffsetCommitRequest, OffsetCommitResp
   const view = broker.groups.view(name)
   if (typeof view === 'number') return NO_CHANGES
   const asked = request.topics.map((topic) => ({ name: nameOf(topic, broker), partitions: topic.partitions }))
-  const before = offsetsOf(broker, name, asked)
   const hadMembers = view.protocolType !== ''
+  const goesBack = asked.some(({ name: topic, partitions }) =>
+    partitions.some((one) => one.committedOffset < (view.offset(topic, one.partitionIndex)?.offset ?? 0)),
+  )
+  if (!hadMembers && !goesBack) return NO_CHANGES
+  const before = offsetsOf(broker, name, asked)
   const committed = committedIn(request, broker)
   return ({ topics }) => {
     const partitions = topics.flatMap((answered): PartitionChange[] => {

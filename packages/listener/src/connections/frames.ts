@@ -27,7 +27,7 @@ export class InvalidFrameLength extends Error {
 export class FrameAssembler {
   maxFrameBytes: number
   /** Chunks that are not consumed yet, oldest first. */
-  private readonly chunks: Uint8Array[] = []
+  private chunks: Uint8Array[] = []
   private firstChunk = 0
   /** Position of the next byte in the oldest chunk. */
   private position = 0
@@ -112,7 +112,7 @@ export class FrameAssembler {
 
   /** Drops everything that is held. */
   clear(): void {
-    this.chunks.length = 0
+    this.chunks = []
     this.firstChunk = 0
     this.position = 0
     this.unreadBytes = 0
@@ -185,7 +185,7 @@ export class FrameAssembler {
     if (this.position < chunk.length) return
     this.position = 0
     this.firstChunk++
-    if (this.firstChunk === this.chunks.length) this.chunks.length = 0
+    if (this.firstChunk === this.chunks.length) this.chunks = []
     else if (this.firstChunk > MOST_CONSUMED_CHUNKS) this.chunks.splice(0, this.firstChunk)
     else return
     this.firstChunk = 0

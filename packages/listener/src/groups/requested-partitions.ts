@@ -55,10 +55,15 @@ export function entriesByTopic<T extends RequestedTopic>(topics: readonly T[]): 
 function withoutRepeats<P extends RequestedPartition>(
   topics: readonly TopicWithPartitions<P>[],
 ): readonly TopicWithPartitions<P>[] {
+  if (topics.length === 1 && topics.every(({ partitions }) => areDistinct(partitions))) return topics
   return entriesByTopic(topics).map((entries) => {
     const partitions = entries.flatMap((entry) => entry.partitions.map((one) => [one.partitionIndex, one] as const))
     return { ...(entries[0] as TopicWithPartitions<P>), partitions: [...new Map(partitions).values()] }
   })
+}
+
+function areDistinct(partitions: readonly RequestedPartition[]): boolean {
+  return partitions.length < 2 || new Set(partitions.map((one) => one.partitionIndex)).size === partitions.length
 }
 
 /**
@@ -81,10 +86,12 @@ export class RequestedPartitions<P extends RequestedPartition> {
 
   /** What the coordinator is asked about, in the order of the request. */
   get existing(): readonly { readonly topic: TopicImage; readonly partitions: readonly P[] }[] {
-    return this.topics.flatMap(({ found, partitions }) => {
+    const topics: { readonly topic: TopicImage; readonly partitions: readonly P[] }[] = []
+    for (const { found, partitions } of this.topics) {
       const existing = partitions.filter((one) => exists(found, one))
-      return found === null || existing.length === 0 ? [] : [{ topic: found, partitions: existing }]
-    })
+      if (found !== null && existing.length > 0) topics.push({ topic: found, partitions: existing })
+    }
+    return topics
   }
 
   /** Whether all exist that the client may use. */
@@ -102,7 +109,8 @@ export class RequestedPartitions<P extends RequestedPartition> {
 
   /** The response with the errors that the coordinator returned for {@link existing}, in that order. */
   withErrorsOf(topics: OffsetCommitResponse['topics']): TopicResult[] {
-    const errors = topics.flatMap(({ partitions }) => partitions.map(({ error }) => error))
+    const errors: ErrorCode[] = []
+    for (const { partitions } of topics) for (const { error } of partitions) errors.push(error)
     let at = 0
     return this.results(() => errors[at++] ?? ErrorCode.UNKNOWN_SERVER_ERROR)
   }
