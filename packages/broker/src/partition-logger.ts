@@ -35,6 +35,7 @@ export class PartitionLogger {
 
   /** End of the turn. */
   flush(): void {
+    if (this.logged.size === 0) return
     for (const [kind, { level, count }] of this.logged)
       if (count > MOST_LINES) this.log[level]({ partitions: count - MOST_LINES }, `${kind}: more partitions not listed`)
     this.logged.clear()

@@ -1,6 +1,7 @@
 import type { AlterPartition, MissingRecords, PartitionMessage, PartitionOutput } from './types.ts'
 
-const NO_MESSAGES: readonly PartitionMessage[] = Object.freeze([])
+/** Not frozen: V8 does not optimize loops over frozen arrays, and one follows every step. */
+const NO_MESSAGES: readonly PartitionMessage[] = []
 
 /** The output object of a machine, reused by every step so that a step without output allocates nothing. */
 export class Output implements PartitionOutput {

@@ -27,6 +27,7 @@ export interface CheckedBatches {
  * leader epochs that neither go down nor exceed that of the session. If one batch fails, nothing of the message is written.
  */
 export function checkReplicatedBatches(parts: readonly Uint8Array[], expected: ExpectedBatches): CheckedBatches {
+  const { maxEpoch, empty } = expected
   let { endOffset, lastEpoch } = expected
   const batches: Uint8Array[] = []
   let bytes = 0
@@ -36,7 +37,7 @@ export function checkReplicatedBatches(parts: readonly Uint8Array[], expected: E
       const problem =
         size <= 0
           ? `incomplete or invalid batch at byte ${at} of ${part.length}`
-          : batchProblem(part, at, { ...expected, endOffset, lastEpoch, empty: expected.empty && batches.length === 0 })
+          : batchProblem(part, at, { endOffset, lastEpoch, maxEpoch, empty: empty && batches.length === 0 })
       if (problem !== null) return { problem, batches, endOffset, lastEpoch, bytes }
       batches.push(size === part.length ? part : part.subarray(at, at + size))
       endOffset = nextOffset(part, at)

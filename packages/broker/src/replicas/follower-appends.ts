@@ -91,8 +91,8 @@ export class FollowerAppends {
       services.counters.followerBytes += bytes
     }
     const { endOffset } = replica.log
-    const header = { session, baseOffset, endOffset, lastEpoch, highWatermark, logStart }
-    replica.step({ kind: 'fromLeader', from: leader, message: { kind: 'append', ...header } })
+    const message = { kind: 'append', session, baseOffset, endOffset, lastEpoch, highWatermark, logStart } as const
+    replica.step({ kind: 'fromLeader', from: leader, message })
   }
 
   /** Removes what the leader's log does not continue. Returns false if that failed. */

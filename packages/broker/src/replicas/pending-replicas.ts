@@ -45,6 +45,7 @@ export class PendingReplicas {
   /** Writes all batches of this turn, with one write for each partition. */
   write(): void {
     const { replicated, produced } = this
+    if (replicated.length + produced.length === 0) return
     this.replicated = []
     this.produced = []
     for (const replica of replicated) replica.replicated.write()

@@ -162,7 +162,7 @@ export class ProduceQueue {
 
   private compact(): void {
     if (this.head === this.waiters.length) {
-      this.waiters.length = 0
+      this.waiters = []
       this.head = 0
     } else if (this.head >= LIMITS.queueCompactionEntries && this.head * 2 >= this.waiters.length) {
       this.waiters = this.waiters.slice(this.head)

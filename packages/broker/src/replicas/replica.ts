@@ -337,7 +337,8 @@ export class BrokerReplica implements Replica, LogEvents, GuardedLogOwner {
   }
 
   notify(): void {
-    if (this.machine.role === 'leader') this.logStartWaiters.passed(lowWatermarkOf(this, this.services.brokerId))
+    if (this.machine.role === 'leader' && !this.logStartWaiters.empty)
+      this.logStartWaiters.passed(lowWatermarkOf(this, this.services.brokerId))
     // A copy: a watcher may remove itself or add others.
     for (const watcher of Array.from(this.watchers)) watcher()
   }
@@ -373,7 +374,7 @@ export class BrokerReplica implements Replica, LogEvents, GuardedLogOwner {
     this.knownLogStart = machine.logStart
     this.producers.settled(machine.highWatermark, machine.logStart)
     if (machine.role === 'leader') this.produced.committed()
-    this.touch()
+    if (this.watchers.size > 0 || !this.logStartWaiters.empty) this.touch()
   }
 
   /** `epoch` is -1 if this replica does not lead any more. */

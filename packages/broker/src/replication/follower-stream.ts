@@ -3,10 +3,11 @@ import type { FromLeader, PartitionMessage } from '@millrace/replication'
 import {
   type Ack,
   type AppendMessage,
+  decodeLeaderFrame,
+  encodeFollowerFrame,
   type Follow,
-  FollowerFrame,
   Hello,
-  LeaderFrame,
+  type LeaderFrame,
   RpcDecodeError,
   type TypeOf,
 } from '@millrace/rpc'
@@ -96,10 +97,7 @@ export class FollowerStream {
     if (!this.isOpen) return
     if (message.kind === 'follow') this.follow(replica, message)
     else if (message.kind === 'unfollow') this.unfollow(replica, message.session)
-    else if (this.sessions.has(message.session)) {
-      const { session, durableEnd, logStart } = message
-      this.acks.set(session, { session, durableEnd, logStart })
-    }
+    else if (this.sessions.has(message.session)) this.acks.set(message.session, message)
     this.wake()
   }
 
@@ -117,16 +115,17 @@ export class FollowerStream {
     if (!this.isOpen || this.blocked || this.stream === null) return
     if (this.unfollows.length === 0 && this.follows.size === 0 && this.acks.size === 0) return
     const unfollow = this.unfollows
-    const follow = [...this.follows.values()]
-    const ack = [...this.acks.values()]
+    const follow = takeValues(this.follows)
+    const ack = takeValues(this.acks)
     this.unfollows = []
-    this.follows.clear()
-    this.acks.clear()
     const most = Math.max(unfollow.length, follow.length, ack.length)
     for (let from = 0; from < most; from += LIMITS.followerFrameMessages) {
-      const some = <T>(all: readonly T[]): readonly T[] => all.slice(from, from + LIMITS.followerFrameMessages)
-      const frame = { unfollow: some(unfollow), follow: some(follow), ack: some(ack) }
-      this.blocked = !this.stream.send(FollowerFrame.encode(frame))
+      const frame = {
+        unfollow: oneFrameOf(unfollow, from),
+        follow: oneFrameOf(follow, from),
+        ack: oneFrameOf(ack, from),
+      }
+      this.blocked = !this.stream.send(encodeFollowerFrame(frame))
     }
   }
 
@@ -168,7 +167,7 @@ export class FollowerStream {
   private received(bytes: Uint8Array): void {
     let frame: LeaderFrame
     try {
-      frame = LeaderFrame.decode(bytes)
+      frame = decodeLeaderFrame(bytes)
     } catch (error) {
       if (!(error instanceof RpcDecodeError)) throw error
       return this.violated(error)
@@ -291,4 +290,17 @@ export class FollowerStream {
     this.flushWanted = true
     this.parts.schedule(this)
   }
+}
+
+/** Empties the map, and returns what it had. */
+function takeValues<T>(map: Map<number, T>): readonly T[] {
+  if (map.size === 0) return []
+  const values = [...map.values()]
+  map.clear()
+  return values
+}
+
+function oneFrameOf<T>(messages: readonly T[], from: number): readonly T[] {
+  const most = LIMITS.followerFrameMessages
+  return from === 0 && messages.length <= most ? messages : messages.slice(from, from + most)
 }

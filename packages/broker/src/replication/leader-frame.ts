@@ -51,34 +51,45 @@ export class OutgoingFrame {
 
   /** Encodes and removes all messages. Returns one frame, or more if a batch is too large for one; each frame is a list of byte arrays. */
   take(): Uint8Array[][] {
-    const { refused, diverging, accepted } = this
-    const progress = [...this.progress.values()]
-    const frames: Uint8Array[][] = []
-    let next: LeaderFrame = { ...NOTHING, refused, diverging, accepted }
-    let append: Append[] = []
-    for (const message of this.append) {
-      const size = message.batches.reduce((sum, part) => sum + part.length, 0)
-      if (size <= LIMITS.replicationPieceBytes) append.push(message)
-      else {
-        frames.push(encodeLeaderFrame({ ...next, append }))
-        next = NOTHING
-        append = []
-        for (const piece of piecesOf(message)) frames.push(encodeLeaderFrame({ ...NOTHING, append: [piece] }))
-      }
-    }
-    frames.push(encodeLeaderFrame({ ...next, append, progress }))
+    const { refused, diverging, accepted, append } = this
+    const progress = this.progress.size === 0 ? [] : [...this.progress.values()]
+    const frame = { refused, diverging, accepted, append, progress }
+    const frames =
+      this.bytes <= LIMITS.replicationPieceBytes
+        ? [encodeLeaderFrame(frame)]
+        : Array.from(split(frame), encodeLeaderFrame)
     this.refused = []
     this.diverging = []
     this.accepted = []
     this.append = []
-    this.progress.clear()
+    if (progress.length > 0) this.progress.clear()
     this.bytes = 0
     return frames
   }
 }
 
+/** Gives each piece of an append that is too large a frame of its own. The order of the messages stays. */
+function* split(frame: LeaderFrame): Generator<LeaderFrame> {
+  let next = frame
+  let append: Append[] = []
+  for (const message of frame.append) {
+    if (bytesOf(message) <= LIMITS.replicationPieceBytes) append.push(message)
+    else {
+      yield { ...next, append, progress: [] }
+      next = NOTHING
+      append = []
+      for (const piece of piecesOf(message)) yield { ...NOTHING, append: [piece] }
+    }
+  }
+  yield { ...next, append, progress: frame.progress }
+}
+
+function bytesOf({ batches }: Append): number {
+  return batches.reduce((sum, part) => sum + part.length, 0)
+}
+
 function* piecesOf(message: Append): Generator<Append> {
-  let left = message.batches.reduce((sum, part) => sum + part.length, 0)
+  let left = bytesOf(message)
   for (const part of message.batches)
     for (let at = 0; at < part.length; at += LIMITS.replicationPieceBytes) {
       const piece = part.subarray(at, at + LIMITS.replicationPieceBytes)

@@ -1,5 +1,12 @@
 import { ErrorCode, type Logger, type PeerHandler, type PeerStream, type World } from '@millrace/base'
-import { type Follow, FollowerFrame, type Hello, RpcDecodeError, type TypeOf } from '@millrace/rpc'
+import {
+  decodeFollowerFrame,
+  type Follow,
+  type FollowerFrame,
+  type Hello,
+  RpcDecodeError,
+  type TypeOf,
+} from '@millrace/rpc'
 import type { Membership } from '../controller-link/membership.ts'
 import { OutgoingFrame, type ToFollower } from './leader-frame.ts'
 import type { BrokerCounters } from '../metrics.ts'
@@ -68,7 +75,7 @@ export class LeaderStream implements PeerHandler, SessionStream {
     if (this.over) return
     let frame: FollowerFrame
     try {
-      frame = FollowerFrame.decode(bytes)
+      frame = decodeFollowerFrame(bytes)
     } catch (error) {
       if (!(error instanceof RpcDecodeError)) throw error
       this.log.error({ error }, 'cannot decode a message from the follower: closing the stream')

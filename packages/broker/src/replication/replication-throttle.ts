@@ -103,7 +103,8 @@ export class ReplicationThrottle {
   }
 }
 
-const NONE: readonly Bucket[] = Object.freeze([])
+/** Not frozen: V8 does not optimize loops over frozen arrays, and every append passes two. */
+const NONE: readonly Bucket[] = []
 /** With a rate near 0 the session tries again after this time. */
 const LONGEST_WAIT_US = 1_000_000
 

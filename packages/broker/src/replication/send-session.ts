@@ -82,7 +82,7 @@ export class SendSession implements FollowerSession {
       release(sent.bytes, sent.catchUp)
     }
     if (this.head === this.sent.length) {
-      this.sent.length = 0
+      this.sent = []
       this.head = 0
     } else if (this.head > 256 && this.head * 2 > this.sent.length) {
       this.sent = this.sent.slice(this.head)
