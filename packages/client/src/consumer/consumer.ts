@@ -47,6 +47,7 @@ export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<C
     const decoder = new RecordDecoder(options, cluster.retryRules(signal))
     const place = { cluster, pool, decoder, signal, group: null, fail: (error: unknown) => this.fail(error) }
     const reading = new Reading(place, this.options)
+    const isAtEnd = (): boolean => this.isAtEnd()
     const close = async (): Promise<void> => {
       this.close()
       if (this.failure !== null) throw this.failure.error
@@ -54,9 +55,10 @@ export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<C
     this.pool = pool
     this.signal = signal
     this.reading = reading
-    this.loop = new RecordLoop({ reading, decoder, counts: null, isAtEnd: () => this.isAtEnd(), close })
+    this.loop = new RecordLoop({ reading, decoder, counts: { recordsHandled: 0 }, isAtEnd, close })
     const forgetSignal = closeOnAbort(options.signal, () => this.close())
     const stopped = (): void => {
+      if (this.loop.current !== null) reading.pass(this.loop.current)
       pool.close()
       reading.close()
       forgetSignal()
@@ -67,7 +69,10 @@ export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<C
 
   /** The next offset of each assigned partition, after gaps and control records. Empty until the first record is requested. */
   get position(): readonly ConsumerPosition[] {
-    return this.reading.all.map(({ topic, partition, lease }) => ({ topic, partition, offset: lease.queue.handled }))
+    const { current } = this.loop
+    return this.reading.all.map(({ topic, partition, lease }) => {
+      return { topic, partition, offset: current?.lease === lease ? current.entry.next : lease.queue.handled }
+    })
   }
 
   [Symbol.asyncIterator](): AsyncIterator<ConsumedRecord<K, V>, undefined> {

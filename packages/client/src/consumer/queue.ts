@@ -18,10 +18,10 @@ export interface Budget {
 /** Records that are handed out together: a single one, or those of a batch. */
 export interface Entry {
   /** Empty for control records and gaps, and when they are done. */
-  records: readonly ConsumedRecord[]
+  records: ConsumedRecord[]
   readonly count: number
   /** Where reading goes on after them. */
-  readonly next: number
+  next: number
   readonly epoch: number
   readonly bytes: number
   isDone: boolean
@@ -34,7 +34,7 @@ export interface Entry {
 
 /** What a record needs beside its data, roughly. */
 const RECORD_BYTES = 32
-const NONE: readonly ConsumedRecord[] = []
+const NONE: ConsumedRecord[] = []
 
 /**
  * The records of a lease from their fetch until they are done: first as fetched bytes, then as the records of the open batch, then as entries. Entries are cut in
@@ -65,7 +65,8 @@ export class RecordQueue {
   readonly lines = new Map<string, Entry[]>()
   private budget: Budget
   private readonly chunks: BatchReader[] = []
-  private batch = { records: NONE, next: 0, epoch: -1 }
+  /** `bytes` are those that no entry has taken over. */
+  private batch = { records: NONE, next: 0, epoch: -1, bytes: 0 }
   private at = 0
   private handledEpoch: number
 
@@ -107,9 +108,10 @@ export class RecordQueue {
       const records = chunk.read()
       if (chunk.done) this.chunks.shift()
       if (chunk.epoch !== this.batch.epoch) this.epochStart = from
-      this.batch = { records, next: chunk.next, epoch: chunk.epoch }
+      const bytes = records.length === 0 ? 0 : chunk.recordBytes + records.length * RECORD_BYTES
+      this.batch = { records, next: chunk.next, epoch: chunk.epoch, bytes }
       this.at = 0
-      this.charge(chunk.restBytes - restBytes, sizeOf(records))
+      this.charge(chunk.restBytes - restBytes, bytes)
       if (records.length > 0) return records
       this.done(this.cut(0))
     }
@@ -118,26 +120,32 @@ export class RecordQueue {
 
   /** Makes an entry of the next records of the open batch. */
   cut(most: number): Entry {
-    const { records: all, next: end, epoch } = this.batch
+    const { batch } = this
+    const { records: all, epoch } = batch
     const records = most === 1 ? [all[this.at] as ConsumedRecord] : this.at === 0 ? all : all.slice(this.at)
-    this.at += records.length
-    const isLast = this.at === all.length
-    const next = isLast ? end : (records[0] as ConsumedRecord).offset + 1
-    if (isLast) this.batch.records = NONE
     const count = records.length
-    const entry = {
-      records,
-      count,
-      next,
-      epoch,
-      bytes: sizeOf(records),
-      isDone: false,
-      key: null,
-      failures: 0,
-      dueMs: 0,
-    }
+    const bytes = count === 1 ? sizeOf(records[0] as ConsumedRecord) : batch.bytes
+    this.at += count
+    batch.bytes -= bytes
+    const next = this.hasOpenRecords ? (records[0] as ConsumedRecord).offset + 1 : batch.next
+    if (!this.hasOpenRecords) this.closeBatch()
+    const entry = { records, count, next, epoch, bytes, isDone: false, key: null, failures: 0, dueMs: 0 }
     this.entries.push(entry)
     return entry
+  }
+
+  /** The same as `done` and `cut(1)`, but faster, because the entry is used again. False unless it is the only one, and two more records follow in its batch. */
+  advance(entry: Entry): boolean {
+    const { records } = this.batch
+    if (this.entries.length !== 1 || this.entries[0] !== entry || this.at + 1 >= records.length) return false
+    const record = records[this.at++] as ConsumedRecord
+    this.handled = entry.next
+    this.handledEpoch = entry.epoch
+    this.idleSince = null
+    entry.records[0] = record
+    entry.next = record.offset + 1
+    this.begun = entry.next
+    return true
   }
 
   done(entry: Entry): void {
@@ -170,10 +178,9 @@ export class RecordQueue {
   /** Frees the records that are not entries yet. They are fetched again. */
   trim(): void {
     const last = this.entries.at(-1)
-    const fetchedBytes = this.bytes - this.openBytes
-    this.charge(-fetchedBytes, -sizeOf(this.batch.records.slice(this.at)))
+    this.charge(this.openBytes - this.bytes, 0)
     this.chunks.length = 0
-    this.batch.records = NONE
+    this.closeBatch()
     this.fetched = last === undefined ? this.position : { offset: last.next, epoch: last.epoch }
   }
 
@@ -186,6 +193,12 @@ export class RecordQueue {
     this.lines.clear()
   }
 
+  private closeBatch(): void {
+    this.charge(0, -this.batch.bytes)
+    this.batch.bytes = 0
+    this.batch.records = NONE
+  }
+
   private charge(fetchedBytes: number, openBytes: number): void {
     this.bytes += fetchedBytes + openBytes
     this.openBytes += openBytes
@@ -194,13 +207,9 @@ export class RecordQueue {
   }
 }
 
-function sizeOf(records: readonly ConsumedRecord[]): number {
-  let bytes = 0
-  for (let at = 0; at < records.length; at++) {
-    const { key, value, headers } = records[at] as ConsumedRecord
-    bytes += RECORD_BYTES + (key === null ? 0 : key.length) + (value === null ? 0 : value.length)
-    if (headers.length > 0) for (const header of headers) bytes += header.key.length + (header.value?.length ?? 0)
-  }
+function sizeOf({ key, value, headers }: ConsumedRecord): number {
+  let bytes = RECORD_BYTES + (key?.length ?? 0) + (value?.length ?? 0)
+  for (const header of headers) bytes += header.key.length + (header.value?.length ?? 0)
   return bytes
 }
 

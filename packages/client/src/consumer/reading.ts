@@ -128,6 +128,11 @@ export class Reading {
     }
   }
 
+  /** See `Scheduler.advance`. */
+  advance(task: Task): boolean {
+    return this.mayGoOn() && this.scheduler.advance(task)
+  }
+
   /** Counts the records of a task as handled, so that they can be committed. */
   pass({ lease, entry }: Task): void {
     lease.queue.done(entry)

@@ -9,8 +9,7 @@ import { mayHandOut, type Task } from './scheduler.ts'
 export interface LoopPlace<K, V> {
   readonly reading: Reading
   readonly decoder: RecordDecoder<K, V>
-  /** Null if records are done when the loop gets them, not when it asks for the next ones. */
-  readonly counts: ClientCounts | null
+  readonly counts: Pick<ClientCounts, 'recordsHandled'>
   /** Called when there is no record now. True if none will come. */
   readonly isAtEnd: () => boolean
   /** Closes the consumer. Rejects with the error that ended it. */
@@ -64,11 +63,15 @@ export class RecordLoop<K, V> {
   }
 
   private nextRecord(): Ready<ConsumedRecord<K, V>> {
-    const task = this.nextTask()
+    const { reading, decoder, counts } = this.place
+    const { current } = this
+    const isAdvanced = current !== null && reading.advance(current)
+    if (isAdvanced) counts.recordsHandled++
+    const task = isAdvanced ? current : this.nextTask()
     if (task === null) return null
-    const { decoder } = this.place
     const record = decoder.decode(task.entry.records[0] as ConsumedRecord)
     if (!(record instanceof DecodingError)) return this.handed(task, record)
+    this.current = null
     const nothing = decoder.undecodable(record).then(() => [])
     return this.afterUndecodable(task, nothing).then(() => null)
   }
@@ -81,14 +84,13 @@ export class RecordLoop<K, V> {
   }
 
   private handed<T>(task: Task, value: T): T {
-    if (this.place.counts === null) this.finish(task)
-    else this.current = task
+    this.current = task
     return value
   }
 
   private finish(task: Task): void {
     const { reading, counts } = this.place
-    if (counts !== null && task.lease.isLive) counts.recordsHandled += task.entry.count
+    if (task.lease.isLive) counts.recordsHandled += task.entry.count
     reading.pass(task)
     reading.end(task)
   }
@@ -123,10 +125,11 @@ export class RecordLoop<K, V> {
       },
       // The loop was left in the midst of a record, perhaps by an error: it does not count as handled.
       return: async () => {
+        const closing = this.place.close().catch(() => undefined)
         for (const task of [...this.joined.splice(0), this.current]) if (task !== null) this.place.reading.end(task)
         this.current = null
         this.isOver = true
-        await this.place.close().catch(() => undefined)
+        await closing
         return DONE
       },
     }

@@ -82,6 +82,13 @@ export class Scheduler {
     return task
   }
 
+  /** Passes the record of a loop's task, and gives the task the next one of its batch. False if that needs `take`. */
+  advance({ lease: { owner, queue }, entry }: Task): boolean {
+    if (owner.state !== 'reading' || !mayHandOut(owner) || !queue.advance(entry)) return false
+    owner.unsettled ??= queue.position
+    return true
+  }
+
   /** Ends a task. If its entry is not done, it is handed out again at `dueMs`, or never. */
   end({ lease, entry }: Task, dueMs: number | null): void {
     const { owner } = lease

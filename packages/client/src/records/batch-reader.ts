@@ -66,6 +66,8 @@ export function extentOf(records: Uint8Array): FetchedExtent {
 export class BatchReader {
   /** The leader epoch of the last batch that was read. */
   epoch = -1
+  /** The size of its records, after decompression. */
+  recordBytes = 0
   private readonly bytes: Uint8Array
   private readonly range: ReadRange
   private readonly filter: AbortedFilter
@@ -125,6 +127,7 @@ export class BatchReader {
     const name = codec(batch, 0)
     if (name === null) throw new Error('unknown compression codec')
     const section = name === 'none' ? undefined : inflate(name, recordsSection(batch, 0), MAX_INFLATED_BYTES)
+    this.recordBytes = (section ?? batch).length
     const reader = new RecordReader(batch, 0, section, { roundsTimes: true })
     while (reader.next()) {
       const { offset } = reader
