@@ -103,7 +103,7 @@ export class KnownTopics {
   }
 
   /** Takes over the answer of a broker about a topic. Returns its error, unless that says that there is no such topic. */
-  learn(topic: MetadataTopic, broker: number): KafkaError | null {
+  learn(topic: MetadataTopic, broker = -1): KafkaError | null {
     const name = topic.name ?? ''
     this.idle.used(name, this.world.now())
     if (topic.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) this.remove(name)
