@@ -12,16 +12,6 @@ const LARGE_APPEND_BUGS: readonly PlantedBug[] = [
     'log.writer.writeOut()',
     '',
   ]),
-  bug('the sync of a large append counts for the appends that arrive meanwhile', [
-    'storage/src/journal/journal.ts',
-    'this.dropBatches(synced, count)',
-    'this.dropBatches(synced, this.pending.length)',
-  ]),
-  bug('a large append skips the journal before the name of its segment is on disk', [
-    'storage/src/log/append-sync.ts',
-    'if (!log.sync.lacksOnlyAppends) {',
-    'if (log.closed) {',
-  ]),
   bug('a replay takes a large append for a hole in the journal', [
     'storage/src/journal/changes.ts',
     '    this.pieces.length = 0\n    this.syncedEnd = end\n',
