@@ -35,7 +35,6 @@ const COUNTS = {
   systemCalls: null,
   contextSwitches: 1_200,
   allocatedBytes: 5e6,
-  writtenBytes: 6e6,
   diskBytes: 6.5e6,
 }
 
@@ -75,7 +74,7 @@ test('a failure is reported in the row of its load', () => {
 test('the other tables have medians, counts for each request, and a dash for what was not counted', () => {
   const text = tables(RESULTS)
   expect(text).toContain('| Millrace | 80,000 ± 25 % | 12.5 | 10,000 | 2.00 | 10.0 | 0 % | 3 |')
-  expect(text).toContain('| 1 KB, default batches | Millrace | 16.0 | – | 12.0 | 50.0 | 6.00 | 6.50 |')
+  expect(text).toContain('| 1 KB, default batches | Millrace | 16.0 | – | 12.0 | 50.0 | 6.50 |')
   expect(text).toContain('| Millrace | 600 | 1.5 | 170 |')
 })
 

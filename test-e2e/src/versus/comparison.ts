@@ -18,6 +18,8 @@ import { sum } from './usage.ts'
 
 /** The first load meets nodes that have compiled nothing, so it may warm up as long as this many others. */
 const FIRST_WARM_UP_WEIGHT = 6
+/** A system that fails so many loads in a row is left out, because its timeouts would take the time of the others. */
+const MOST_FAILED_LOADS = 3
 
 export interface Limits {
   /** For all loads together, beyond the one window that each cluster always gets. */
@@ -59,7 +61,8 @@ export class Comparison {
   }
 
   async run({ warmUpSeconds, endMs }: Limits): Promise<void> {
-    for (const result of this.results) await this.attempt(result, nameOf(result), () => this.start(result))
+    // Kafka starts last, because it goes on compiling when it is ready.
+    for (const result of this.results.toReversed()) await this.attempt(result, nameOf(result), () => this.start(result))
     let warmUpMs = warmUpSeconds * 1_000
     for (const [at, load] of this.plan.loads.entries()) {
       const needs = this.plan.loads.slice(at).map((one) => loadSeconds(one, this.plan) * 1_000)
@@ -88,7 +91,7 @@ export class Comparison {
     this.clusters.set(name, cluster)
     await cluster.start()
     result.startMs = cluster.startMs
-    this.contenders.push({ result, cluster })
+    this.contenders.unshift({ result, cluster })
     this.listener.say(`${nameOf(result)} is ready`)
   }
 
@@ -97,7 +100,7 @@ export class Comparison {
     const { plan } = this
     const players = this.contenders
       .filter(({ result }) => plays(result, load, plan))
-      .map((one): Player => ({ ...one, load, outcome: (one.result.loads[load.name] = { rounds: [] }) }))
+      .map((contender) => enter(contender, load))
     const usedMs = await this.warmUp(players, warmUpMs)
     const counted = players.filter(({ result }) => isFirst(result, plan))
     const countingMs = counted.length * shortSeconds(plan) * 1_000
@@ -112,29 +115,28 @@ export class Comparison {
     }
     for (const player of counted) await this.turn(player, () => this.count(player))
     for (const player of counted) await this.profile(player)
-    for (const { result, cluster } of players) {
-      await this.attempt({}, `${load.name}, ${nameOf(result)}, cleaning up`, () => cluster.close())
-      await this.attempt({}, `${nameOf(result)}, reading the memory`, async () => {
-        result.peakMegabytes = Math.max(result.peakMegabytes ?? 0, cluster.peakMegabytes)
-      })
+    for (const player of players) {
+      player.result.peakMegabytes = Math.max(player.result.peakMegabytes ?? 0, player.cluster.peakMegabytes)
+      await this.close(player)
     }
     return usedMs
   }
 
-  /** Each cluster plays short windows until its compilers rest. Returns the time that this took after the first window of each. */
+  /** Each cluster plays windows until its compilers rest. Returns the time that this took after the first window of each. */
   private async warmUp(players: readonly Player[], mostMs: number): Promise<number> {
     const cold = new Set(players.filter((one) => one === players.find(({ cluster }) => cluster === one.cluster)))
-    const play = (player: Player): Promise<void> =>
-      this.turn(player, async () => {
-        const window = await player.cluster.window(shortSeconds(this.plan))
+    const play = async (player: Player, seconds: number): Promise<void> => {
+      await this.turn(player, async () => {
+        const window = await player.cluster.window(seconds)
         this.listener.say(`${titleOf(player)}, warm-up: ${summary(window)}`)
         if (isResting(window)) cold.delete(player)
       })
-    for (const player of cold) await play(player)
+      if (player.outcome.failure !== undefined) cold.delete(player)
+    }
+    for (const player of cold) await play(player, shortSeconds(this.plan))
     const begunMs = performance.now()
     const hasTime = (): boolean => performance.now() - begunMs < mostMs
-    while (hasTime() && [...cold].some(({ outcome }) => outcome.failure === undefined))
-      for (const player of cold) if (hasTime()) await play(player)
+    while (cold.size > 0 && hasTime()) for (const player of cold) if (hasTime()) await play(player, this.plan.seconds)
     return performance.now() - begunMs
   }
 
@@ -164,13 +166,17 @@ export class Comparison {
       await cluster.closeIfFull()
     })
     // Clients that still retry would disturb the others.
-    if (outcome.failure !== undefined) await this.attempt({}, `${titleOf(player)}, cleaning up`, () => cluster.close())
+    if (outcome.failure !== undefined) await this.close(player)
+  }
+
+  private close(player: Player): Promise<void> {
+    return this.attempt({}, `${titleOf(player)}, cleaning up`, () => player.cluster.close())
   }
 
   private async killLeaders(endMs: number): Promise<void> {
-    for (let kill = 1; kill === 1 || (kill <= this.plan.failovers && performance.now() < endMs); kill++)
-      for (const { result, cluster } of this.contenders) {
-        if (kill > failoversOf(result, this.plan) || result.failure !== undefined) continue
+    for (const { result, cluster } of this.contenders.toReversed())
+      for (let kill = 1; kill <= failoversOf(result, this.plan) && result.failure === undefined; kill++) {
+        if (kill > 1 && performance.now() > endMs) break
         await this.attempt(result, `${nameOf(result)}, failover`, async () => {
           const gapMs = await cluster.failover()
           result.failoversMs.push(gapMs)
@@ -188,6 +194,18 @@ export class Comparison {
       this.listener.say(`${what} failed: ${noted.failure}`)
     }
   }
+}
+
+/** Adds a load to the result of a contender. */
+function enter(contender: Contender, load: Load): Player {
+  const { loads } = contender.result
+  const failed = Object.values(loads)
+    .slice(-MOST_FAILED_LOADS)
+    .filter(({ failure }) => failure !== undefined)
+  const outcome: Outcome = { rounds: [] }
+  if (failed.length === MOST_FAILED_LOADS) outcome.failure = `not tried after ${MOST_FAILED_LOADS} failed loads`
+  loads[load.name] = outcome
+  return { ...contender, load, outcome }
 }
 
 function titleOf({ load, result }: Player): string {

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { createClient } from '@millrace/client'
 import { KafkaJsWriter, longestGap, progress } from '../cluster/clients/writers.ts'
 import { peakBytes } from '../cluster/proc.ts'
-import { ProcessCluster } from '../cluster/process-cluster.ts'
+import { type NodeProcess, ProcessCluster } from '../cluster/process-cluster.ts'
 import type { Fields, JavaClients, Played } from './java-clients.ts'
 import type { Load } from './loads.ts'
 import type { Counts, Window } from './results.ts'
@@ -13,7 +13,7 @@ import { askProbe, deviceBytes, sum, syncDisks, usageOf, withSystemCalls } from 
 /** A topic that has taken so many bytes is replaced before the next window. This bounds the use of the disk. */
 const MOST_TOPIC_BYTES = 300e6
 const COMMAND_MS = 60_000
-const DELETION_MS = 15_000
+const CLEANUP_MS = 20_000
 /** Kafka's default for `flush.messages`. */
 const NEVER = '9223372036854775807'
 
@@ -40,7 +40,8 @@ export class MeasuredCluster {
   startMs = 0
   private readonly processes: ProcessCluster
   private readonly tools: Tools
-  private flush: Flush
+  /** Null if Kafka's topics may differ. */
+  private flush: Flush | null
   private topic: Topic | null = null
 
   private constructor(system: SystemName, processes: ProcessCluster, flush: Flush, tools: Tools) {
@@ -62,7 +63,7 @@ export class MeasuredCluster {
   }
 
   get peakMegabytes(): number {
-    return sum(this.processes.nodes.map(({ pid }) => peakBytes(pid))) / 1e6
+    return sum(this.processes.nodes.filter(({ running }) => running).map(({ pid }) => peakBytes(pid))) / 1e6
   }
 
   /** Starts the nodes that do not run. The first call measures `startMs`. */
@@ -89,25 +90,24 @@ export class MeasuredCluster {
 
   /** Plays the load. Nothing is counted meanwhile that the kernel does not count anyway. */
   async window(seconds: number): Promise<Window> {
-    const before = usageOf(this.processes.nodes)
+    const before = usageOf(this.nodes)
     const played = await this.play(seconds)
-    const after = usageOf(this.processes.nodes)
+    const after = usageOf(this.nodes)
     return { ...played, cpuMs: after.cpuMs - before.cpuMs, compilerMs: after.compilerMs - before.compilerMs }
   }
 
   /** Plays the load with counters that slow the nodes down, so the times of this window are not used. */
   async count(seconds: number): Promise<Counts> {
-    const { nodes, folder } = this.processes
+    const { nodes } = this
+    const { folder } = this.processes
     await this.askAll('count')
     const [diskBefore, before] = [deviceBytes(folder), usageOf(nodes)]
     const [{ done, requests, producedBytes }, systemCalls] = await withSystemCalls(nodes, () => this.play(seconds))
-    const after = usageOf(nodes)
-    const contextSwitches = after.contextSwitches - before.contextSwitches
-    const writtenBytes = after.writtenBytes - before.writtenBytes
+    const contextSwitches = usageOf(this.nodes).contextSwitches - before.contextSwitches
     const allocatedBytes = sum(await this.askAll<number>('counted'))
     await syncDisks()
     const diskBytes = diskBefore === null ? null : (deviceBytes(folder) ?? 0) - diskBefore
-    return { done, requests, producedBytes, systemCalls, contextSwitches, allocatedBytes, writtenBytes, diskBytes }
+    return { done, requests, producedBytes, systemCalls, contextSwitches, allocatedBytes, diskBytes }
   }
 
   /** Plays the load, and writes a CPU profile of each node to a file that begins with `prefix`. */
@@ -128,11 +128,11 @@ export class MeasuredCluster {
     const { name: topic } = this.topic
     this.topic = null
     try {
-      await this.run('close', { topic })
+      await this.run('close', { topic }, CLEANUP_MS)
     } finally {
-      if (this.system !== 'limit') await this.run('delete', { topic })
+      if (this.system !== 'limit') await this.run('delete', { topic }, CLEANUP_MS)
     }
-    for (const endMs = Date.now() + DELETION_MS; this.hasFilesOf(topic) && Date.now() < endMs;) await sleep(50)
+    for (const endMs = Date.now() + CLEANUP_MS; this.hasFilesOf(topic) && Date.now() < endMs;) await sleep(50)
   }
 
   /** Kills the leader of a partition, and returns how long its producer has no acknowledgement. */
@@ -156,15 +156,15 @@ export class MeasuredCluster {
       await progress(writer, 20, COMMAND_MS)
       return longestGap(writer, killedMs)
     } finally {
-      await Promise.race([writer.stop(), sleep(DELETION_MS, null, { ref: false })])
+      await Promise.race([writer.stop(), sleep(CLEANUP_MS, null, { ref: false })])
     }
   }
 
   private async open(load: Load): Promise<void> {
     await this.close()
     await this.start()
-    // A new topic does not sync, and all topics must agree.
-    if (this.system === 'Kafka' && this.flush === 'durable') await this.setFlush('page cache')
+    // A new topic does not sync.
+    if (this.system === 'Kafka' && this.flush === 'durable') this.flush = null
     const { name, producer, step, partitions, writers, recordBytes, rate, readers } = load
     const topic = `${name}-${++MeasuredCluster.topics}`
     this.topic = { name: topic, load, producedBytes: 0 }
@@ -176,6 +176,7 @@ export class MeasuredCluster {
   }
 
   private async setFlush(flush: Flush): Promise<void> {
+    this.flush = null
     await this.run('flush-after', { records: flush === 'durable' ? 1 : NEVER })
     this.flush = flush
   }
@@ -190,18 +191,29 @@ export class MeasuredCluster {
     return played
   }
 
-  /** A node that has ended explains a failure better than the timeout that its clients see. */
-  private async run<T = void>(command: string, fields: Fields, timeoutMs = COMMAND_MS): Promise<T> {
-    const { bootstrap, nodes } = this.processes
-    const all = { topic: '', bootstrap: bootstrap.join(), ...fields }
+  private run<T = void>(command: string, fields: Fields, timeoutMs = COMMAND_MS): Promise<T> {
+    const all = { topic: '', bootstrap: this.processes.bootstrap.join(), ...fields }
     return this.tools.java.run<T>(command, all, timeoutMs).catch((error: unknown) => {
-      const ended = nodes.find(({ running }) => !running)
-      throw ended === undefined ? error : new Error(`node ${ended.id} has ended: ${ended.errors().slice(-500)}`)
+      // A node that has ended explains more than the timeout that its clients see.
+      throw this.crash() ?? error
     })
   }
 
+  /** Throws if one has ended. */
+  private get nodes(): readonly NodeProcess[] {
+    const crash = this.crash()
+    if (crash !== null) throw crash
+    return this.processes.nodes
+  }
+
+  private crash(): Error | null {
+    const ended = this.processes.nodes.find(({ running }) => !running)
+    if (ended === undefined) return null
+    return new Error(`node ${ended.id} has ended: ${ended.errors().slice(-500) || (ended.output().at(-1) ?? '')}`)
+  }
+
   private askAll<T>(command: string): Promise<T[]> {
-    return Promise.all(this.processes.nodes.map((node) => askProbe<T>(node, command)))
+    return Promise.all(this.nodes.map((node) => askProbe<T>(node, command)))
   }
 
   private hasFilesOf(topic: string): boolean {

@@ -87,12 +87,10 @@ function legend(drawn: readonly Result[]): readonly string[] {
 }
 
 function bars({ value, isWorse }: Panel, load: Load, players: readonly Result[]): readonly string[] {
-  const figures = players.map((result) =>
-    result.loads[load.name]?.failure === undefined ? figuresOf(result, load) : null,
-  )
+  const figures = players.map((result) => figuresOf(result, load))
   const most = Math.max(...figures.map((one) => (one === null ? 0 : value(one))))
   const kafka = figures[players.findIndex(({ system }) => system === 'Kafka')] ?? null
-  return players.map(({ system }, at) => {
+  return players.map(({ system, loads }, at) => {
     const [own = null, top] = [figures[at], at * BAR_STEP]
     const label = (left: number, text: string): string =>
       `<text class="small" x="${left.toFixed(1)}" y="${top + 9}">${text}</text>`
@@ -100,6 +98,7 @@ function bars({ value, isWorse }: Panel, load: Load, players: readonly Result[])
     if (most === 0) return ''
     const width = Math.max(1, (value(own) / most) * BAR_WIDTH)
     const color = system === 'Millrace' && kafka !== null && isWorse(own, kafka) ? 'bar lost' : COLORS[system]
-    return `<rect class="${color}" y="${top}" width="${width.toFixed(1)}" height="${BAR_HEIGHT}" rx="2"/>${label(width + 5, figure(value(own)))}`
+    const text = `${figure(value(own))}${loads[load.name]?.failure === undefined ? '' : ', failed'}`
+    return `<rect class="${color}" y="${top}" width="${width.toFixed(1)}" height="${BAR_HEIGHT}" rx="2"/>${label(width + 5, text)}`
   })
 }

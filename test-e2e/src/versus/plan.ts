@@ -24,7 +24,7 @@ export interface Entrant {
   readonly flush: Flush
 }
 
-/** The length of a window that warms up or counts, at most. */
+/** The length of the first window of a load and of the one that counts, at most. */
 const SHORT_SECONDS = 2
 
 // Seconds on two slow cores.

@@ -59,9 +59,9 @@ function ratios(size: string, results: readonly Result[]): string {
 
 function ratio(own: Result, kafka: Result, load: Load): string {
   const [ours, theirs] = [figuresOf(own, load), figuresOf(kafka, load)]
-  if (own.loads[load.name]?.failure !== undefined) return '**failed**'
-  if (kafka.loads[load.name]?.failure !== undefined) return 'Kafka failed'
-  if (ours === null || theirs === null) return NONE
+  const failed = [own, kafka].find(({ loads }) => loads[load.name]?.failure !== undefined)
+  const note = failed === undefined ? null : failed === own ? '**failed**' : 'Kafka failed'
+  if (ours === null || theirs === null) return note ?? NONE
   const multiple = (value: number, isWorse: (shown: number) => boolean): string => {
     const shown = value.toFixed(value < 10 ? 2 : 0)
     return isWorse(Number(shown)) ? `**${shown}**` : shown
@@ -71,7 +71,7 @@ function ratio(own: Result, kafka: Result, load: Load): string {
     multiple(ours.cpuMicroseconds / theirs.cpuMicroseconds, (shown) => shown > 1),
     theirs.p99Ms === 0 ? NONE : multiple(ours.p99Ms / theirs.p99Ms, (shown) => shown > 1),
   ]
-  return `${parts.join(' / ')}${theirs.isWarm ? '' : ' †'}`
+  return `${parts.join(' / ')}${note === null ? '' : `, then ${note}`}${theirs.isWarm ? '' : ' †'}`
 }
 
 function times(size: string, results: readonly Result[]): string {
@@ -87,8 +87,8 @@ function times(size: string, results: readonly Result[]): string {
   return tableByLoad([size, '', ...heads], results, (result, load) => {
     const outcome = result.loads[load.name]
     const found = figuresOf(result, load)
-    if (outcome?.failure !== undefined) return [failure(outcome.failure), ...heads.slice(1).map(() => '')]
-    if (found === null) return null
+    const failed = outcome?.failure === undefined ? null : failure(outcome.failure)
+    if (found === null) return failed === null ? null : [failed, ...heads.slice(1).map(() => '')]
     const rounds = outcome?.rounds.length ?? 0
     return [
       `${figure(found.perSecond)}${rounds > 1 ? ` ± ${percent(found.spread)}` : ''}`,
@@ -96,7 +96,7 @@ function times(size: string, results: readonly Result[]): string {
       figure(found.requestCpuMicroseconds),
       ...[found.medianMs, found.p99Ms].map((ms) => (ms === 0 ? NONE : figure(ms))),
       percent(found.compilerShare),
-      `${rounds}`,
+      failed === null ? `${rounds}` : `${rounds}, then ${failed}`,
     ]
   })
 }
@@ -107,8 +107,7 @@ function counts(size: string, results: readonly Result[]): string {
     'system calls',
     'context switches',
     'allocated: KB',
-    'written for each byte produced',
-    'by the device',
+    'disk bytes for each byte produced',
   ]
   return tableByLoad([`${size}, for each request`, '', ...heads], results, (result, load) => {
     const found = result.loads[load.name]?.counts
@@ -122,14 +121,13 @@ function countCells({
   systemCalls,
   contextSwitches,
   allocatedBytes,
-  writtenBytes,
   diskBytes,
   producedBytes,
 }: Counts): Row {
   const each = (count: number | null, of: number): string => (count === null || of === 0 ? NONE : figure(count / of))
   return [
     ...[done, systemCalls, contextSwitches, allocatedBytes / 1_000].map((count) => each(count, requests)),
-    ...[writtenBytes, diskBytes].map((bytes) => each(bytes, producedBytes)),
+    each(diskBytes, producedBytes),
   ]
 }
 

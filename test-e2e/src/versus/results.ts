@@ -20,7 +20,6 @@ export interface Counts extends Pick<Played, 'done' | 'requests' | 'producedByte
   readonly systemCalls: number | null
   readonly contextSwitches: number
   readonly allocatedBytes: number
-  readonly writtenBytes: number
   /** What the device has written meanwhile, for any process and for the file system itself. */
   readonly diskBytes: number | null
 }

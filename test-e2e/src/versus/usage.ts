@@ -20,21 +20,18 @@ export interface Usage {
   readonly compilerMs: number
   /** How often a thread went to sleep. The switches that other processes force are left out. */
   readonly contextSwitches: number
-  /** The pages of files that the nodes have made dirty or written directly: `write_bytes` of /proc/PID/io. */
-  readonly writtenBytes: number
 }
 
 export const probeSocket = (configFile: string): string => `${configFile}.probe`
 export const compilerTrace = (configFile: string): string => `${configFile}.compiled`
 
 export function usageOf(nodes: readonly NodeProcess[]): Usage {
-  const usage = { cpuMs: 0, compilerMs: 0, contextSwitches: 0, writtenBytes: 0 }
+  const usage = { cpuMs: 0, compilerMs: 0, contextSwitches: 0 }
   for (const { pid, configFile } of nodes) {
     const threads = readdirSync(`/proc/${pid}/task`).map((id) => `/proc/${pid}/task/${id}`)
     const statuses = threads.map((thread) => textOf(`${thread}/status`))
     const compilers = threads.filter((_, at) => /^Name:\s+C\d CompilerThre/.test(statuses[at] ?? ''))
     const javaMs = sum(compilers.map((thread) => threadMs(textOf(`${thread}/stat`))))
-    usage.writtenBytes += Number(/^write_bytes: (\d+)/m.exec(textOf(`/proc/${pid}/io`))?.[1] ?? 0)
     usage.cpuMs += cpuMs(pid) - javaMs
     usage.compilerMs += javaMs + tracedMs(textOf(compilerTrace(configFile)))
     usage.contextSwitches += sum(
@@ -62,7 +59,10 @@ export async function syncDisks(): Promise<void> {
   await promisify(execFile)('sync')
 }
 
-/** What all processes have written to the block device that holds a folder; null if it is on none. */
+/**
+ * What all processes have written to the block device that holds a folder; null if it is on none. `write_bytes` of a process is no substitute: it
+ * counts a whole large page of the cache for each small write into it.
+ */
 export function deviceBytes(folder: string): number | null {
   const { dev } = statSync(folder)
   const file = `/sys/dev/block/${(dev >> 8) & 0xfff}:${(dev & 0xff) | ((dev >> 12) & 0xfff00)}/stat`
