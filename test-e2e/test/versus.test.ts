@@ -15,6 +15,7 @@ const PLAN: Plan = {
   loads: LOADS,
   seconds: 4,
   rounds: 3,
+  sideRounds: 2,
   failovers: 3,
   backlogRecords: 300_000,
   profiles: undefined,

@@ -10,6 +10,7 @@ import {
   loadSeconds,
   type Plan,
   plays,
+  roundsOf,
   shortSeconds,
 } from './plan.ts'
 import { summary } from './report.ts'
@@ -110,7 +111,8 @@ export class Comparison {
         this.listener.say(`${load.name}: no time is left for round ${round}`)
         break
       }
-      for (const player of players) await this.turn(player, () => this.time(player, round))
+      for (const player of players)
+        if (round <= roundsOf(player.result, plan)) await this.turn(player, () => this.time(player, round))
       roundMs = performance.now() - begunMs
     }
     for (const player of counted) await this.turn(player, () => this.count(player))
@@ -136,7 +138,12 @@ export class Comparison {
     for (const player of cold) await play(player, shortSeconds(this.plan))
     const begunMs = performance.now()
     const hasTime = (): boolean => performance.now() - begunMs < mostMs
-    while (cold.size > 0 && hasTime()) for (const player of cold) if (hasTime()) await play(player, this.plan.seconds)
+    // A JVM needs far longer than V8, so Kafka gets every second window.
+    const kafka = [...cold].filter(({ result }) => result.system === 'Kafka')
+    const order = [...cold].flatMap((player) => (kafka.includes(player) ? [] : [...kafka, player]))
+    while (cold.size > 0 && hasTime())
+      for (const player of order.length > 0 ? order : kafka)
+        if (cold.has(player) && hasTime()) await play(player, this.plan.seconds)
     return performance.now() - begunMs
   }
 

@@ -26,6 +26,7 @@ system calls are counted if \`perf\` may use tracepoints.
   --nodes 3           sizes of the clusters, such as 1,3
   --seconds 4         the length of a window
   --rounds 3          timed windows of each system in each load
+  --side-rounds N     fewer of them for the limit program and the second and third column
   --warm-up 900       the most seconds that all loads together wait for the compilers
   --minutes N         ends the run in about this time: warm-ups get shorter, and then rounds are left out
   --failovers 3       how often a leader is killed in each system
@@ -44,6 +45,7 @@ const { values, say, whole } = program(USAGE, {
   nodes: '3',
   seconds: '4',
   rounds: '3',
+  'side-rounds': null,
   'warm-up': '900',
   minutes: null,
   failovers: '3',
@@ -84,6 +86,7 @@ function planOf(nodes: number): Plan {
     loads: chosen('loads', LOADS, ({ name }) => name),
     seconds: positive('seconds', values.seconds),
     rounds: whole('rounds', 1),
+    sideRounds: whole(values['side-rounds'] === undefined ? 'rounds' : 'side-rounds', 1),
     failovers: whole('failovers', 0),
     backlogRecords: whole('records', 1),
     profiles: values.profile,

@@ -3,16 +3,19 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { createClient } from '@millrace/client'
 import { KafkaJsWriter, longestGap, progress } from '../cluster/clients/writers.ts'
 import { peakBytes } from '../cluster/proc.ts'
-import { type NodeProcess, ProcessCluster } from '../cluster/process-cluster.ts'
+import { ProcessCluster } from '../cluster/process-cluster.ts'
 import type { Fields, JavaClients, Played } from './java-clients.ts'
 import type { Load } from './loads.ts'
 import type { Counts, Window } from './results.ts'
 import { type Flush, linesOf, probedProgram, type Setup, type Sources, type SystemName } from './systems.ts'
-import { askProbe, deviceBytes, sum, syncDisks, usageOf, withSystemCalls } from './usage.ts'
+import { askProbe, deviceBytes, meter, sum, syncDisks, withSystemCalls } from './usage.ts'
 
 /** A topic that has taken so many bytes is replaced before the next window. This bounds the use of the disk. */
 const MOST_TOPIC_BYTES = 300e6
+// Timeouts.
 const COMMAND_MS = 60_000
+const PARTITION_MS = 60
+const BACKLOG_RECORD_MS = 0.3
 const CLEANUP_MS = 20_000
 /** Kafka's default for `flush.messages`. */
 const NEVER = '9223372036854775807'
@@ -83,6 +86,7 @@ export class MeasuredCluster {
   /** Makes everything ready for a window of a load. Only Kafka can change `flush` while it runs: it is a setting of its topics. */
   async prepareWindow(load: Load, flush: Flush): Promise<void> {
     if (this.topic?.load !== load) await this.open(load)
+    this.throwIfCrashed()
     if (flush !== this.flush) await this.setFlush(flush)
     // What the system before has left in the page cache would slow the syncs of this one.
     await syncDisks()
@@ -90,20 +94,19 @@ export class MeasuredCluster {
 
   /** Plays the load. Nothing is counted meanwhile that the kernel does not count anyway. */
   async window(seconds: number): Promise<Window> {
-    const before = usageOf(this.nodes)
+    const used = meter(this.processes.nodes)
     const played = await this.play(seconds)
-    const after = usageOf(this.nodes)
-    return { ...played, cpuMs: after.cpuMs - before.cpuMs, compilerMs: after.compilerMs - before.compilerMs }
+    const { cpuMs, compilerMs } = used()
+    return { ...played, cpuMs, compilerMs }
   }
 
   /** Plays the load with counters that slow the nodes down, so the times of this window are not used. */
   async count(seconds: number): Promise<Counts> {
-    const { nodes } = this
-    const { folder } = this.processes
+    const { nodes, folder } = this.processes
     await this.askAll('count')
-    const [diskBefore, before] = [deviceBytes(folder), usageOf(nodes)]
+    const [diskBefore, used] = [deviceBytes(folder), meter(nodes)]
     const [{ done, requests, producedBytes }, systemCalls] = await withSystemCalls(nodes, () => this.play(seconds))
-    const contextSwitches = usageOf(this.nodes).contextSwitches - before.contextSwitches
+    const { contextSwitches } = used()
     const allocatedBytes = sum(await this.askAll<number>('counted'))
     await syncDisks()
     const diskBytes = diskBefore === null ? null : (deviceBytes(folder) ?? 0) - diskBefore
@@ -172,7 +175,8 @@ export class MeasuredCluster {
     const settings = Object.fromEntries(Object.entries(producer).map(([key, value]) => [`producer.${key}`, value]))
     const { backlogRecords } = this.tools
     const fields = { topic, step, partitions, writers, recordBytes, rate, readers, backlogRecords, ...settings }
-    await this.run('connect', fields, COMMAND_MS + (step === 'read-backlog' ? Math.ceil(backlogRecords / 5) : 0))
+    const fillingMs = step === 'read-backlog' ? Math.ceil(backlogRecords * BACKLOG_RECORD_MS) : 0
+    await this.run('connect', fields, COMMAND_MS + partitions * PARTITION_MS + fillingMs)
   }
 
   private async setFlush(flush: Flush): Promise<void> {
@@ -187,6 +191,7 @@ export class MeasuredCluster {
     const milliseconds = Math.round(seconds * 1_000)
     const played = await this.run<Played>('window', { topic: topic.name, milliseconds }, milliseconds + COMMAND_MS)
     topic.producedBytes += played.producedBytes
+    this.throwIfCrashed()
     if (played.done === 0) throw new Error(`nothing was done in ${seconds} s`)
     return played
   }
@@ -195,25 +200,19 @@ export class MeasuredCluster {
     const all = { topic: '', bootstrap: this.processes.bootstrap.join(), ...fields }
     return this.tools.java.run<T>(command, all, timeoutMs).catch((error: unknown) => {
       // A node that has ended explains more than the timeout that its clients see.
-      throw this.crash() ?? error
+      this.throwIfCrashed()
+      throw error
     })
   }
 
-  /** Throws if one has ended. */
-  private get nodes(): readonly NodeProcess[] {
-    const crash = this.crash()
-    if (crash !== null) throw crash
-    return this.processes.nodes
-  }
-
-  private crash(): Error | null {
+  private throwIfCrashed(): void {
     const ended = this.processes.nodes.find(({ running }) => !running)
-    if (ended === undefined) return null
-    return new Error(`node ${ended.id} has ended: ${ended.errors().slice(-500) || (ended.output().at(-1) ?? '')}`)
+    if (ended === undefined) return
+    throw new Error(`node ${ended.id} has ended: ${ended.errors().slice(-500) || (ended.output().at(-1) ?? '')}`)
   }
 
   private askAll<T>(command: string): Promise<T[]> {
-    return Promise.all(this.nodes.map((node) => askProbe<T>(node, command)))
+    return Promise.all(this.processes.nodes.map((node) => askProbe<T>(node, command)))
   }
 
   private hasFilesOf(topic: string): boolean {

@@ -11,6 +11,8 @@ export interface Plan {
   /** The length of a window. */
   readonly seconds: number
   readonly rounds: number
+  /** In how many of the rounds the limit program and the entrants of the further columns play. */
+  readonly sideRounds: number
   /** How often a leader is killed in each system. */
   readonly failovers: number
   readonly backlogRecords: number
@@ -57,6 +59,10 @@ export function plays(entrant: Entrant, load: Load, plan: Plan): boolean {
   return load.step !== 'read-backlog' || isFirst(entrant, plan)
 }
 
+export function roundsOf(entrant: Entrant, plan: Plan): number {
+  return isFirst(entrant, plan) && entrant.system !== 'limit' ? plan.rounds : Math.min(plan.rounds, plan.sideRounds)
+}
+
 /** Kafka's two ways share a cluster. */
 export function clusterOf({ system, flush }: Entrant): Entrant {
   return { system, flush: system === 'Kafka' ? 'page cache' : flush }
@@ -71,13 +77,14 @@ export function loadSeconds(load: Load, plan: Plan): number {
   const entrants = entrantsOf(plan).filter((entrant) => plays(entrant, load, plan))
   const clusters = new Set(entrants.map((entrant) => JSON.stringify(clusterOf(entrant)))).size
   const counted = entrants.filter((entrant) => isFirst(entrant, plan)).length
+  const windows = sum(entrants.map((entrant) => roundsOf(entrant, plan))) + (plan.profiles === undefined ? 0 : 1)
   const filling = load.step === 'read-backlog' ? plan.backlogRecords / BACKLOG_RECORDS_PER_SECOND : 0
   // Loads without a rate fill their topics, which are then replaced.
   const between = BETWEEN_WINDOWS_SECONDS + (load.step === 'send' && load.rate === 0 ? TOPIC_SECONDS / 2 : 0)
   return sum([
     clusters * (TOPIC_SECONDS + load.partitions * PARTITION_SECONDS + filling),
     (clusters + counted) * (shortSeconds(plan) + between),
-    (entrants.length * plan.rounds + (plan.profiles === undefined ? 0 : 1)) * (plan.seconds + between),
+    windows * (plan.seconds + between),
   ])
 }
 

@@ -1,8 +1,7 @@
 // The results as Markdown.
-import { median } from '../cluster/members/pauses.ts'
 import { markdownTable } from '../report/markdown-table.ts'
 import { type Load, LOADS } from './loads.ts'
-import { bySize, type Counts, figuresOf, nameOf, type Result, resultOf, type Window } from './results.ts'
+import { bySize, type Counts, figuresOf, median, nameOf, type Result, resultOf, type Window } from './results.ts'
 import { COLUMNS } from './systems.ts'
 
 const NONE = '–'

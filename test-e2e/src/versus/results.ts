@@ -1,5 +1,4 @@
 // What a run saves as JSON, and the figures that tables and picture derive from it.
-import { median } from '../cluster/members/pauses.ts'
 import type { Played } from './java-clients.ts'
 import type { Load } from './loads.ts'
 import type { Flush, Setup, SystemName } from './systems.ts'
@@ -62,6 +61,12 @@ const compilerShare = ({ cpuMs, compilerMs }: Window): number => compilerMs / Ma
 
 export function isResting(window: Window): boolean {
   return compilerShare(window) <= RESTING_SHARE
+}
+
+/** Of an even number of values it is the mean of the middle two, which favours neither speeds nor times. */
+export function median(values: readonly number[]): number {
+  const sorted = values.toSorted((a, b) => a - b)
+  return ((sorted[(sorted.length - 1) >> 1] ?? 0) + (sorted[sorted.length >> 1] ?? 0)) / 2
 }
 
 /** Null if the system has not finished a round of the load. */

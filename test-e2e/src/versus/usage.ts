@@ -12,11 +12,11 @@ const TICK_MS = 10
 const SECTOR_BYTES = 512
 const ANSWER_MS = 30_000
 
-/** Sums for all nodes since their start. Reading them costs the nodes nothing. */
+/** What all nodes together have used. The kernel counts it anyway, so reading it costs them nothing. */
 export interface Usage {
   /** Processor time in user space and in the kernel, without the compiler threads of a JVM. */
   readonly cpuMs: number
-  /** The time of the optimizing compilers. V8 has no threads of its own for them, so there it is the time on the clock that `--trace-opt` reports. */
+  /** The time of the optimizing compilers. */
   readonly compilerMs: number
   /** How often a thread went to sleep. The switches that other processes force are left out. */
   readonly contextSwitches: number
@@ -25,20 +25,36 @@ export interface Usage {
 export const probeSocket = (configFile: string): string => `${configFile}.probe`
 export const compilerTrace = (configFile: string): string => `${configFile}.compiled`
 
-export function usageOf(nodes: readonly NodeProcess[]): Usage {
-  const usage = { cpuMs: 0, compilerMs: 0, contextSwitches: 0 }
-  for (const { pid, configFile } of nodes) {
-    const threads = readdirSync(`/proc/${pid}/task`).map((id) => `/proc/${pid}/task/${id}`)
-    const statuses = threads.map((thread) => textOf(`${thread}/status`))
-    const compilers = threads.filter((_, at) => /^Name:\s+C\d CompilerThre/.test(statuses[at] ?? ''))
-    const javaMs = sum(compilers.map((thread) => threadMs(textOf(`${thread}/stat`))))
-    usage.cpuMs += cpuMs(pid) - javaMs
-    usage.compilerMs += javaMs + tracedMs(textOf(compilerTrace(configFile)))
-    usage.contextSwitches += sum(
-      statuses.map((status) => Number(/^voluntary_ctxt_switches:\s+(\d+)/m.exec(status)?.[1] ?? 0)),
-    )
+/** Returns a function that tells what the nodes have used since this call. */
+export function meter(nodes: readonly NodeProcess[]): () => Usage {
+  const before = nodes.map(totalsOf)
+  return () => {
+    const after = nodes.map(totalsOf)
+    const used = (name: keyof Totals): number => sum(after.map((one, at) => one[name] - (before[at]?.[name] ?? 0)))
+    return {
+      cpuMs: used('cpuMs') - used('javaCompilerMs'),
+      // Both are too high for V8: its threads also collect garbage, and its trace includes their waits for a core.
+      compilerMs: used('javaCompilerMs') + Math.min(used('v8WorkerMs'), used('tracedMs')),
+      contextSwitches: used('sleeps'),
+    }
   }
-  return usage
+}
+
+type Totals = Readonly<Record<'cpuMs' | 'javaCompilerMs' | 'v8WorkerMs' | 'tracedMs' | 'sleeps', number>>
+
+function totalsOf({ pid, configFile }: NodeProcess): Totals {
+  const threads = readdirSync(`/proc/${pid}/task`).map((id) => `/proc/${pid}/task/${id}`)
+  const stats = threads.map((thread) => textOf(`${thread}/stat`))
+  const msOf = (name: RegExp): number => sum(stats.filter((stat) => name.test(stat)).map(threadMs))
+  const sleepsOf = (thread: string): number =>
+    Number(/^voluntary_ctxt_switches:\s+(\d+)/m.exec(textOf(`${thread}/status`))?.[1] ?? 0)
+  return {
+    cpuMs: cpuMs(pid),
+    javaCompilerMs: msOf(/\(C\d CompilerThre/),
+    v8WorkerMs: msOf(/\(V8Worker/),
+    tracedMs: tracedMs(textOf(compilerTrace(configFile))),
+    sleeps: sum(threads.map(sleepsOf)),
+  }
 }
 
 /** The time of all compilations in the output of `--trace-opt`. */
