@@ -19,6 +19,8 @@ type Asked = FetchPlace & { readonly lease: Lease }
 const NEW_PARTITIONS_MS = 3_000
 /** How long a broker may keep a request that leaves partitions out. */
 const PARTIAL_WAIT_MS = 50
+/** A smaller part of an answer is copied if it has to wait, because a view keeps the whole answer in memory. */
+const COPIED_SHARE = 1 / 16
 const IS_UNKNOWN: ReadonlySet<number> = new Set([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_ID])
 
 /** Fills the queues of leases, with one Fetch request in flight to each leader. Where a lease does not fit its log, it finds the terms of the next one. */
@@ -157,7 +159,9 @@ export class Fetcher {
     this.place.cluster.options.telemetry.counts.bytesRead += bytes
     const aborted = this.rules.committedOnly ? (data.abortedTransactions ?? []) : []
     const range = { topic, partition, from, below: terms.end, aborted }
-    queue.add(new BatchReader(records.subarray(0, bytes), range), { offset: next, epoch })
+    const view = records.subarray(0, bytes)
+    const isCopied = !queue.isEmpty && bytes < COPIED_SHARE * view.buffer.byteLength
+    queue.add(new BatchReader(isCopied ? Buffer.from(view) : view, range), { offset: next, epoch })
     this.reading.scheduler.filled(lease)
   }
 

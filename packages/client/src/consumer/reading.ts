@@ -32,6 +32,8 @@ export interface ReadingPlace {
 
 /** Records are handed out for so long before the event loop gets a turn, for heartbeats, commits and fetches. */
 const SLICE_MS = 20
+/** A plan looks at every partition. With more than so many, handled records lead to a new one less often than once in a millisecond. */
+const PLANNED_PER_MS = 100
 
 /** The partitions of a consumer on their way from the brokers to the program: it gives the scheduler its clock, and carries out what that decides. */
 export class Reading {
@@ -48,6 +50,7 @@ export class Reading {
   /** The next turn of the event loop, and whether the scheduler and the program have to look again then. */
   private turn: { readonly timer: ClientTimer; readonly sinceMs: number; plans: boolean; tells: boolean } | null = null
   private doubt: Promise<void> | null = null
+  private plannedMs = 0
 
   constructor(place: ReadingPlace, rules: FetchRules) {
     this.place = place
@@ -217,19 +220,26 @@ export class Reading {
   private turned(): void {
     const { plans = false, tells = false } = this.turn ?? {}
     this.turn = null
-    if (plans || this.scheduler.mayFetch) this.plan()
+    const { mayFetch } = this.scheduler
+    const waitMs = this.plannedMs + Math.floor(this.owners.size / PLANNED_PER_MS) - this.place.cluster.world.now()
+    if (plans || (mayFetch && waitMs <= 0)) this.plan()
+    else if (mayFetch) this.planIn(waitMs)
     if (tells) this.tell()
   }
 
   private plan(): void {
     if (this.isStopped) return
-    const { world } = this.place.cluster
-    const nowMs = world.now()
+    const nowMs = this.place.cluster.world.now()
     const leases: readonly Lease[] = Array.from(this.owners.values(), ({ lease }) => lease)
     const dueMs = Math.min(this.scheduler.review(leases, nowMs), this.fetcher.fetchDue(leases, nowMs))
+    this.plannedMs = nowMs
+    this.planIn(dueMs - nowMs)
+  }
+
+  private planIn(ms: number): void {
+    const { world } = this.place.cluster
     this.timer?.cancel()
-    this.timer =
-      dueMs === Number.POSITIVE_INFINITY ? null : world.after(Math.max(1, dueMs - nowMs), () => this.changed())
+    this.timer = ms === Number.POSITIVE_INFINITY ? null : world.after(Math.max(1, ms), () => this.changed())
   }
 
   private tell(): void {

@@ -29,14 +29,14 @@ export interface FetchPlan {
 
 /** A partition is read on to so many records after one that is not done. */
 const AHEAD = 10_000
-/** A partition whose handler has not ended for so long gives its memory to others. */
+/** A partition gives its memory to others when they have lacked it for so long. */
 const STALL_MS = 2_000
 
 /**
  * Decides what is handed out and what is fetched. It has no clock and sends nothing.
  *
  * Half of `prefetchBytes` is for records that wait, the other half for requests in flight. Above the half, only partitions without records are fetched, and only
- * for a program that has nothing to do. Above three quarters, partitions that do not move give their records back.
+ * for a program that has nothing to do. Above three quarters, partitions that move slowly or not at all give their records back.
  */
 export class Scheduler {
   readonly budget: Budget = { bytes: 0, openBytes: 0 }
@@ -52,6 +52,8 @@ export class Scheduler {
   private current: Lease | null = null
   /** A single record above the limit must not hold up the other partitions. */
   private largestRecord = 0
+  /** Since when a program with nothing to do has been kept from records by the limit. */
+  private shortSince: number | null = null
   private turns = 0
 
   constructor(prefetchBytes: number, opened: Scheduler['opened']) {
@@ -93,7 +95,7 @@ export class Scheduler {
   end({ lease, entry }: Task, dueMs: number | null): void {
     const { owner } = lease
     owner.running--
-    if (dueMs !== null) lease.queue.retry(entry, dueMs)
+    if (dueMs !== null && lease.isLive) lease.queue.retry(entry, dueMs)
     if (entry.key === null) return
     owner.runningKeys.delete(entry.key)
     if (entry.isDone || !lease.isLive) owner.lease.queue.leave(entry.key)
@@ -106,8 +108,10 @@ export class Scheduler {
 
   /** Frees memory that others need. Returns the time at which something is due without another change. */
   review(leases: readonly Lease[], nowMs: number): number {
+    const { openBytes } = this.budget
     if (this.budget.bytes >= this.half && leases.some(({ owner }) => !owner.isPaused))
       for (const { owner, queue } of this.waiting) if (owner.isPaused) queue.trim()
+    if (this.budget.bytes < this.limit) this.shortSince = null
     if (!this.isStarving) return Number.POSITIVE_INFINITY
     const isShort =
       this.budget.bytes >= this.limit && leases.some((one) => this.isHungry(one, leases) || this.lacksRoom(one))
@@ -120,8 +124,10 @@ export class Scheduler {
       if (this.isStalled(lease, nowMs)) queue.trim()
       else dueMs = Math.min(dueMs, queue.idleSince + STALL_MS)
     }
-    // What was freed lets a batch be opened.
-    return leases.some((one) => this.takesMore(one) && one.queue.hasMore && !this.lacksRoom(one)) ? nowMs : dueMs
+    this.shortSince = isShort ? (this.shortSince ?? nowMs) : null
+    if (this.shortSince !== null && nowMs - this.shortSince >= STALL_MS) this.makeRoom()
+    // What was freed may let a batch be opened.
+    return this.budget.openBytes < openBytes ? nowMs : Math.min(dueMs, (this.shortSince ?? dueMs) + STALL_MS)
   }
 
   /** Whether more records of a lease are wanted, if there is memory for them. */
@@ -145,6 +151,13 @@ export class Scheduler {
 
   private get limit(): number {
     return 1.5 * this.half + this.largestRecord
+  }
+
+  /** Slow handlers could take hours to free the memory. The largest queues that wait for them give back as much as is needed. */
+  private makeRoom(): void {
+    this.shortSince = null
+    for (const lease of [...this.waiting].sort((a, b) => b.queue.bytes - a.queue.bytes))
+      if (this.budget.bytes >= this.limit && !this.takesMore(lease)) lease.queue.trim()
   }
 
   private beginNext(nowMs: number): Task | null {
@@ -212,7 +225,8 @@ export class Scheduler {
     const { order } = this.manner
     if (isLoading || owner.state !== 'reading' || !mayHandOut(owner)) return false
     if (order !== 'key') return queue.retries.length === 0 && (order === 'loop' || owner.running === 0)
-    const mayGoOn = queue.hasOpenRecords || queue.entries.length === 0 || queue.openBytes < this.half
+    // Entries cannot be given back, so those that wait for their keys must leave room for other partitions.
+    const mayGoOn = queue.hasOpenRecords || queue.entries.length === 0 || this.budget.openBytes < this.half
     return mayGoOn && queue.entries.length < AHEAD
   }
 

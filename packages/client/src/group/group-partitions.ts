@@ -120,6 +120,8 @@ export class GroupPartitions implements PartitionReading {
       await committer.commit(owners).catch((error: unknown) => this.failUnlessPassing(error))
       reading.changed()
       if (owners.some(({ mustCommitStart }) => mustCommitStart)) await sleep(cluster.world, RETRY_MS, signal)
+      // Another commit may have succeeded meanwhile.
+      reading.changed()
     }
   }
 

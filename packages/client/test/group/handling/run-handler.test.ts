@@ -108,6 +108,30 @@ describe('a handler', () => {
     expect(group.committed.get(`${TOPIC}/0`) ?? 0).toBe(0)
   })
 
+  it('that hangs does not keep the answers in memory in which its next records came', async () => {
+    await using cluster = await FakeCluster.with(TOPIC, 2)
+    ScriptedGroup.on(cluster)
+    const consumer = cluster.client().consumer({ group: 'billing', topics: [TOPIC] })
+    const mayEnd = Promise.withResolvers<void>()
+    const keptBytes: number[] = []
+    let others = 0
+    const running = consumer.run({ concurrency: 2 }, async ({ partition, value }) => {
+      if (partition === 1) return void others++
+      await mayEnd.promise
+      keptBytes.push(value?.buffer.byteLength ?? 0)
+    })
+    for (let count = 1; count <= 4; count++) {
+      fill(cluster, 0, ['a'])
+      fill(cluster, 1, ['x'.repeat(200_000)])
+      await expect.poll(() => others).toBe(count)
+    }
+    mayEnd.resolve()
+    await expect.poll(() => keptBytes.length).toBe(4)
+    expect(Math.max(...keptBytes.slice(2))).toBeLessThan(200_000)
+    await consumer.close()
+    await running
+  })
+
   it('gets no more large records than fit into the memory for them, and the others as these are handled', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     const count = 100
