@@ -145,6 +145,8 @@ export interface Replica {
   waits?(done: () => void): boolean
   readonly transactions: ReplicaTransactions
   readonly copied: CopiedLog
+  /** While it stays the same, so does `fetchState` for a reader that has read everything. No other replica of the broker has it. Null: unknown. */
+  readonly revision: number | null
   fetchState(offset: number, limits: ReadLimits): FetchState
   /** Reads complete batches that the client may read, like `PartitionLog.read`. Call `fetchState` first. */
   read(offset: number, limits: ReadLimits, done: Done<LogSlice>): LogSlice | null

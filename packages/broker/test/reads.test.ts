@@ -59,6 +59,22 @@ describe('a consumer that asks the leader', () => {
     await eventually(() => expect(replica.fetchState(4, LIMITS).error).toBe(OFFSET_OUT_OF_RANGE))
   })
 
+  it('sees another revision after a write and after a change of the epoch, and none once the broker has stopped', async () => {
+    await using cluster = await Cluster.started('revisions', 1)
+    await cluster.topic('t', [1])
+    await cluster.topic('u', [1])
+    const broker = cluster.broker(1)
+    const replica = broker.replica('t')
+    const revisions = [broker.replica('u').revision, replica.revision]
+    await broker.produce('t', ['a'])
+    revisions.push(replica.revision)
+    cluster.controller.force('t', { leader: 1 })
+    await eventually(() => expect(replica.latestOffset(1, 0).error).toBe(NONE))
+    revisions.push(replica.revision)
+    await broker.stop()
+    expect([new Set(revisions).size, replica.revision]).toEqual([4, null])
+  })
+
   it('with an offset above the end waits until the controller has confirmed the leader', async () => {
     await using cluster = await Cluster.started('beyond', 1, ATTENTIVE)
     await cluster.topic('t', [1])

@@ -93,7 +93,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
       })),
       settings,
       wheel: this.wheel,
-      watches: new PartitionWatches(world.clock),
+      watches: new PartitionWatches(),
       responseBudget: this.responseBudget,
       leaderResponses: new LeaderResponses(broker, config, this.wheel),
       referrals: new Referrals(broker, config.name, this.port),

@@ -30,6 +30,7 @@ import type { EpochEnd, LogSlice, TimestampHit } from '@millrace/storage'
 import type { ProducerView } from '@millrace/transactions'
 
 const NOTHING = { availableBytes: 0, diverging: null, preferredReplica: -1 } as const
+let revisions = 0
 
 /**
  * A replica whose log is an array of batches. `replicate` does what followers would do: it raises the high watermark.
@@ -74,6 +75,7 @@ export class FakeReplica implements Replica {
   readonly watchers = new Set<() => void>()
   /** Callers that wait for a disk that does not keep up; null while it does. */
   behind: (() => void)[] | null = null
+  private known = { state: '', revision: 0 }
   private readonly world: World
   private readonly waiting: { end: number; run: () => void }[] = []
 
@@ -100,6 +102,14 @@ export class FakeReplica implements Replica {
     },
     abortedWithin: (from, below) =>
       this.aborted.filter(({ firstOffset, lastOffset }) => lastOffset >= from && firstOffset < below),
+  }
+
+  /** Tests change the fields directly, so it compares them. */
+  get revision(): number {
+    const { error, leaderEpoch, logStart, highWatermark, endOffset, firstOpenOffset, diverging } = this
+    const state = JSON.stringify([error, leaderEpoch, logStart, highWatermark, endOffset, firstOpenOffset, diverging])
+    if (state !== this.known.state) this.known = { state, revision: ++revisions }
+    return this.known.revision
   }
 
   get endOffset(): number {

@@ -120,7 +120,8 @@ function answeredVersion(api: Api, version: number, frame: Uint8Array): number {
   return errorCode === ErrorCode.UNSUPPORTED_VERSION ? 0 : version
 }
 
-function framed(writer: Writer): Uint8Array[] {
+/** The parts of a writer that began with four bytes for the length of the frame, which are filled in. */
+export function framed(writer: Writer): Uint8Array[] {
   const length = writer.size - 4
   if (length > 0x7fff_ffff) throw new EncodeError(`a frame of ${length} bytes is longer than the protocol allows`)
   const parts = writer.parts()

@@ -5,6 +5,7 @@ export {
   encodeRequest,
   encodeResponse,
   encodeUnsupportedApiVersions,
+  framed,
   MAX_REQUEST_ELEMENTS,
   responseCorrelationId,
 } from './frame.ts'

@@ -84,8 +84,8 @@ export class BrokerReplica implements Replica, LogEvents, GuardedLogOwner {
   readonly waits = (done: () => void): boolean => this.produced.waits(done)
   /** The leader whose stream this replica uses, or -1. Set by the streams. */
   followedLeader = -1
-  /** Rises with every input of the machine: while it stays the same, nothing about the replica has changed. */
-  steps = 0
+  /** The broker's number of the machine's last input: while it stays the same, nothing about the replica has changed. */
+  steps: number
   private readonly services: ReplicaServices
   private readonly owner: ReplicaOwner
   private readonly guardedLog: GuardedLog
@@ -115,6 +115,7 @@ export class BrokerReplica implements Replica, LogEvents, GuardedLogOwner {
     this.replicated = new FollowerAppends(this, services, this.guardedLog)
     this.knownWatermark = machine.highWatermark
     this.knownLogStart = machine.logStart
+    this.steps = ++services.counters.replicaSteps
     services.ticks.add(this)
   }
 
@@ -124,6 +125,10 @@ export class BrokerReplica implements Replica, LogEvents, GuardedLogOwner {
 
   get lag(): number {
     return Math.max(0, this.log.endOffset - this.machine.highWatermark)
+  }
+
+  get revision(): number | null {
+    return this.serviceError() === ErrorCode.NONE ? this.steps : null
   }
 
   /** Why the replica is out of service, or NONE. */
@@ -348,8 +353,7 @@ export class BrokerReplica implements Replica, LogEvents, GuardedLogOwner {
   /** Reads everything from `output` first: the machine's next step overwrites it. */
   private act(output: PartitionOutput): void {
     const { services, machine, log, guardedLog } = this
-    this.steps++
-    services.counters.replicaSteps++
+    this.steps = ++services.counters.replicaSteps
     const { truncateTo, restartAt, beginEpoch, send, alter, failWaitersOfEpoch, quarantine, missingAtLeader } = output
     const truncates = truncateTo !== null || restartAt !== null
     if (truncates && !this.replicated.truncate(truncateTo, restartAt)) return this.owner.restartLater(this)

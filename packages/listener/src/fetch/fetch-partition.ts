@@ -66,6 +66,8 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
     selector: null,
   }
   private byId = false
+  /** The revision of the replica at which the client had read everything; null if it has not. Most partitions of a large session have. */
+  private idleRevision: number | null = null
 
   constructor(requested: RequestedPartition) {
     super()
@@ -87,6 +89,7 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
   /** What the next fetch reads. */
   setRequest(requested: RequestedPartition): void {
     this.offset = requested.fetchOffset
+    this.idleRevision = null
     const limits = this.readLimits
     limits.maxBytes = Math.max(0, requested.partitionMaxBytes)
     limits.currentLeaderEpoch = requested.currentLeaderEpoch
@@ -96,6 +99,7 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
   /** Starts a fetch with the local replica, or with the error that says why there is none. */
   startFetch(found: Replica | ErrorCode, { isolation, leaderOnly, selector, byId }: FetchOptions): void {
     const limits = this.readLimits
+    if (leaderOnly !== limits.leaderOnly || selector !== null) this.idleRevision = null
     limits.isolation = isolation
     limits.leaderOnly = leaderOnly
     limits.selector = selector
@@ -114,6 +118,8 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
   /** Updates the state of the replica. Call it before reading. */
   refresh(): void {
     if (this.replica === null) return
+    const { revision } = this.replica
+    if (revision !== null && revision === this.idleRevision) return
     const state: FetchState = this.replica.fetchState(this.offset, this.limits)
     if (state.error !== ErrorCode.NONE) {
       const topicDeleted = this.byId && state.error === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
@@ -130,6 +136,9 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
     const continuesAfterSkipped = this.skipped !== null && state.availableBytes > 0
     const bytes = continuesAfterSkipped ? this.availableFrom(this.nextOffset) : state.availableBytes
     this.availableBytes = Math.min(bytes, this.maxAvailableBytes)
+    const isAtEnd = this.offset === state.highWatermark && this.offset === state.lastStableOffset
+    // A selector also looks at other brokers, which can change while the replica does not.
+    this.idleRevision = isAtEnd && !this.needsResponse && this.limits.selector === null ? revision : null
   }
 
   /**
@@ -141,6 +150,7 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
 
   fail(error: ErrorCode): void {
     this.error = error
+    this.idleRevision = null
     this.highWatermark = -1
     this.lastStableOffset = -1
     this.logStart = -1
@@ -211,7 +221,7 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
 
   /** Whether the replica has more records behind those that were read, and is still valid for this fetch. */
   get hasMore(): boolean {
-    return this.availableFrom(this.nextOffset) > 0
+    return this.nextOffset < this.highWatermark && this.availableFrom(this.nextOffset) > 0
   }
 
   /** `lastFetchedEpoch` belongs to the offset that the client sent, so it is not compared at another one. */

@@ -1,6 +1,6 @@
 import type { ErrorCode, Uuid } from '@millrace/base'
 import type { AbortedTransaction } from '@millrace/broker'
-import { FetchApi } from '@millrace/protocol'
+import { FetchApi, framed } from '@millrace/protocol'
 import { uuid, Writer } from '@millrace/schema'
 import type { EpochEnd } from '@millrace/storage'
 import type { ClientEndpoint } from '../cluster/endpoints.ts'
@@ -158,12 +158,4 @@ function writeEndpoints(writer: Writer, endpoints: readonly ClientEndpoint[]): v
 function writeCount(writer: Writer, count: number, flexible: boolean): void {
   if (flexible) writer.uvarint(count + 1)
   else writer.int32(count)
-}
-
-function framed(writer: Writer): Uint8Array[] {
-  const length = writer.size - 4
-  const parts = writer.parts()
-  const first = parts[0] as Uint8Array
-  new DataView(first.buffer, first.byteOffset).setInt32(0, length)
-  return parts
 }

@@ -111,6 +111,7 @@ export class FetchSession {
         this.order.push(added)
       }
     }
+    if (forgotten.length === 0) return
     const removed = new Set<SessionPartition>()
     for (const topic of forgotten) this.forget(topic, removed)
     if (removed.size > 0) this.order = this.order.filter((partition) => !removed.has(partition))

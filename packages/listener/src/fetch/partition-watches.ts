@@ -1,11 +1,10 @@
-import type { Clock } from '@millrace/base'
 import type { Replica } from '@millrace/broker'
 
 /**
  * An unused watch is removed after this time. Until then a fetch that returns needs no new registration with the
  * replica.
  */
-const IDLE_US = 30_000_000
+const IDLE_US = 20_000_000
 
 /**
  * Waits for a partition to change. Extend this class: the object is its own entry in the watch, so waiting allocates
@@ -30,12 +29,11 @@ export abstract class PartitionWaiter {
 /** All waiters of one replica, which share a single registration with it. */
 class Watch {
   readonly unregister: () => void
-  emptySinceUs = 0
+  /** When `removeIdle` first found it empty; null if it was used since. */
+  emptySinceUs: number | null = null
   private first: PartitionWaiter | null = null
-  private readonly clock: Clock
 
-  constructor(replica: Replica, clock: Clock) {
-    this.clock = clock
+  constructor(replica: Replica) {
     this.unregister = replica.watch(() => this.notifyAll())
   }
 
@@ -49,6 +47,7 @@ class Watch {
     waiter.previous = null
     if (this.first !== null) this.first.previous = waiter
     this.first = waiter
+    this.emptySinceUs = null
   }
 
   remove(waiter: PartitionWaiter): void {
@@ -58,7 +57,6 @@ class Watch {
     waiter.watch = null
     waiter.previous = null
     waiter.next = null
-    if (this.first === null) this.emptySinceUs = this.clock.monotonicUs()
   }
 
   private notifyAll(): void {
@@ -68,17 +66,12 @@ class Watch {
 
 /** The watches of a listener, by replica. */
 export class PartitionWatches {
-  private readonly clock: Clock
   private readonly watches = new Map<Replica, Watch>()
-
-  constructor(clock: Clock) {
-    this.clock = clock
-  }
 
   add(replica: Replica, waiter: PartitionWaiter): void {
     let watch = this.watches.get(replica)
     if (watch === undefined) {
-      watch = new Watch(replica, this.clock)
+      watch = new Watch(replica)
       this.watches.set(replica, watch)
     }
     watch.add(waiter)
@@ -86,7 +79,9 @@ export class PartitionWatches {
 
   removeIdle(nowUs: number): void {
     for (const [replica, watch] of this.watches) {
-      if (!watch.isEmpty || nowUs - watch.emptySinceUs < IDLE_US) continue
+      if (!watch.isEmpty) continue
+      watch.emptySinceUs ??= nowUs
+      if (nowUs - watch.emptySinceUs < IDLE_US) continue
       watch.unregister()
       this.watches.delete(replica)
     }

@@ -2,7 +2,7 @@ import { ErrorCode } from '@millrace/base'
 import { FetchApi } from '@millrace/protocol'
 import type { FetchResponse } from '@millrace/protocol'
 import * as fc from 'fast-check'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { idOf } from '../fake-image.ts'
 import type { FakeReplica } from '../fake-replica.ts'
 import { batch, fetchRequest, harness } from '../harness.ts'
@@ -71,6 +71,21 @@ function sessionHarness(properties: Readonly<Record<string, string>> = {}) {
 const ALL: readonly FetchPlace[] = [0, 1, 2].map((partition) => ({ topic: 't', partition }))
 
 describe('a fetch session', () => {
+  test('checks a partition that it has read to the end only after the replica or the request has changed', () => {
+    const setup = sessionHarness()
+    const reader = session(setup)
+    reader.ask(ALL)
+    reader.ask([])
+    const checks = setup.replicas.map((replica) => vi.spyOn(replica, 'fetchState'))
+    setup.add(0)
+    const answer = reader.ask([{ topic: 't', partition: 1, offset: 5 }])
+    expect(summary(answer)).toEqual([
+      ['t/0', ErrorCode.NONE, 1, setup.size],
+      ['t/1', ErrorCode.OFFSET_OUT_OF_RANGE, -1, 0],
+    ])
+    expect(checks.map(({ mock }) => mock.calls.length > 0)).toEqual([true, true, false])
+  })
+
   test.each([7, 11, 12, 13, 17, 18])('in version %i returns all partitions once, and then only changes', (version) => {
     const setup = sessionHarness()
     const reader = session(setup, version)
