@@ -2,7 +2,7 @@ export { MALFORMED, recordsSection, splitBatches, wholeBatchBytes } from './batc
 export { checkProducedBatch, checkProducedRecords } from './check.ts'
 export type { BatchVerdict, ProduceRules, RecordError, RecordsVerdict } from './check.ts'
 export { compress, compressAsync } from './compression/compress.ts'
-export { freeInflated, inflate, inflateAsync, inflateToFree } from './compression/inflate.ts'
+export { inflate, inflateAsync } from './compression/inflate.ts'
 export { coordinatorEpoch, encodeMarker, readControl } from './control.ts'
 export type { ControlType, Marker } from './control.ts'
 export { continueCrc32c, crc32c } from './crc.ts'

@@ -10,9 +10,8 @@ import {
   clearLogAppendTime,
   codec,
   compress,
-  freeInflated,
   hasDeleteHorizon,
-  inflateToFree,
+  inflate,
   InvalidBatch,
   isLogAppendTime,
   isTransactional,
@@ -121,32 +120,27 @@ export class BatchValidator {
     world.compute.inflate(codec(batch, 0) ?? 'none', recordsSection(batch, 0), limit, done)
   }
 
-  /** Returns true if the records are being compressed anew. They are freed as soon as they are not needed. */
+  /** Returns true if the records are being compressed anew. */
   private checkRecords(produced: Produced, records: Uint8Array): boolean {
     const { partition, batch, topic } = produced
-    const current = codec(batch, 0) ?? 'none'
     const result = checkProducedRecords(batch, records, topic.rules, this.request.nowMs)
     if ('message' in result) {
       partition.fail(result.error, result.message, result.recordErrors ?? null)
-      freeInflated(current, records)
       return false
     }
     // Kafka corrects the header too, because the time index is built from it.
     if (topic.rules.timestampType === 'CreateTime' && maxTimestamp(batch, 0) !== result.maxTimestamp)
       setMaxTimestamp(batch, 0, result.maxTimestamp)
+    const current = codec(batch, 0) ?? 'none'
     const stored = storedCodec(topic, current)
     if (stored !== current) return this.recompress(produced, records, stored)
-    freeInflated(current, records)
     accept(partition, batch, topic)
     return false
   }
 
   /** Returns true if this continues on another thread. */
   private recompress({ partition, batch, topic, later }: Produced, records: Uint8Array, stored: Codec): boolean {
-    const take = (packed: Uint8Array): void => {
-      accept(partition, withRecords(batch, records, { packed, stored }), topic)
-      freeInflated(codec(batch, 0) ?? 'none', records)
-    }
+    const take = (packed: Uint8Array): void => accept(partition, withRecords(batch, records, { packed, stored }), topic)
     if (records.length <= MAX_SYNC_BYTES[stored]) {
       take(compress(stored, records))
       return false
@@ -182,7 +176,7 @@ function decompressSmall(batch: Uint8Array): Uint8Array | null {
   const current = codec(batch, 0) ?? 'none'
   if (current !== 'none' && batch.length > LIMITS.syncCompressedBytes) return null
   try {
-    return inflateToFree(current, recordsSection(batch, 0), LIMITS.syncDecompressedBytes)
+    return inflate(current, recordsSection(batch, 0), LIMITS.syncDecompressedBytes)
   } catch (error) {
     if (error instanceof InvalidBatch) return null
     throw error

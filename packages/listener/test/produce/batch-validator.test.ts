@@ -215,26 +215,6 @@ describe('batch validation', () => {
     },
   )
 
-  test.each([
-    ['accepted', 'compression.type', 'producer'],
-    ['refused', 'cleanup.policy', 'compact'],
-    ['stored without compression', 'compression.type', 'uncompressed'],
-    ['compressed anew', 'compression.type', 'gzip'],
-  ])('frees the decompressed records of a batch that is %s', (_what, setting, value) => {
-    const of = harness()
-    of.broker.topic('t')
-    setTopicSetting(of, setting, value)
-    const sent = batch(['x'.repeat(300_000)], { codec: 'lz4', key: null })
-    const records = inflate('lz4', recordsSection(sent, 0), Infinity)
-    vi.spyOn(of.world.compute, 'inflate').mockImplementation((_codec, _bytes, _limit, done) => {
-      of.world.timers.after(0, () => done(null, records))
-    })
-    const client = of.connect()
-    client.send(ProduceApi, 9, produceRequest('t', sent))
-    of.world.time.pass(50)
-    expect([client.receive().length, records.length]).toEqual([1, 0])
-  })
-
   test('accepts a batch that is too large to decompress unchecked, unless the topic needs its records', () => {
     const of = harness({ config: { maxRequestBytes: 200_000 } })
     const [replica] = of.broker.topic('t')

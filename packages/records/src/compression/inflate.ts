@@ -15,41 +15,17 @@ const MAX_CHUNK_BYTES = 1024 * 1024
  * only the first.
  */
 export function inflate(codec: Codec, bytes: Uint8Array, limit: number): Uint8Array {
-  return inflateWith(codec, bytes, limit, MIN_CHUNK_BYTES)
-}
-
-/** Like {@link inflate}, for a caller that soon passes the result to {@link freeInflated}. A small result may be a view of a much larger buffer. */
-export function inflateToFree(codec: Codec, bytes: Uint8Array, limit: number): Uint8Array {
-  return inflateWith(codec, bytes, limit, unpooledBytes())
-}
-
-/**
- * Frees the memory of decompressed records at once, and leaves all views of it empty. Otherwise it would count as external memory, for
- * which V8 collects the whole heap every few dozen megabytes. Does nothing if the memory may be shared: with `none`, or in Node's pool.
- */
-export function freeInflated(codec: Codec, inflated: Uint8Array): void {
-  const buffer = inflated.buffer as ArrayBuffer
-  const mayBePooled = (codec === 'gzip' || codec === 'zstd') && buffer.byteLength < unpooledBytes()
-  if (codec !== 'none' && !mayBePooled) buffer.transfer(0)
-}
-
-/** A buffer of this size is neither a part of Node's pool, nor the pool itself. */
-function unpooledBytes(): number {
-  return Math.max(2 * Buffer.poolSize, MIN_CHUNK_BYTES)
-}
-
-function inflateWith(codec: Codec, bytes: Uint8Array, limit: number, minChunkBytes: number): Uint8Array {
   switch (codec) {
     case 'none':
       return bytes
     case 'gzip':
-      return zlib(codec, limit, () => gunzipSync(bytes, outputOptions(bytes, limit, minChunkBytes)))
+      return zlib(codec, limit, () => gunzipSync(bytes, outputOptions(bytes, limit)))
     case 'snappy':
       return inflateSnappy(bytes, limit)
     case 'lz4':
       return inflateLz4(bytes, limit)
     case 'zstd':
-      return zlib(codec, limit, () => zstdDecompressSync(bytes, outputOptions(bytes, limit, minChunkBytes)))
+      return zlib(codec, limit, () => zstdDecompressSync(bytes, outputOptions(bytes, limit)))
     default:
       return unreachable(codec, 'codec')
   }
@@ -77,12 +53,8 @@ export function inflateAsync(
  * zlib writes its output in chunks. Each further chunk costs a copy, and in the background a change of threads, so the first one is large
  * enough for most batches.
  */
-function outputOptions(
-  bytes: Uint8Array,
-  limit: number,
-  minChunkBytes = MIN_CHUNK_BYTES,
-): { maxOutputLength: number; chunkSize: number } {
-  const chunkSize = Math.max(Math.min(bytes.length * USUAL_RATIO, MAX_CHUNK_BYTES), minChunkBytes)
+function outputOptions(bytes: Uint8Array, limit: number): { maxOutputLength: number; chunkSize: number } {
+  const chunkSize = Math.min(Math.max(bytes.length * USUAL_RATIO, MIN_CHUNK_BYTES), MAX_CHUNK_BYTES)
   return { maxOutputLength: Math.max(limit, 1), chunkSize }
 }
 
