@@ -201,8 +201,8 @@ export class PendingFetch extends Deadline implements PartitionFetch {
           if (this.addPiece(partition, error, slice) || this.readPieces(partition)) this.readEnded()
         })
       }
-      const { currentLeaderEpoch, isolation, leaderOnly } = partition.limits
-      const limits = { maxBytes, currentLeaderEpoch, isolation, leaderOnly, memory }
+      const { currentLeaderEpoch, isolation } = partition.limits
+      const limits = { maxBytes, currentLeaderEpoch, isolation, memory }
       const slice = (partition.replica as Replica).read(partition.nextOffset, limits, later)
       if (slice === null) return false
       memory.readEnded()

@@ -228,7 +228,11 @@ export class LogTail {
     const slice = this.peek(from, maxBytes, below)
     if (slice === null || slice.bytes === 0) return slice
     if (this.lend(from, slice.parts, memory)) return slice
-    return { parts: [gatherInto(memory.take(slice.bytes), slice.parts)], bytes: slice.bytes, nextOffset: slice.nextOffset }
+    return {
+      parts: [gatherInto(memory.take(slice.bytes), slice.parts)],
+      bytes: slice.bytes,
+      nextOffset: slice.nextOffset,
+    }
   }
 
   /** Lends the slabs of the parts, which are in consecutive chunks. Returns false if the reader must get a copy. */
