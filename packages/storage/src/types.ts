@@ -357,7 +357,7 @@ export interface CreateLog {
 }
 
 /**
- * `fsync`: records are durable after a synchronous write to the directory's journal. `pagecache`: a segment is synced in the background
+ * `fsync`: records are durable after a synchronous write to the directory's journal, for large appends with a sync of their segment before it. `pagecache`: a segment is synced in the background
  * once it gets no more appends, and all segments at a clean shutdown.
  */
 export type FlushMode = 'fsync' | 'pagecache'

@@ -29,6 +29,8 @@ const ENTRY_BYTES = 44
 const CRC_FROM = 8
 /** The part of a batch header that the batch's CRC does not cover, and the CRC itself. */
 const BATCH_PREFIX_BYTES = 21
+/** Room for the prefixes of a usual group, so that its digest allocates nothing. */
+const PREFIXES = new Uint8Array(1024 * BATCH_PREFIX_BYTES)
 const MAX_HEADER_BYTES = 1024 * 1024
 
 /**
@@ -134,14 +136,14 @@ export function encodeGroupHeader(
  * headers.
  */
 function payloadDigest(payload: readonly Uint8Array[]): number {
-  let count = 0
-  for (const part of payload) for (let at = 0; at < part.length; at = batchEnd(part, at)) count++
-  const prefixes = new Uint8Array(count * BATCH_PREFIX_BYTES)
+  let bytes = 0
+  for (const part of payload) for (let at = 0; at < part.length; at = batchEnd(part, at)) bytes += BATCH_PREFIX_BYTES
+  const prefixes = bytes <= PREFIXES.length ? PREFIXES : new Uint8Array(bytes)
   let to = 0
   for (const part of payload)
     for (let at = 0; at < part.length; at = batchEnd(part, at))
       for (let i = 0; i < BATCH_PREFIX_BYTES; i++) prefixes[to++] = part[at + i] as number
-  return crc32c(prefixes)
+  return crc32c(prefixes, 0, bytes)
 }
 
 /** Always moves forward, so that invalid bytes cannot cause an endless loop; they give a digest that does not match. */

@@ -40,6 +40,8 @@ export type LogChange =
 
 /** Pads groups, and extends files. */
 const ZEROS = new Uint8Array(1024 * 1024)
+const NO_BATCHES: readonly Uint8Array[] = []
+const NO_PAYLOAD = { bytes: 0, slab: null, at: 0, batches: NO_BATCHES }
 /** Delay before a write is tried again that failed for lack of a resource. */
 const RETRY_US = 1_000_000
 
@@ -98,6 +100,7 @@ export class Journal {
   /** Adds batches that were appended to a log that ended at `from`. `copy` is their place in the tail cache, if they have one. */
   // oxlint-disable-next-line max-params -- the append path.
   appended(log: JournaledLog, from: number, batches: readonly Uint8Array[], copy: Chunk | null): void {
+    const { journalKey: key, generation } = log
     const slab = copy?.slab ?? null
     let at = copy?.at ?? 0
     let begin = from
@@ -109,8 +112,8 @@ export class Journal {
       if (bytes + (batches[index + 1]?.length ?? LIMITS.journalEntryBytes) <= LIMITS.journalEntryBytes) continue
       const end = nextOffset(batch, 0)
       if (slab !== null) this.options.tails.pin(slab)
-      const own = slab === null ? batches.slice(first, index + 1) : []
-      this.add(log, { op: 'append', from: begin, end, bytes, slab, at, batches: own, done: null })
+      const own = slab === null ? batches.slice(first, index + 1) : NO_BATCHES
+      this.push({ key, log, generation, op: 'append', from: begin, end, bytes, slab, at, batches: own, done: null })
       begin = end
       at += bytes
       bytes = 0
@@ -120,14 +123,14 @@ export class Journal {
 
   /** Adds a truncation, restart or new log start. `done` is called once it is on disk, after the durable report. */
   changed(log: JournaledLog, change: LogChange, done: Done<void> | null = null): void {
-    this.add(log, { ...change, end: log.endOffset, bytes: 0, slab: null, at: 0, batches: [], done })
+    const { journalKey: key, generation, endOffset: end } = log
+    this.push({ key, log, generation, ...change, end, ...NO_PAYLOAD, done })
   }
 
   /** Adds the creation of a log that begins at `offset`. After `done` a replay ignores all earlier entries of the same partition. */
   begins(key: Uint8Array, offset: number, done: Done<void>): void {
     if (this.ended) return done(this.endedError())
-    const nothing = { bytes: 0, slab: null, at: 0, batches: [] }
-    this.push({ key, op: 'make', from: offset, end: offset, log: null, generation: 0, done, ...nothing })
+    this.push({ key, op: 'make', from: offset, end: offset, log: null, generation: 0, done, ...NO_PAYLOAD })
   }
 
   /** The first group that is not on disk. */
@@ -189,10 +192,6 @@ export class Journal {
     this.files.close(done)
   }
 
-  private add(log: JournaledLog, entry: Omit<Pending, 'log' | 'key' | 'generation'>): void {
-    this.push({ ...entry, log, key: log.journalKey, generation: log.generation })
-  }
-
   private push(entry: Pending): void {
     if (this.ended) return
     this.pending.push(entry)
@@ -233,7 +232,7 @@ export class Journal {
       const entry = this.pending[at] as Pending
       if (!synced.has(entry.log)) continue
       if (entry.slab !== null) this.options.tails.unpin(entry.slab)
-      this.pending[at] = { ...entry, bytes: 0, slab: null, batches: [] }
+      this.pending[at] = { ...entry, ...NO_PAYLOAD }
       bytes += entry.bytes
     }
     this.skippedBytes += bytes
@@ -316,8 +315,8 @@ export class Journal {
       if (entry.slab !== null) this.options.tails.unpin(entry.slab)
       if (entry.log !== null) latest.set(entry.log, entry)
     }
-    for (const [log, { end, generation }] of latest)
-      if (log.generation === generation && !log.closed) log.becameDurable(end)
+    for (const { log, end, generation } of latest.values())
+      if (log?.generation === generation && !log.closed) log.becameDurable(end)
     for (const { done } of entries) done?.(null)
     if (latest.size > 0) this.options.groupEnded()
   }
