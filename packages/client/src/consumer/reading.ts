@@ -100,9 +100,11 @@ export class Reading {
     owner.seeking = seeking
     try {
       const offset = await seeking
-      const { topicId, terms } = owner.lease
+      const { topicId, terms, queue } = owner.lease
       if (owner.seeking !== seeking || !owner.isHeld) return offset
-      owner.unsettled = null
+      // If a transaction with handled records is aborted, they come again, also if the program has gone past them since.
+      const from = owner.unsettled?.offset ?? offset
+      if (offset <= from || from === queue.handled) owner.unsettled = null
       owner.renew({
         topicId: terms.search === 'committed' ? (this.place.cluster.known(owner.topic)?.topicId ?? topicId) : topicId,
         start: { offset, epoch: -1 },

@@ -18,16 +18,13 @@ import type { GroupRules } from '../options.ts'
 import { type Assignments, type AssignorMember, ASSIGNORS, type CostOf } from './assignors.ts'
 import type { MembershipPlace } from './consumer-protocol.ts'
 import { leaveSoon } from './leaving.ts'
-import type { MemberIdentity, Membership } from './membership.ts'
+import { answerMs, type MemberIdentity, type Membership } from './membership.ts'
 import { decodeAssignment, encodeAssignment, encodeSubscription } from './subscription-messages.ts'
 import { Subscriptions } from './subscriptions.ts'
 import { TopicPartitions } from './topic-partitions.ts'
 import { WakeUp } from './wake-up.ts'
 
 const NO_GENERATION = -1
-/** JoinGroup waits for the other members, and is answered a little later than their time allows. */
-const JOIN_SLACK_MS = 10_000
-const ANSWER_MS = 10_000
 const RETRY_MS = 500
 
 export interface ClassicPlace extends MembershipPlace {
@@ -146,7 +143,10 @@ export class ClassicMember implements Membership {
     const members = [{ memberId, groupInstanceId: null, reason: 'the consumer is closing' }]
     const request = (version: number): LeaveGroupRequest =>
       version < 3 ? { groupId, memberId, members: [] } : { groupId, memberId: '', members }
-    await this.place.coordinators.send(groupId, LeaveGroupApi, request, { timeoutMs: ANSWER_MS, signal })
+    await this.place.coordinators.send(groupId, LeaveGroupApi, request, {
+      timeoutMs: answerMs(this.place.cluster),
+      signal,
+    })
   }
 
   private joinAgain(reason: string): void {
@@ -183,7 +183,10 @@ export class ClassicMember implements Membership {
     const { coordinators, signal, session } = this.place
     const request = { groupId, generationId, memberId, groupInstanceId }
     const sentMs = session.look()
-    const { errorCode } = await coordinators.send(groupId, HeartbeatApi, request, { timeoutMs: ANSWER_MS, signal })
+    const { errorCode } = await coordinators.send(groupId, HeartbeatApi, request, {
+      timeoutMs: answerMs(this.place.cluster),
+      signal,
+    })
     return { errorCode, sentMs }
   }
 
@@ -261,7 +264,7 @@ export class ClassicMember implements Membership {
       reason: this.reason,
     }
     const { coordinators, waiting, signal } = this.place
-    const rules = { timeoutMs: rebalanceTimeoutMs + JOIN_SLACK_MS, signal }
+    const rules = { timeoutMs: rebalanceTimeoutMs + answerMs(this.place.cluster), signal }
     const isNew = this.memberId === '' && instanceId === null
     if (!isNew) return waiting.send(groupId, JoinGroupApi, request, rules)
     // A new member first gets its id, at once. It needs the id to leave, also if it closes before the answer: the group would wait for it.
@@ -289,7 +292,10 @@ export class ClassicMember implements Membership {
       assignments,
     }
     const { waiting, signal } = this.place
-    return waiting.send(groupId, SyncGroupApi, request, { timeoutMs: rebalanceTimeoutMs + JOIN_SLACK_MS, signal })
+    return waiting.send(groupId, SyncGroupApi, request, {
+      timeoutMs: rebalanceTimeoutMs + answerMs(this.place.cluster),
+      signal,
+    })
   }
 
   /** What the leader does: it gives the partitions of all topics to the members. One that has restarted as a static member keeps the present assignment. */

@@ -12,7 +12,7 @@ import { mayGoOn } from '../../errors.ts'
 import { byTopic, type TopicPartition } from '../../records/topic-partition.ts'
 import type { GroupRules } from '../options.ts'
 import { leaveSoon } from './leaving.ts'
-import type { AssignmentTarget, MemberIdentity, Membership } from './membership.ts'
+import { answerMs, type AssignmentTarget, type MemberIdentity, type Membership } from './membership.ts'
 import type { Session } from './session.ts'
 import { WakeUp } from './wake-up.ts'
 
@@ -20,8 +20,6 @@ import { WakeUp } from './wake-up.ts'
 const JOIN = 0
 const LEAVE = -1
 const LEAVE_FOR_A_WHILE = -2
-/** A heartbeat is answered from memory. A coordinator that needs longer is gone, and the session goes on counting. */
-const ANSWER_MS = 10_000
 /** The broker does not tell the length of a session, which is at least this, and several heartbeats. */
 const SHORTEST_SESSION_MS = 6_000
 /** Before the first answer tells the interval. */
@@ -157,7 +155,7 @@ export class ConsumerProtocolMember implements Membership {
     const sent = (answer: Promise<ConsumerGroupHeartbeatResponse>): void => {
       if (epoch === JOIN) void this.joining(answer)
     }
-    const rules = { timeoutMs: ANSWER_MS, signal, sent }
+    const rules = { timeoutMs: answerMs(this.place.cluster), signal, sent }
     const response = await this.place.coordinators.send(this.rules.group, ConsumerGroupHeartbeatApi, request, rules)
     this.openJoins = 0
     this.isAnswered = response.errorCode === ErrorCode.NONE

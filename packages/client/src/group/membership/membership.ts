@@ -1,6 +1,14 @@
+import type { Cluster } from '../../cluster/cluster.ts'
 import type { Committer } from '../../cluster/committed-offsets.ts'
 import type { TopicPartition } from '../../records/topic-partition.ts'
 import type { RebalanceEvent } from '../../telemetry/telemetry.ts'
+
+const ANSWER_MS = 10_000
+
+/** How long a member waits for an answer that is due. A coordinator has it in memory: one that needs longer is gone, and the session goes on counting. */
+export function answerMs({ options }: Cluster): number {
+  return Math.min(ANSWER_MS, options.requestTimeoutMs)
+}
 
 /** A change of the partitions, before it is known who the member is. */
 export type PartitionsChange = Omit<RebalanceEvent, 'memberId' | 'generation'>
