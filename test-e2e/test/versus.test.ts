@@ -56,7 +56,7 @@ const RESULTS: readonly Result[] = [
 
 test("the first table has multiples of Kafka's figures for each column, and the version before in the first", () => {
   const text = tables(RESULTS)
-  expect(text).toContain('| 3 nodes | before | defaults: only Millrace syncs | both sync |')
+  expect(text).toContain('| 3 nodes | Millrace before | defaults: only Millrace syncs | both sync |')
   expect(text).toContain(
     '| 1 KB, default batches | **0.50** / **2.00** / 1.00 | 2.00 / 0.50 / 1.00 | 8.00 / 0.13 / 1.00 |',
   )
@@ -93,6 +93,7 @@ test('the picture scales each load by its highest figure, and shows what is lost
   expect(panels[0]).toEqual(['75.0', 'earlier 37.5', 'own 150.0'])
   expect(panels[4]).toEqual(['100.0', 'lost 150.0'])
   expect(svg).toContain('>failed<')
+  expect(svg).toContain('>9,990 †<')
 })
 
 test('the limit program plays only the loads of producers, and the backlog is read in one column', () => {

@@ -208,7 +208,7 @@ export class MeasuredCluster {
   private throwIfCrashed(): void {
     const ended = this.processes.nodes.find(({ running }) => !running)
     if (ended === undefined) return
-    throw new Error(`node ${ended.id} has ended: ${ended.errors().slice(-500) || (ended.output().at(-1) ?? '')}`)
+    throw new Error(`node ${ended.id} has ended (${ended.exitCode ?? 'by a signal'}): ${ended.errors().slice(-500)}`)
   }
 
   private askAll<T>(command: string): Promise<T[]> {

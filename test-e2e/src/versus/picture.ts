@@ -1,16 +1,16 @@
 import { BAR_STYLE } from '../report/bar-style.ts'
 import type { Load } from './loads.ts'
-import { figure, loadsOf } from './report.ts'
+import { figure, loadsOf, NOT_WARM } from './report.ts'
 import { bySize, type Figures, figuresOf, nameOf, type Result } from './results.ts'
 import { type SystemName, SYSTEMS } from './systems.ts'
 
-const NAME_WIDTH = 200
-const PANEL_WIDTH = 220
+const NAME_WIDTH = 230
+const PANEL_WIDTH = 215
 const BAR_WIDTH = 150
 const BAR_HEIGHT = 10
 const BAR_STEP = 12
 const ROW_GAP = 12
-const HEAD_HEIGHT = 62
+const HEAD_HEIGHT = 70
 const LEGEND_CHARACTER_WIDTH = 6
 
 const COLORS: Readonly<Record<SystemName, string>> = {
@@ -27,6 +27,7 @@ const STYLE = `${BAR_STYLE}
 
 interface Panel {
   readonly title: string
+  readonly hint: string
   readonly value: (figures: Figures) => number
   readonly isWorse: (own: Figures, kafka: Figures) => boolean
 }
@@ -34,6 +35,7 @@ interface Panel {
 const PANELS: readonly Panel[] = [
   {
     title: 'done in a second',
+    hint: 'more is better',
     value: ({ perSecond }) => perSecond,
     isWorse: (own, kafka) => !own.keepsRate && own.perSecond < kafka.perSecond,
   },
@@ -48,8 +50,9 @@ export function picture(all: readonly Result[]): string {
   const drawn = SYSTEMS.flatMap((system) => results.find((result) => result.system === system) ?? [])
   const shapes = [
     ...legend(drawn),
-    `<text class="title" x="${NAME_WIDTH - 10}" y="${HEAD_HEIGHT - 14}" text-anchor="end">${size}</text>`,
-    ...PANELS.map(({ title }, at) => `<text class="title" x="${leftOf(at)}" y="${HEAD_HEIGHT - 14}">${title}</text>`),
+    `<text class="title" x="${NAME_WIDTH - 10}" y="${HEAD_HEIGHT - 26}" text-anchor="end">${size}</text>`,
+    ...PANELS.map(({ title }, at) => `<text class="title" x="${leftOf(at)}" y="${HEAD_HEIGHT - 26}">${title}</text>`),
+    ...PANELS.map(({ hint }, at) => `<text class="small" x="${leftOf(at)}" y="${HEAD_HEIGHT - 12}">${hint}</text>`),
   ]
   let top = HEAD_HEIGHT
   for (const load of loadsOf(drawn)) {
@@ -60,13 +63,17 @@ export function picture(all: readonly Result[]): string {
       shapes.push(`<g transform="translate(${leftOf(at)} ${top})">${bars(panel, load, players).join('')}</g>`)
     top += height + ROW_GAP
   }
+  if (shapes.some((shape) => shape.includes('†'))) {
+    shapes.push(`<text class="small" x="${NAME_WIDTH}" y="${top + 8}">${NOT_WARM}</text>`)
+    top += BAR_STEP + ROW_GAP
+  }
   const box = `width="${WIDTH}" height="${top}" viewBox="0 0 ${WIDTH} ${top}"`
   const title = 'Apache Kafka and Millrace: speed, processor time and latency in each load'
   return `<svg xmlns="http://www.w3.org/2000/svg" ${box} role="img">\n<title>${title}</title>\n<style>${STYLE}\n</style>\n${shapes.join('\n')}\n</svg>\n`
 }
 
 function lessIsBetter(title: string, value: Panel['value']): Panel {
-  return { title: `${title} (less is better)`, value, isWorse: (own, kafka) => value(own) > value(kafka) }
+  return { title, hint: 'less is better', value, isWorse: (own, kafka) => value(own) > value(kafka) }
 }
 
 function leftOf(panel: number): number {
@@ -98,7 +105,8 @@ function bars({ value, isWorse }: Panel, load: Load, players: readonly Result[])
     if (most === 0) return ''
     const width = Math.max(1, (value(own) / most) * BAR_WIDTH)
     const color = system === 'Millrace' && kafka !== null && isWorse(own, kafka) ? 'bar lost' : COLORS[system]
-    const text = `${figure(value(own))}${loads[load.name]?.failure === undefined ? '' : ', failed'}`
+    const cold = system === 'Kafka' && !own.isWarm ? ' †' : ''
+    const text = `${figure(value(own))}${cold}${loads[load.name]?.failure === undefined ? '' : ', failed'}`
     return `<rect class="${color}" y="${top}" width="${width.toFixed(1)}" height="${BAR_HEIGHT}" rx="2"/>${label(width + 5, text)}`
   })
 }

@@ -4,6 +4,8 @@ import { type Load, LOADS } from './loads.ts'
 import { bySize, type Counts, figuresOf, median, nameOf, type Result, resultOf, type Window } from './results.ts'
 import { COLUMNS } from './systems.ts'
 
+export const NOT_WARM = '† Kafka was not warm: its compilers took more than 5 % of its processor time.'
+
 const NONE = '–'
 const FAILURE_CHARACTERS = 160
 
@@ -44,19 +46,18 @@ function ratios(size: string, results: readonly Result[]): string {
   )
   const loads = loadsOf(results)
   if (pairs.length === 0 || loads.length === 0) return ''
-  const heads = pairs.map(({ system, title }) => (system === 'Millrace' ? title : system))
+  const heads = pairs.map(({ system, title }) => (system === 'Millrace' ? title : nameOf({ system, flush: 'durable' })))
   const rows = loads.map((load) => [load.title, ...pairs.map(({ own, kafka }) => ratio(own, kafka, load))])
   const legend = [
     "Each cell is speed / processor time / 99th percentile, as multiples of Kafka's. Bold is worse than Kafka.",
     '"=" is a fixed rate that both keep.',
-    ...(rows.flat().some((cell) => cell.endsWith('†'))
-      ? ['† Kafka was not warm: its compilers took more than 5 %.']
-      : []),
+    ...(rows.flat().some((cell) => cell.endsWith('†')) ? [NOT_WARM] : []),
   ]
   return `${markdownTable([size, ...heads], rows)}\n\n${legend.join(' ')}`
 }
 
 function ratio(own: Result, kafka: Result, load: Load): string {
+  if (!(load.name in own.loads)) return NONE
   const [ours, theirs] = [figuresOf(own, load), figuresOf(kafka, load)]
   const failed = [own, kafka].find(({ loads }) => loads[load.name]?.failure !== undefined)
   const note = failed === undefined ? null : failed === own ? '**failed**' : 'Kafka failed'
