@@ -329,7 +329,7 @@ class Recovery {
 }
 
 /** Reads the first batch header of a file, or less if the file is shorter. */
-function readBeginning(disk: Disk, path: string, done: Done<Uint8Array>): void {
+export function readBeginning(disk: Disk, path: string, done: Done<Uint8Array>): void {
   const header = new Uint8Array(BATCH_HEADER_BYTES)
   disk.open(path, 'read', (error, file) => {
     if (error !== null) return done(error, header)

@@ -1,5 +1,5 @@
 import { type DirEntry, type Disk, type Done, IoError, parentOf, readSmallFile, replaceSmallFile } from '@millrace/base'
-import { encodeGap } from '@millrace/records'
+import { BATCH_HEADER_BYTES, encodeGap, leaderEpoch } from '@millrace/records'
 import {
   CLEAN_SHUTDOWN,
   folderName,
@@ -16,6 +16,7 @@ import { type FolderListing, readListing, type RescuedFile } from '../segment/fo
 import { REPAIRED } from '../log/quarantine.ts'
 import { parseEpochs, parseOffsets } from './checkpoint-text.ts'
 import { readPartitionOf } from './folder-survey.ts'
+import { readBeginning } from './log-recovery.ts'
 import { type LostOffsets, RepairNotes } from './repair-notes.ts'
 import { type RepairedFile, RepairWriter } from './repair-writer.ts'
 import { findRuns, MOST_OFFSETS, type Run, type SalvageRequest } from './segment-salvage.ts'
@@ -199,15 +200,38 @@ class Repair {
   }
 
   private read(at: number, done: Done<void>): void {
-    const { folder, reads } = this.request
+    const { reads } = this.request
     const segment = this.segments[at] as SegmentFile
     reads?.(bytesIn(this.segments.slice(0, at)), bytesIn(this.segments))
     if (segment === this.listing.rescued) return this.readRescued(this.listing.rescued, done)
-    const { baseOffset, size } = segment
+    this.findLastEpoch(at, (error, knownEpoch) =>
+      error === null ? this.readSegment(at, knownEpoch, done) : done(error),
+    )
+  }
+
+  /**
+   * The latest leader epoch that a segment can have. Large appends before the rescued records may be newer than the checkpoint, so the first batch
+   * of the next file counts, too.
+   */
+  private findLastEpoch(at: number, done: Done<number>): void {
+    const { disk, folder } = this.request
+    const { rescued } = this.listing
+    if (rescued === null) return done(null, this.knownEpoch)
+    const next = this.segments[at + 1] as SegmentFile
+    const name = next === rescued ? rescuedFileName(rescued) : segmentFileName(next.baseOffset, 'log')
+    readBeginning(disk, `${folder}/${name}`, (error, header) => {
+      const following = header.length < BATCH_HEADER_BYTES ? Number.POSITIVE_INFINITY : leaderEpoch(header, 0)
+      done(error, Math.max(this.knownEpoch, following))
+    })
+  }
+
+  private readSegment(at: number, knownEpoch: number, done: Done<void>): void {
+    const { folder } = this.request
+    const { baseOffset, size } = this.segments[at] as SegmentFile
     const below = this.segments[at + 1]?.baseOffset ?? Number.POSITIVE_INFINITY
     const path = `${folder}/${segmentFileName(baseOffset, 'log')}`
     const expectedEnd = Number.isFinite(below) ? below : this.knownEnd
-    const { epoch, knownEpoch } = this
+    const { epoch } = this
     const parts: Parts = []
     this.salvage({ path, size, baseOffset, below, expectedEnd, epoch, knownEpoch }, parts, (error) => {
       if (error !== null) return done(error)

@@ -1,3 +1,4 @@
+import { overrideLimits } from '@millrace/base'
 import { isGap } from '@millrace/records'
 import { describe, expect, inject, it } from 'vitest'
 import { type PartitionLog, repairLog, type RepairOutcome } from '../../src/index.ts'
@@ -124,6 +125,24 @@ describe('the records that only the journal has of a quarantined log', () => {
     written.world.kill()
     written.startAndStop()
     expect(written.repair()).toMatchObject({ endOffset: 4, lost: [] })
+    expectWhole(written)
+  })
+
+  it.each([0, 2])('follow a large append that is the only batch of a leader epoch, with %d batches', (count) => {
+    using _ = overrideLimits({ largeAppendBytes: 450 })
+    const written = new Written(3)
+    written.epoch++
+    written.append(1)
+    written.world.run(100_000)
+    using __ = overrideLimits({ largeAppendBytes: 2000 })
+    written.append(count)
+    written.world.run(100_000)
+    written.world.kill()
+    written.disk.loseUnsynced()
+    written.disk.file(FIRST_SEGMENT).overwrite(600, new Uint8Array(50))
+    written.batches.delete(1)
+    written.startAndStop()
+    expect(written.repair()).toMatchObject({ endOffset: 4 + count, lost: [{ from: 1, to: 2 }] })
     expectWhole(written)
   })
 
