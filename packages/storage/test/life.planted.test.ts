@@ -157,10 +157,14 @@ const LARGE_APPEND_BUGS: Readonly<Record<string, () => void>> = {
   'a large append after a segment or a name that is not on disk': () => plantValue(LogSync, 'lacksOnlyAppends', true),
   'a large append while the journal has a restart of its log': () => plant(Journal, 'needs', () => () => false),
   'a large append whose files are truncated before the journal has that': () =>
-    misleadSync(
-      (log) => log,
-      'willCheckpoint',
-      () => undefined,
+    plant(
+      AppendSync,
+      'run',
+      (right) =>
+        function (this: AppendSync, ...args: never[]) {
+          right.apply(this as never, args)
+          this.highestEnd = 0
+        },
     ),
   'a truncation that does not lower the end of a large append': () =>
     plant(

@@ -77,8 +77,9 @@ class WatchedFile implements File {
   private readonly file: File
   private readonly watch: StallWatch
   private readonly syncKind: DiskCall<void>['kind']
-  /** The size at the last sync. An earlier process may have left all of the file unsynced. */
-  private syncedSize = 0
+  private readonly openedSize: number
+  /** The size at the last sync; null before the first. An earlier process may have left all of the file unsynced. */
+  private syncedSize: number | null = null
   /** Calls that are queued or in flight. The file is closed after them. */
   private calls = 0
   private closing: (() => void) | null = null
@@ -88,6 +89,7 @@ class WatchedFile implements File {
     this.file = file
     this.watch = watch
     this.syncKind = syncKind
+    this.openedSize = file.size
   }
 
   get size(): number {
@@ -123,9 +125,14 @@ class WatchedFile implements File {
   }
 
   sync(done: Done<void>, kind = this.syncKind): void {
-    const bytes = Math.max(0, this.size - this.syncedSize)
+    const bytes = Math.max(0, this.size - (this.syncedSize ?? 0))
     this.syncedSize = this.size
     this.run({ kind, path: this.path, bytes, run: (ended) => this.file.sync(ended) }, done)
+  }
+
+  syncAppends(done: Done<void>): void {
+    this.syncedSize ??= this.openedSize
+    this.sync(done, 'awaited')
   }
 
   close(done: Done<void>): void {
@@ -157,9 +164,12 @@ class WatchedFile implements File {
   }
 }
 
-/** Syncs a file while clients wait for that, so that the sync neither queues behind background calls nor gets their time. */
+/**
+ * Syncs a file while clients wait for that, so that the sync neither queues behind background calls nor gets their time. The file must have
+ * been on disk when it was opened.
+ */
 export function syncAwaited(file: File, done: Done<void>): void {
-  if (file instanceof WatchedFile) file.sync(done, 'awaited')
+  if (file instanceof WatchedFile) file.syncAppends(done)
   else file.sync(done)
 }
 

@@ -10,6 +10,8 @@ import type { SegmentedLog } from './partition-log.ts'
  * true. Otherwise the appends go to the journal, which is always possible.
  */
 export class AppendSync {
+  /** The highest end of a large append that the journal may have and does not lower. */
+  highestEnd = 0
   private readonly log: SegmentedLog
   /** The last segment and its size when a sync of it last began. */
   private segment: Segment
@@ -44,7 +46,7 @@ export class AppendSync {
     })
     if (refused !== null) return done(false)
     // From now on a truncation of these records leaves the files as they are until the journal has it.
-    log.willCheckpoint(log.endOffset)
+    this.highestEnd = log.endOffset
     this.began()
     const waiting: Done<void>[] = []
     this.waiting = waiting

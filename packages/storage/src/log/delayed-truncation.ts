@@ -99,6 +99,7 @@ export class DelayedTruncation {
     // A checkpoint under way may still write the old recovery point. The journal lowers it, and keeps the truncation until a later
     // checkpoint.
     log.highestRecoveryPoint = Math.min(log.highestRecoveryPoint, end)
+    log.sync.appends.highestEnd = Math.min(log.sync.appends.highestEnd, end)
     log.syncedEnd = Math.min(log.syncedEnd, end)
     log.sync.carriedOut()
     log.truncation.carriedOut()

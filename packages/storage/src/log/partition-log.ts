@@ -87,7 +87,7 @@ export class SegmentedLog implements PartitionLog {
   cleanedEnd: number
   /** Below this offset a start replays nothing from the journal. */
   settledEnd = 0
-  /** The highest recovery point, or end of a large append, that may be on disk and that the journal does not lower. */
+  /** The highest recovery point that may be on disk and that the journal does not lower. */
   highestRecoveryPoint = 0
   readonly journalKey: Uint8Array
   generation: Generation = 0
@@ -184,7 +184,7 @@ export class SegmentedLog implements PartitionLog {
     return Math.max(this.services.flushMode === 'fsync' ? onDisk : Math.min(onDisk, this.highWatermark), 0)
   }
 
-  /** Call this before a checkpoint or the journal says that the segments are synced up to this offset. */
+  /** Call this before a checkpoint with this recovery point is written. */
   willCheckpoint(recoveryPoint: number): void {
     if (recoveryPoint > this.highestRecoveryPoint) this.highestRecoveryPoint = recoveryPoint
   }

@@ -122,12 +122,13 @@ export class LogTruncation {
   /**
    * Whether a recovery point on disk may be above the offset. Then the files must stay until the journal has the truncation, which lowers
    * the recovery point at the next start. So must they at the recovery point itself: a start takes a log that ends there for unchanged. No
-   * recovery point covers provisional segments.
+   * recovery point covers provisional segments. The end of a large append counts like a recovery point.
    */
   private mustWaitForJournal(last: Segment, offset: number): boolean {
     if (last.provisional) return false
-    const { highestRecoveryPoint, services } = this.log
-    return this.delayed.waits || (services.journal !== null && offset <= highestRecoveryPoint)
+    const { highestRecoveryPoint, sync, services } = this.log
+    const promised = Math.max(highestRecoveryPoint, sync.appends.highestEnd)
+    return this.delayed.waits || (services.journal !== null && offset <= promised)
   }
 
   /**

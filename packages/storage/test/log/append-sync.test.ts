@@ -1,6 +1,7 @@
 import { overrideLimits } from '@millrace/base'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { DEFAULT_LOG_CONFIG, type LogConfig, type LogDirectoryOptions, type PartitionLog } from '../../src/index.ts'
+import { BatchList } from '../batch-list.ts'
 import { batchAt, createLog, offsetsOf, openDirectory, readAll } from '../log-fixture.ts'
 import { SimWorld } from '../sim-world.ts'
 
@@ -102,6 +103,22 @@ describe('large appends', () => {
     expect(Reflect.get(log, 'recoveryPoint')).toBe(10)
   })
 
+  it('keep the snapshot that a start needs for the producers of deleted records', () => {
+    using _ = overrideLimits({ producerSnapshotIntervalBytes: LARGE, largeAppendCheckpointBytes: 1 << 20 })
+    const observe = (): BatchList => new BatchList()
+    const { world, log, append } = settled({ observe }, { ...DEFAULT_LOG_CONFIG, segmentBytes: 100_000 })
+    for (let i = 0; i < 34; i++) append(LARGE)
+    log.advanceLogStart(33)
+    world.run(20 * SECOND)
+    for (let i = 0; i < 20; i++) {
+      expect(append(LARGE)).toBe(true)
+      log.checkpointHighWatermark(log.endOffset)
+    }
+    world.kill()
+    const [after] = openDirectory(new SimWorld(2, world.disk), { observe }).found.logs
+    expect((after!.observer as BatchList).offsets).toEqual([...Array.from({ length: 54 }).keys()])
+  })
+
   it.each<[string, (world: SimWorld) => void]>([
     ['a wrong byte', ({ disk }) => void (disk.file(FILE).content[4000]! ^= 1)],
     ['a shorter file', ({ disk }) => disk.file(FILE).resize(4000)],
@@ -124,6 +141,17 @@ describe('the sync of a large append', () => {
     world.disk.resume()
     world.run(A_MOMENT_US)
     expect([log.durableEnd, directory.stalled]).toEqual([2, false])
+  })
+
+  it('gets no more time for what its segment had at the start', () => {
+    const before = settled()
+    before.log.append([batchAt({ at: 0, bytes: 8 << 20 })], 0)
+    before.world.ask<void>((done) => before.directory.close(done))
+    const { world, directory, found } = openDirectory(new SimWorld(2, before.world.disk), { stallTimeoutMs: 9_000 })
+    world.disk.hangs = (operation) => operation === 'sync'
+    found.logs[0]?.append([batchAt({ at: 1, bytes: LARGE })], 0)
+    world.run(10 * SECOND)
+    expect(directory.stalled).toBe(true)
   })
 
   it('never runs together with another sync of its file', () => {
