@@ -23,6 +23,7 @@ import { encodeBatch, maxTimestamp, nextOffset, setBaseOffset } from '@millrace/
 import { createServer, type Server, type Socket } from 'node:net'
 import { createServer as createTlsServer, type TlsOptions } from 'node:tls'
 import { type Client, type ClientOptions, createClientIn } from '../src/index.ts'
+import type { ClientWorld } from '../src/world.ts'
 import { fetched, produced, recordsOf, versions } from './fake-answers.ts'
 import { FakeTime } from './fake-time.ts'
 
@@ -92,15 +93,11 @@ export class FakeCluster implements AsyncDisposable {
     return cluster
   }
 
-  /** A client that is closed with the cluster. */
-  client(options: Partial<ClientOptions> = {}): Client {
+  /** A client that is closed with the cluster. `clocks` replace those of `time` for it alone. */
+  client(options: Partial<ClientOptions> = {}, clocks: Partial<Pick<ClientWorld, 'now' | 'wallMs'>> = {}): Client {
     const bootstrap = this.ports.map((port) => `127.0.0.1:${port}`)
-    const client = createClientIn(this.time.world, {
-      bootstrap,
-      requestTimeoutMs: 60_000,
-      retryTimeoutMs: 60_000,
-      ...options,
-    })
+    const patient = { bootstrap, requestTimeoutMs: 60_000, retryTimeoutMs: 60_000 }
+    const client = createClientIn({ ...this.time.world, ...clocks }, { ...patient, ...options })
     this.clients.push(client)
     return client
   }

@@ -35,6 +35,8 @@ class Schemas implements Format<string> {
   readonly failures: Error[] = []
   /** The schema that cannot be loaded now. */
   missing: string | null = null
+  /** The schema that does not exist. */
+  unknown: string | null = null
   /** How long a schema takes. */
   latencyMs = 0
   readonly decoded: string[] = []
@@ -61,6 +63,7 @@ class Schemas implements Format<string> {
     if (failure !== undefined) throw failure
     if (this.latencyMs > 0) await sleep(this.latencyMs)
     if (id === this.missing) throw new TypeError('fetch failed')
+    if (id === this.unknown) throw Object.assign(new Error(`there is no schema ${id}`), { retriable: false })
     this.loaded.add(id)
   }
 }
@@ -224,6 +227,39 @@ describe.each(Object.entries(READERS))('%s', (_, read) => {
     await expect(read(cluster.client({ retryTimeoutMs: 200 }), { value }, 1)).rejects.toThrow(
       'last error: fetch failed',
     )
+  })
+})
+
+describe('a consumer during an outage of the registry', () => {
+  const read = READERS['the handler of a member'] as (typeof READERS)[string]
+
+  it('waits if its format has got an answer with an earlier consumer', async () => {
+    await using cluster = await start(['1:a'])
+    const value = Object.assign(new Schemas(), { missing: '2' as string | null })
+    const client = cluster.client()
+    for await (const _ of client.consumer({ assign: [{ topic: TOPIC }], until: 'end', value }));
+    fill(cluster, ['2:b'])
+    using reports = formatReports()
+    const reading = read(client, { value, maxWaitMs: 20 }, 2)
+    cluster.time.hurry()
+    await expect.poll(() => reports.events.length).toBeGreaterThan(0)
+    value.missing = null
+    expect(await reading).toEqual(['a', 'b'])
+  })
+
+  it('learns afterwards that a schema does not exist, although that answer takes time', async () => {
+    await using cluster = await start(['1:a'])
+    for (const text of ['2:b', '1:c']) fill(cluster, [text])
+    const value = Object.assign(new Schemas(), { missing: '2' as string | null, unknown: '2', latencyMs: 10 })
+    const undecodable: number[] = []
+    const onUndecodable = ({ offset }: ConsumedRecord): unknown => undecodable.push(offset)
+    using reports = formatReports()
+    const reading = read(cluster.client(), { value, onUndecodable, maxWaitMs: 20 }, 2)
+    cluster.time.hurry()
+    await expect.poll(() => reports.events.length).toBeGreaterThan(0)
+    value.missing = null
+    expect(await reading).toEqual(['a', 'c'])
+    expect(undecodable).toEqual([1])
   })
 })
 

@@ -21,6 +21,7 @@ export class ScriptedGroup {
   readonly committed = new Map<string, number>()
   /** What was committed with the offsets. */
   readonly metadata = new Map<string, string | null>()
+  readonly leaderEpochs = new Map<string, number>()
   /** The partitions of every topic that members get; null for all. */
   assigned: readonly number[] | null = null
   /** Heartbeats are refused with this error until the member joins again. */
@@ -32,6 +33,8 @@ export class ScriptedGroup {
   private readonly cluster: FakeCluster
   /** The epoch whose assignment a member was told. */
   private readonly told = new Map<string, number>()
+  private readonly awaited = new Map<() => void, number>()
+  private beats = 0
   private epoch = 1
   private topics: readonly string[] = []
 
@@ -62,7 +65,13 @@ export class ScriptedGroup {
           if (name === null) return { committedOffset: -1, errorCode: ErrorCode.UNKNOWN_TOPIC_ID }
           const place = `${name}/${partition}`
           const metadata = this.metadata.get(place) ?? ''
-          return { committedOffset: this.committed.get(place) ?? -1, metadata, errorCode: ErrorCode.NONE }
+          const committedLeaderEpoch = this.leaderEpochs.get(place) ?? -1
+          return {
+            committedOffset: this.committed.get(place) ?? -1,
+            committedLeaderEpoch,
+            metadata,
+            errorCode: ErrorCode.NONE,
+          }
         }),
       always,
     )
@@ -72,11 +81,12 @@ export class ScriptedGroup {
         throttleTimeMs: 0,
         topics: request.topics.map(({ partitions, ...topic }) => ({
           ...topic,
-          partitions: partitions.map(({ partitionIndex, committedOffset, committedMetadata }) => {
+          partitions: partitions.map(({ partitionIndex, committedOffset, committedMetadata, committedLeaderEpoch }) => {
             const name = this.nameOf(topic)
             if (name === null) return { partitionIndex, errorCode: ErrorCode.UNKNOWN_TOPIC_ID }
             this.committed.set(`${name}/${partitionIndex}`, committedOffset)
             this.metadata.set(`${name}/${partitionIndex}`, committedMetadata)
+            this.leaderEpochs.set(`${name}/${partitionIndex}`, committedLeaderEpoch)
             return { partitionIndex, errorCode: ErrorCode.NONE }
           }),
         })),
@@ -91,6 +101,13 @@ export class ScriptedGroup {
     this.epoch++
   }
 
+  /** Resolves after so many further heartbeats: time for a member to do what it should not. */
+  async heartbeats(count: number): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.awaited.set(resolve, this.beats + count)
+    await promise
+  }
+
   /** Later versions name topics by their ids; null for those that do not exist. */
   private nameOf({ name, topicId }: TopicKey): string | null {
     if (name !== '') return name
@@ -99,6 +116,8 @@ export class ScriptedGroup {
 
   private heartbeat(request: ConsumerGroupHeartbeatRequest): ConsumerGroupHeartbeatResponse {
     const { memberId, memberEpoch, subscribedTopicNames, topicPartitions, rebalanceTimeoutMs } = request
+    this.beats++
+    for (const [resolve, beats] of this.awaited) if (beats === this.beats) resolve()
     if (memberEpoch === 0) this.refusal = ErrorCode.NONE
     const { refusal } = this
     this.topics = subscribedTopicNames ?? this.topics
@@ -132,7 +151,12 @@ export function answerOffsets(
   answer: (
     topic: TopicKey,
     partition: number,
-  ) => { readonly committedOffset: number; readonly metadata?: string; readonly errorCode: ErrorCode },
+  ) => {
+    readonly committedOffset: number
+    readonly committedLeaderEpoch?: number
+    readonly metadata?: string
+    readonly errorCode: ErrorCode
+  },
 ): OffsetFetchResponse {
   return {
     throttleTimeMs: 0,

@@ -1,5 +1,5 @@
 import { ErrorCode } from '@millrace/base'
-import { ConsumerGroupHeartbeatApi, OffsetCommitApi } from '@millrace/protocol'
+import { ConsumerGroupHeartbeatApi, ListOffsetsApi, OffsetCommitApi } from '@millrace/protocol'
 import { describe, expect, it } from 'vitest'
 import { text } from '../../../src/index.ts'
 import { FakeCluster } from '../../fake-cluster.ts'
@@ -125,5 +125,50 @@ describe('a commit whose answer is missing', () => {
       break
     }
     expect(group.committed.get(`${TOPIC}/0`)).toBe(1)
+  })
+})
+
+describe('a commit in onRevoke', () => {
+  it('leaves out the record that the loop is handling in another partition', async () => {
+    await using cluster = await FakeCluster.with(TOPIC, 2)
+    cluster.write(TOPIC, 0, 'handled', 'fails')
+    const group = ScriptedGroup.on(cluster)
+    const onRevoke = (): Promise<void> => consumer.commit()
+    const consumer = cluster.client().consumer({ group: 'billing', topics: [TOPIC], commit: 'manual', onRevoke })
+    for await (const { offset } of consumer) {
+      if (offset === 0) continue
+      group.assign([0])
+      await expect.poll(() => consumer.assignment).toHaveLength(1)
+      break
+    }
+    expect(group.committed.get(`${TOPIC}/0`)).toBe(1)
+  })
+
+  it('gives a recreated topic no offset of the old one, although its start is found meanwhile', async () => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    cluster.write(TOPIC, 0, 'old 0', 'old 1')
+    const group = ScriptedGroup.on(cluster)
+    const revoking = Promise.withResolvers<void>()
+    const onRevoke = async (): Promise<void> => {
+      revoking.resolve()
+      await group.heartbeats(3)
+      await consumer.commit()
+      await consumer.commit([{ topic: TOPIC, partition: 0, offset: 2 }])
+    }
+    const consumer = cluster.client().consumer({ group: 'billing', topics: [TOPIC], commit: 'manual', onRevoke })
+    let handled = 0
+    const running = consumer.run(() => void handled++)
+    await expect.poll(() => handled).toBe(2)
+    cluster.script(ListOffsetsApi, async () => {
+      group.assign([])
+      await revoking.promise
+      return 'pass' as const
+    })
+    cluster.topic(TOPIC)
+    cluster.write(TOPIC, 0, 'new 0', 'new 1', 'new 2')
+    await expect.poll(() => consumer.assignment).toEqual([])
+    await consumer.close()
+    await running
+    expect({ handled, committed: [...group.committed] }).toEqual({ handled: 2, committed: [] })
   })
 })

@@ -1,3 +1,4 @@
+import { encodeBatch } from '@millrace/records'
 import { describe, expect, it } from 'vitest'
 import { type GroupConsumer, type GroupConsumerOptions, text } from '../../../src/index.ts'
 import { FakeCluster } from '../../fake-cluster.ts'
@@ -121,5 +122,19 @@ describe("a group that begins with 'latest'", () => {
     cluster.write(TOPIC, 1, 'new')
     await expect.poll(() => second.seen).toEqual(['new'])
     await second.close()
+  })
+
+  it('reads a topic of its pattern from the first record that was created while no member ran', async () => {
+    await using cluster = await FakeCluster.with('orders-a')
+    const group = ScriptedGroup.on(cluster)
+    const first = read(cluster, { topics: [/orders-.*/] })
+    await expect.poll(() => group.committed.get('orders-a/0')).toBe(0)
+    await first.close()
+    cluster.topic('orders-b')
+    cluster.append('orders-b', 0, encodeBatch([{ timestamp: Date.now(), key: null, value: Buffer.from('new') }]))
+    const second = read(cluster, { topics: [/orders-.*/] })
+    await expect.poll(() => group.committed.get('orders-b/0')).toBe(1)
+    await second.close()
+    expect(second.seen).toEqual(['new'])
   })
 })

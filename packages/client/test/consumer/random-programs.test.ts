@@ -1,0 +1,94 @@
+import { expect, inject, it } from 'vitest'
+import type { Ownership } from '../../src/consumer/lease.ts'
+import type { Manner } from '../../src/consumer/scheduler.ts'
+import { type Running, SchedulerModel } from './scheduler-model.ts'
+
+type Below = (count: number) => number
+
+const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
+const SEEDS = Array.from({ length: 15 * inject('depth') }, (_, at) => FIRST + at)
+const STEPS = 300
+const MANNERS: readonly Manner[] = [
+  { order: 'loop', records: 1 },
+  { order: 'loop', records: Number.POSITIVE_INFINITY },
+  { order: 'partition', records: 1 },
+  { order: 'key', records: 1 },
+]
+
+function seeded(seed: number): Below {
+  let state = Math.imul(seed, 0x9e3779b1)
+  return (count) => {
+    state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0
+    return Math.floor((state / 2 ** 32) * count)
+  }
+}
+
+function step(model: SchedulerModel, below: Below): void {
+  const owner = model.owners[below(model.owners.length)] as Ownership
+  const task = model.running[below(model.running.length)]
+  const choice = below(100)
+  if (choice < 36) model.take()
+  else if (choice < 41 && task !== undefined) model.end(task, model.nowMs + below(500))
+  else if (choice < 62 && task !== undefined) model.advance(task)
+  else if (choice < 74) model.ask()
+  else if (choice < 84) model.answer()
+  else if (choice < 90) model.nowMs += below(1_500)
+  else if (choice < 94) owner.isPaused = below(3) === 0
+  else if (choice < 96) owner.lease.queue.trim()
+  else if (choice < 97) model.seek(owner)
+  else if (choice < 99 && owner.state === 'reading') owner.state = 'draining'
+  else if (below(2) === 0) model.replace(owner, 'lost')
+  for (const one of model.owners)
+    if (one.state === 'draining' && model.scheduler.isDrained(one)) model.replace(one, 'released')
+}
+
+/** Runs without further changes until these partitions are read. `ends` says what becomes of a task. */
+function readAll(model: SchedulerModel, owners: readonly Ownership[], ends: (task: Running) => void): void {
+  for (let round = 0; !owners.every((owner) => model.isRead(owner)); round++) {
+    if (round > 1_000) throw new Error('a healthy partition makes no progress')
+    // A few, because a record that always fails may come at once.
+    for (let left = 8; left > 0 && model.take(); left--) ends(model.running.at(-1) as Running)
+    model.ask()
+    model.answer()
+    model.check()
+    model.nowMs += 500
+  }
+}
+
+/** One record fails again and again, or its handler hangs. */
+function readBesideStuckRecord(model: SchedulerModel, way: 'fails' | 'hangs'): void {
+  const [sick, ...healthy] = model.owners
+  let stuck: Running['entry'] | null = null
+  readAll(model, healthy, (task) => {
+    if (task.lease.owner === sick) stuck ??= task.entry
+    if (task.entry !== stuck) model.end(task)
+    else if (way === 'fails') model.end(task, model.nowMs + 1_000)
+  })
+}
+
+function run(manner: Manner, below: Below): void {
+  const prefetchBytes = [1, 2_000, 8_000, 16_000, 1_000_000][below(5)] as number
+  const model = new SchedulerModel({ manner, partitions: 1 + below(4), prefetchBytes }, below)
+  const endAll = (): void => {
+    while (model.running[0] !== undefined) model.end(model.running[0])
+  }
+  for (let left = STEPS; left > 0; left--) {
+    step(model, below)
+    model.check()
+  }
+  endAll()
+  for (const owner of model.owners) {
+    owner.isPaused = false
+    if (owner.state === 'draining') model.replace(owner, 'lost')
+  }
+  // What a stuck task holds cannot be freed, and with `key` that may be a whole batch.
+  const hasRoom = prefetchBytes >= 8_000 || manner.order === 'partition'
+  if (hasRoom) readBesideStuckRecord(model, manner.order === 'loop' || below(2) === 0 ? 'fails' : 'hangs')
+  endAll()
+  readAll(model, model.owners, (task) => model.end(task))
+  expect(model.scheduler.budget).toEqual({ bytes: 0, openBytes: 0 })
+}
+
+it.each(MANNERS)('random programs get each record once, in order, within the memory: $order, $records', (manner) => {
+  for (const seed of SEEDS) expect(() => run(manner, seeded(seed)), `MILLRACE_SEED=${seed}`).not.toThrow()
+})

@@ -1,0 +1,127 @@
+import { ErrorCode } from '@millrace/base'
+import { FetchApi, type FetchRequest, type FetchResponse } from '@millrace/protocol'
+import { leaderEpoch, setLeaderEpoch } from '@millrace/records'
+import { describe, expect, it } from 'vitest'
+import { text } from '../../src/index.ts'
+import { fetched } from '../fake-answers.ts'
+import { FakeCluster, type FakePartition } from '../fake-cluster.ts'
+import { ScriptedGroup } from '../group/scripted-group.ts'
+import { batch, TOPIC } from './reading.ts'
+
+const PLACE = `${TOPIC}/0`
+const READER = { value: text, maxWaitMs: 20 }
+
+/** The only partition of a fake cluster, with a record in each batch. Its leader compares the epoch of a fetch with its log (KIP-320). */
+class EpochLog {
+  private readonly cluster: FakeCluster
+  private readonly log: FakePartition
+
+  constructor(cluster: FakeCluster) {
+    this.cluster = cluster
+    this.log = cluster.partition(TOPIC, 0)
+    cluster.script(FetchApi, ({ request }) => this.diverging(request) ?? 'pass', Number.POSITIVE_INFINITY)
+  }
+
+  /** A new leader has only the first `kept` records, and appends others. */
+  elect(kept: number, ...values: readonly string[]): this {
+    this.log.batches.length = kept
+    this.log.epoch++
+    for (const value of values) {
+      const bytes = batch([value])
+      setLeaderEpoch(bytes, 0, this.log.epoch)
+      this.cluster.append(TOPIC, 0, bytes)
+    }
+    return this
+  }
+
+  private diverging({ topics: [asked] }: FetchRequest): FetchResponse | null {
+    const { topic = '', topicId = '', partitions: [first] = [] } = asked ?? {}
+    if (first === undefined || first.lastFetchedEpoch < 0 || first.currentLeaderEpoch !== this.log.epoch) return null
+    const epochs = this.log.batches.map((one) => leaderEpoch(one, 0)).filter((one) => one <= first.lastFetchedEpoch)
+    const divergingEpoch = { epoch: epochs.at(-1) ?? first.lastFetchedEpoch, endOffset: epochs.length }
+    if (divergingEpoch.epoch === first.lastFetchedEpoch && divergingEpoch.endOffset >= first.fetchOffset) return null
+    const partitions = [{ ...fetched(0, ErrorCode.NONE), divergingEpoch }]
+    const responses = [{ topic, topicId, partitions }]
+    return { throttleTimeMs: 0, errorCode: 0, sessionId: 0, responses, nodeEndpoints: [] }
+  }
+}
+
+/** What a new member of the group reads, up to this value. */
+async function readInGroup(cluster: FakeCluster, last: string): Promise<(string | null)[]> {
+  const consumer = cluster.client().consumer({ group: 'billing', topics: [TOPIC], ...READER })
+  const seen: (string | null)[] = []
+  await consumer.run(({ value }) => {
+    seen.push(value)
+    if (value === last) void consumer.close()
+  })
+  return seen
+}
+
+describe('a consumer without a group whose log is truncated and grows beyond its position', () => {
+  async function read(cluster: FakeCluster, log: EpochLog, options: object): Promise<(string | null)[]> {
+    const seen: (string | null)[] = []
+    for await (const { value } of cluster.client().consumer({ assign: [{ topic: TOPIC }], ...READER, ...options })) {
+      if (seen.push(value) === 3) log.elect(1, 'new 1', 'new 2', 'new 3')
+      if (value === 'new 3') break
+    }
+    return seen
+  }
+
+  it('fails by default, and says where the log has changed', async () => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    const log = new EpochLog(cluster).elect(0, 'kept', 'lost 1', 'lost 2')
+    await expect(read(cluster, log, {})).rejects.toMatchObject({
+      code: ErrorCode.OFFSET_OUT_OF_RANGE,
+      message: expect.stringContaining('truncated from offset 3 to 1'),
+    })
+  })
+
+  it.each(['earliest', 'latest'])('goes on where the log has changed with onOutOfRange %s', async (onOutOfRange) => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    const log = new EpochLog(cluster).elect(0, 'kept', 'lost 1', 'lost 2')
+    expect(await read(cluster, log, { onOutOfRange })).toEqual(['kept', 'lost 1', 'lost 2', 'new 1', 'new 2', 'new 3'])
+  })
+
+  it('goes back to the start of its last epoch if the new leader has never had that', async () => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    const log = new EpochLog(cluster).elect(0, 'kept', 'unread')
+    const { batches } = cluster.partition(TOPIC, 0)
+    const [, unread] = batches
+    log.elect(1, 'lost 1', 'lost 2')
+    const seen: (string | null)[] = []
+    const consumer = cluster.client().consumer({ assign: [{ topic: TOPIC }], ...READER, onOutOfRange: 'earliest' })
+    for await (const { value } of consumer) {
+      if (seen.push(value) === 3) {
+        batches[1] = unread as Buffer
+        log.elect(2, 'new 1', 'new 2')
+      }
+      if (value === 'new 2') break
+    }
+    expect(seen).toEqual(['kept', 'lost 1', 'lost 2', 'unread', 'new 1', 'new 2'])
+  })
+})
+
+describe('a group', () => {
+  it('commits the leader epoch, by which its next member detects a truncation', async () => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    const log = new EpochLog(cluster).elect(0, 'kept', 'lost 1', 'lost 2').elect(3)
+    const group = ScriptedGroup.on(cluster)
+    await readInGroup(cluster, 'lost 2')
+    // That of the last record, not that of the present leader.
+    expect([group.committed.get(PLACE), group.leaderEpochs.get(PLACE)]).toEqual([3, 1])
+    log.elect(1, 'new 1', 'new 2', 'new 3')
+    expect(await readInGroup(cluster, 'new 3')).toEqual(['new 1', 'new 2', 'new 3'])
+    expect([group.committed.get(PLACE), group.leaderEpochs.get(PLACE)]).toEqual([4, 3])
+  })
+
+  it('goes on at an offset that was copied from another cluster with a higher epoch', async () => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    new EpochLog(cluster).elect(0, 'a', 'b', 'c', 'd')
+    const group = ScriptedGroup.on(cluster)
+    group.committed.set(PLACE, 2)
+    group.leaderEpochs.set(PLACE, 9)
+    expect(await readInGroup(cluster, 'd')).toEqual(['c', 'd'])
+    const [fetch] = cluster.seen.filter(({ api }) => api === FetchApi.name)
+    expect(fetch?.request).toMatchObject({ topics: [{ partitions: [{ fetchOffset: 2, lastFetchedEpoch: -1 }] }] })
+  })
+})

@@ -1,0 +1,112 @@
+import { encodeBatch, encodeMarker } from '@millrace/records'
+import { describe, expect, it } from 'vitest'
+import { type GroupConsumer, json } from '../../src/index.ts'
+import { batch, TOPIC } from '../consumer/reading.ts'
+import { FakeCluster } from '../fake-cluster.ts'
+import { ScriptedGroup } from './scripted-group.ts'
+
+/** A time that no test outlives. */
+const NEVER_MS = 600_000
+const MEMBER = { group: 'billing', topics: [TOPIC], commitIntervalMs: NEVER_MS }
+
+function writeInTransaction(cluster: FakeCluster, values: readonly string[]): void {
+  const producer = { producerId: 7, producerEpoch: 0 }
+  const marker = { type: 'commit', offset: 0, leaderEpoch: 0, coordinatorEpoch: 0, timestamp: 1 } as const
+  cluster.append(TOPIC, 0, batch(values, { ...producer, transactional: true, baseSequence: 0 }))
+  cluster.append(TOPIC, 0, encodeMarker({ ...producer, ...marker }))
+}
+
+interface Overtaken {
+  readonly consumer: GroupConsumer
+  readonly handled: readonly number[]
+  /** Ends the first record, and waits for the end of the run. */
+  finish(): Promise<void>
+}
+
+/** A run in which offset 0 is being handled, 1 and 3 wait for it because of their key, and 2 is done. */
+async function overtake(cluster: FakeCluster): Promise<Overtaken> {
+  const records = ['hot', 'hot', 'other', 'hot'].map((key) => ({ timestamp: 7, key: Buffer.from(key), value: null }))
+  cluster.append(TOPIC, 0, encodeBatch(records))
+  const consumer = cluster.client().consumer(MEMBER)
+  const mayEnd = Promise.withResolvers<void>()
+  const handled: number[] = []
+  const running = consumer.run({ concurrency: 4, orderBy: 'key' }, async ({ offset }) => {
+    if (offset === 0) await mayEnd.promise
+    handled.push(offset)
+  })
+  await expect.poll(() => handled).toEqual([2])
+  const finish = (): Promise<void> => {
+    mayEnd.resolve()
+    return running
+  }
+  return { consumer, handled, finish }
+}
+
+describe('a loop that ends in the last batch before the marker of a transaction', () => {
+  it('commits only the handled records when it is closed', async () => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    writeInTransaction(cluster, ['0', '1', '2', '3', '4'])
+    const group = ScriptedGroup.on(cluster)
+    const consumer = cluster.client().consumer(MEMBER)
+    const handled: number[] = []
+    for await (const { offset } of consumer) if (handled.push(offset) === 3) void consumer.close()
+    expect(handled).toEqual([0, 1, 2])
+    expect(group.committed.get(`${TOPIC}/0`)).toBe(3)
+  })
+
+  it('commits only the records before one that cannot be decoded', async () => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    writeInTransaction(cluster, ['0', '1', 'no JSON', '3', '4'])
+    const group = ScriptedGroup.on(cluster)
+    const handled: unknown[] = []
+    const read = async (): Promise<void> => {
+      for await (const { value } of cluster.client().consumer({ ...MEMBER, value: json() })) handled.push(value)
+    }
+    await expect(read()).rejects.toMatchObject({ name: 'DecodingError' })
+    expect(handled).toEqual([0, 1])
+    expect(group.committed.get(`${TOPIC}/0`)).toBe(2)
+  })
+})
+
+describe('a run that is closed', () => {
+  it('handles the records that others have overtaken, so that none comes again', async () => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    const group = ScriptedGroup.on(cluster)
+    const { consumer, handled, finish } = await overtake(cluster)
+    void consumer.close({ timeoutMs: NEVER_MS })
+    await finish()
+    expect(handled).toEqual([2, 0, 1])
+    expect(group.committed.get(`${TOPIC}/0`)).toBe(3)
+  })
+
+  it('begins none of them after half of its time, and keeps the rest for the commit', async () => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    const group = ScriptedGroup.on(cluster)
+    const { consumer, handled, finish } = await overtake(cluster)
+    void consumer.close({ timeoutMs: 100_000 })
+    cluster.time.skip(50_000)
+    await finish()
+    expect(handled).toEqual([2, 0])
+    expect(group.committed.get(`${TOPIC}/0`)).toBe(1)
+  })
+
+  it('commits the other partitions while one handler hangs', async () => {
+    await using cluster = await FakeCluster.with(TOPIC, 2)
+    for (const partition of [0, 1]) cluster.write(TOPIC, partition, 'a')
+    const group = ScriptedGroup.on(cluster)
+    const consumer = cluster.client().consumer(MEMBER)
+    const mayEnd = Promise.withResolvers<void>()
+    let begun = 0
+    const running = consumer.run({ concurrency: 2 }, ({ partition }) => {
+      begun++
+      return partition === 0 ? new Promise(() => undefined) : mayEnd.promise
+    })
+    await expect.poll(() => begun).toBe(2)
+    void consumer.close({ timeoutMs: NEVER_MS })
+    mayEnd.resolve()
+    await expect.poll(() => group.committed.get(`${TOPIC}/1`)).toBe(1)
+    await consumer.close({ timeoutMs: 0 })
+    await running
+    expect(group.committed.get(`${TOPIC}/0`) ?? 0).toBe(0)
+  })
+})

@@ -1,0 +1,168 @@
+import { ErrorCode } from '@millrace/base'
+import { EndTxnApi, ListOffsetsApi, TxnOffsetCommitApi } from '@millrace/protocol'
+import type { TxnOffsetCommitRequest, TxnOffsetCommitResponse } from '@millrace/protocol'
+import { describe, expect, it } from 'vitest'
+import { text, TimeoutError } from '../../../src/index.ts'
+import { FakeCluster } from '../../fake-cluster.ts'
+import { ScriptedGroup } from '../scripted-group.ts'
+
+const TOPIC = 'orders'
+const MEMBER = { group: 'billing', topics: [TOPIC], value: text, maxWaitMs: 20 }
+const PRODUCER = { transactionalId: 'billing-1' }
+
+function answerAll({ topics }: TxnOffsetCommitRequest, errorCode: ErrorCode): TxnOffsetCommitResponse {
+  return {
+    throttleTimeMs: 0,
+    topics: topics.map(({ name, partitions }) => ({
+      name,
+      partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode })),
+    })),
+  }
+}
+
+/** Coordinates transactions. Returns the offsets of those that are committed, each as `partition@offset`. */
+function coordinateTransactions(cluster: FakeCluster): readonly (readonly string[])[] {
+  const committed: string[][] = []
+  let open: string[] = []
+  cluster.features.set('transaction.version', 2)
+  cluster.script(
+    TxnOffsetCommitApi,
+    ({ request }) => {
+      for (const { partitions } of request.topics)
+        open.push(...partitions.map(({ partitionIndex, committedOffset }) => `${partitionIndex}@${committedOffset}`))
+      return answerAll(request, ErrorCode.NONE)
+    },
+    Number.POSITIVE_INFINITY,
+  )
+  cluster.script(
+    EndTxnApi,
+    ({ request: { producerId, producerEpoch, committed: isCommit } }) => {
+      if (isCommit) committed.push(open)
+      open = []
+      return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, producerId, producerEpoch: producerEpoch + 1 }
+    },
+    Number.POSITIVE_INFINITY,
+  )
+  return committed
+}
+
+describe('batches that wait', () => {
+  it('share a transaction for a tenth of a second', async () => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    cluster.write(TOPIC, 0, 'a', 'b', 'c', 'd', 'e')
+    ScriptedGroup.on(cluster)
+    const committed = coordinateTransactions(cluster)
+    let nowMs = 0
+    const client = cluster.client({}, { now: () => nowMs, wallMs: () => 0 })
+    const consumer = client.consumer(MEMBER)
+    const running = consumer.runInTransactions(client.producer(PRODUCER), () => void (nowMs += 40))
+    await expect.poll(() => committed.at(-1)).toEqual(['0@5'])
+    await consumer.close()
+    await running
+    expect(committed).toEqual([['0@3'], ['0@5']])
+  })
+
+  it('all come again after an abort, and have a transaction each for a while', async () => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    cluster.write(TOPIC, 0, 'a', 'b', 'c')
+    ScriptedGroup.on(cluster)
+    const committed = coordinateTransactions(cluster)
+    let nowMs = 0
+    const client = cluster.client({}, { now: () => nowMs, wallMs: () => 0 })
+    const consumer = client.consumer(MEMBER)
+    const seen: string[] = []
+    const running = consumer.runInTransactions(client.producer(PRODUCER), ([first], _, { attempt }) => {
+      if (seen.push(`${first?.value}${attempt}`) === 2) throw new TimeoutError('a temporary error')
+    })
+    await expect.poll(() => committed.at(-1)).toEqual(['0@3'])
+    nowMs += 11_000
+    cluster.write(TOPIC, 0, 'd', 'e')
+    await expect.poll(() => committed.at(-1)).toEqual(['0@5'])
+    await consumer.close()
+    await running
+    expect(seen).toEqual(['a1', 'b1', 'a2', 'b2', 'c1', 'd1', 'e1'])
+    expect(committed).toEqual([['0@1'], ['0@2'], ['0@3'], ['0@5']])
+  })
+})
+
+describe('a transaction during a rebalance', () => {
+  it('repeats its commit without the offset of a partition that the member has given up', async () => {
+    await using cluster = await FakeCluster.with(TOPIC, 2)
+    const group = ScriptedGroup.on(cluster)
+    const client = cluster.client()
+    const consumer = client.consumer(MEMBER)
+    cluster.script(TxnOffsetCommitApi, async ({ request }) => {
+      group.assign([0])
+      await expect.poll(() => consumer.assignment).toHaveLength(1)
+      return answerAll(request, ErrorCode.STALE_MEMBER_EPOCH)
+    })
+    const committed = coordinateTransactions(cluster)
+    const running = consumer.runInTransactions(client.producer(PRODUCER), () => undefined)
+    await expect.poll(() => consumer.lag()).toHaveLength(2)
+    cluster.write(TOPIC, 0, 'a')
+    await expect.poll(() => committed).toHaveLength(1)
+    await consumer.close()
+    await running
+    expect(committed).toEqual([['0@1']])
+  })
+
+  it('is repeated when its handler fails because the partition is lost', async () => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    cluster.write(TOPIC, 0, 'a')
+    const group = ScriptedGroup.on(cluster)
+    const committed = coordinateTransactions(cluster)
+    const client = cluster.client()
+    const consumer = client.consumer(MEMBER)
+    let calls = 0
+    await consumer.runInTransactions(client.producer(PRODUCER), async (_records, _transaction, { signal }) => {
+      if (++calls > 1) return void consumer.close()
+      group.refusal = ErrorCode.UNKNOWN_MEMBER_ID
+      await new Promise((resolve) => signal.addEventListener('abort', resolve))
+      signal.throwIfAborted()
+    })
+    expect(committed).toEqual([['0@1']])
+  })
+})
+
+describe('an aborted transaction', () => {
+  it('does not take its offset into a topic that is created again meanwhile', async () => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    cluster.write(TOPIC, 0, 'old 0', 'old 1', 'old 2')
+    const group = ScriptedGroup.on(cluster)
+    group.committed.set(`${TOPIC}/0`, 2)
+    coordinateTransactions(cluster)
+    const client = cluster.client()
+    const consumer = client.consumer(MEMBER)
+    const looksUp = Promise.withResolvers<void>()
+    cluster.script(ListOffsetsApi, async () => {
+      looksUp.resolve()
+      await group.heartbeats(5)
+      return 'pass' as const
+    })
+    const seen: unknown[] = []
+    await consumer.runInTransactions(client.producer(PRODUCER), async ([first]) => {
+      if (seen.push(first?.value) > 1) return void consumer.close()
+      cluster.topic(TOPIC)
+      cluster.write(TOPIC, 0, 'new 0', 'new 1', 'new 2')
+      await looksUp.promise
+      throw new TimeoutError('a temporary error')
+    })
+    expect(seen).toEqual(['old 2', 'new 0'])
+  })
+
+  it("leaves the place where a group with 'latest' began, so that its records come after a restart", async () => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    cluster.write(TOPIC, 0, 'old')
+    const group = ScriptedGroup.on(cluster)
+    coordinateTransactions(cluster)
+    const client = cluster.client()
+    const consumer = client.consumer({ ...MEMBER, from: 'latest' })
+    const running = consumer.runInTransactions(client.producer(PRODUCER), () =>
+      Promise.reject(new Error('no database')),
+    )
+    await expect.poll(() => consumer.lag()).toHaveLength(1)
+    cluster.write(TOPIC, 0, 'new')
+    await expect(running).rejects.toThrow('no database')
+    expect(group.committed.get(`${TOPIC}/0`)).toBe(1)
+  })
+})

@@ -1,0 +1,34 @@
+import { expect, test } from 'vitest'
+import { createTestCluster, text } from '../../src/index.ts'
+import { FEW_PARTITIONS } from '../quick-groups.ts'
+
+test('a member reads all records of the new leader, although these have passed its position', async () => {
+  await using cluster = await createTestCluster({ nodes: 5, properties: FEW_PARTITIONS })
+  const { client } = cluster
+  const configs = { 'min.insync.replicas': '1', 'unclean.leader.election.enable': 'true' }
+  await client.admin.createTopic({ name: 'orders', assignments: [[4, 5]], configs })
+  await cluster.inSync('orders')
+  const send = (...values: string[]): Promise<unknown> =>
+    cluster.send(
+      'orders',
+      values.map((value) => ({ value })),
+    )
+  await send('kept')
+  await cluster.stop(5)
+  await send('lost 1', 'lost 2')
+  const place = { topic: 'orders', partition: 0 }
+  const consumer = client.consumer({ group: 'billing', topics: ['orders'], value: text })
+  const seen: (string | null)[] = []
+  const running = consumer.run(({ value }) => void seen.push(value))
+  await expect.poll(() => seen).toHaveLength(3)
+  // Otherwise the consumer may see the shorter log before it grows.
+  consumer.pause(place)
+  cluster.kill(4)
+  await cluster.start(5)
+  await send('new 1', 'new 2', 'new 3')
+  consumer.resume(place)
+  await expect.poll(() => seen.at(-1)).toBe('new 3')
+  await consumer.close()
+  await running
+  expect(seen.slice(3)).toEqual(['new 1', 'new 2', 'new 3'])
+})
