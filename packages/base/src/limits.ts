@@ -198,6 +198,8 @@ export const LIMIT_TABLE = {
   syncCompressedBytes: limit(32 * KIB, 0),
   /** A batch that decompresses to more is validated on another thread, so that it does not delay other clients. */
   syncDecompressedBytes: limit(256 * KIB, 64),
+  /** How often a struct of a message is read or written before functions are generated for it. Generating them would slow down a start. */
+  interpretedStructUses: limit(32, 0),
   /** The clients whose traffic is counted apart. They choose their ids, so there can be any number of them. */
   trafficClients: limit(500, 1),
 } as const satisfies Record<string, Limit>

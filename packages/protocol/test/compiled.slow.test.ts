@@ -1,32 +1,24 @@
-// Codecs with generated functions are compared with those of a runtime that forbids code generation.
+// Codecs with generated functions are compared with those that loop over the fields.
 import { execFileSync } from 'node:child_process'
+import { LIMITS, overrideLimits } from '@millrace/base'
 import { decode, encodeToBytes, message } from '@millrace/schema'
 import type { Schema } from '@millrace/schema'
 import * as fc from 'fast-check'
 import { expect, inject, test, vi } from 'vitest'
-import { APIS } from '../src/index.ts'
+import { APIS, SaslHandshakeApi } from '../src/index.ts'
 import { anyValue } from './values.ts'
 
 const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 const WRONG_VALUES = [undefined, null, -1, 2 ** 60, 0.5, 'text', true, [], [null], {}, new Uint8Array(1)]
 
-function interpreted({ name, versions, flexible, fields }: Schema<unknown>, version: number): Schema<unknown> {
-  const twin = message({ name, versions, fields, ...(flexible !== null && { flexible }) })
-  const refuse = vi.fn(function () {
-    throw new EvalError('Code generation from strings disallowed for this context')
-  })
-  vi.stubGlobal('Function', refuse)
-  try {
-    twin.codec(version)
-  } finally {
-    vi.unstubAllGlobals()
-  }
-  expect(refuse).toHaveBeenCalled()
-  return twin
+/** The same declaration with codecs that were not used yet. */
+function unused({ name, versions, flexible, fields }: Schema<unknown>): Schema<unknown> {
+  return message({ name, versions, fields, ...(flexible !== null && { flexible }) })
 }
 
 /** The result with the order of its keys, or the error. */
-function outcome(run: () => unknown): string {
+function outcome(interpretedStructUses: number, run: () => unknown): string {
+  using _ = overrideLimits({ interpretedStructUses })
   try {
     return JSON.stringify(run())
   } catch (error) {
@@ -44,9 +36,9 @@ function spoiled(value: unknown, [choice = 0, ...rest]: readonly number[]): unkn
 }
 
 function compare(schema: Schema<unknown>, version: number): void {
-  const twin = interpreted(schema, version)
+  const twin = unused(schema)
   const same = (run: (one: Schema<unknown>) => unknown): void =>
-    expect(outcome(() => run(schema))).toBe(outcome(() => run(twin)))
+    expect(outcome(0, () => run(schema))).toBe(outcome(Infinity, () => run(twin)))
   const choices = fc.noBias(fc.array(fc.nat(), { minLength: 2, maxLength: 7 }))
   const property = fc.property(anyValue(schema, version), choices, (value, picks) => {
     const [place = 0, byte = 0] = picks
@@ -67,10 +59,22 @@ test.each(APIS.map((api) => [api.name, api] as const))('%s has the same values, 
   expect(api.versions[0]).toBeLessThanOrEqual(api.versions[1])
 })
 
+test('functions are generated once, and only for a struct that is used often', () => {
+  const schema = unused(SaslHandshakeApi.request)
+  using generate = vi.spyOn(globalThis, 'Function')
+  const generatedAfter = (uses: number): number => {
+    for (let i = 0; i < uses; i++) encodeToBytes(schema, 1, { mechanism: 'PLAIN' })
+    return generate.mock.calls.length
+  }
+  expect([generatedAfter(LIMITS.interpretedStructUses), generatedAfter(10)]).toEqual([0, 1])
+})
+
 test('messages work in a process with --disallow-code-generation-from-strings', () => {
   const program = `
     import { decodeRequest, encodeRequest, SaslHandshakeApi } from '${new URL('../src/index.ts', import.meta.url).href}'
-    const frame = Buffer.concat(encodeRequest(SaslHandshakeApi, 1, 7, null, { mechanism: 'PLAIN' }))
+    let frame
+    for (let i = 0; i <= ${LIMITS.interpretedStructUses}; i++)
+      frame = Buffer.concat(encodeRequest(SaslHandshakeApi, 1, 7, null, { mechanism: 'PLAIN' }))
     process.stdout.write(decodeRequest(frame.subarray(4)).value.mechanism)`
   const flags = ['--disallow-code-generation-from-strings', '--input-type=module', '--eval', program]
   expect(execFileSync(process.execPath, flags, { encoding: 'utf8' })).toBe('PLAIN')

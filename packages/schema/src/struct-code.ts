@@ -1,4 +1,5 @@
 // The two ways to read and write the fields of a struct. They must give the same values, bytes and errors.
+import { LIMITS } from '@millrace/base'
 import { EncodeError, located } from './errors.ts'
 import { sameValue } from './fields.ts'
 import type { Reader } from './reader.ts'
@@ -31,13 +32,27 @@ export interface Layout {
   readonly section: TagSection | null
 }
 
-export interface StructCode {
+interface StructCode {
   readonly read: (reader: Reader) => Value
   readonly write: (writer: Writer, value: Value) => void
 }
 
+/** Begins with loops, and replaces them by generated functions once the struct is used often. */
+export function layoutCodec(layout: Layout, minBytes: number): Codec<Value> {
+  const loops = interpreted(layout)
+  let uses = 0
+  const code = (): StructCode =>
+    ++uses <= LIMITS.interpretedStructUses ? loops : Object.assign(codec, compiled(layout) ?? loops)
+  const codec: Codec<Value> = {
+    minBytes,
+    read: (reader) => code().read(reader),
+    write: (writer, value) => code().write(writer, value),
+  }
+  return codec
+}
+
 /** Loops over the fields. All structs share this code, so V8 has to look up every property. */
-export function interpreted({ blank, present, absent, section }: Layout): StructCode {
+function interpreted({ blank, present, absent, section }: Layout): StructCode {
   return {
     read(reader) {
       const value = { ...blank }
@@ -68,7 +83,7 @@ export function interpreted({ blank, present, absent, section }: Layout): Struct
  * Generates functions that name each field, so that V8 optimizes them for the one shape of this struct. Their source has nothing but the
  * quoted names of the declaration. Returns null where code generation from strings is forbidden.
  */
-export function compiled(layout: Layout): StructCode | null {
+function compiled(layout: Layout): StructCode | null {
   const scope = { ...layout, located, isSet, checkStruct, checkAbsent }
   const source = `'use strict'
     const [${layout.present.map((_, at) => `codec${at}`).join()}] = present.map(({ codec }) => codec)

@@ -1,6 +1,6 @@
 import { assert } from '@millrace/base'
 import { DecodeError } from './errors.ts'
-import { compiled, interpreted } from './struct-code.ts'
+import { layoutCodec } from './struct-code.ts'
 import type { AbsentField, BoundField, Value } from './struct-code.ts'
 import { tagSection } from './tags.ts'
 import type { TaggedField } from './tags.ts'
@@ -54,8 +54,7 @@ export function structCodec(fields: FieldMap, binding: Binding): Codec<Value> {
   }
   const layout = { blank, present, absent, tags, section: binding.flexible ? tagSection(tags) : null }
   const minBytes = present.reduce((sum, { codec }) => sum + codec.minBytes, binding.flexible ? 1 : 0)
-  const { read, write } = compiled(layout) ?? interpreted(layout)
-  return { minBytes, read, write }
+  return layoutCodec(layout, minBytes)
 }
 
 function inVersion(field: Field<unknown>, version: number): boolean {
