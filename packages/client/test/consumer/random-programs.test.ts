@@ -34,10 +34,12 @@ function step(model: SchedulerModel, below: Below): void {
   else if (choice < 84) model.answer()
   else if (choice < 90) model.nowMs += below(1_500)
   else if (choice < 94) owner.isPaused = below(3) === 0
-  else if (choice < 96) owner.lease.queue.trim()
-  else if (choice < 97) model.seek(owner)
+  else if (choice < 95) owner.lease.queue.trim()
+  else if (choice < 97) model.seek(task?.lease.owner ?? owner)
   else if (choice < 99 && owner.state === 'reading') owner.state = 'draining'
   else if (below(2) === 0) model.replace(owner, 'lost')
+  // The next lease often has records before the tasks of the last one end.
+  if (choice >= 95 && below(2) === 0) model.fetch()
   for (const one of model.owners)
     if (one.state === 'draining' && model.scheduler.isDrained(one)) model.replace(one, 'released')
 }
@@ -48,16 +50,19 @@ function readAll(model: SchedulerModel, owners: readonly Ownership[], ends: (tas
     if (round > 1_000) throw new Error('a healthy partition makes no progress')
     // A few, because a record that always fails may come at once.
     for (let left = 8; left > 0 && model.take(); left--) ends(model.running.at(-1) as Running)
-    model.ask()
-    model.answer()
+    model.fetch()
     model.check()
     model.nowMs += 500
   }
 }
 
-/** One record fails again and again, or its handler hangs. */
+/** One partition fills the memory. Then one of its records fails again and again, or its handler hangs. */
 function readBesideStuckRecord(model: SchedulerModel, way: 'fails' | 'hangs'): void {
   const [sick, ...healthy] = model.owners
+  for (const owner of model.owners) owner.renew({ start: { offset: 0, epoch: -1 } })
+  for (const owner of healthy) owner.isPaused = true
+  for (let left = 3; left > 0; left--) model.fetch()
+  for (const owner of healthy) owner.isPaused = false
   let stuck: Running['entry'] | null = null
   readAll(model, healthy, (task) => {
     if (task.lease.owner === sick) stuck ??= task.entry

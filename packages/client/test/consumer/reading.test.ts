@@ -104,29 +104,34 @@ describe('prefetchBytes', () => {
     await running
   })
 
-  it.each(['fails', 'hangs'])('goes to other partitions while the handler of one %s', async (way) => {
+  it.each([
+    ['fails', 4],
+    ['fails', 40],
+    ['hangs', 40],
+  ])('goes to other partitions while the handler of one %s in a batch of %i kB', async (way, size) => {
     await using cluster = await FakeCluster.with(TOPIC, 2)
-    cluster.append(TOPIC, 0, batch(upTo(30).map(() => KILOBYTE)))
-    backlog(cluster, [0], 50)
+    for (let at = 0; at < 80; at += size) cluster.append(TOPIC, 0, batch(upTo(size).map(() => KILOBYTE)))
     const group = ScriptedGroup.on(cluster)
-    const consumer = cluster.client().consumer({ ...MEMBER, prefetchBytes })
-    const begun = Promise.withResolvers<void>()
+    const client = cluster.client()
+    const consumer = client.consumer({ ...MEMBER, prefetchBytes })
+    const isFull = Promise.withResolvers<void>()
     const other = Promise.withResolvers<void>()
     const handled: string[] = []
     const retry = { attempts: Number.POSITIVE_INFINITY, delayMs: 20, maxDelayMs: 20 }
-    const running = consumer.run({ concurrency: 2, retry }, async ({ partition, offset }) => {
-      begun.resolve()
+    const running = consumer.run({ concurrency: way === 'fails' ? 1 : 2, retry }, async ({ partition, offset }) => {
+      await isFull.promise
       if (partition === 1) other.resolve()
       else if (way === 'fails' && handled.length === 0) throw new Error('the database is down')
       else await other.promise
       if (handled.push(`${partition}/${offset}`) === 81) void consumer.close()
     })
-    await begun.promise
+    await expect.poll(() => client.metrics().bytesRead).toBeGreaterThan(0)
     await group.heartbeats(3)
+    isFull.resolve()
     cluster.write(TOPIC, 1, 'other')
     cluster.time.hurry()
     await running
-    // The records that gave their memory up were fetched again.
+    // Records that gave their memory up were fetched again.
     expect(handled).toEqual(['1/0', ...upTo(80).map((offset) => `0/${offset}`)])
   })
 })

@@ -96,6 +96,11 @@ export class SchedulerModel {
     }
   }
 
+  fetch(): void {
+    this.ask()
+    this.answer()
+  }
+
   /** False if the program is busy or gets nothing. */
   take(): boolean {
     if (this.running.length >= (this.shape.manner.order === 'loop' ? 1 : 4)) return false
