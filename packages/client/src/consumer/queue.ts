@@ -13,6 +13,8 @@ export interface Budget {
   bytes: number
   /** The part that is in records, after decompression. */
   openBytes: number
+  /** The part of that which is in entries, and cannot be given back. */
+  entryBytes: number
 }
 
 /** Records that are handed out together: a single one, or those of a batch. */
@@ -131,6 +133,7 @@ export class RecordQueue {
     if (!this.hasOpenRecords) this.closeBatch()
     const entry = { records, count, next, epoch, bytes, isDone: false, key: null, failures: 0, dueMs: 0 }
     this.entries.push(entry)
+    this.budget.entryBytes += entry.bytes
     return entry
   }
 
@@ -154,6 +157,7 @@ export class RecordQueue {
     entry.records = NONE
     this.idleSince = null
     this.charge(0, -entry.bytes)
+    this.budget.entryBytes -= entry.bytes
     for (let first = this.entries[0]; first?.isDone === true; first = this.entries[0]) {
       this.handled = first.next
       this.handledEpoch = first.epoch
@@ -187,8 +191,9 @@ export class RecordQueue {
   /** Frees everything. `handled` stays, and what happens to the queue from now on does not count. */
   discard(): void {
     this.trim()
+    this.budget.entryBytes -= this.openBytes
     this.charge(0, -this.openBytes)
-    this.budget = { bytes: 0, openBytes: 0 }
+    this.budget = { bytes: 0, openBytes: 0, entryBytes: 0 }
     for (const list of [this.entries, this.retries, this.ready]) list.length = 0
     this.lines.clear()
   }

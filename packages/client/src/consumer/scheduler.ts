@@ -39,7 +39,7 @@ const STALL_MS = 2_000
  * for a program that has nothing to do. Above three quarters, partitions that move slowly or not at all give their records back.
  */
 export class Scheduler {
-  readonly budget: Budget = { bytes: 0, openBytes: 0 }
+  readonly budget: Budget = { bytes: 0, openBytes: 0, entryBytes: 0 }
   manner: Manner = { records: 1, order: 'loop' }
   /** The program has asked for a task, and there was none. */
   isStarving = false
@@ -225,9 +225,9 @@ export class Scheduler {
     const { order } = this.manner
     if (isLoading || owner.state !== 'reading' || !mayHandOut(owner)) return false
     if (order !== 'key') return queue.retries.length === 0 && (order === 'loop' || owner.running === 0)
-    // Entries cannot be given back, so those that wait for their keys must leave room for other partitions.
-    const mayGoOn = queue.hasOpenRecords || queue.entries.length === 0 || this.budget.openBytes < this.half
-    return mayGoOn && queue.entries.length < AHEAD
+    // Entries keep their memory until they are done, so partitions whose records fail must leave some to the others.
+    const mostBytes = queue.retries.length > 0 ? this.half / 2 : this.half
+    return queue.entries.length === 0 || (this.budget.entryBytes < mostBytes && queue.entries.length < AHEAD)
   }
 
   private lacksRoom(lease: Lease): boolean {

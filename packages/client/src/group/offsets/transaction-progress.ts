@@ -37,18 +37,21 @@ export class TransactionProgress implements GroupProgress {
     this.checkKept()
     passCurrent()
     const sent = committer.handledIn(reading.all)
+    let named: readonly OpenOffset[] = []
     this.sent = sent
     this.covered = reading.all.map((owner) => ({ owner, from: owner.unsettled, to: owner.lease.queue.position }))
     return {
       group,
       // The request has only names, and an offset must count neither for another topic nor for another member.
       get offsets() {
-        return sent.filter((open) => open.owner.isHeld && !cluster.isReplaced(open)).map(withoutOwner)
+        named = sent.filter((open) => open.owner.isHeld && !cluster.isReplaced(open))
+        return named.map(withoutOwner)
       },
       member: () => {
         this.checkKept()
         return member.committer
       },
+      confirm: () => this.checkTopics(named),
     }
   }
 
@@ -68,6 +71,16 @@ export class TransactionProgress implements GroupProgress {
     }
     partitions.hasLostProgress = false
     reading.changed()
+  }
+
+  /** If a topic was created again before the request arrived, the coordinator has taken the offset for one of the new topic. */
+  private async checkTopics(offsets: readonly OpenOffset[]): Promise<void> {
+    const { cluster } = this.parts
+    await cluster.update([...new Set(offsets.map(({ topic }) => topic))])
+    const replaced = offsets.find((open) => cluster.isReplaced(open))
+    if (replaced === undefined) return
+    const why = 'it was deleted and created again before the transaction was committed'
+    throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, `topic ${replaced.topic}`, why)
   }
 
   /** Another member handles the records of a lost partition again. Their results must not be committed here. */

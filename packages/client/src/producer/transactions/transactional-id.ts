@@ -77,6 +77,8 @@ export interface TransactionOffsets {
   readonly offsets: readonly NewOffset[]
   /** The member that commits them now. Throws if the group has given some of the partitions away. */
   readonly member: () => Committer
+  /** Called when the coordinator has the offsets. If it rejects, the transaction is aborted. */
+  readonly confirm?: () => Promise<void>
 }
 
 /**
@@ -311,5 +313,6 @@ export class TransactionalId implements ProducerIds {
       },
       this.rules(),
     )
+    await committed.confirm?.()
   }
 }

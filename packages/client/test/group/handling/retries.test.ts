@@ -44,6 +44,25 @@ function deadHeaders(cluster: FakeCluster): Record<string, string> {
 }
 
 describe('a record whose handler fails', () => {
+  it('leaves memory to other partitions, also when all keys of several partitions fail', async () => {
+    await using at = await scene(3)
+    const values = Array.from('abcdefgh', (key) => key.padEnd(200))
+    for (const partition of [0, 1]) fill(at.cluster, values, partition)
+    const failed = new Set<number>()
+    const consumer = at.cluster.client().consumer({ ...options, prefetchBytes: 2_000, maxWaitMs: 20 })
+    const retry = { attempts: 2, ...LONG }
+    const running = consumer.run({ concurrency: 20, orderBy: 'key', retry }, ({ partition }) => {
+      if (partition === 2) return
+      failed.add(partition)
+      throw new Error('the database is away')
+    })
+    await expect.poll(() => failed.size).toBe(2)
+    fill(at.cluster, ['z1'], 2)
+    await expect.poll(() => at.group.committed.get(`${TOPIC}/2`)).toBe(1)
+    await consumer.close()
+    await running
+  })
+
   it('is handled again before those that follow it, and counts once it succeeds', async () => {
     await using at = await scene()
     fill(at.cluster, ['a1', 'a2', 'a3'])

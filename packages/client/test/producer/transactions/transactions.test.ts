@@ -307,6 +307,27 @@ describe('a consumer that runs in transactions', () => {
     expect(await handledAfter('aborted')).toEqual(['a1', 'a2', 'b1'])
   })
 
+  it('aborts a transaction whose offset the coordinator may have taken for a new topic of the same name', async () => {
+    await using cluster = await coordinating(2)
+    cluster.topic('in')
+    cluster.write('in', 0, 'old')
+    ScriptedGroup.on(cluster)
+    const ends: boolean[] = []
+    first(cluster, () => {
+      cluster.script(TxnOffsetCommitApi, () => {
+        cluster.topic('in')
+        return { throttleTimeMs: 0, topics: [{ name: 'in', partitions: [{ partitionIndex: 0, errorCode: 0 }] }] }
+      })
+      cluster.script(EndTxnApi, ({ request }) => {
+        ends.push(request.committed)
+        return { throttleTimeMs: 0, errorCode: 0, producerId: 7, producerEpoch: 1 }
+      })
+    })
+    const consumer = cluster.client().consumer({ group: 'g', topics: ['in'] })
+    await consumer.runInTransactions(producerOf(cluster), () => void consumer.close())
+    expect(ends).toEqual([false])
+  })
+
   it('counts the attempts of each partition, also while others go on', async () => {
     await using cluster = await coordinating(2)
     cluster.topic('in', 2)
