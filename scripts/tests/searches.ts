@@ -79,6 +79,7 @@ function simulations(seed: number): readonly Search[] {
     { name: 'simulated clusters', parts: SIMULATED, seconds: 120, args: timed(SIMULATOR) },
     scenario(SCENARIO_NAMES[seed % SCENARIO_NAMES.length] as string, SIMULATED, 60),
     scenario('real-clients', ['sim', 'client'], 60),
+    scenario('consumers', ['sim', 'client'], 60),
     scenario('migration', ['sim', 'mirror'], 30),
     {
       name: 'single state machines',

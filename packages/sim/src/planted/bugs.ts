@@ -1,5 +1,6 @@
 import { type PlantedBug, bug } from './bug.ts'
 import { CLIENT_BUGS } from './client-bugs.ts'
+import { CONSUMER_BUGS } from './consumer-bugs.ts'
 import { CONTROLLER_BUGS } from './controller-bugs.ts'
 import { FETCH_SESSION_BUGS } from './fetch-session-bugs.ts'
 import { GROUP_BUGS } from './group-bugs.ts'
@@ -25,6 +26,7 @@ export const BUG_GROUPS: ReadonlyMap<string, readonly PlantedBug[]> = new Map([
   ['fetch-session', FETCH_SESSION_BUGS],
   ['transaction', TRANSACTION_BUGS],
   ['client', CLIENT_BUGS],
+  ['consumers', CONSUMER_BUGS],
   ['migration', MIGRATION_BUGS],
   ['resilience', RESILIENCE_BUGS],
   ['limits', LIMIT_BUGS],

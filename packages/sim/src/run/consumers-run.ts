@@ -27,8 +27,14 @@ const S = 1_000_000
 const CATCH_UP_US = 45 * S
 /** Beside an obstacle a record is handled within this time: a session, a rebalance, and some requests that time out. */
 const PROGRESS_US = 20 * S
-/** The records behind an obstacle. They are many times the small values of `prefetchBytes`. */
-const OBSTRUCTED_RECORDS = { busy: 300, paused: 80, retried: 80, stuck: 80, schema: 80 }
+/** What an obstacle holds up, from the second partition on. The records are many times the small values of `prefetchBytes`. */
+const OBSTRUCTED = {
+  busy: { partitions: Number.POSITIVE_INFINITY, records: 300 },
+  retried: { partitions: 2, records: 120 },
+  paused: { partitions: 1, records: 80 },
+  stuck: { partitions: 1, records: 80 },
+  schema: { partitions: 1, records: 80 },
+}
 
 export interface ConsumersParts {
   readonly plan: ConsumersPlan
@@ -59,7 +65,8 @@ export class ConsumersRun {
   constructor(parts: ConsumersParts) {
     const { plan, bench, cluster, judge, story } = parts
     const { name: topic, partitions } = plan.topics[0] as SourcePlan
-    const obstructed = Array.from({ length: plan.obstacle === 'busy' ? partitions - 1 : 1 }, (_, at) => at + 1)
+    const { partitions: most } = OBSTRUCTED[plan.obstacle]
+    const obstructed = Array.from({ length: Math.min(most, partitions - 1) }, (_, at) => at + 1)
     const broken: Stage['broken'] = (invariant, detail) => judge.broken(new Violation(invariant, detail))
     this.parts = parts
     this.draw = new Draw(bench.random.fork('steps'))
@@ -157,7 +164,7 @@ export class ConsumersRun {
     const schema = plan.obstacle === 'schema' ? 'withheld' : 'cached'
     if (plan.fault?.kind === 'unclean-election') await this.loseRecords(obstructed[0] as Log, plan.fault)
     else await this.enter('obstacle')
-    await this.write(() => writer.write(obstructed, OBSTRUCTED_RECORDS[plan.obstacle], schema))
+    await this.write(() => writer.write(obstructed, OBSTRUCTED[plan.obstacle].records, schema))
     await this.act(() => this.fault === null && this.inject(), S)
     for (const topic of plan.topics) {
       const healthy = writer.logsOf(topic).filter(isHealthy)

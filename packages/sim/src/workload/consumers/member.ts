@@ -127,8 +127,10 @@ export class Member {
     )
     if (process.life.over) return
     this.tell(`its reading ends${failure === null ? '' : `: ${String(failure.error)}`}`)
+    // Nobody can tell whether this error passes, so a transaction reports it.
+    const isUnknown = plan.reads === 'transactions' && String(failure?.error).includes('unknown server error')
+    const hasReason = this.closing !== null || failure?.error instanceof ProgramError || isUnknown
     // A consumer that has never reached its group may take that for a mistake in the program.
-    const hasReason = this.closing !== null || failure?.error instanceof ProgramError
     if (!hasReason && (this.hasJoined || !this.isDisturbed))
       stage.broken('partition-progress', `${process.name} has stopped reading by itself: ${String(failure?.error)}`)
     await this.consumer.close()
