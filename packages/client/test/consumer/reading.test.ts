@@ -104,13 +104,9 @@ describe('prefetchBytes', () => {
     await running
   })
 
-  it.each([
-    ['fails', 4],
-    ['fails', 40],
-    ['hangs', 40],
-  ])('goes to other partitions while the handler of one %s in a batch of %i kB', async (way, size) => {
+  it.each(['fails', 'hangs'])('goes to other partitions while the handler of one %s', async (way) => {
     await using cluster = await FakeCluster.with(TOPIC, 2)
-    for (let at = 0; at < 80; at += size) cluster.append(TOPIC, 0, batch(upTo(size).map(() => KILOBYTE)))
+    for (let at = 0; at < 8; at++) cluster.append(TOPIC, 0, batch(upTo(500).map(() => '.')))
     const group = ScriptedGroup.on(cluster)
     const client = cluster.client()
     const consumer = client.consumer({ ...MEMBER, prefetchBytes })
@@ -123,7 +119,7 @@ describe('prefetchBytes', () => {
       if (partition === 1) other.resolve()
       else if (way === 'fails' && handled.length === 0) throw new Error('the database is down')
       else await other.promise
-      if (handled.push(`${partition}/${offset}`) === 81) void consumer.close()
+      if (handled.push(`${partition}/${offset}`) === 4_001) void consumer.close()
     })
     await expect.poll(() => client.metrics().bytesRead).toBeGreaterThan(0)
     await group.heartbeats(3)
@@ -132,6 +128,6 @@ describe('prefetchBytes', () => {
     cluster.time.hurry()
     await running
     // Records that gave their memory up were fetched again.
-    expect(handled).toEqual(['1/0', ...upTo(80).map((offset) => `0/${offset}`)])
+    expect(handled).toEqual(['1/0', ...upTo(4_000).map((offset) => `0/${offset}`)])
   })
 })
