@@ -55,6 +55,10 @@ export class AssignmentReconciler implements AssignmentTarget {
     if (!this.running) void this.run()
   }
 
+  beginNoMore(): void {
+    this.target = new Map([...this.target].filter(([name]) => this.held.has(name)))
+  }
+
   lose(): void {
     const lost = this.owned
     this.life++

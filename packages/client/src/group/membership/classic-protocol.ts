@@ -215,6 +215,8 @@ export class ClassicMember implements Membership {
     const { assignor } = this.rules
     // The range assignor does not know who owns what, so everybody gives up everything first.
     if (assignor === 'range' && target.owned.length > 0) return target.assign([])
+    // The leader may give others at once what this member does not name as its own.
+    target.beginNoMore()
     const waiting = new AbortController()
     void this.beatUntil(waiting.signal)
     try {

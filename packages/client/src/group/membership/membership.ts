@@ -34,6 +34,8 @@ export interface Membership {
 export interface AssignmentTarget {
   /** The partitions that this member is to have. It gives up the others first. */
   assign(partitions: readonly TopicPartition[]): void
+  /** Partitions that the member has not begun yet are left out until the next assignment. */
+  beginNoMore(): void
   /** All partitions are lost: another member may read them already. */
   lose(): void
   /** The partitions that this member still has, also while it is giving them up. */

@@ -6,9 +6,14 @@ import {
   MetadataApi,
   type MetadataResponse,
   OffsetCommitApi,
+  SyncGroupApi,
 } from '@millrace/protocol'
 import { describe, expect, it } from 'vitest'
-import { decodeAssignment, encodeSubscription } from '../../../src/group/membership/subscription-messages.ts'
+import {
+  decodeAssignment,
+  encodeAssignment,
+  encodeSubscription,
+} from '../../../src/group/membership/subscription-messages.ts'
 import { type ClientOptions, type GroupConsumer, text } from '../../../src/index.ts'
 import type { RebalanceEvent } from '../../../src/telemetry/telemetry.ts'
 import { FakeCluster } from '../../fake-cluster.ts'
@@ -236,5 +241,37 @@ describe('the leader of a classic group', () => {
     expect(Object.fromEntries(given)).toEqual({ empty: 0, garbled: 0, sound: 1, only: 1 })
     await expect.poll(() => warned.filter((message) => message.includes('billing'))).toHaveLength(2)
     process.off('warning', warn)
+  })
+
+  it('does not begin a partition after it has joined again without it, because the leader may give it to another member', async () => {
+    await using cluster = await FakeCluster.with(TOPIC, 2)
+    cluster.write(TOPIC, 0, 'slow')
+    for (const partition of [0, 1])
+      cluster.script(SyncGroupApi, ({ request: { protocolType, protocolName } }) => {
+        const assignment = encodeAssignment({ partitions: [{ topic: TOPIC, partition }], userData: null })
+        return { throttleTimeMs: 0, errorCode: 0, protocolType, protocolName, assignment }
+      })
+    const group = ClassicGroup.on(cluster)
+    const handling = Promise.withResolvers<void>()
+    const handled = Promise.withResolvers<void>()
+    const joined = Promise.withResolvers<void>()
+    const consumer = member(cluster)
+    const running = consumer.run(() => {
+      handling.resolve()
+      return handled.promise
+    })
+    await handling.promise
+    group.isRebalancing = true
+    await expect.poll(() => cluster.count(SyncGroupApi)).toBe(2)
+    group.joined = joined.promise
+    group.isRebalancing = true
+    await expect.poll(() => cluster.count(JoinGroupApi)).toBe(3)
+    handled.resolve()
+    await expect.poll(() => consumer.assignment).not.toContainEqual({ topic: TOPIC, partition: 0 })
+    expect(consumer.assignment).toEqual([])
+    joined.resolve()
+    await expect.poll(() => consumer.assignment).toHaveLength(2)
+    await consumer.close()
+    await running
   })
 })
