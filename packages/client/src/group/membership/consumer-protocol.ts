@@ -50,8 +50,8 @@ export class ConsumerProtocolMember implements Membership {
   private isAnswered = false
   /** Requests to join after which the group may have this member, although no answer says so. */
   private openJoins = 0
-  /** Whether the program was told that another member has its instance id. */
-  private hasWarned = false
+  /** The code of the last warning that told the program why this member cannot join. */
+  private warned = ''
   /** An assignment that names a topic which this client does not know yet: the coordinator tells it only once. */
   private unnamed: AssignedById | null = null
   /** Of the topics that were assigned, which may have been deleted since. */
@@ -121,13 +121,11 @@ export class ConsumerProtocolMember implements Membership {
     // A commit was refused meanwhile, because the group no longer knows this member. The answer belongs to its earlier membership.
     if (this.epoch !== epoch) return 0
     const { errorCode, memberEpoch, heartbeatIntervalMs, assignment } = response
+    if (errorCode === ErrorCode.UNRELEASED_INSTANCE_ID) return this.waitForInstanceId()
+    if (errorCode === ErrorCode.GROUP_ID_NOT_FOUND && epoch === JOIN) return this.waitForGroup(response)
     if (reactionTo(errorCode) === 'join') {
       this.fenced()
       return 0
-    }
-    if (errorCode === ErrorCode.UNRELEASED_INSTANCE_ID) {
-      this.warnOfInstanceId()
-      return FIRST_INTERVAL_MS
     }
     checkAnswer(response, `group ${this.rules.group}`)
     this.epoch = memberEpoch
@@ -140,14 +138,22 @@ export class ConsumerProtocolMember implements Membership {
   }
 
   /** The session of a process that was killed ends soon. But if another member has the same id, this one waits for as long as that one runs. */
-  private warnOfInstanceId(): void {
-    if (this.hasWarned) return
-    this.hasWarned = true
-    const { group, instanceId } = this.rules
-    this.place.cluster.world.warn(
-      'MILLRACE_INSTANCE_ID_IN_USE',
-      `group ${group}: another member with the instanceId "${instanceId}" has not left. This consumer gets no partitions until that one leaves or its session ends. Give each running consumer its own instanceId.`,
-    )
+  private waitForInstanceId(): number {
+    const problem = `another member with the instanceId "${this.rules.instanceId}" has not left. This consumer gets no partitions until that one leaves or its session ends. Give each running consumer its own instanceId.`
+    return this.waitWithWarning('MILLRACE_INSTANCE_ID_IN_USE', problem)
+  }
+
+  /** A classic group that the coordinator cannot convert takes this member when its others have left. */
+  private waitForGroup({ errorMessage }: ConsumerGroupHeartbeatResponse): number {
+    const problem = `it takes no member with the protocol of KIP-848 now (${errorMessage ?? 'it is of another type'}). This consumer gets no partitions until the other members have left. Use protocol: 'classic', or another group.`
+    return this.waitWithWarning('MILLRACE_GROUP_REFUSES', problem)
+  }
+
+  /** Returns the time until the next attempt to join. */
+  private waitWithWarning(code: string, problem: string): number {
+    if (this.warned !== code) this.place.cluster.world.warn(code, `group ${this.rules.group}: ${problem}`)
+    this.warned = code
+    return FIRST_INTERVAL_MS
   }
 
   private async ask(epoch: number, signal: AbortSignal): Promise<ConsumerGroupHeartbeatResponse> {

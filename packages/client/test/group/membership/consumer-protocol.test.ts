@@ -20,6 +20,24 @@ describe('a member of a group in which the coordinator assigns the partitions', 
     await running
   })
 
+  it('says why a classic group cannot take it, and asks again after a while', async () => {
+    await using cluster = await FakeCluster.with('orders')
+    const warn = vi.spyOn(cluster.time.world, 'warn').mockReturnValue()
+    const askedAt: number[] = []
+    const refusal = { errorCode: ErrorCode.GROUP_ID_NOT_FOUND, errorMessage: 'its members are not consumers' }
+    const nothing = { throttleTimeMs: 0, memberId: null, memberEpoch: 0, heartbeatIntervalMs: 0, assignment: null }
+    cluster.script(ConsumerGroupHeartbeatApi, () => (askedAt.push(cluster.time.now()), { ...nothing, ...refusal }), 2)
+    ScriptedGroup.on(cluster)
+    cluster.time.hurry()
+    const consumer = cluster.client().consumer({ group: 'billing', topics: ['orders'] })
+    const running = consumer.run(() => undefined)
+    await expect.poll(() => consumer.assignment).toHaveLength(1)
+    expect(askedAt[1]).toBeGreaterThan((askedAt[0] as number) + 500)
+    expect(warn.mock.calls).toEqual([['MILLRACE_GROUP_REFUSES', expect.stringContaining(refusal.errorMessage)]])
+    await consumer.close()
+    await running
+  })
+
   it('reads what it knows while a broker has not heard of another topic', async () => {
     await using cluster = await FakeCluster.start()
     for (const topic of ['orders', 'returns']) {
