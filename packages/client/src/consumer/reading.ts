@@ -71,10 +71,10 @@ export class Reading {
     return this.owners.get(nameOf(place))
   }
 
-  /** Throws `KafkaError` unless the consumer has the partition, and keeps it. */
+  /** Throws `KafkaError` unless the consumer has the partition. A handler cannot know that it is being given up. */
   assigned(place: TopicPartition): Ownership {
     const owner = this.find(place)
-    if (owner !== undefined && (owner.state === 'reading' || this.isStopped)) return owner
+    if (owner !== undefined) return owner
     const what = `partition ${place.partition} of topic ${place.topic}`
     throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, what, 'it is not assigned to this consumer')
   }

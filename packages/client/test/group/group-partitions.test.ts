@@ -98,6 +98,27 @@ describe('a member that the group removes while it gives a partition up', () => 
   })
 })
 
+describe('a handler whose partition is being given up', () => {
+  it('can still pause it, and go back to a record, at which the next member begins', async () => {
+    await using cluster = await FakeCluster.with(TOPIC, 2)
+    cluster.write(TOPIC, 0, 'a', 'b')
+    const group = ScriptedGroup.on(cluster)
+    const consumer = cluster.client().consumer({ group: 'billing', topics: [TOPIC] })
+    const running = consumer.run(async ({ topic, partition, offset }) => {
+      if (offset === 0) return
+      group.assign([1])
+      const beats = cluster.count(ConsumerGroupHeartbeatApi)
+      await expect.poll(() => cluster.count(ConsumerGroupHeartbeatApi)).toBeGreaterThan(beats + 2)
+      consumer.pause({ topic, partition })
+      await consumer.seek({ topic, partition }, { offset })
+    })
+    await expect.poll(() => consumer.assignment).toHaveLength(1)
+    await consumer.close()
+    await running
+    expect(group.committed.get(`${TOPIC}/0`)).toBe(1)
+  })
+})
+
 describe('a member that is closed while the program gives a partition up', () => {
   it('asks the program once for each partition, and waits for it', async () => {
     await using cluster = await FakeCluster.with(TOPIC, 2)
