@@ -8,7 +8,7 @@ import { BatchReader, extentOf } from '../records/batch-reader.ts'
 import { nameOf } from '../records/topic-partition.ts'
 import { backoff } from '../retry.ts'
 import { type FetchPlace, fetchRecords, type FetchRules } from './fetch-requests.ts'
-import { FOLLOWING, type Lease } from './lease.ts'
+import { FOLLOWING, type Lease, UNCERTAIN } from './lease.ts'
 import type { Reading, ReadingPlace } from './reading.ts'
 import type { FetchPlan } from './scheduler.ts'
 
@@ -136,7 +136,9 @@ export class Fetcher {
     } else if (endOffset >= 0) {
       // If the leader has no record of the last epoch, all records of that epoch are lost.
       const lost = epoch < queue.fetched.epoch ? queue.epochStart : queue.fetched.offset
-      if (this.isFinished(lease)) this.leaveLog(lease, Math.min(endOffset, lost))
+      // Other clients also commit the epoch of a leader that has written nothing, which the next leader does not know.
+      if (endOffset === lost && lost === queue.fetched.offset) queue.fetched = { offset: lost, epoch: -1 }
+      else if (this.isFinished(lease)) this.leaveLog(lease, Math.min(endOffset, lost))
     } else {
       lease.failures = 0
       lease.failingSince = null
@@ -202,6 +204,8 @@ export class Fetcher {
     const offset = truncatedTo ?? (isShorter ? last : first).offset
     const end = !terms.untilEnd ? terms.end : isRecreated ? last.offset : Math.min(terms.end, last.offset)
     owner.renew({ topicId, start: { offset, epoch: -1 }, search: null, end })
+    // The committed offset may be reached again, behind other records.
+    owner.committed = UNCERTAIN
     if (!isRecreated) return
     group?.recreated(owner)
     // The new topic may have more partitions than the one before.

@@ -14,6 +14,8 @@ import type { GroupOffsets } from './offsets/group-offsets.ts'
 import type { GroupRules } from './options.ts'
 
 const RETRY_MS = 500
+/** A committed offset is compared with the id and the leader epochs of its topic. Older metadata may not have those at which another member has read. */
+const FRESH_MS = 1_000
 /** Before a partition is given up, records that others have overtaken are handed out for at most this time. */
 const DRAIN_MS = 15_000
 
@@ -60,8 +62,9 @@ export class GroupPartitions implements PartitionReading {
         if (!signal.aborted) await this.tryToStart(left, topicsOf(left))
       }
     }
-    const unknown = topicsOf(owners).filter((topic) => cluster.known(topic) === null)
-    await Promise.race([this.tryToStart(owners, unknown), reading.until(() => !owners.some(isStarting))])
+    const oldest = cluster.world.now() - FRESH_MS
+    const stale = topicsOf(owners).filter((topic) => (cluster.known(topic)?.fetchedAt ?? oldest) <= oldest)
+    await Promise.race([this.tryToStart(owners, stale), reading.until(() => !owners.some(isStarting))])
     void goOn()
   }
 
@@ -117,7 +120,7 @@ export class GroupPartitions implements PartitionReading {
       await reading.until(() => signal.aborted || open().length > 0)
       if (signal.aborted) return
       const owners = open()
-      await committer.commit(owners).catch((error: unknown) => this.failUnlessPassing(error))
+      await committer.commitStarts(owners).catch((error: unknown) => this.failUnlessPassing(error))
       reading.changed()
       if (owners.some(({ mustCommitStart }) => mustCommitStart)) await sleep(cluster.world, RETRY_MS, signal)
       // Another commit may have succeeded meanwhile.

@@ -2,7 +2,7 @@ import { ErrorCode } from '@millrace/base'
 import { FetchApi, type FetchRequest, type FetchResponse } from '@millrace/protocol'
 import { leaderEpoch, setLeaderEpoch } from '@millrace/records'
 import { describe, expect, it } from 'vitest'
-import { text } from '../../src/index.ts'
+import { type Client, text } from '../../src/index.ts'
 import { fetched } from '../fake-answers.ts'
 import { FakeCluster, type FakePartition } from '../fake-cluster.ts'
 import { ScriptedGroup } from '../group/scripted-group.ts'
@@ -47,8 +47,8 @@ class EpochLog {
 }
 
 /** What a new member of the group reads, up to this value. */
-async function readInGroup(cluster: FakeCluster, last: string): Promise<(string | null)[]> {
-  const consumer = cluster.client().consumer({ group: 'billing', topics: [TOPIC], ...READER })
+async function readInGroup(client: Client, last: string, options: object = {}): Promise<(string | null)[]> {
+  const consumer = client.consumer({ group: 'billing', topics: [TOPIC], ...READER, ...options })
   const seen: (string | null)[] = []
   await consumer.run(({ value }) => {
     seen.push(value)
@@ -106,11 +106,11 @@ describe('a group', () => {
     await using cluster = await FakeCluster.with(TOPIC)
     const log = new EpochLog(cluster).elect(0, 'kept', 'lost 1', 'lost 2').elect(3)
     const group = ScriptedGroup.on(cluster)
-    await readInGroup(cluster, 'lost 2')
+    await readInGroup(cluster.client(), 'lost 2')
     // That of the last record, not that of the present leader.
     expect([group.committed.get(PLACE), group.leaderEpochs.get(PLACE)]).toEqual([3, 1])
     log.elect(1, 'new 1', 'new 2', 'new 3')
-    expect(await readInGroup(cluster, 'new 3')).toEqual(['new 1', 'new 2', 'new 3'])
+    expect(await readInGroup(cluster.client(), 'new 3')).toEqual(['new 1', 'new 2', 'new 3'])
     expect([group.committed.get(PLACE), group.leaderEpochs.get(PLACE)]).toEqual([4, 3])
   })
 
@@ -120,8 +120,45 @@ describe('a group', () => {
     const group = ScriptedGroup.on(cluster)
     group.committed.set(PLACE, 2)
     group.leaderEpochs.set(PLACE, 9)
-    expect(await readInGroup(cluster, 'd')).toEqual(['c', 'd'])
+    expect(await readInGroup(cluster.client(), 'd')).toEqual(['c', 'd'])
     const [fetch] = cluster.seen.filter(({ api }) => api === FetchApi.name)
     expect(fetch?.request).toMatchObject({ topics: [{ partitions: [{ fetchOffset: 2, lastFetchedEpoch: -1 }] }] })
+  })
+
+  it('detects the truncation also in a member that has not looked at the topic for a while', async () => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    const log = new EpochLog(cluster).elect(0, 'kept')
+    ScriptedGroup.on(cluster)
+    const idle = cluster.client()
+    await readInGroup(idle, 'kept')
+    log.elect(1, 'lost 1', 'lost 2')
+    await readInGroup(cluster.client(), 'lost 2')
+    log.elect(1, 'new 1', 'new 2', 'new 3')
+    cluster.time.skip(5_000)
+    expect(await readInGroup(idle, 'new 3')).toEqual(['new 1', 'new 2', 'new 3'])
+  })
+
+  it('commits the records after a truncation, also if they end at the offset that it has committed before', async () => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    const log = new EpochLog(cluster).elect(0, 'kept', 'lost')
+    const group = ScriptedGroup.on(cluster)
+    await readInGroup(cluster.client(), 'lost')
+    log.elect(1, 'new')
+    const consumer = cluster.client().consumer({ group: 'billing', topics: [TOPIC], commit: 'manual', ...READER })
+    for await (const { value } of consumer) {
+      expect(value).toBe('new')
+      await consumer.commit()
+      break
+    }
+    expect([group.committed.get(PLACE), group.leaderEpochs.get(PLACE)]).toEqual([2, 2])
+  })
+
+  it('sees no truncation in an offset that was committed with an epoch without records', async () => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    new EpochLog(cluster).elect(0, 'a').elect(1).elect(1, 'b')
+    const group = ScriptedGroup.on(cluster)
+    group.committed.set(PLACE, 1)
+    group.leaderEpochs.set(PLACE, 2)
+    expect(await readInGroup(cluster.client(), 'b', { onOutOfRange: 'fail' })).toEqual(['b'])
   })
 })

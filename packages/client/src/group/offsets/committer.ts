@@ -55,6 +55,11 @@ export class Committer {
     return this.inOrder(() => this.handledIn(owners))
   }
 
+  /** Commits where the group begins, unless another commit comes first: what is handled after that may belong to a transaction. */
+  commitStarts(owners: readonly Ownership[]): Promise<void> {
+    return this.inOrder(() => this.handledIn(owners.filter(({ mustCommitStart }) => mustCommitStart)))
+  }
+
   /** Commits these offsets, whatever was handled, unless their topics are created again meanwhile. */
   commitOffsets(given: readonly (readonly [Ownership, NewOffset])[]): Promise<void> {
     const offsets = given.map(([owner, { offset, metadata }]) => ({

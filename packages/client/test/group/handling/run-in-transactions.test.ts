@@ -1,5 +1,5 @@
 import { ErrorCode } from '@millrace/base'
-import { EndTxnApi, ListOffsetsApi, TxnOffsetCommitApi } from '@millrace/protocol'
+import { EndTxnApi, ListOffsetsApi, OffsetCommitApi, TxnOffsetCommitApi } from '@millrace/protocol'
 import type { TxnOffsetCommitRequest, TxnOffsetCommitResponse } from '@millrace/protocol'
 import { describe, expect, it } from 'vitest'
 import { text, TimeoutError } from '../../../src/index.ts'
@@ -125,6 +125,43 @@ describe('a transaction during a rebalance', () => {
 })
 
 describe('an aborted transaction', () => {
+  it("has no offset committed by a late repetition of the commit with which a group begins at 'latest'", async () => {
+    await using cluster = await FakeCluster.with(TOPIC, 2)
+    const refused = Promise.withResolvers<void>()
+    let isNew = false
+    cluster.script(
+      OffsetCommitApi,
+      () => (isNew ? refused.promise.then(() => ((isNew = false), 'close' as const)) : 'pass'),
+      Number.POSITIVE_INFINITY,
+    )
+    const group = ScriptedGroup.on(cluster)
+    group.assign([0])
+    const client = cluster.client()
+    const consumer = client.consumer({ ...MEMBER, from: 'latest' })
+    cluster.script(
+      TxnOffsetCommitApi,
+      async ({ request }) => {
+        if (committed.length === 0) return 'pass'
+        refused.resolve()
+        // It ends after the commits that were begun before.
+        await consumer.commit([])
+        return answerAll(request, ErrorCode.GROUP_AUTHORIZATION_FAILED)
+      },
+      2,
+    )
+    const committed = coordinateTransactions(cluster)
+    const running = consumer.runInTransactions(client.producer(PRODUCER), () => undefined)
+    await expect.poll(() => group.committed.size).toBe(1)
+    isNew = true
+    group.assign([0, 1])
+    await expect.poll(() => cluster.count(OffsetCommitApi)).toBe(2)
+    cluster.write(TOPIC, 0, 'a')
+    await expect.poll(() => committed).toEqual([['0@1', '1@0']])
+    cluster.write(TOPIC, 1, 'b')
+    await expect(running).rejects.toMatchObject({ code: ErrorCode.GROUP_AUTHORIZATION_FAILED })
+    expect(group.committed.get(`${TOPIC}/1`)).not.toBe(1)
+  })
+
   it('does not take its offset into a topic that is created again meanwhile', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     cluster.write(TOPIC, 0, 'old 0', 'old 1', 'old 2')
