@@ -79,7 +79,8 @@ export class WorkGroup implements AsyncDisposable {
     const { group, sessionTimeoutMs, rebalanceTimeoutMs } = given
     this.watch = new HeartbeatWatch({
       world: cluster.world,
-      sessionTimeoutMs,
+      // A rebalance removes a silent member, too.
+      sessionTimeoutMs: Math.min(sessionTimeoutMs, rebalanceTimeoutMs),
       heartbeat: () => this.heartbeat(),
       expired: () => this.expire(),
     })

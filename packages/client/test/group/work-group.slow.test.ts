@@ -62,11 +62,12 @@ async function passWithHeartbeats(): Promise<void> {
   }
 }
 
-async function join(): Promise<void> {
+async function join(timeouts: object = {}): Promise<void> {
   const nameOf = ({ work, part }: WorkPart): string => `${work}-${part}`
   group = cluster.client().workGroup({
     group: 'jobs',
     sessionTimeoutMs: SESSION_MS,
+    ...timeouts,
     countOf: () => 2,
     start: (given) => void parts.push(...given.map(nameOf)),
     stop: async () => void (parts = []),
@@ -119,6 +120,14 @@ describe('a member of a work group', () => {
     isSilent = true
     pass(SESSION_MS)
     await expect.poll(() => parts).toEqual([])
+  })
+
+  it('loses its parts after a standstill that is shorter than its session, but longer than a rebalance waits', async () => {
+    await group.close()
+    await join({ sessionTimeoutMs: 10 * SESSION_MS, rebalanceTimeoutMs: SESSION_MS })
+    const isHeld = group.lease()
+    pass(2 * SESSION_MS)
+    expect(isHeld()).toBe(false)
   })
 
   it('knows right after a standstill that its parts are lost, also when it has them again', async () => {
