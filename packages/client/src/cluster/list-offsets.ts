@@ -112,14 +112,19 @@ export async function startOffsets(
     if (open.length === 0) return
     const located = timestamp === undefined ? open : open.map((query) => ({ ...query, timestamp }))
     const offsets = await listOffsets(cluster, located, rules)
-    open.forEach((query, at) => found.set(query, offsets[at]?.offset ?? -1))
+    open.forEach((query, at) => {
+      const offset = offsets[at]?.offset ?? -1
+      if (offset >= 0) found.set(query, offset)
+    })
   }
   await look(asked)
-  await look(
-    asked.filter((query) => found.get(query) === -1),
-    LATEST,
+  const late = asked.filter((query) => !found.has(query))
+  await look(late, LATEST)
+  // A record that was written between the two answers is before that end.
+  await look(late)
+  return starts.map(
+    ({ from }, at) => found.get(queries[at] as OffsetQuery) ?? (from as { offset?: number }).offset ?? -1,
   )
-  return starts.map(({ from }, at) => found.get(queries[at] as OffsetQuery) ?? (from as { offset: number }).offset)
 }
 
 /** Finds where to begin in partitions and, with `untilEnd`, where to stop: at the end that they have now. Returns both in the order of `starts`. */
