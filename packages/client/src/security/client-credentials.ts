@@ -14,14 +14,17 @@ export interface ClientCredentials {
 
 interface IssuedToken {
   readonly value: string
-  /** In milliseconds of `PROCESS.now()`. */
-  readonly renewAt: number
-  readonly endsAt: number
+  /** The milliseconds since it was asked for. */
+  readonly age: () => number
+  readonly renewAge: number
+  readonly lastAge: number
 }
 
 const TIMEOUT_MS = 10_000
 /** A token is renewed after this part of its lifetime. */
 const USED_PART = 0.8
+/** A broker's refusal is final, so a token is not used in its last tenth, or for at most this time. */
+const MARGIN_MS = 10_000
 
 /**
  * Returns a function for `sasl.token` that gets tokens with the grant `client_credentials`. It asks for the next one after 80 % of the
@@ -34,11 +37,11 @@ export function clientCredentials(options: ClientCredentials): () => Promise<str
   let current: IssuedToken | null = null
   let asking: Promise<IssuedToken> | null = null
   return async () => {
-    if (current !== null && PROCESS.now() < current.renewAt) return current.value
+    if (current !== null && current.age() < current.renewAge) return current.value
     asking ??= requestToken(options)
       .then((issued) => (current = issued))
       .finally(() => (asking = null))
-    if (current === null || PROCESS.now() >= current.endsAt) return (await asking).value
+    if (current === null || current.age() >= current.lastAge) return (await asking).value
     // The provider may be down for a while.
     asking.catch(() => undefined)
     return current.value
@@ -57,7 +60,9 @@ function warnOfPlainUrl(url: string): void {
 
 async function requestToken(options: ClientCredentials): Promise<IssuedToken> {
   const { url, clientId, clientSecret, scope } = options
-  const asked = PROCESS.now()
+  const [asked, askedWallMs] = [PROCESS.now(), PROCESS.wallMs()]
+  // The monotonic clock stands still while the machine is suspended.
+  const age = (): number => Math.max(PROCESS.now() - asked, PROCESS.wallMs() - askedWallMs)
   const unreachable = (error: Error): never => {
     throw new TokenError(options, `cannot be reached: ${causeOf(error)}`, true)
   }
@@ -76,7 +81,7 @@ async function requestToken(options: ClientCredentials): Promise<IssuedToken> {
   if (!response.ok || typeof value !== 'string')
     throw new TokenError(options, refusalOf(response.status, answer), isTemporary(response.status))
   const lastsMs = lifetimeMs(value, answer?.['expires_in'])
-  return { value, renewAt: asked + USED_PART * lastsMs, endsAt: asked + lastsMs }
+  return { value, age, renewAge: USED_PART * lastsMs, lastAge: lastsMs - Math.min(lastsMs / 10, MARGIN_MS) }
 }
 
 function parsed(body: string): Readonly<Record<string, unknown>> | null {

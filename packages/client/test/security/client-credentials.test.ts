@@ -48,7 +48,7 @@ it('a token whose lifetime is over is replaced', async () => {
   expect(await token()).toBe('token-2')
 })
 
-it('a token is used to its end when the provider cannot issue another one', async () => {
+it('a token is used almost to its end when the provider cannot issue another one', async () => {
   const statuses: number[] = []
   const url = await provider(() => {
     statuses.push(statuses.length === 0 ? 200 : 503)
@@ -67,6 +67,21 @@ it('a token is used to its end when the provider cannot issue another one', asyn
   } finally {
     now.mockRestore()
   }
+})
+
+it.each([
+  ['would end on its way to the broker', () => vi.spyOn(performance, 'now'), () => performance.now() + 3_599_500],
+  ['has ended while the machine was suspended', () => vi.spyOn(Date, 'now'), () => Date.now() + 3_700_000],
+])('a token that %s is replaced', async (_how, spy, later) => {
+  let count = 0
+  const url = await provider(() => [200, { access_token: `token-${++count}`, expires_in: 3600 }])
+  const token = clientCredentials({ url, ...client })
+  await token()
+  const then = later()
+  const now = spy().mockReturnValue(then)
+  const next = token()
+  now.mockRestore()
+  expect(await next).toBe('token-2')
 })
 
 it.each([
