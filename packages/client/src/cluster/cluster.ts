@@ -201,7 +201,9 @@ export class Cluster {
 
   /** Asks where something is, such as the coordinator of a group. Each look-up of a subject goes to another broker than the one before. */
   async lookUp<Q, R>(subject: string, api: Api<Q, R>, request: Versioned<Q>, pool = this.pool): Promise<R> {
-    const send = (connection: Connection): Promise<R> => connection.send(api, request, connection.promptMs)
+    // A timeout closes the connection, and would end the slow request that this one waits for.
+    const send = (connection: Connection): Promise<R> =>
+      connection.send(api, request, connection.isIdle ? connection.promptMs : undefined)
     return (await this.brokers.lookUp([subject], { pool, send })).answer
   }
 

@@ -123,6 +123,11 @@ export class Connection {
     return this.failure === null
   }
 
+  /** Whether no request waits for its answer. */
+  get isIdle(): boolean {
+    return this.waiting.length === 0 && this.held === null
+  }
+
   /** The highest version of an API that both sides support. Throws `KafkaError` UNSUPPORTED_VERSION if there is none. */
   version(api: Api): number {
     const range = this.versions.get(api.key)

@@ -35,8 +35,8 @@ export type MetadataTopic = MetadataResponse['topics'][number]
 const OLD_METADATA_MS = 2_000
 /** How many ids are kept for a name. The metadata of a broker is never so many deletions old. */
 const MOST_IDS = 10
-/** If the brokers name only a former id for this time, the client was wrong about which one is newer. */
-const FORMER_ID_MS = 60_000
+/** If the brokers name only a former id or older leaders for this time, the client was wrong about what is newer, or the cluster was restored from a backup. */
+const ONLY_OLDER_MS = 60_000
 /** A topic whose metadata was not requested for a day is not in use. */
 const IDLE_MS = 86_400_000
 
@@ -53,10 +53,13 @@ export class KnownTopics {
   private readonly ids = new Map<string, readonly string[]>()
   /** The broker that has last said which topic has a name, or that none has. */
   private readonly sources = new Map<string, number>()
-  /** Topics whose last answers seemed to be older than what was known, although that is not certain: since when. */
+  /** Topics whose last answers had a former id: since when. */
+  private readonly formerSince = new Map<string, number>()
+  /** Topics whose last answers had older leaders or fewer partitions than were known: since when. */
   private readonly olderSince = new Map<string, number>()
   private readonly idle = new IdleNames(IDLE_MS, (name) => {
-    for (const byName of [this.topics, this.missing, this.ids, this.sources, this.olderSince]) byName.delete(name)
+    for (const byName of [this.topics, this.missing, this.ids, this.sources, this.formerSince, this.olderSince])
+      byName.delete(name)
   })
 
   constructor(world: Pick<ClientWorld, 'now'>) {
@@ -142,23 +145,24 @@ export class KnownTopics {
     // A cluster that is being upgraded gives its topics ids, and its old brokers leave them out.
     const topicId = fresh.topicId === ZERO_UUID ? present : fresh.topicId
     const known = this.topics.get(name)
-    if (topicId !== present && ids.includes(topicId) && this.olderForMs(name) < FORMER_ID_MS) {
+    if (topicId !== present && ids.includes(topicId) && this.lastedMs(this.formerSince, name) < ONLY_OLDER_MS) {
       this.keep(name)
       return false
     }
-    if (topicId !== ZERO_UUID) this.olderSince.delete(name)
+    if (topicId !== ZERO_UUID) this.formerSince.delete(name)
     if (topicId !== present) this.ids.set(name, [...ids, topicId].slice(-MOST_IDS))
     this.missing.delete(name)
     const isSame = known !== undefined && (known.topicId === topicId || known.topicId === ZERO_UUID)
+    if (!isSame) this.olderSince.delete(name)
     const partitions = isSame ? this.newest(known, { ...fresh, topicId }) : fresh.partitions
     this.topics.set(name, { ...fresh, topicId, partitions })
     return true
   }
 
   /** Called for each answer that seems to be older than what is known. */
-  private olderForMs(name: string): number {
-    const since = this.olderSince.get(name) ?? this.world.now()
-    this.olderSince.set(name, since)
+  private lastedMs(starts: Map<string, number>, name: string): number {
+    const since = starts.get(name) ?? this.world.now()
+    starts.set(name, since)
     return this.world.now() - since
   }
 
@@ -172,9 +176,9 @@ export class KnownTopics {
       this.olderSince.delete(name)
       return newest
     }
-    if (fresh.topicId !== ZERO_UUID) return newest
     // Without ids a topic that was created again looks like old metadata, but goes on doing so.
-    if (this.olderForMs(name) < OLD_METADATA_MS) return newest
+    const limitMs = fresh.topicId === ZERO_UUID ? OLD_METADATA_MS : ONLY_OLDER_MS
+    if (this.lastedMs(this.olderSince, name) < limitMs) return newest
     this.olderSince.delete(name)
     return fresh.partitions
   }
@@ -182,6 +186,7 @@ export class KnownTopics {
   /** Called when the brokers report that the topic does not exist. */
   private remove(name: string): void {
     this.topics.delete(name)
+    this.formerSince.delete(name)
     this.olderSince.delete(name)
     if (!this.missing.has(name)) this.missing.set(name, this.world.now())
   }

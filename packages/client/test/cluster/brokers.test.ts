@@ -134,6 +134,30 @@ describe('a client', () => {
     expect([await idAfter(2, 0), await idAfter(2, 61_000)]).toEqual([topicIdOf(1), topicIdOf(2)])
   })
 
+  it('follows a cluster that was restored with older leader epochs', async () => {
+    const model = new ModelCluster([1])
+    model.change({ epoch: 7 })
+    const { atLeader } = workOf(model.client([1, 2]))
+    model.faults.set(2, { isDown: true })
+    await model.within(SOON_MS, atLeader())
+    model.faults.clear()
+    model.faults.set(1, { isDown: true })
+    model.change({ brokers: [2], leader: 2, epoch: 3 })
+    await expect(model.within(90_000, atLeader())).resolves.toHaveLength(1)
+  })
+
+  it('does not end a slow request because a look-up waits behind it', async () => {
+    const model = new ModelCluster([1])
+    const client = model.client([1])
+    const pool = new ConnectionPool(client.options)
+    const connection = await model.within(SOON_MS, pool.to({ host: 'model', port: 1 }))
+    model.faults.set(1, { delayMs: 8_000 })
+    const slow = connection.send(HeartbeatApi, { groupId: 'g', generationId: 1, memberId: 'me', groupInstanceId: null })
+    model.faults.clear()
+    const found = new Coordinators(client, pool).askOne('billing', async () => 'found')
+    await expect(model.within(SOON_MS, Promise.all([slow, found]))).resolves.toMatchObject([{ errorCode: 0 }, 'found'])
+  })
+
   it('gives a request without an answer up when the broker does not read it', async () => {
     const model = new ModelCluster([1])
     const pool = new ConnectionPool(model.client([1], { requestTimeoutMs: 2_000 }).options)
