@@ -64,6 +64,8 @@ export class ProducerBatch {
   lastError: Error | null = null
   /** The sequence numbers, which are assigned when the batch is sent first; null before, and without idempotence. */
   numbers: BatchNumbers | null = null
+  /** Whether it waits for the answer to a later batch, which tells whether it is written: see `PartitionQueue.askLater`. */
+  isInDoubt = false
   private buffer: RecordBuffer
   private waiters: Waiter[] = []
   private places: number[] = []

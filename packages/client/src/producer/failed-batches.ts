@@ -72,8 +72,12 @@ export class FailedBatches {
     const isTooLarge = code === ErrorCode.MESSAGE_TOO_LARGE || code === ErrorCode.RECORD_LIST_TOO_LARGE
     if (this.parts.canRenumber && batch.numbers !== null && WRONG_SEQUENCE.has(code)) return this.renumber(sent, error)
     if (isTooLarge && batch.count > 1) return this.splitBatch(sent)
-    if (answer.recordErrors.length > 0) return this.removeRefusedRecords(sent, answer.recordErrors, error)
-    const isNewLeader = this.parts.cluster.updateLeader(topic, partition, answer.currentLeader)
+    // Timestamps are checked before sequence numbers, so an earlier attempt may have passed. The other records would then be written twice.
+    const mayHavePassed = code === ErrorCode.INVALID_TIMESTAMP && batch.maybeWritten && batch.numbers !== null
+    if (answer.recordErrors.length > 0 && !mayHavePassed)
+      return this.removeRefusedRecords(sent, answer.recordErrors, error)
+    const isNewLeader =
+      !this.parts.cluster.isReplaced(queue) && this.parts.cluster.updateLeader(topic, partition, answer.currentLeader)
     this.handleError(sent, error)
     if (isNewLeader && batch.failures === 1) queue.notBefore = 0
   }
@@ -135,6 +139,7 @@ export class FailedBatches {
 
   /** The broker has lost earlier batches, or another producer uses the id. The batch was not written, and is sent again with new sequence numbers. */
   private renumber(sent: SentBatch, error: KafkaError): void {
+    if (error.code === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER && sent.queue.askLater(sent.batch)) return
     const { sequence } = sent.queue
     if (error.code === ErrorCode.INVALID_PRODUCER_EPOCH) sequence?.discardProducerId()
     else sequence?.beginEpoch()

@@ -127,7 +127,8 @@ export class PartitionQueue {
 
   /** Removes the next batch and counts it as in flight until `written` or `notWritten` is called. The queue must not be empty. */
   take(): ProducerBatch {
-    const batch = this.batches.shift() as ProducerBatch
+    if (this.inDoubt > 0 && !this.hasWitness) for (const waiting of this.batches) waiting.isInDoubt = false
+    const batch = this.batches.splice(this.inDoubt, 1)[0] as ProducerBatch
     batch.compact()
     this.inFlight.push(batch)
     this.sentBefore.set(batch, this.sentCount++)
@@ -136,10 +137,36 @@ export class PartitionQueue {
     return batch
   }
 
-  written(batch: ProducerBatch): void {
+  /** Removes and returns the batches in doubt: a broker has written this one only after them. */
+  written(batch: ProducerBatch): readonly ProducerBatch[] {
     if (batch.numbers !== null) this.sequence?.confirm(batch.numbers)
     this.inFlight.splice(this.inFlight.indexOf(batch), 1)
     this.sentBefore.delete(batch)
+    return this.batches.splice(0, this.inDoubt)
+  }
+
+  /**
+   * Called for a batch that was refused as out of order. It may be written all the same: after a restart Apache Kafka recognises only the last batch of a
+   * producer. So it waits while the later ones are repeated. Returns false if none of them can tell.
+   */
+  askLater(batch: ProducerBatch): boolean {
+    if (!batch.maybeWritten || !this.hasWitness) return false
+    this.putBack([batch])
+    batch.isInDoubt = true
+    return true
+  }
+
+  /** The number of batches in doubt. They are the first ones. */
+  private get inDoubt(): number {
+    let count = 0
+    while (this.batches[count]?.isInDoubt === true) count++
+    return count
+  }
+
+  /** Whether the batch after those in doubt may be the last one of this epoch in the log. */
+  private get hasWitness(): boolean {
+    const next = this.batches[this.inDoubt]
+    return this.sequence?.isConfirmed === true && next !== undefined && next.numbers !== null && next.maybeWritten
   }
 
   notWritten(batch: ProducerBatch, outcome: unknown): void {
@@ -179,9 +206,9 @@ export class PartitionQueue {
     for (const batch of this.batches.slice(first)) if (batch.numbers !== null) batch.renumber()
   }
 
-  /** Inserts batches before all others. */
+  /** Inserts batches before all others, except those in doubt. */
   putBack(batches: readonly ProducerBatch[]): void {
-    this.batches.unshift(...batches)
+    this.batches.splice(this.inDoubt, 0, ...batches)
   }
 
   /** Called when the broker refused a batch of this size as too large: later ones have at most half of it. */

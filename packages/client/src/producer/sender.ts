@@ -294,7 +294,10 @@ export class ProducerSender {
   private handleOutcome({ queue, batch }: SentBatch, outcome: PartitionAnswer | Error): void {
     if (outcome instanceof Error || !WRITTEN.has(outcome.errorCode as ErrorCode))
       return this.failed.notWritten({ queue, batch }, outcome)
-    queue.written(batch)
+    for (const earlier of queue.written(batch)) {
+      this.report({ queue, batch: earlier }, null)
+      this.finish(earlier, () => earlier.settle(queue.topic, queue.partition, { baseOffset: -1, logAppendTimeMs: -1 }))
+    }
     this.report({ queue, batch }, null)
     this.finish(batch, () => batch.settle(queue.topic, queue.partition, outcome))
   }

@@ -1,6 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import { MetadataApi, ProduceApi } from '@millrace/protocol'
-import { recordCount } from '@millrace/records'
+import { baseSequence, producerEpoch, recordCount } from '@millrace/records'
 import { describe, expect, it } from 'vitest'
 import { KafkaError, TimeoutError } from '../../src/index.ts'
 import { answerAll, produced, refusing } from '../fake-answers.ts'
@@ -178,4 +178,70 @@ describe('a producer whose batch is refused', () => {
     expect(error.message).toMatch(/not acknowledged within 300 ms \(deliveryTimeoutMs\).*not enough replicas/)
     expect(cluster.count(ProduceApi)).toBeLessThan(10)
   })
+})
+
+describe('a producer whose answers were lost', () => {
+  it.each([
+    ['all of them', 3, [-1, -1, 3]],
+    ['the first two', 2, [-1, 2, 3]],
+    ['the first one', 1, [1, 2, 3]],
+    ['not even the one before', -1, [0, 1, 2]],
+  ])('writes each batch once if the broker has %s, and recognises only its last', async (_which, kept, offsets) => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    const producer = cluster.client().producer({ lingerMs: 0, batchBytes: 1, maxBatchBytes: 1 })
+    await producer.send({ topic: TOPIC, value: 'a' })
+    if (kept < 0) cluster.partition(TOPIC, 0).batches.pop()
+    for (const number of [1, 2, 3])
+      cluster.script(ProduceApi, ({ request, broker }) => {
+        if (number <= kept) cluster.produce(request, broker)
+        return number === 3 ? 'close' : 'silence'
+      })
+    let last = kept
+    const answer = (topic: string, index: number, batch: Uint8Array): ReturnType<typeof produced> => {
+      const sequence = baseSequence(batch, 0)
+      const isOld = producerEpoch(batch, 0) === 0
+      if (isOld && sequence === last) return produced(index, ErrorCode.NONE, last)
+      if (isOld && sequence !== last + 1) return produced(index, ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER)
+      last = sequence
+      return produced(index, ErrorCode.NONE, cluster.append(topic, index, batch))
+    }
+    cluster.script(ProduceApi, ({ request }) => answerAll(request, answer), Number.POSITIVE_INFINITY)
+    const sent = await producer.sendAll(['b', 'c', 'd'].map((value) => ({ topic: TOPIC, value })))
+    expect(cluster.values(TOPIC)).toEqual(['a', 'b', 'c', 'd'].slice(kept < 0 ? 1 : 0))
+    expect(sent.map(({ offset }) => offset)).toEqual(offsets)
+    expect(producer.stats.bufferedBytes).toBe(0)
+  })
+
+  it('does not write a batch again without a record that has become too old meanwhile', async () => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    const recordErrors = [{ batchIndex: 0, batchIndexErrorMessage: 'too old' }]
+    cluster.script(ProduceApi, ({ request, broker }) => {
+      cluster.produce(request, broker)
+      return 'close'
+    })
+    cluster.script(ProduceApi, ({ request }) =>
+      answerAll(request, (_topic, index) => ({ ...produced(index, ErrorCode.INVALID_TIMESTAMP), recordErrors })),
+    )
+    const producer = cluster.client().producer()
+    const sent = await Promise.allSettled(['a', 'b'].map((value) => producer.send({ topic: TOPIC, value })))
+    expect(cluster.values(TOPIC)).toEqual(['a', 'b'])
+    expect(sent).toMatchObject([{ reason: { maybeWritten: true } }, { reason: { maybeWritten: true } }])
+  })
+})
+
+it('a producer does not take the leader of a deleted topic for that of the next one', async () => {
+  await using cluster = await FakeCluster.with(TOPIC, 1, 2)
+  const client = cluster.client()
+  cluster.script(ProduceApi, async ({ request }) => {
+    const currentLeader = { leaderId: 2, leaderEpoch: 7 }
+    const refusal = { ...produced(0, ErrorCode.NOT_LEADER_OR_FOLLOWER), currentLeader }
+    cluster.topic(TOPIC)
+    await client.admin.partitionOffsets([{ topic: TOPIC, partition: 0 }], 'latest')
+    return answerAll(request, () => refusal)
+  })
+  cluster.script(ProduceApi, ({ broker, request }) =>
+    broker === 1 ? 'pass' : refusing(ErrorCode.INVALID_REQUEST)({ request }),
+  )
+  await client.producer({ lingerMs: 0 }).send({ topic: TOPIC, value: 'a' })
+  expect(cluster.values(TOPIC)).toEqual(['a'])
 })
