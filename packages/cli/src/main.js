@@ -5,7 +5,7 @@ import { enableCompileCache } from 'node:module'
 import { setFlagsFromString } from 'node:v8'
 
 enableCompileCache()
-// A disk that hangs keeps up to 16 threads of Node's pool, and other disks, compression and the metadata log need it, too. The default is four.
+// A disk that hangs keeps up to 19 threads of Node's pool, and other disks, compression and the metadata log need it, too. The default is four.
 // The size is read when the pool is first used.
 if (process.argv[2] === 'server') process.env['UV_THREADPOOL_SIZE'] ??= '44'
 // First, because the terminal may be closed while the rest is loaded.

@@ -13,7 +13,7 @@ const LEAST_PATIENCE_US = 8_000_000
 /** A call to the disk. */
 export interface DiskCall<T> {
   /**
-   * Clients wait for `awaited` calls. `urgent` ones are never queued, so their callers must make one at a time. Files are closed without waiting for
+   * Clients wait for `awaited` calls. `urgent` ones are never queued, so their callers must limit them. Files are closed without waiting for
    * the result, so on a slow disk `closing` calls pile up, and must not hold up the others.
    */
   readonly kind: keyof typeof MOST_AT_ONCE

@@ -132,7 +132,7 @@ class WatchedFile implements File {
 
   syncAppends(done: Done<void>): void {
     this.syncedSize ??= this.openedSize
-    this.sync(done, 'awaited')
+    this.sync(done, 'urgent')
   }
 
   close(done: Done<void>): void {
@@ -165,8 +165,8 @@ class WatchedFile implements File {
 }
 
 /**
- * Syncs a file while clients wait for that, so that the sync neither queues behind background calls nor gets their time. The file must have
- * been on disk when it was opened.
+ * Syncs a file while all producers of the directory wait for that. Like a write of the journal it is never queued, so the caller must limit
+ * these calls. The file must have been on disk when it was opened.
  */
 export function syncAwaited(file: File, done: Done<void>): void {
   if (file instanceof WatchedFile) file.syncAppends(done)

@@ -143,6 +143,14 @@ describe('the sync of a large append', () => {
     expect([log.durableEnd, directory.stalled]).toEqual([2, false])
   })
 
+  it('does not wait for reads', () => {
+    const { world, directory, log, append } = settled({ stallTimeoutMs: 9_000 })
+    world.disk.hangs = (operation) => operation === 'read'
+    const file = directory.disk.openNow(FILE, 'read')
+    for (let i = 0; i < 50; i++) file.read(0, new Uint8Array(1), () => {})
+    expect([append(LARGE), append(SMALL), log.durableEnd]).toEqual([true, false, 2])
+  })
+
   it('gets no more time for what its segment had at the start', () => {
     const before = settled()
     before.log.append([batchAt({ at: 0, bytes: 8 << 20 })], 0)
