@@ -139,7 +139,8 @@ export class Leases {
     const { sought } = lease.run
     // An aborted transaction goes back to its own start, and keys overtake each other.
     if (sought === null || this.plan.reads === 'transactions' || this.plan.orderBy === 'key') return null
-    const isNext = offset >= sought && !log.due.some((one) => one.offset >= sought && one.offset < offset)
+    const handed = log.due.filter(({ schema }) => schema !== 'unknown' || !this.plan.loadsFormat)
+    const isNext = offset >= sought && !handed.some((one) => one.offset >= sought && one.offset < offset)
     return isNext ? null : `it has sought offset ${sought}`
   }
 
