@@ -103,6 +103,21 @@ describe('a consumer that asks the leader', () => {
     await eventually(() => expect(said(2)).toBe(OFFSET_OUT_OF_RANGE))
   })
 
+  it('sees another revision when the controller has confirmed the leader, although the replica is the same', async () => {
+    await using cluster = await Cluster.started('confirmed', 1)
+    await cluster.topic('t', [1])
+    const broker = cluster.broker(1)
+    const replica = broker.replica('t')
+    await broker.produce('t', ['a'])
+    // At the end of the log, but with records of an epoch that this leader does not know.
+    const waits = (): boolean => replica.fetchState(1, { ...LIMITS, lastFetchedEpoch: 1 }).error === NONE
+    broker.clock.jump(600)
+    expect(waits()).toBe(true)
+    const asked = replica.revision
+    const told = await new Promise((resolve) => replica.watch(() => waits() || resolve(replica.revision)))
+    expect(told).not.toBe(asked)
+  })
+
   it('learns where each leader epoch ends', async () => {
     await using cluster = await Cluster.started('epochs', 1)
     await cluster.topic('t', [1])

@@ -91,6 +91,8 @@ export class BrokerReplica implements Replica, LogEvents, GuardedLogOwner {
   private readonly guardedLog: GuardedLog
   private readonly watchers = new Set<() => void>()
   private readonly logStartWaiters = new LogStartWaiters()
+  /** The number of the last `touch`, from the same counter as `steps`. What readers are told can change without an input of the machine. */
+  private touched = 0
   private knownWatermark: number
   private knownLogStart: number
   private knownEpoch = -1
@@ -128,7 +130,7 @@ export class BrokerReplica implements Replica, LogEvents, GuardedLogOwner {
   }
 
   get revision(): number | null {
-    return this.serviceError() === ErrorCode.NONE ? this.steps : null
+    return this.serviceError() === ErrorCode.NONE ? Math.max(this.steps, this.touched) : null
   }
 
   /** Why the replica is out of service, or NONE. */
@@ -321,7 +323,6 @@ export class BrokerReplica implements Replica, LogEvents, GuardedLogOwner {
     if (this.ended !== ErrorCode.NONE) return
     this.ended = error
     this.services.ticks.remove(this)
-    this.services.counters.replicaSteps++
     this.replicated.drop()
     this.produced.failAll(error)
     this.logStartWaiters.failAll(error)
@@ -338,6 +339,7 @@ export class BrokerReplica implements Replica, LogEvents, GuardedLogOwner {
 
   /** Has `notify` called at the end of the turn. */
   touch(): void {
+    this.touched = ++this.services.counters.replicaSteps
     this.services.pending.addChanged(this)
   }
 
