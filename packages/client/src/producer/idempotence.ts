@@ -111,7 +111,7 @@ export class PartitionSequence {
     this.confirmed = false
   }
 
-  /** Called when the topic was created again: its new log does not know the producer. */
+  /** Called when the leader may not know the producer, for example because the topic was created again. */
   beginLog(): void {
     this.confirmed = false
   }

@@ -14,6 +14,8 @@ const FIRST_CAPACITY_BYTES = 4_096
 
 /** A broker recognises repetitions of the last five batches of an idempotent producer. */
 const MAX_IN_FLIGHT = 5
+/** A broker forgets a producer after `producer.id.expiration.ms` without a batch, which is longer than this. */
+const REMEMBERED_MS = 60_000
 
 /** A batch that was not written, with the answer or error of its request. */
 export interface FailedBatch<Outcome> {
@@ -48,6 +50,7 @@ export class PartitionQueue {
   /** For each batch in flight the number of batches sent before it. */
   private readonly sentBefore = new Map<ProducerBatch, number>()
   private sentCount = 0
+  private lastAttemptAt = Number.NEGATIVE_INFINITY
   private readonly failed = new Map<ProducerBatch, unknown>()
   private capacity = FIRST_CAPACITY_BYTES
   /** The size limit of a batch. Reduced when the broker refuses a batch as too large. */
@@ -77,6 +80,17 @@ export class PartitionQueue {
   beginTopic(topicId: string): void {
     if (this.topicId !== ZERO_UUID) this.sequence?.beginLog()
     this.topicId = topicId
+  }
+
+  /**
+   * Called before each attempt. A new leader may not know the producer, and after a pause the old one may have forgotten it. The next batch then goes
+   * alone, as a repeated one always does.
+   */
+  turnTo(leader: number, now: number): void {
+    const mayBeUnknown = leader !== this.lastLeader || now - this.lastAttemptAt > REMEMBERED_MS
+    if (mayBeUnknown && !this.hasInFlight && this.head?.numbers === null) this.sequence?.beginLog()
+    this.lastLeader = leader
+    this.lastAttemptAt = now
   }
 
   get hasInFlight(): boolean {

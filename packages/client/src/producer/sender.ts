@@ -230,7 +230,7 @@ export class ProducerSender {
     // After a change of the leader the batches in flight to the old one must be answered first. The new leader could
     // otherwise write a later batch before them, and would then refuse them as out of order. The same is true when the topic was created again.
     if (queue.hasInFlight && (leader !== queue.lastLeader || topicId !== queue.topicId)) return false
-    queue.lastLeader = leader
+    queue.turnTo(leader, now)
     if (topicId !== queue.topicId) queue.beginTopic(topicId)
     if (leader < 0) {
       this.waitForLeader(queue, now)

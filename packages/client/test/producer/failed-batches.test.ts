@@ -1,12 +1,14 @@
 import { ErrorCode } from '@millrace/base'
 import { MetadataApi, ProduceApi } from '@millrace/protocol'
 import { baseSequence, producerEpoch, recordCount } from '@millrace/records'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import { KafkaError, TimeoutError } from '../../src/index.ts'
 import { answerAll, produced, refusing } from '../fake-answers.ts'
 import { FakeCluster } from '../fake-cluster.ts'
 import { batchesSeen, numbered, sendNumbered } from '../numbered-records.ts'
 import { failureOf, within } from '../promises.ts'
+import { SequencedLogs } from '../sequenced-log.ts'
 
 const TOPIC = 'orders'
 
@@ -209,6 +211,50 @@ describe('a producer whose answers were lost', () => {
     const sent = await producer.sendAll(['b', 'c', 'd'].map((value) => ({ topic: TOPIC, value })))
     expect(cluster.values(TOPIC)).toEqual(['a', 'b', 'c', 'd'].slice(kept < 0 ? 1 : 0))
     expect(sent.map(({ offset }) => offset)).toEqual(offsets)
+    expect(producer.stats.bufferedBytes).toBe(0)
+  })
+
+  it.each(['a new leader', 'a pause'])(
+    'loses and overtakes no batch at a broker that does not know it after %s',
+    async (after) => {
+      await using cluster = await FakeCluster.with(TOPIC, 1, 2)
+      const client = cluster.client()
+      const producer = client.producer({ lingerMs: 0, batchBytes: 1, maxBatchBytes: 1 })
+      await producer.send({ topic: TOPIC, value: 'a' })
+      if (after === 'a pause') cluster.time.skip(120_000)
+      else Object.assign(cluster.partition(TOPIC, 0), { leader: 2, epoch: 1 })
+      await client.admin.partitionOffsets([{ topic: TOPIC, partition: 0 }], 'latest')
+      const logs = new SequencedLogs(cluster)
+      // The broker begins to lead between two requests.
+      cluster.script(ProduceApi, (asked) => sleep(20, refusing(ErrorCode.NOT_LEADER_OR_FOLLOWER)(asked)))
+      cluster.script(ProduceApi, ({ request }) => {
+        logs.produce(request)
+        return 'close'
+      })
+      cluster.script(ProduceApi, ({ request }) => logs.produce(request), Number.POSITIVE_INFINITY)
+      await producer.sendAll(['b', 'c'].map((value) => ({ topic: TOPIC, value })))
+      expect(cluster.values(TOPIC)).toEqual(['a', 'b', 'c'])
+    },
+  )
+
+  it.each(['expires', 'is closed'])('fails a batch in doubt as maybe written when it %s', async (end) => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    const producer = cluster.client().producer({ lingerMs: 0, batchBytes: 1, maxBatchBytes: 1 })
+    await producer.send({ topic: TOPIC, value: 'a' })
+    const withdrawing = new AbortController()
+    cluster.script(ProduceApi, () => 'silence')
+    cluster.script(ProduceApi, () => 'close')
+    cluster.script(ProduceApi, refusing(ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER))
+    cluster.script(ProduceApi, () => {
+      withdrawing.abort()
+      if (end === 'expires') cluster.time.skip(120_000)
+      else void producer.close({ timeoutMs: 0 })
+      return 'close'
+    })
+    const { signal } = withdrawing
+    const sent = await Promise.allSettled(['b', 'c'].map((value) => producer.send({ topic: TOPIC, value }, { signal })))
+    const reason = { name: end === 'expires' ? 'TimeoutError' : 'ClosedError', maybeWritten: true }
+    expect(sent).toMatchObject([{ reason }, { reason }])
     expect(producer.stats.bufferedBytes).toBe(0)
   })
 
