@@ -170,7 +170,7 @@ export class AdminCall {
     if (!this.cluster.brokerIds.includes(id)) await this.cluster.refreshBrokers()
     const connection = await this.connection(id)
     needs(connection, api)
-    return connection.send(api, request, timeoutMs)
+    return connection.sendPromptly(api, request, timeoutMs)
   }
 
   /** After `timeoutMs` the next broker is asked. */

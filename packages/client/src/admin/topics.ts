@@ -10,7 +10,7 @@ import { checkTopicAnswer } from '../cluster/check-answer.ts'
 import { METADATA_TIMEOUT_MS } from '../cluster/cluster.ts'
 import { toMetadata, type TopicMetadata } from '../cluster/known-topics.ts'
 import { ConnectionError, KafkaError } from '../errors.ts'
-import { retrying } from '../retry.ts'
+import { before, retrying } from '../retry.ts'
 import type { AdminCall, CallOptions } from './calls.ts'
 import { changed, type Outcome, outcomeOf } from './outcomes.ts'
 
@@ -183,7 +183,11 @@ async function waitForPropagation(call: AdminCall, wanted: ReadonlyMap<string, n
     partitions.every(({ leaderId }) => leaderId >= 0)
   await retrying('new topics', { ...call.rules, timeoutMs: PROPAGATION_TIMEOUT_MS }, async () => {
     await cluster.refreshBrokers()
-    const answers = await Promise.all(cluster.brokerIds.map((id) => topicsAt(call, id, names).catch(() => [])))
+    // A question may wait behind a slow request.
+    const limit = { ...call.rules, deadline: cluster.world.now() + PROPAGATION_TIMEOUT_MS, problem: 'no answer' }
+    const answers = await Promise.all(
+      cluster.brokerIds.map((id) => before(topicsAt(call, id, names), limit).catch(() => [])),
+    )
     if (!answers.flat().every(isKnown)) throw new ConnectionError('not every broker knows the new topics yet')
     await cluster.refresh(names)
   }).catch(() => undefined)

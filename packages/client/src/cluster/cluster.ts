@@ -130,13 +130,13 @@ export class Cluster {
     return this.topics.missingForMs(name)
   }
 
-  /** Takes over the new leader that a broker reported together with an error (KIP-951). Returns false if it is not newer than the known one. */
+  /** Takes over the new leader that a broker reported together with an error (KIP-951). Returns false if it is not newer than the known one, or of a deleted topic. */
   updateLeader(
-    topic: string,
-    partition: number,
+    place: { readonly topic: string; readonly topicId: string; readonly partition: number },
     current: { readonly leaderId: number; readonly leaderEpoch: number },
   ): boolean {
-    return this.brokers.addressOf(current.leaderId) !== undefined && this.topics.updateLeader(topic, partition, current)
+    if (this.isReplaced(place) || this.brokers.addressOf(current.leaderId) === undefined) return false
+    return this.topics.updateLeader(place.topic, place.partition, current)
   }
 
   /** As `update`, but rejects with the `KafkaError` of the first of these topics that has one. */
@@ -196,14 +196,13 @@ export class Cluster {
     request: Versioned<Q>,
     { pool = this.pool, timeoutMs }: { pool?: ConnectionPool; timeoutMs?: number } = {},
   ): Promise<R> {
-    return (await this.brokers.askAny({ pool, send: (connection) => connection.send(api, request, timeoutMs) })).answer
+    const send = (connection: Connection): Promise<R> => connection.sendPromptly(api, request, timeoutMs)
+    return (await this.brokers.askAny({ pool, send })).answer
   }
 
   /** Asks where something is, such as the coordinator of a group. Each look-up of a subject goes to another broker than the one before. */
   async lookUp<Q, R>(subject: string, api: Api<Q, R>, request: Versioned<Q>, pool = this.pool): Promise<R> {
-    // A timeout closes the connection, and would end the slow request that this one waits for.
-    const send = (connection: Connection): Promise<R> =>
-      connection.send(api, request, connection.isIdle ? connection.promptMs : undefined)
+    const send = (connection: Connection): Promise<R> => connection.sendPromptly(api, request, connection.promptMs)
     return (await this.brokers.lookUp([subject], { pool, send })).answer
   }
 

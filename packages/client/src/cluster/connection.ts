@@ -124,7 +124,7 @@ export class Connection {
   }
 
   /** Whether no request waits for its answer. */
-  get isIdle(): boolean {
+  private get isIdle(): boolean {
     return this.waiting.length === 0 && this.held === null
   }
 
@@ -159,6 +159,11 @@ export class Connection {
     const version = this.version(api)
     const asked = typeof request === 'function' ? (request as (version: number) => Q)(version) : request
     return (await this.sendAs(api, version, asked, { timeoutMs })) as R
+  }
+
+  /** As `send` with a short timeout, which counts only on an idle connection: otherwise it would end the slow request that this one waits for. */
+  sendPromptly<Q, R>(api: Api<Q, R>, request: Versioned<Q>, timeoutMs?: number): Promise<R> {
+    return this.send(api, request, this.isIdle ? timeoutMs : undefined)
   }
 
   /** For requests without an answer (acks 0). Resolves when the bytes are passed to the operating system, which a broker that reads nothing prevents. */

@@ -130,7 +130,7 @@ export class Fetcher {
       if (queue.fetched.epoch >= 0) queue.fetched = { ...queue.fetched, epoch: -1 }
       else if (this.isFinished(lease)) this.leaveLog(lease, null)
     } else if (code !== ErrorCode.NONE) {
-      const isNewLeader = cluster.updateLeader(lease.topic, lease.partition, data.currentLeader)
+      const isNewLeader = cluster.updateLeader(lease, data.currentLeader)
       this.retryLater(lease, new KafkaError(code, whatOf(lease)))
       if (isNewLeader && lease.failures === 1) lease.notBefore = 0
     } else if (endOffset >= 0) {

@@ -76,8 +76,7 @@ export class FailedBatches {
     const mayHavePassed = code === ErrorCode.INVALID_TIMESTAMP && batch.maybeWritten && batch.numbers !== null
     if (answer.recordErrors.length > 0 && !mayHavePassed)
       return this.removeRefusedRecords(sent, answer.recordErrors, error)
-    const isNewLeader =
-      !this.parts.cluster.isReplaced(queue) && this.parts.cluster.updateLeader(topic, partition, answer.currentLeader)
+    const isNewLeader = this.parts.cluster.updateLeader(queue, answer.currentLeader)
     this.handleError(sent, error)
     if (isNewLeader && batch.failures === 1) queue.notBefore = 0
   }

@@ -18,6 +18,7 @@ import {
   MetadataApi,
 } from '@millrace/protocol'
 import { pbkdf2Sync } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import { BatchError, type CallOptions, type Client, type KafkaError, TimeoutError } from '../../src/index.ts'
 import { FakeCluster } from '../fake-cluster.ts'
@@ -293,4 +294,26 @@ describe('the admin', () => {
       message: 'AddRaftVoter: the brokers of this cluster do not support this request',
     })
   })
+})
+
+it.each([
+  ['a description', (client: Client) => client.admin.describeTopic('old')],
+  ['the look-up of a deletion', (client: Client) => client.admin.deleteTopic('old')],
+])('%s does not end a slow change behind which it waits', async (_what, call) => {
+  await using cluster = await FakeCluster.with('old')
+  const client = cluster.client()
+  const responses = [{ name: 'old', topicId: ZERO_UUID, errorCode: 0, errorMessage: null }]
+  cluster.script(DeleteTopicsApi, () => ({ throttleTimeMs: 0, responses }))
+  let later: Promise<unknown> | undefined
+  cluster.script(CreateTopicsApi, async () => {
+    later = call(client)
+    await sleep(10)
+    cluster.time.skip(6_000)
+    await sleep(20)
+    return created({ new: 0 })
+  })
+  cluster.script(CreateTopicsApi, () => created({ new: 0 }))
+  await client.admin.createTopic({ name: 'new' }, { validateOnly: true })
+  await later
+  expect(cluster.count(CreateTopicsApi)).toBe(1)
 })

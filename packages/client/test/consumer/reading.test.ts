@@ -1,8 +1,12 @@
+import { ErrorCode } from '@millrace/base'
+import { FetchApi } from '@millrace/protocol'
 import { describe, expect, it } from 'vitest'
 import type { ConsumedRecord, GroupConsumer } from '../../src/index.ts'
+import { fetched } from '../fake-answers.ts'
 import { FakeCluster } from '../fake-cluster.ts'
 import { ScriptedGroup } from '../group/scripted-group.ts'
-import { batch, fill, TOPIC } from './reading.ts'
+import { within } from '../promises.ts'
+import { batch, fill, take, text, TOPIC } from './reading.ts'
 
 type Way = (consumer: GroupConsumer, handle: (record: ConsumedRecord) => void) => Promise<void>
 
@@ -130,4 +134,20 @@ describe('prefetchBytes', () => {
     // Records that gave their memory up were fetched again.
     expect(handled).toEqual(['1/0', ...upTo(4_000).map((offset) => `0/${offset}`)])
   })
+})
+
+it('a consumer does not take the leader of a deleted topic for that of the next one', async () => {
+  await using cluster = await FakeCluster.with(TOPIC, 1, 2)
+  const client = cluster.client()
+  cluster.script(FetchApi, async ({ request }) => {
+    cluster.topic(TOPIC)
+    cluster.write(TOPIC, 0, 'new')
+    await client.admin.partitionOffsets([{ topic: TOPIC, partition: 0 }], 'latest')
+    const currentLeader = { leaderId: 2, leaderEpoch: 7 }
+    const partitions = [{ ...fetched(0, ErrorCode.NOT_LEADER_OR_FOLLOWER), currentLeader }]
+    const responses = request.topics.map(({ topic, topicId }) => ({ topic, topicId, partitions }))
+    return { throttleTimeMs: 0, errorCode: 0, sessionId: 0, responses, nodeEndpoints: [] }
+  })
+  const consumer = client.consumer({ assign: [{ topic: TOPIC }], onOutOfRange: 'earliest' })
+  expect((await within(10_000, take(consumer, 1))).map(text)).toEqual(['new'])
 })
