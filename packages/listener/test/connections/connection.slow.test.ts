@@ -282,7 +282,7 @@ describe('a connection', () => {
     world.time.turn()
     expect(world.time.pendingTimers).toBe(2)
     client.end.hangUp()
-    world.time.pass(100)
+    world.time.pass(200)
     expect(world.time.pendingTimers).toBe(1)
     replica?.replicate()
     world.time.turn()
