@@ -1,4 +1,5 @@
 import { ZERO_UUID } from '@millrace/base'
+import { crc32c } from '@millrace/records'
 import { areOfDifferentTopics, type Cluster } from '../../cluster/cluster.ts'
 import type { CommittedOffset, IdentifiedPartition } from '../../cluster/committed-offsets.ts'
 import type { StartPosition } from '../../cluster/list-offsets.ts'
@@ -9,7 +10,7 @@ import type { GroupRules } from '../options.ts'
 import type { GroupOffsets } from './group-offsets.ts'
 
 /** The metadata that is committed with the offsets. */
-const MARK = /^partitions=(\d+)(?: since=(\d+))?$/
+const MARK = /^partitions=(\d+)(?: since=(\d+) topics=(\w+))?$/
 
 interface Beginning {
   readonly topicId: string
@@ -32,11 +33,14 @@ export class GroupBeginning {
   private readonly begun = new Set<string>()
   /** When this member and the group began, in milliseconds since 1970. Noted only where topics can be added. */
   private since = { member: Number.POSITIVE_INFINITY, group: Number.POSITIVE_INFINITY }
+  /** A checksum of the names and patterns. The group's time counts only for these: a topic that the program adds later is not a new one. */
+  private readonly subscription: string
 
   constructor(cluster: Cluster, offsets: GroupOffsets, rules: GroupBeginning['rules']) {
     this.cluster = cluster
     this.offsets = offsets
     this.rules = rules
+    this.subscription = crc32c(Buffer.from(rules.topics.map(String).toSorted().join())).toString(16)
   }
 
   /** Notes which partitions there are. Called before the member joins its group. */
@@ -78,11 +82,11 @@ export class GroupBeginning {
   /** Learns from a committed offset what members that began earlier have noted. */
   learn(place: IdentifiedPartition, { offset, metadata }: Pick<CommittedOffset, 'offset' | 'metadata'>): void {
     const { topic, topicId } = place
-    const [, partitions = 'Infinity', since = 'Infinity'] = MARK.exec(metadata) ?? []
+    const [, partitions = 'Infinity', since, subscription] = MARK.exec(metadata) ?? []
     if (offset >= 0) this.begun.add(topic)
     if (Number(partitions) < this.countOf(place))
       this.beginnings.set(topic, { topicId, partitions: Number(partitions) })
-    this.since.group = Math.min(this.since.group, Number(since))
+    if (subscription === this.subscription) this.since.group = Math.min(this.since.group, Number(since))
   }
 
   /**
@@ -93,7 +97,8 @@ export class GroupBeginning {
     const partitions = this.rules.from === 'latest' ? this.countOf(place) : Number.POSITIVE_INFINITY
     if (partitions === Number.POSITIVE_INFINITY) return {}
     const since = Math.min(this.since.member, this.since.group)
-    return { metadata: `partitions=${partitions}${since === Number.POSITIVE_INFINITY ? '' : ` since=${since}`}` }
+    const time = since === Number.POSITIVE_INFINITY ? '' : ` since=${since} topics=${this.subscription}`
+    return { metadata: `partitions=${partitions}${time}` }
   }
 
   /** A topic that was created again has none of the partitions of the one before. */

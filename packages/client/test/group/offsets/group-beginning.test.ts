@@ -137,4 +137,21 @@ describe("a group that begins with 'latest'", () => {
     await second.close()
     expect(second.seen).toEqual(['new'])
   })
+
+  it.each([
+    ['its name', [/orders-.*/, 'payments']],
+    ['a wider pattern', [/orders-.*|payments/]],
+  ])('begins at the end of an old topic that the program adds later with %s', async (_, topics) => {
+    await using cluster = await FakeCluster.with('orders-a')
+    cluster.topic('payments')
+    const group = ScriptedGroup.on(cluster)
+    const first = read(cluster, { topics: [/orders-.*/] })
+    await expect.poll(() => group.committed.get('orders-a/0')).toBe(0)
+    await first.close()
+    cluster.append('payments', 0, encodeBatch([{ timestamp: Date.now(), key: null, value: Buffer.from('old') }]))
+    const second = read(cluster, { topics })
+    await expect.poll(() => group.committed.get('payments/0')).toBe(1)
+    await second.close()
+    expect(second.seen).toEqual([])
+  })
 })
