@@ -29,8 +29,6 @@ export class GroupBeginning {
   private readonly rules: Pick<GroupRules, 'from' | 'topics'>
   /** By topic. Those that are missing were created after this member had begun. */
   private readonly beginnings = new Map<string, Beginning>()
-  /** The topics for which the group has committed offsets. */
-  private readonly begun = new Set<string>()
   /** When this member and the group began, in milliseconds since 1970. Noted only where topics can be added. */
   private since = { member: Number.POSITIVE_INFINITY, group: Number.POSITIVE_INFINITY }
   /** A checksum of the names and patterns. The group's time counts only for these: a topic that the program adds later is not a new one. */
@@ -76,14 +74,13 @@ export class GroupBeginning {
     if (this.rules.from === 'earliest' || place.partition >= this.countOf(place)) return 'earliest'
     // The topic may have been created while no member ran.
     const { group: timestamp, member } = this.since
-    return timestamp < member && !this.begun.has(place.topic) ? { timestamp } : 'latest'
+    return timestamp < member ? { timestamp } : 'latest'
   }
 
   /** Learns from a committed offset what members that began earlier have noted. */
-  learn(place: IdentifiedPartition, { offset, metadata }: Pick<CommittedOffset, 'offset' | 'metadata'>): void {
+  learn(place: IdentifiedPartition, { metadata }: Pick<CommittedOffset, 'metadata'>): void {
     const { topic, topicId } = place
     const [, partitions = 'Infinity', since, subscription] = MARK.exec(metadata) ?? []
-    if (offset >= 0) this.begun.add(topic)
     if (Number(partitions) < this.countOf(place))
       this.beginnings.set(topic, { topicId, partitions: Number(partitions) })
     if (subscription === this.subscription) this.since.group = Math.min(this.since.group, Number(since))

@@ -138,6 +138,24 @@ describe("a group that begins with 'latest'", () => {
     expect(second.seen).toEqual(['new'])
   })
 
+  it('reads each partition of such a topic, also if another member was faster with its own', async () => {
+    await using cluster = await FakeCluster.with('orders-a', 2)
+    const group = ScriptedGroup.on(cluster)
+    const first = read(cluster, { topics: [/orders-.*/] })
+    await expect.poll(() => group.committed.size).toBe(2)
+    await first.close()
+    cluster.topic('orders-b', 2)
+    for (const partition of [0, 1]) {
+      const record = { timestamp: Date.now(), key: null, value: Buffer.from('new') }
+      cluster.append('orders-b', partition, encodeBatch([record]))
+      group.assign([partition])
+      const member = read(cluster, { topics: [/orders-.*/] })
+      await expect.poll(() => group.committed.get(`orders-b/${partition}`)).toBe(1)
+      await member.close()
+      expect(member.seen).toEqual(['new'])
+    }
+  })
+
   it.each([
     ['its name', [/orders-.*/, 'payments']],
     ['a wider pattern', [/orders-.*|payments/]],
