@@ -91,7 +91,7 @@ function run(manner: Manner, below: Below): void {
   if (hasRoom) readBesideStuckRecord(model, manner.order === 'loop' || below(2) === 0 ? 'fails' : 'hangs')
   endAll()
   readAll(model, model.owners, (task) => model.end(task))
-  expect(model.scheduler.budget).toEqual({ bytes: 0, openBytes: 0 })
+  expect(model.scheduler.budget).toEqual({ bytes: 0, openBytes: 0, entryBytes: 0 })
 }
 
 it.each(MANNERS)('random programs get each record once, in order, within the memory: $order, $records', (manner) => {
