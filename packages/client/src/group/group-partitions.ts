@@ -103,8 +103,9 @@ export class GroupPartitions implements PartitionReading {
       if (busy.length === 0) break
     }
     const open = held().filter((owner) => owner.lease.terms.search === null && !this.revoking.has(owner))
-    const asked =
-      open.length === 0 ? null : this.parts.revoking(open.map(({ topic, partition }) => ({ topic, partition })))
+    const places = open.map(({ topic, partition }) => ({ topic, partition }))
+    // Only after they are noted: the program may throw or close the consumer, which hands over again.
+    const asked = open.length === 0 ? null : Promise.resolve(places).then(this.parts.revoking)
     for (const owner of open) this.revoking.set(owner, asked as Promise<unknown>)
     await Promise.all(held().map(async (owner) => this.revoking.get(owner)))
     // A commit that is sent again after another member has got the partition would undo the commits of that member.

@@ -110,3 +110,23 @@ describe('a run that is closed', () => {
     expect(group.committed.get(`${TOPIC}/0`) ?? 0).toBe(0)
   })
 })
+
+describe('an onRevoke that throws at once', () => {
+  it.each(['close', 'rebalance'])('is called only once at a %s, and ends the consumer', async (cause) => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    cluster.write(TOPIC, 0, 'a')
+    const group = ScriptedGroup.on(cluster)
+    let calls = 0
+    const onRevoke = (): void => {
+      if (++calls < 10) throw new Error('the disk is full')
+    }
+    const consumer = cluster.client().consumer({ ...MEMBER, commit: 'manual', onRevoke })
+    let handled = 0
+    const running = consumer.run(() => void handled++)
+    await expect.poll(() => handled).toBe(1)
+    if (cause === 'close') void consumer.close()
+    else group.assign([])
+    await expect(running).rejects.toThrow('the disk is full')
+    expect(calls).toBe(1)
+  })
+})
