@@ -7,6 +7,7 @@ import { ConnectionPool } from '../cluster/connection-pool.ts'
 import { Coordinators } from '../cluster/coordinators.ts'
 import { KafkaError } from '../errors.ts'
 import { check, validOrDefaults } from '../options.ts'
+import type { TopicPartition } from '../records/topic-partition.ts'
 import { AssignmentReconciler } from './membership/assignment-reconciler.ts'
 import type { Assignments, AssignorMember } from './membership/assignors.ts'
 import { ClassicMember, type SharedWork } from './membership/classic-protocol.ts'
@@ -41,6 +42,8 @@ export class WorkGroup implements AsyncDisposable {
   private readonly offsets: GroupOffsets
   private readonly watch: HeartbeatWatch
   private readonly whenClosed: () => void
+  /** The calls of `stop` that have not ended, by the reconciler's parts. */
+  private readonly stopping = new Map<TopicPartition, Promise<void>>()
   private isJoined = false
   private hasFailed = false
   private closed: Promise<void> | null = null
@@ -66,7 +69,7 @@ export class WorkGroup implements AsyncDisposable {
           // This process may have stood still before it read what the group has given it.
           this.watch.check()
         },
-        stop: (parts) => given.stop(parts.map(partOf)),
+        stop: (parts) => this.stop(parts),
         drop: (parts) => given.drop(parts.map(partOf)),
       },
       onRebalance: () => undefined,
@@ -177,10 +180,23 @@ export class WorkGroup implements AsyncDisposable {
 
   private async leave(): Promise<void> {
     this.ending.abort()
-    const { parts } = this
-    if (parts.length > 0) await this.options.stop(parts).catch(() => undefined)
+    const { owned } = this.reconciler
+    const ends = owned.flatMap((part) => this.stopping.get(part) ?? [])
+    const running = owned.filter((part) => !this.stopping.has(part))
+    if (running.length > 0) ends.push(this.stop(running))
+    if (ends.length > 0) await Promise.allSettled(ends)
     this.endMembership()
     if (this.isJoined) await this.member.leave()
+  }
+
+  private async stop(parts: readonly TopicPartition[]): Promise<void> {
+    const end = this.options.stop(parts.map(partOf))
+    for (const part of parts) this.stopping.set(part, end)
+    try {
+      await end
+    } finally {
+      for (const part of parts) this.stopping.delete(part)
+    }
   }
 
   private endMembership(): void {

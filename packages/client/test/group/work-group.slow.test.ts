@@ -171,6 +171,29 @@ describe('a member of a work group', () => {
     expect(parts).toEqual([])
   })
 
+  it('waits at its end for a part that is stopping already, and does not stop it again', async () => {
+    await group.close()
+    const ended = Promise.withResolvers<void>()
+    const stopped: number[] = []
+    let count = 2
+    const stop = async (given: readonly WorkPart[]): Promise<void> => {
+      if (stopped.push(...given.map(({ part }) => part)) === 1) await ended.promise
+    }
+    group = cluster.client().workGroup({ group: 'jobs', countOf: () => count, start: vi.fn(), stop, drop: vi.fn() })
+    group.share(['a'])
+    await expect.poll(() => group.parts).toHaveLength(2)
+    count = 1
+    group.share(['a'])
+    await expect.poll(() => stopped).toEqual([1])
+    const isHeld = group.lease()
+    const closed = group.close()
+    await new Promise((resolve) => setImmediate(resolve))
+    const wasHeld = isHeld()
+    ended.resolve()
+    await closed
+    expect([stopped, wasHeld]).toEqual([[1, 0], true])
+  })
+
   it('ends in time with its client although a part does not end', async () => {
     const client = cluster.client()
     let started = 0
