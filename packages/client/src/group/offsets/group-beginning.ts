@@ -74,7 +74,10 @@ export class GroupBeginning {
     if (this.rules.from === 'earliest' || place.partition >= this.countOf(place)) return 'earliest'
     // The topic may have been created while no member ran.
     const { group: timestamp, member } = this.since
-    return timestamp < member ? { timestamp } : 'latest'
+    if (timestamp < member) return { timestamp }
+    // Producers may find the next leader before this member does.
+    const hasLeader = this.cluster.leader(place.topic, place.partition) >= 0
+    return hasLeader ? 'latest' : { timestamp: Math.floor(this.cluster.world.wallMs()) }
   }
 
   /** Learns from a committed offset what members that began earlier have noted. */

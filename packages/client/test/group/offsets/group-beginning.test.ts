@@ -72,6 +72,20 @@ describe("a group that begins with 'latest'", () => {
     await reader.close()
   })
 
+  it('reads what is written as soon as a partition has a leader, if it had none at the start', async () => {
+    await using cluster = await FakeCluster.with(TOPIC, 2)
+    cluster.write(TOPIC, 1, 'old')
+    cluster.partition(TOPIC, 1).leader = -1
+    const group = ScriptedGroup.on(cluster)
+    const reader = read(cluster)
+    await expect.poll(() => group.committed.get(`${TOPIC}/0`)).toBe(0)
+    Object.assign(cluster.partition(TOPIC, 1), { leader: 1, epoch: 1 })
+    cluster.append(TOPIC, 1, encodeBatch([{ timestamp: Date.now(), key: null, value: Buffer.from('new') }]))
+    await expect.poll(() => group.committed.get(`${TOPIC}/1`)).toBe(2)
+    await reader.close()
+    expect(reader.seen).toEqual(['new'])
+  })
+
   it('reads a partition from its first record that was added while no member ran', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     cluster.write(TOPIC, 0, 'old')
