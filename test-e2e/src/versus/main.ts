@@ -135,7 +135,11 @@ async function measure(): Promise<readonly Result[]> {
     results.push(...running.results)
     const share = leastSeconds(plan) / sum(plans.slice(at).map(leastSeconds))
     const endMs = performance.now() + (allowedMs - performance.now()) * share
-    await running.run({ warmUpSeconds: warmUpSeconds / plans.length, endMs }).finally(stop)
+    try {
+      await running.run({ warmUpSeconds: warmUpSeconds / plans.length, endMs })
+    } finally {
+      await stop()
+    }
   }
   return results
 }

@@ -312,7 +312,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     this.calling++
     try {
       const result = callback()
-      if (result !== undefined) await result
+      if (result !== undefined) await Promise.resolve(result)
     } catch (error) {
       this.fail(error)
     }

@@ -189,7 +189,7 @@ describe('the limits of a call', () => {
     cluster.script(MetadataApi, () => 'silence', ALWAYS)
     const limits = { timeoutMs: 20 }
     for (const call of [() => admin.electLeaders('preferred', undefined, limits), () => admin.scram.import([], limits)])
-      await expect(within(2_000, call())).rejects.toBeInstanceOf(TimeoutError)
+      await expect(within<unknown>(2_000, call())).rejects.toBeInstanceOf(TimeoutError)
   })
 
   it('end it after a time, and the connection remains', async () => {

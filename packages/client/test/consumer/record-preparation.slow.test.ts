@@ -235,7 +235,7 @@ describe('a consumer during an outage of the registry', () => {
 
   it('waits if its format has got an answer with an earlier consumer', async () => {
     await using cluster = await start(['1:a'])
-    const value = Object.assign(new Schemas(), { missing: '2' as string | null })
+    const value: Schemas = Object.assign(new Schemas(), { missing: '2' })
     const client = cluster.client()
     for await (const _ of client.consumer({ assign: [{ topic: TOPIC }], until: 'end', value }));
     fill(cluster, ['2:b'])
@@ -250,7 +250,7 @@ describe('a consumer during an outage of the registry', () => {
   it('learns afterwards that a schema does not exist, although that answer takes time', async () => {
     await using cluster = await start(['1:a'])
     for (const text of ['2:b', '1:c']) fill(cluster, [text])
-    const value = Object.assign(new Schemas(), { missing: '2' as string | null, unknown: '2', latencyMs: 10 })
+    const value: Schemas = Object.assign(new Schemas(), { missing: '2', unknown: '2', latencyMs: 10 })
     const undecodable: number[] = []
     const onUndecodable = ({ offset }: ConsumedRecord): unknown => undecodable.push(offset)
     using reports = formatReports()

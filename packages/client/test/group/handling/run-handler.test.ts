@@ -116,9 +116,9 @@ describe('a handler', () => {
     const keptBytes: number[] = []
     let others = 0
     const running = consumer.run({ concurrency: 2 }, async ({ partition, value }) => {
-      if (partition === 1) return void others++
+      if (partition === 1) return others++
       await mayEnd.promise
-      keptBytes.push(value?.buffer.byteLength ?? 0)
+      return keptBytes.push(value?.buffer.byteLength ?? 0)
     })
     for (let count = 1; count <= 4; count++) {
       fill(cluster, 0, ['a'])

@@ -118,7 +118,7 @@ describe('a transaction during a rebalance', () => {
       if (++calls > 1) return void consumer.close()
       group.refusal = ErrorCode.UNKNOWN_MEMBER_ID
       await new Promise((resolve) => signal.addEventListener('abort', resolve))
-      signal.throwIfAborted()
+      return signal.throwIfAborted()
     })
     expect(committed).toEqual([['0@1']])
   })

@@ -59,7 +59,7 @@ export class Handler {
       for (const done of handled) done()
     } catch (error) {
       this.failedMs = process.now()
-      const isLast = (context?.attempt ?? 1) >= plan.attempts || (error as ProgramError).retriable === false
+      const isLast = (context?.attempt ?? 1) >= plan.attempts || (error as Partial<ProgramError>).retriable === false
       if (plan.hasDeadLetters && isLast) for (const one of written) if (one.outcome === 'none') one.outcome = 'given-up'
       throw error
     } finally {

@@ -120,7 +120,8 @@ export class Member {
 
   private async live(): Promise<void> {
     const { stage, plan, process, handler } = this
-    if (plan.commit === 'manual') process.every(plan.commitIntervalMs, () => handler.current.size > 0 || this.commit())
+    if (plan.commit === 'manual')
+      process.every(plan.commitIntervalMs, () => void (handler.current.size > 0 || this.commit()))
     const failure = await this.read().then(
       () => null,
       (error: unknown) => ({ error }),
