@@ -172,9 +172,17 @@ class Model {
     await this.cluster.pass(2_000)
     for (const id of BROKERS) {
       const own = [...this.cluster.controller.image.partitionsOf(id)].map((one) => `${one.topic}-${one.partition}`)
-      const folders = (await this.cluster.folders(id)).filter((name) => name !== 'stray')
+      const folders: string[] = []
+      for (const name of await this.cluster.folders(id))
+        if (own.includes(name) || (name !== 'stray' && !(await this.isLeftAlone(id, name)))) folders.push(name)
       must(folders.sort().join() === own.sort().join(), `broker ${id} has the folders ${own.join()}`)
     }
+  }
+
+  /** A kill right after a folder was made leaves it empty. A start cannot prove that it is its own, and says so. */
+  private async isLeftAlone(id: number, name: string): Promise<boolean> {
+    const isNamed = this.cluster.log.lines.some(({ event }) => event.includes(`left alone in /data: ${name} (`))
+    return isNamed && (await this.cluster.list(id, `/data/${name}`)).length === 0
   }
 
   private async writable(topic: Topic, partition: number): Promise<boolean> {

@@ -192,13 +192,17 @@ export class VirtualCluster {
 
   /** The folders in the log directory of a broker. */
   async folders(id: number): Promise<readonly string[]> {
+    return (await this.list(id, '/data')).filter(({ kind }) => kind === 'directory').map(({ name }) => name)
+  }
+
+  async list(id: number, path: string): Promise<readonly { readonly name: string; readonly kind: string }[]> {
     const life = this.schedule.newLife('look')
     const disk: Disk = this.machine(id).hardware.storage.disk(life)
     const entries = await this.answer<readonly { readonly name: string; readonly kind: string }[]>((answered) =>
-      disk.list('/data', (_, found) => answered(found)),
+      disk.list(path, (_, found) => answered(found)),
     )
     this.schedule.end(life)
-    return entries.filter(({ kind }) => kind === 'directory').map(({ name }) => name)
+    return entries
   }
 
   private machine(id: number): Machine {
