@@ -18,13 +18,14 @@ const SMALL_STACK_PERCENT = 50
 const STACK_FRAMES = 128
 const LEAST_REQUEST_BUDGET = 1024
 /**
- * The steady load of a lasting fault sends records faster than the slowed journal can write them one by one. So these plans keep the limits
- * on what shares one write.
+ * The steady load of a lasting fault sends records faster than the slowed journal can write them one by one, or the slowed disk can read them
+ * back. So these plans keep the limits on what shares one write, and the tail cache.
  */
 const FOR_STEADY_LOAD: ReadonlySet<string> = new Set<keyof SmallLimits>([
   'journalGroupEntries',
   'journalGroupBytes',
   'journalBacklogBytes',
+  'tailCacheBytes',
   'replicationWindowBytes',
   'pendingRequests',
   'pendingRequestBytes',
