@@ -83,7 +83,9 @@ it('waits until a group is stable and has caught up', async () => {
   const running = consumers.map((consumer) => consumer.run({}, () => undefined))
   const { members } = await cluster.stable('billing', { members: 2, timeoutMs: 30_000 })
   expect(members.map(({ assignment }) => assignment.length)).toEqual([1, 1])
-  await expect(cluster.caughtUp('billing', SHORT)).rejects.toThrow(/Behind: orders-0 at no offset of 5, orders-1/)
+  await expect
+    .poll(() => cluster.caughtUp('billing', SHORT).catch((error: Error) => error.message))
+    .toMatch(/Behind: orders-0 at no offset of 5, orders-1/)
   await expect
     .poll(async () => {
       await Promise.all(consumers.map((consumer) => consumer.commit()))

@@ -165,9 +165,10 @@ export class RecordQueue {
     }
   }
 
+  /** A `dueMs` of 0 gives back an entry that the program has not got. */
   retry(entry: Entry, dueMs: number): void {
     // A view would keep the whole answer of its fetch in memory.
-    if (entry.failures++ === 0 && entry.records.length === 1) copyBytes(entry.records[0] as ConsumedRecord)
+    if (dueMs > 0 && entry.failures++ === 0 && entry.records.length === 1) copyBytes(entry.records[0] as ConsumedRecord)
     entry.dueMs = dueMs
     this.retries.splice(this.retries.findLastIndex((other) => other.dueMs <= dueMs) + 1, 0, entry)
   }

@@ -126,7 +126,11 @@ export class Reading {
       const task = scheduler.take(scheduler.manner.order === 'loop' ? 0 : this.place.cluster.world.now())
       // Records that were fetched before an error are still valid.
       if (task === null && this.fetcher.failure !== null) throw this.fetcher.failure
-      return task
+      if (task === null || !this.isInDoubt()) return task
+      // Decoding a batch takes long enough for the process to be stopped meanwhile.
+      this.end(task, 0)
+      this.changed()
+      return null
     } catch (error) {
       if (!this.isStopped) this.place.fail(error)
       return null
@@ -190,6 +194,11 @@ export class Reading {
     const { cluster, pool, signal } = this.place
     const rules = { pool, signal, committedOnly: this.rules.committedOnly }
     return (await startOffsets(cluster, [{ topic: place.topic, partition: place.partition, from }], rules))[0] as number
+  }
+
+  private isInDoubt(): boolean {
+    const { cluster, group } = this.place
+    return group !== null && group.doubtAt(cluster.world.wallMs()) !== null
   }
 
   /** False when the session is in doubt, or the event loop is due. */

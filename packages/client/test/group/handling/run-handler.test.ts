@@ -84,6 +84,23 @@ describe('a handler', () => {
     await running
   })
 
+  it('does not get a record if the process has stood still while its batch was opened', async () => {
+    await using cluster = await FakeCluster.with(TOPIC)
+    fill(cluster, 0, ['a'])
+    ScriptedGroup.on(cluster)
+    const now = Date.now
+    let stoodStillMs = 0
+    using _ = vi.spyOn(Date, 'now').mockImplementation(() => now() + stoodStillMs)
+    const value = { ...text, prepareDecode: () => void (stoodStillMs = 10_000) }
+    const consumer = cluster.client().consumer({ group: 'billing', topics: [TOPIC], value })
+    const seen: unknown[] = []
+    await consumer.run((_, { attempt }) => {
+      seen.push([attempt, consumer.doubt])
+      void consumer.close()
+    })
+    expect(seen).toEqual([[1, null]])
+  })
+
   it('learns that its result no longer counts, and may fail then', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     fill(cluster, 0, ['a'])
