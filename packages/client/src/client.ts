@@ -32,7 +32,7 @@ export interface ClientOptions {
   readonly clientId?: string
   /** Default 3 s. */
   readonly connectTimeoutMs?: number
-  /** How long an answer is awaited; that to a fetch `maxWaitMs` longer. Default 30 s. */
+  /** The timeout of a request. A fetch has `maxWaitMs` more. Default 30 s. */
   readonly requestTimeoutMs?: number
   /** How long admin calls and metadata requests are retried after temporary errors. Default 30 s. */
   readonly retryTimeoutMs?: number

@@ -84,7 +84,7 @@ export class BrokerReplica implements Replica, LogEvents, GuardedLogOwner {
   readonly waits = (done: () => void): boolean => this.produced.waits(done)
   /** The leader whose stream this replica uses, or -1. Set by the streams. */
   followedLeader = -1
-  /** The broker's number of the machine's last input: while it stays the same, nothing about the replica has changed. */
+  /** The value of the broker's counter `replicaSteps` at the machine's last input: while it stays the same, nothing about the replica has changed. */
   steps: number
   private readonly services: ReplicaServices
   private readonly owner: ReplicaOwner

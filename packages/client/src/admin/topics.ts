@@ -7,7 +7,7 @@ import {
   type MetadataResponse,
 } from '@millrace/protocol'
 import { checkTopicAnswer } from '../cluster/check-answer.ts'
-import { METADATA_TIMEOUT_MS } from '../cluster/cluster.ts'
+import { PROMPT_MS } from '../cluster/connection.ts'
 import { toMetadata, type TopicMetadata } from '../cluster/known-topics.ts'
 import { ConnectionError, KafkaError } from '../errors.ts'
 import { before, retrying } from '../retry.ts'
@@ -98,7 +98,7 @@ export function describeTopics(
       if (version < DESCRIBES_BY_ID && !open.every(isName)) throw idsUnsupported('Metadata')
       return metadataRequest(open)
     }
-    const answer = await call.toAny(MetadataApi, request, Math.min(METADATA_TIMEOUT_MS, call.requestTimeoutMs))
+    const answer = await call.toAny(MetadataApi, request, Math.min(PROMPT_MS, call.requestTimeoutMs))
     return open.map((ref) => {
       const topic = answer.topics.find(isAbout(ref))
       return outcomeOf(() => {
@@ -167,7 +167,7 @@ export async function topicsAt(
   broker: number,
   names: readonly string[],
 ): Promise<MetadataResponse['topics']> {
-  const timeoutMs = Math.min(METADATA_TIMEOUT_MS, call.requestTimeoutMs)
+  const timeoutMs = Math.min(PROMPT_MS, call.requestTimeoutMs)
   const { topics } = await call.toBroker(broker, MetadataApi, metadataRequest(names), timeoutMs)
   return topics
 }

@@ -24,7 +24,6 @@ export interface ClusterOptions extends ConnectionOptions {
 
 /** Every broker knows a new topic within this time. A topic that is unknown for longer does not exist. */
 export const UNKNOWN_TOPIC_TIMEOUT_MS = 3_000
-export { PROMPT_MS as METADATA_TIMEOUT_MS } from './connection.ts'
 
 /** The client's metadata of the cluster: brokers, topics and partition leaders. */
 export class Cluster {

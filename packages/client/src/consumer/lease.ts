@@ -27,8 +27,8 @@ export const FOLLOWING: Omit<Terms, 'topicId'> = {
 }
 
 /**
- * The right to read one topic's partition from one position on. To go on elsewhere, its owner replaces it. Answers and handlers that end later then change only
- * the old lease, at which nobody looks. Times are milliseconds of the client's clock.
+ * The right to read one topic's partition from one position on. To go on elsewhere, its owner replaces it. Late responses and handlers then change only
+ * the old lease, which is no longer read. Times are milliseconds of the client's clock.
  */
 export class Lease {
   readonly owner: Ownership

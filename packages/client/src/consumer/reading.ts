@@ -1,7 +1,7 @@
+import { ErrorCode } from '@millrace/base'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { ConnectionPool } from '../cluster/connection-pool.ts'
 import { startOffsets, type StartPosition } from '../cluster/list-offsets.ts'
-import { ErrorCode } from '@millrace/base'
 import { KafkaError } from '../errors.ts'
 import type { RecordDecoder } from '../records/decoder.ts'
 import { nameOf, type TopicPartition } from '../records/topic-partition.ts'
@@ -32,7 +32,7 @@ export interface ReadingPlace {
 
 /** Records are handed out for so long before the event loop gets a turn, for heartbeats, commits and fetches. */
 const SLICE_MS = 20
-/** A plan looks at every partition. With more than so many, handled records lead to a new one less often than once in a millisecond. */
+/** Planning fetches visits every partition. So handled records trigger it only after a pause of 1 ms for each this many partitions. */
 const PLANNED_PER_MS = 100
 
 /** The partitions of a consumer on their way from the brokers to the program: it gives the scheduler its clock, and carries out what that decides. */
@@ -71,7 +71,7 @@ export class Reading {
     return this.owners.get(nameOf(place))
   }
 
-  /** Throws `KafkaError` unless the consumer has the partition. A handler cannot know that it is being given up. */
+  /** Throws `KafkaError` unless the consumer has the partition. One that is being revoked counts, because a handler cannot know of that. */
   assigned(place: TopicPartition): Ownership {
     const owner = this.find(place)
     if (owner !== undefined) return owner
@@ -102,7 +102,7 @@ export class Reading {
       const offset = await seeking
       const { topicId, terms, queue } = owner.lease
       if (owner.seeking !== seeking || !owner.isHeld) return offset
-      // If a transaction with handled records is aborted, they come again, also if the program has gone past them since.
+      // A forward seek keeps the start of the open transaction, so that an abort still redelivers the records that it has handled.
       const from = owner.unsettled?.offset ?? offset
       if (offset <= from || from === queue.handled) owner.unsettled = null
       owner.renew({
@@ -201,7 +201,7 @@ export class Reading {
     return group !== null && group.doubtAt(cluster.world.wallMs()) !== null
   }
 
-  /** False when the session is in doubt, or the event loop is due. */
+  /** False when the session may have expired, or it is time to yield to the event loop. */
   private mayGoOn(): boolean {
     const { cluster, group } = this.place
     // Without heartbeats it is enough to read the clock for each batch.

@@ -12,7 +12,7 @@ export interface Task {
 export interface Manner {
   /** 1, or `Infinity` for whole batches. */
   readonly records: number
-  /** What follows each other. `loop` is for programs that handle one task after the other by themselves. */
+  /** The ordering guarantee. `loop` is for programs that handle one task after the other by themselves. */
   readonly order: 'loop' | 'partition' | 'key'
 }
 
@@ -27,7 +27,7 @@ export interface FetchPlan {
   readonly isPartial: boolean
 }
 
-/** A partition is read on to so many records after one that is not done. */
+/** With key order, the most records that are read ahead of one that is not done. */
 const AHEAD = 10_000
 /** A partition gives its memory to others when they have lacked it for so long. */
 const STALL_MS = 2_000
@@ -193,7 +193,7 @@ export class Scheduler {
     }
     // Retries and other records take turns, because either may never end.
     const isDue = retries.length > 0 && (retries[0] as Entry).dueMs <= nowMs
-    const other = isDue && !queue.wasRetry ? undefined : ready.length > 0 ? ready.shift() : this.newEntry(lease)
+    const other = isDue && !queue.wasRetry ? undefined : (ready.shift() ?? this.newEntry(lease))
     queue.wasRetry = isDue && other === undefined
     return queue.wasRetry ? retries.shift() : other
   }
@@ -254,8 +254,8 @@ export function mayHandOut({ state, isPaused, seeking, mustCommitStart }: Owners
 }
 
 /**
- * The index of a ready entry that a later one has overtaken; -1 for none. Unless it is handled, the later ones come again. Behind an entry that waits for another
- * attempt they do so in any case.
+ * The index of a ready entry that a later one has overtaken; -1 for none. Its offset blocks the commit, so the later ones would be
+ * redelivered. While a retry is pending that cannot be avoided, and nothing is drained.
  */
 function overtaken({ queue: { ready, retries, begun } }: Lease): number {
   return retries.length > 0 ? -1 : ready.findIndex(({ next }) => next < begun)

@@ -4,7 +4,7 @@ import { bug, type PlantedBug, rare } from './bug.ts'
 const LARGE_APPEND_BUGS: readonly PlantedBug[] = [
   bug('a large append is not synced', [
     'storage/src/log/append-sync.ts',
-    'syncAwaited(services.files.now(active), (error) => {',
+    'syncAppends(services.files.now(active), (error) => {',
     'services.world.timers.after(0, (error = null) => {',
   ]),
   bug('a large append is synced before it is written to its segment', [

@@ -168,7 +168,7 @@ class WatchedFile implements File {
  * Syncs a file while all producers of the directory wait for that. Like a write of the journal it is never queued, so the caller must limit
  * these calls. The file must have been on disk when it was opened.
  */
-export function syncAwaited(file: File, done: Done<void>): void {
+export function syncAppends(file: File, done: Done<void>): void {
   if (file instanceof WatchedFile) file.syncAppends(done)
   else file.sync(done)
 }

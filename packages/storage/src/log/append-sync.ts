@@ -1,6 +1,6 @@
 import type { Done } from '@millrace/base'
 import { attempted } from '../disk/flow.ts'
-import { syncAwaited } from '../disk/watched-disk.ts'
+import { syncAppends } from '../disk/watched-disk.ts'
 import type { Segment } from '../segment/segment.ts'
 import type { SegmentedLog } from './partition-log.ts'
 
@@ -50,7 +50,7 @@ export class AppendSync {
     this.began()
     const waiting: Done<void>[] = []
     this.waiting = waiting
-    syncAwaited(services.files.now(active), (error) => {
+    syncAppends(services.files.now(active), (error) => {
       this.waiting = null
       if (error !== null && !log.closed) services.fail(error)
       for (const waiter of waiting) waiter(error)
