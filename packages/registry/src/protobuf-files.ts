@@ -6,6 +6,12 @@ import type { Schema } from './schemas.ts'
 
 export type Library = Omit<typeof Protobuf, 'default'>
 
+/** Loads the library with its extension for descriptors. A bundler finds the extension only if an import names it. */
+export async function loadLibrary(): Promise<Library> {
+  const [{ default: protobuf }] = await Promise.all([import('protobufjs'), import('protobufjs/ext/descriptor.js')])
+  return protobuf
+}
+
 /** A message as it stands in its file: the wire format counts them. */
 interface Declaration {
   readonly name: string
@@ -113,7 +119,9 @@ function addText(protobuf: Library, root: Protobuf.Root, text: string, options: 
 
 /** Some clients register the compiled form, a `FileDescriptorProto` in Base64. */
 function addDescriptor(protobuf: Library, root: Protobuf.Root, base64: string, { keepCase }: ParseOptions): Content {
-  const { FileDescriptorProto } = createRequire(import.meta.url)('protobufjs/ext/descriptor.js') as {
+  // Callers of `parseFile` may have loaded the library without the extension.
+  const { descriptor } = protobuf as { readonly descriptor?: unknown }
+  const { FileDescriptorProto } = (descriptor ?? createRequire(import.meta.url)('protobufjs/ext/descriptor.js')) as {
     FileDescriptorProto: Protobuf.Type
   }
   const file = FileDescriptorProto.decode(Buffer.from(base64, 'base64')) as unknown as IFileDescriptorProto

@@ -1,7 +1,7 @@
 import type { Type } from 'protobufjs'
 import { reason, SchemaError } from './errors.ts'
 import { Misfit } from './misfit.ts'
-import { indexesOf, type Library, messageAt, parseFile, type ProtobufFile } from './protobuf-files.ts'
+import { indexesOf, type Library, loadLibrary, messageAt, parseFile, type ProtobufFile } from './protobuf-files.ts'
 import { type Mapping, scalar } from './protobuf-parts.ts'
 import { MessageMappings, type ProtobufForm } from './protobuf-values.ts'
 import { timestamp } from './protobuf-well-known.ts'
@@ -19,7 +19,7 @@ export async function loadProtobuf<T>(
   { message, dates = true }: ProtobufOptions,
   form: ProtobufForm = { timestamp: dates ? timestamp : null, scalar, fieldName: (name) => name },
 ): Promise<SchemaLanguage<T>> {
-  const { default: protobuf } = await import('protobufjs')
+  const protobuf = await loadLibrary()
   return {
     recordName: (schema) => {
       const file = parseFile(protobuf, schema)
