@@ -216,8 +216,8 @@ const current = Object.fromEntries(Object.entries(LIMIT_TABLE).map(([name, { val
 export const LIMITS = current as { readonly [Name in keyof typeof LIMIT_TABLE]: number }
 
 /**
- * Changes limits for the whole process until the result is disposed. Only for the simulator and tests: call it before their nodes are
- * created. Throws for an unknown name, and for a value below the least one.
+ * Changes limits for the whole process until the result is disposed. For the simulator, tests and `limitMemory`: call it before
+ * nodes are created. Throws for an unknown name, and for a value below the least one.
  */
 export function overrideLimits(values: LimitValues): Disposable {
   for (const [name, value] of Object.entries(values)) {
