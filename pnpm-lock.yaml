@@ -782,6 +782,9 @@ importers:
       '@millrace/client':
         specifier: workspace:*
         version: link:../client
+      '@millrace/schema-model':
+        specifier: workspace:*
+        version: link:../schema-model
       ajv:
         specifier: ^8.20.0
         version: 8.20.0
@@ -807,6 +810,9 @@ importers:
       '@millrace/client':
         specifier: workspace:*
         version: link:../client
+      '@millrace/schema-model':
+        specifier: workspace:*
+        version: link:../schema-model
       '@millrace/security':
         specifier: workspace:*
         version: link:../security
@@ -871,6 +877,12 @@ importers:
       '@millrace/base':
         specifier: workspace:*
         version: link:../base
+
+  packages/schema-model:
+    dependencies:
+      protobufjs:
+        specifier: ^8.8.1
+        version: 8.8.1
 
   packages/security:
     dependencies:

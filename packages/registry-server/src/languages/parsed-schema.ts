@@ -1,11 +1,8 @@
-export type SchemaType = 'AVRO' | 'PROTOBUF' | 'JSON'
+import type { ResolvedReference } from '@millrace/schema-model'
 
-/** A schema that another one refers to by this name, such as the path of an import, with its own references. */
-export interface ResolvedReference {
-  readonly name: string
-  readonly schema: string
-  readonly references: readonly ResolvedReference[]
-}
+export { InvalidSchema, type ResolvedReference } from '@millrace/schema-model'
+
+export type SchemaType = 'AVRO' | 'PROTOBUF' | 'JSON'
 
 export interface Language {
   /** Throws `InvalidSchema`, whose message says what is wrong and where. */
@@ -40,9 +37,4 @@ export interface Incompatibility {
   readonly path: string
   /** Plain English: which field, and why it can't be read. */
   readonly description: string
-}
-
-/** A schema that can't be used. The message is for the client that sent it. */
-export class InvalidSchema extends Error {
-  override readonly name = 'InvalidSchema'
 }

@@ -1,9 +1,9 @@
+import { parseProto } from '@millrace/schema-model'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import descriptor from 'protobufjs/ext/descriptor.js'
 import { describe, expect, test } from 'vitest'
 import { protobuf } from '../../src/languages/protobuf/protobuf.ts'
-import { parseProto } from '../../src/languages/protobuf/parse.ts'
 
 const SYNTAX = 'syntax = "proto3"; '
 

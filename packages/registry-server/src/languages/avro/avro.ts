@@ -1,10 +1,6 @@
-import { numberOfJava, parseJson, withoutComments } from '../json-text.ts'
-import { allReferences } from '../limits.ts'
+import { type AvroType, fullName, isNamed, readAvro, writeType } from '@millrace/schema-model'
 import type { Incompatibility, Language, ParsedSchema, ResolvedReference } from '../parsed-schema.ts'
 import { avroProblems } from './compatibility.ts'
-import { type KnownTypes, parseType } from './parse.ts'
-import { type AvroType, fullName, isNamed } from './types.ts'
-import { writeType } from './write.ts'
 
 class AvroSchema implements ParsedSchema {
   readonly canonical: string
@@ -38,15 +34,9 @@ class AvroSchema implements ParsedSchema {
   }
 }
 
-function read(schema: string, known: KnownTypes): AvroType {
-  return parseType(parseJson(withoutComments(schema), numberOfJava), known)
-}
-
 export const avro: Language = {
   parse(schema: string, references: readonly ResolvedReference[]): ParsedSchema {
-    const known: KnownTypes = new Map()
-    for (const reference of allReferences(references)) read(reference.schema, known)
-    const elsewhere = new Set(known.keys())
-    return new AvroSchema(read(schema, known), elsewhere)
+    const { type, elsewhere } = readAvro(schema, references)
+    return new AvroSchema(type, elsewhere)
   },
 }

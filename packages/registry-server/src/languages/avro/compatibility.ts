@@ -1,15 +1,15 @@
-import { Comparison, joined, NONE, type Problems } from '../comparison.ts'
-import type { Incompatibility } from '../parsed-schema.ts'
 import {
+  type AvroField as Field,
   type AvroType,
   type EnumType,
-  type Field,
   type FixedType,
   fullName,
   isNamed,
   type RecordType,
   type UnionType,
-} from './types.ts'
+} from '@millrace/schema-model'
+import { Comparison, joined, NONE, type Problems } from '../comparison.ts'
+import type { Incompatibility } from '../parsed-schema.ts'
 
 /** For each type of a writer, the other types that a reader may have: the promotions of Avro's specification. */
 const PROMOTIONS: Readonly<Partial<Record<AvroType['type'], readonly AvroType['type'][]>>> = {

@@ -1,4 +1,4 @@
-import { integerOf, sortedJson } from '../json-text.ts'
+import { integerOf, sortedJson } from '@millrace/schema-model'
 import { InvalidSchema } from '../parsed-schema.ts'
 import { absolute, type Documents, idOf, type Place } from './documents.ts'
 import {

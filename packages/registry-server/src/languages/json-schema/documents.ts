@@ -1,5 +1,4 @@
-import { parseExactJson } from '../json-text.ts'
-import { allReferences } from '../limits.ts'
+import { allReferences, parseExactJson } from '@millrace/schema-model'
 import { InvalidSchema, type ResolvedReference } from '../parsed-schema.ts'
 
 /** A place in one of the documents. */

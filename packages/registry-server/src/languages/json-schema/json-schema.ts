@@ -1,4 +1,4 @@
-import { compactJson, parseExactJson, sortedJson } from '../json-text.ts'
+import { compactJson, parseExactJson, sortedJson } from '@millrace/schema-model'
 import type { Incompatibility, Language, ParsedSchema, ResolvedReference } from '../parsed-schema.ts'
 import { checkReferences, PartBuilder } from './build.ts'
 import { jsonProblems } from './compatibility.ts'

@@ -1,7 +1,14 @@
+import {
+  type Declared,
+  type Field,
+  fieldsOf,
+  isScalar,
+  mapTypes,
+  type Message,
+  type ProtoSchema,
+} from '@millrace/schema-model'
 import { Comparison, joined, NONE, type Problems } from '../comparison.ts'
 import type { Incompatibility } from '../parsed-schema.ts'
-import type { Declared, ProtoSchema } from './schema.ts'
-import { type Field, fieldsOf, isScalar, mapTypes, type Message } from './syntax.ts'
 
 type Messages = Comparison<Declared>
 

@@ -1,7 +1,15 @@
-import type { Field, Type } from 'protobufjs'
+import { camelCase, compiledMeta, META_NAMES, type Option, type OptionValue } from '@millrace/schema-model'
+import protobufjs, { type Field, type Type } from 'protobufjs'
 import descriptor from 'protobufjs/ext/descriptor.js'
-import { compiledMeta } from './confluent-meta.ts'
-import { camelCase, type Option, type OptionValue } from './syntax.ts'
+
+// Compiled files are read and written with Confluent's options.
+const meta = new protobufjs.Type('ConfluentMeta')
+  .add(new protobufjs.Field('doc', 1, 'string'))
+  .add(new protobufjs.MapField('params', 2, 'string', 'string'))
+  .add(new protobufjs.Field('tags', 3, 'string', 'repeated'))
+descriptor.FileOptions.parent?.add(meta)
+for (const [kind, name] of Object.entries(META_NAMES))
+  descriptor[kind as keyof typeof META_NAMES].add(new protobufjs.Field(name, 1088, meta.name))
 
 type Kind = `${'File' | 'Message' | 'Field' | 'Oneof' | 'Enum' | 'EnumValue' | 'Service' | 'Method'}Options`
 

@@ -1,17 +1,18 @@
-import { withPlainMeta } from './confluent-meta.ts'
-import { join, type ProtoSchema } from './schema.ts'
 import {
   camelCase,
   type Enum,
   type Extension,
   type Field,
   isScalar,
+  join,
   mapTypes,
   type Message,
   type Option,
   type OptionValue,
   type ProtoFile,
-} from './syntax.ts'
+  type ProtoSchema,
+  withPlainMeta,
+} from '@millrace/schema-model'
 import { defaultOf } from './to-descriptor.ts'
 
 /**

@@ -1,19 +1,8 @@
-import { allReferences } from '../limits.ts'
-import {
-  type Incompatibility,
-  InvalidSchema,
-  type Language,
-  type ParsedSchema,
-  type ResolvedReference,
-} from '../parsed-schema.ts'
+import { fieldsOf, join, type Message, type ProtoSchema, readProtobuf } from '@millrace/schema-model'
+import descriptor from 'protobufjs/ext/descriptor.js'
+import { type Incompatibility, type Language, type ParsedSchema, type ResolvedReference } from '../parsed-schema.ts'
 import { protobufProblems } from './compatibility.ts'
-import { fromBase64 } from './from-descriptor.ts'
-import { withMaps } from './maps.ts'
 import { normalizedFile, withoutExtensions } from './normalize.ts'
-import { parseProto } from './parse.ts'
-import { join, ProtoSchema } from './schema.ts'
-import { standardFile } from './standard-files.ts'
-import { fieldsOf, type Message, type ProtoFile } from './syntax.ts'
 import { serialized } from './to-descriptor.ts'
 import { writeProto } from './write.ts'
 
@@ -54,33 +43,8 @@ class ProtobufSchema implements ParsedSchema {
   }
 }
 
-function read(schema: string): ProtoFile {
-  if (schema.trim() === '') throw new InvalidSchema('the schema is empty')
-  try {
-    return withMaps(parseProto(schema))
-  } catch (error) {
-    const file = fromBase64(schema)
-    if (file === null) throw error
-    return withMaps(file)
-  }
-}
-
-/** The files of the references, and those that every registry has. */
-function imported(file: ProtoFile, references: readonly ResolvedReference[]): readonly ProtoFile[] {
-  const given = new Map(allReferences(references).map(({ name, schema }) => [name, read(schema)]))
-  const open = [file, ...given.values()].flatMap(({ imports }) => imports)
-  for (let next = open.pop(); next !== undefined; next = open.pop()) {
-    const standard = given.has(next.path) ? null : standardFile(next.path)
-    if (standard === null) continue
-    given.set(next.path, standard)
-    open.push(...standard.imports)
-  }
-  return [...given.values()]
-}
-
 export const protobuf: Language = {
   parse(schema: string, references: readonly ResolvedReference[]): ParsedSchema {
-    const file = read(schema)
-    return new ProtobufSchema(new ProtoSchema(file, imported(file, references)))
+    return new ProtobufSchema(readProtobuf(schema, references, () => descriptor.FileDescriptorProto))
   },
 }

@@ -1,25 +1,28 @@
-import descriptor, {
-  type IDescriptorProto,
-  type IEnumDescriptorProto,
-  type IFieldDescriptorProto,
-} from 'protobufjs/ext/descriptor.js'
-import { knownOptions } from './known-options.ts'
-import { join, type ProtoSchema } from './schema.ts'
 import {
   camelCase,
+  entryName,
   type Enum,
+  escaped,
   type Extension,
   type Field,
   isScalar,
+  join,
   LAST_FIELD,
   LAST_VALUE,
   mapTypes,
   type Message,
   optionOf,
   type ProtoFile,
+  type ProtoSchema,
+  type ReservedInEnum,
   type Service,
-} from './syntax.ts'
-import { escaped } from './tokens.ts'
+} from '@millrace/schema-model'
+import descriptor, {
+  type IDescriptorProto,
+  type IEnumDescriptorProto,
+  type IFieldDescriptorProto,
+} from 'protobufjs/ext/descriptor.js'
+import { knownOptions } from './known-options.ts'
 
 /** The file as `protoc` compiles it, without source positions, and without custom options but Confluent's: what clients that can't parse .proto files ask for. */
 export function serialized(schema: ProtoSchema): string {
@@ -186,12 +189,6 @@ export function defaultOf(type: string, value: string): string {
   return sign + String(BigInt(/^0\d/.test(digits) ? `0o${digits}` : digits))
 }
 
-/** The message that the compiler makes for a map. */
-export function entryName({ name }: Field): string {
-  const camel = camelCase(name)
-  return `${camel.charAt(0).toUpperCase()}${camel.slice(1)}Entry`
-}
-
 function messages({ types }: Pick<ProtoFile, 'types'>): readonly Message[] {
   return types.filter((type) => type.kind === 'message')
 }
@@ -212,12 +209,6 @@ function enumeration(type: Enum): IEnumDescriptorProto & ReservedInEnum {
     reservedName: namesOf(type.reserved),
     ...knownOptions('EnumOptions', type.options),
   }
-}
-
-/** What the types of protobufjs lack. */
-export interface ReservedInEnum {
-  readonly reservedRange?: readonly Range[]
-  readonly reservedName?: readonly string[]
 }
 
 interface Range {

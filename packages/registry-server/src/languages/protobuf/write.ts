@@ -1,5 +1,6 @@
 import {
   type Enum,
+  escaped,
   type Extension,
   type Field,
   type Message,
@@ -9,8 +10,7 @@ import {
   type OptionValue,
   type ProtoFile,
   type Service,
-} from './syntax.ts'
-import { escaped } from './tokens.ts'
+} from '@millrace/schema-model'
 
 /** The text of a file in the form in which Confluent's registry stores it: a fixed order of declarations, two spaces for each level. */
 export function writeProto(file: ProtoFile): string {

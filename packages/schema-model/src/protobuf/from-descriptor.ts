@@ -1,9 +1,10 @@
-import descriptor, {
-  type IDescriptorProto,
-  type IEnumDescriptorProto,
-  type IFieldDescriptorProto,
-  type IFileDescriptorProto,
-  type IServiceDescriptorProto,
+import type { Type } from 'protobufjs'
+import type {
+  IDescriptorProto,
+  IEnumDescriptorProto,
+  IFieldDescriptorProto,
+  IFileDescriptorProto,
+  IServiceDescriptorProto,
 } from 'protobufjs/ext/descriptor.js'
 import { checkNesting } from '../limits.ts'
 import { writtenMeta } from './confluent-meta.ts'
@@ -22,15 +23,14 @@ import {
   type ProtoFile,
   type Service,
 } from './syntax.ts'
-import type { ReservedInEnum } from './to-descriptor.ts'
 import { unescaped } from './tokens.ts'
 
 /** Reads a compiled file, which some clients register in Base64 instead of its text. Null if the text is no such file. */
-export function fromBase64(text: string): ProtoFile | null {
+export function fromBase64(text: string, descriptor: () => Type): ProtoFile | null {
   if (!/^[A-Za-z\d+/]+={0,2}$/.test(text)) return null
   try {
-    const message = descriptor.FileDescriptorProto.decode(Buffer.from(text, 'base64'))
-    const file = descriptor.FileDescriptorProto.toObject(message, {
+    const message = descriptor().decode(Buffer.from(text, 'base64'))
+    const file = descriptor().toObject(message, {
       enums: String,
       longs: String,
     }) as IFileDescriptorProto
@@ -174,6 +174,12 @@ function enumOf(type: IEnumDescriptorProto & ReservedInEnum): Enum {
       number: number ?? 0,
     })),
   }
+}
+
+/** What the types of protobufjs lack. */
+export interface ReservedInEnum {
+  readonly reservedRange?: readonly Range[]
+  readonly reservedName?: readonly string[]
 }
 
 interface Range {

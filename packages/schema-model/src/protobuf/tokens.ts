@@ -1,4 +1,4 @@
-import { InvalidSchema } from '../parsed-schema.ts'
+import { InvalidSchema } from '../limits.ts'
 
 const TOKEN =
   /(\s+|\/\/[^\n]*|\/\*[^]*?\*\/)|([A-Za-z_][\w.]*|\.[A-Za-z_][\w.]*)|((?:\d[\w.]*(?:(?<=[eE])[+-]\d+)?|\.\d[\w]*(?:(?<=[eE])[+-]\d+)?))|"([^"\\\n]*(?:\\[^][^"\\\n]*)*)"|'([^'\\\n]*(?:\\[^][^'\\\n]*)*)'|([{}[\]()<>=;,:+\-/])/y

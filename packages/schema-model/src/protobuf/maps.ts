@@ -1,5 +1,4 @@
-import { type Enum, type Field, type Message, optionOf, type ProtoFile } from './syntax.ts'
-import { entryName } from './to-descriptor.ts'
+import { camelCase, type Enum, type Field, type Message, optionOf, type ProtoFile } from './syntax.ts'
 
 /**
  * The file with its maps written as `map<…>`. Compiled files have a list of messages for each, and so has the text that older registries made of them. Some
@@ -30,4 +29,10 @@ function messageWithMaps(message: Message): Message {
 function isMapOf({ name, options }: Message, { label, type }: Field): boolean {
   const isList = label === 'repeated' && type.slice(type.lastIndexOf('.') + 1) === name
   return isList && optionOf(options, 'map_entry') === 'true'
+}
+
+/** The message that the compiler makes for a map. */
+export function entryName({ name }: Field): string {
+  const camel = camelCase(name)
+  return `${camel.charAt(0).toUpperCase()}${camel.slice(1)}Entry`
 }

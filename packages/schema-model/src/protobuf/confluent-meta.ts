@@ -1,5 +1,3 @@
-import protobufjs from 'protobufjs'
-import descriptor from 'protobufjs/ext/descriptor.js'
 import type { Option, OptionValue } from './syntax.ts'
 
 /**
@@ -13,21 +11,13 @@ interface Meta {
 }
 
 /** Each kind of options has it under another name. */
-const NAMES = {
+export const META_NAMES = {
   FileOptions: 'file_meta',
   MessageOptions: 'message_meta',
   FieldOptions: 'field_meta',
   EnumOptions: 'enum_meta',
   EnumValueOptions: 'enum_value_meta',
 } as const
-
-const type = new protobufjs.Type('ConfluentMeta')
-  .add(new protobufjs.Field('doc', 1, 'string'))
-  .add(new protobufjs.MapField('params', 2, 'string', 'string'))
-  .add(new protobufjs.Field('tags', 3, 'string', 'repeated'))
-descriptor.FileOptions.parent?.add(type)
-for (const [kind, name] of Object.entries(NAMES))
-  descriptor[kind as keyof typeof NAMES].add(new protobufjs.Field(name, 1088, type.name))
 
 /** The whole option, or one of its members. */
 const WRITTEN = /^\(\.?confluent\.(\w+_meta)\)(?:\.(\w+))?$/
@@ -60,7 +50,7 @@ export function compiledMeta(options: readonly Option[]): Readonly<Record<string
 
 /** The option as it is written, from a member of compiled options; null if that is another one. */
 export function writtenMeta(name: string, value: unknown): Option | null {
-  if (!(Object.values(NAMES) as readonly string[]).includes(name)) return null
+  if (!(Object.values(META_NAMES) as readonly string[]).includes(name)) return null
   const { doc, params = {}, tags = [] } = value as Meta
   const entries = Object.entries(params).toSorted(([a], [b]) => (a < b ? -1 : 1))
   const members = [

@@ -1,5 +1,4 @@
-import { checkNameLength } from '../limits.ts'
-import { InvalidSchema } from '../parsed-schema.ts'
+import { checkNameLength, InvalidSchema } from '../limits.ts'
 import {
   type AvroType,
   type Extras,

@@ -1,5 +1,4 @@
-import { checkLength, checkNesting } from './limits.ts'
-import { InvalidSchema } from './parsed-schema.ts'
+import { checkLength, checkNesting, InvalidSchema } from './limits.ts'
 
 /** `JSON.rawJSON` and the source of a number, which TypeScript does not know yet. */
 const { rawJSON } = JSON as unknown as { readonly rawJSON: (text: string) => object }

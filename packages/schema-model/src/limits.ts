@@ -1,4 +1,14 @@
-import { InvalidSchema, type ResolvedReference } from './parsed-schema.ts'
+/** A schema that another one refers to by this name, such as the path of an import, with its own references. */
+export interface ResolvedReference {
+  readonly name: string
+  readonly schema: string
+  readonly references: readonly ResolvedReference[]
+}
+
+/** A schema that can't be used. The message is for the client that sent it. */
+export class InvalidSchema extends Error {
+  override readonly name = 'InvalidSchema'
+}
 
 // Any client may send a schema, so these limits keep one request from blocking the node. They are far above what programs use.
 

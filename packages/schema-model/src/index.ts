@@ -1,0 +1,30 @@
+export { parseType } from './avro/parse.ts'
+export type { KnownTypes } from './avro/parse.ts'
+export { readAvro } from './avro/read.ts'
+export { fullName, isNamed } from './avro/types.ts'
+export type { AvroType, EnumType, Field as AvroField, FixedType, Name, RecordType, UnionType } from './avro/types.ts'
+export { writeType } from './avro/write.ts'
+export { compactJson, integerOf, parseExactJson, sortedJson } from './json-text.ts'
+export { allReferences, InvalidSchema } from './limits.ts'
+export type { ResolvedReference } from './limits.ts'
+export { compiledMeta, META_NAMES, withPlainMeta } from './protobuf/confluent-meta.ts'
+export type { ReservedInEnum } from './protobuf/from-descriptor.ts'
+export { entryName } from './protobuf/maps.ts'
+export { parseProto } from './protobuf/parse.ts'
+export { readProtobuf } from './protobuf/read.ts'
+export { join, ProtoSchema } from './protobuf/schema.ts'
+export type { Declared } from './protobuf/schema.ts'
+export { camelCase, fieldsOf, isScalar, LAST_FIELD, LAST_VALUE, mapTypes, optionOf } from './protobuf/syntax.ts'
+export type {
+  Enum,
+  Extension,
+  Field,
+  Message,
+  Method,
+  Oneof,
+  Option,
+  OptionValue,
+  ProtoFile,
+  Service,
+} from './protobuf/syntax.ts'
+export { escaped } from './protobuf/tokens.ts'
