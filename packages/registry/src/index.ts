@@ -21,6 +21,15 @@ export type { SchemaFormatOptions, SubjectNameStrategy } from './schema-format.t
 export { SchemaRegistry, schemaRegistry } from './schema-registry.ts'
 export type { JsonTextOptions, SchemaRegistryOptions } from './schema-registry.ts'
 export type { Schema, SchemaReference, SchemaType } from './schemas.ts'
-export { readMessageIndexes, schemaIdOf, writeMessageIndexes, writePrefix, PREFIX_BYTES } from './wire-format.ts'
+export {
+  framed,
+  readMessageIndexes,
+  schemaIdOf,
+  schemaKeyOf,
+  writeMessageIndexes,
+  writePrefix,
+  PREFIX_BYTES,
+} from './wire-format.ts'
+export type { SchemaKey } from './wire-format.ts'
 export { typeScriptOf } from './typescript/source.ts'
 export type { SubjectSchema } from './typescript/source.ts'

@@ -94,8 +94,8 @@ export class RegistryAdmin {
     return found.toSorted(bySubject)
   }
 
-  /** The schema that a record names by its id, with the schemas that it uses. It is read once. */
-  schemaWithId(id: number): Promise<Schema> {
+  /** The schema that a record names by its id or GUID, with the schemas that it uses. It is read once. */
+  schemaWithId(id: number | string): Promise<Schema> {
     return this.schemas.withId(id)
   }
 

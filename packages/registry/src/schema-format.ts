@@ -2,7 +2,7 @@ import type { Format, FormatContext } from '@millrace/client'
 import { SchemaError } from './errors.ts'
 import { Loaded } from './loaded.ts'
 import type { NewSchema, Schema, SchemaReference, Schemas, SchemaType } from './schemas.ts'
-import { schemaIdOf } from './wire-format.ts'
+import { framed, SCHEMA_HEADERS, type SchemaKey, schemaKeyOf } from './wire-format.ts'
 
 /**
  * The subject under which a schema is registered: `topic` is `orders-value`, `record` the full name of the record, such as `shop.Order`, and
@@ -50,14 +50,18 @@ const NAMES: Readonly<Record<SchemaType, string>> = {
   JSON: 'JSON Schema, registry.json()',
 }
 
+/** For programs that decode bytes without a context. */
+const NO_HEADERS: FormatContext = { topic: '', part: 'value' }
+
 /** A format of the client. Encoders and decoders are compiled once for each schema. */
 export class SchemaFormat<T> implements Format<T> {
+  readonly describedBy = SCHEMA_HEADERS
   private readonly schemas: Schemas
   private readonly type: SchemaType | null
   private readonly options: SchemaFormatOptions
   private readonly loadLanguage: (type: SchemaType) => Promise<SchemaLanguage<T>>
   private readonly encoders = { key: new Loaded<string, Encoder<T>>(), value: new Loaded<string, Encoder<T>>() }
-  private readonly decoders = new Loaded<number, Decoder<T>>()
+  private readonly decoders = new Loaded<SchemaKey, Decoder<T>>()
 
   /** Without a type each record may have another one. */
   constructor(
@@ -84,24 +88,18 @@ export class SchemaFormat<T> implements Format<T> {
     return encoder(value)
   }
 
-  prepareDecode(bytes: Uint8Array): Promise<void> | undefined {
-    let id: number
-    try {
-      id = schemaIdOf(asBuffer(bytes))
-    } catch {
-      // `decode` throws the same error, for this record.
-      return undefined
-    }
-    if (this.decoders.get(id) !== undefined) return undefined
-    return settled(this.decoders.load(id, () => this.newDecoder(id)))
+  prepareDecode(bytes: Uint8Array, context: FormatContext = NO_HEADERS): Promise<void> | undefined {
+    const key = schemaKeyOf(bytes, context)
+    // Without a schema `decode` throws, for this record.
+    if (key === null || this.decoders.get(key) !== undefined) return undefined
+    return settled(this.decoders.load(key, () => this.newDecoder(key)))
   }
 
-  decode(bytes: Uint8Array): T {
-    const buffer = asBuffer(bytes)
-    const id = schemaIdOf(buffer)
-    const decoder = this.decoders.get(id)
-    if (decoder === undefined) throw notLoaded(`schema ${id}`, 'prepareDecode')
-    return decoder(buffer)
+  decode(given: Uint8Array, context: FormatContext = NO_HEADERS): T {
+    const { key, bytes } = framed(given, context)
+    const decoder = this.decoders.get(key)
+    if (decoder === undefined) throw notLoaded(`schema ${key}`, 'prepareDecode')
+    return decoder(bytes)
   }
 
   private async newEncoder(context: FormatContext): Promise<Encoder<T>> {
@@ -110,7 +108,7 @@ export class SchemaFormat<T> implements Format<T> {
     return (await this.loadLanguage(schema.type)).encoder(schema, id)
   }
 
-  private async newDecoder(id: number): Promise<Decoder<T>> {
+  private async newDecoder(id: SchemaKey): Promise<Decoder<T>> {
     const [writer, reader] = await Promise.all([
       this.schemas.withId(id),
       this.given === null ? null : this.schemas.resolve(this.given),
@@ -145,7 +143,7 @@ export class SchemaFormat<T> implements Format<T> {
     )
   }
 
-  private checkType(id: number, { type }: Schema): void {
+  private checkType(id: SchemaKey, { type }: Schema): void {
     if (this.type === null || type === this.type) return
     const [name, format] = NAMES[type].split(', ')
     throw new SchemaError(
@@ -160,10 +158,6 @@ function settled(loading: Promise<unknown>): Promise<void> {
   const done = loading.then(() => {})
   done.catch(() => {})
   return done
-}
-
-function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 
 function notLoaded(what: string, method: string): SchemaError {

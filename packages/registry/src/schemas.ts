@@ -2,6 +2,7 @@ import { SchemaError } from './errors.ts'
 import { parseAvro } from './exact-json.ts'
 import { Loaded } from './loaded.ts'
 import type { RegistryHttp } from './registry-http.ts'
+import type { SchemaKey } from './wire-format.ts'
 
 export type SchemaType = 'AVRO' | 'PROTOBUF' | 'JSON'
 
@@ -47,19 +48,19 @@ export interface Stored {
   readonly references?: readonly Pin[] | null
 }
 
-/** Reads and registers schemas. What was read once is kept, because a registered schema never changes. */
+/** Reads and registers schemas. What an id means is kept, because it never changes. Versions are not: a subject that was deleted begins at 1 again. */
 export class Schemas {
   private readonly http: RegistryHttp
-  private readonly byId = new Loaded<number, Schema>()
-  private readonly byVersion = new Loaded<string, Schema>()
+  private readonly byId = new Loaded<SchemaKey, Schema>()
 
   constructor(http: RegistryHttp) {
     this.http = http
   }
 
-  withId(id: number): Promise<Schema> {
+  withId(id: SchemaKey): Promise<Schema> {
     return this.byId.load(id, async () => {
-      const stored = await this.http.request<Stored>(`cannot read schema ${id}`, 'GET', `/schemas/ids/${id}`)
+      const path = `/schemas/${typeof id === 'number' ? 'ids' : 'guids'}/${encodeURIComponent(id)}`
+      const stored = await this.http.request<Stored>(`cannot read schema ${id}`, 'GET', path)
       return this.complete(stored)
     })
   }
@@ -120,11 +121,15 @@ export class Schemas {
     return this.http.request<Stored>(`cannot read version ${version} of ${subject}`, 'GET', path + deleted)
   }
 
-  private async complete({ schema, schemaType = 'AVRO', references }: Stored): Promise<Schema> {
+  /** `versions` has the references that were read for the same schema, so that each is read once. */
+  private async complete(
+    { schema, schemaType = 'AVRO', references }: Stored,
+    versions = new Loaded<string, Schema>(),
+  ): Promise<Schema> {
     const resolved = (references ?? []).map(async ({ name, subject, version }) => ({
       name,
-      schema: await this.byVersion.load(`${version} ${subject}`, async () =>
-        this.complete(await this.version(subject, version)),
+      schema: await versions.load(`${version} ${subject}`, async () =>
+        this.complete(await this.version(subject, version), versions),
       ),
     }))
     return { type: schemaType, text: schema, references: await Promise.all(resolved) }

@@ -191,7 +191,7 @@ async function looked<T>(look: () => Look<T> | Promise<Look<T>>): Promise<Look<T
 async function decode(record: ConsumedRecord, part: 'key' | 'value', format: Format<unknown>): Promise<unknown> {
   const bytes = record[part]
   if (bytes === null) return null
-  const context = { topic: record.topic, part }
+  const context = { topic: record.topic, part, headers: record.headers }
   try {
     await format.prepareDecode?.(bytes, context)
     return format.decode(bytes, context)

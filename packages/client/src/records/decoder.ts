@@ -2,7 +2,7 @@ import { argument } from '@millrace/base'
 import { isFinal } from '../errors.ts'
 import { callback } from '../options.ts'
 import { before, type RetryRules, retrying } from '../retry.ts'
-import { DECODER, DecodingError, type Format, type RecordFormats } from './formats.ts'
+import { DECODER, DecodingError, type Format, type FormatContext, type RecordFormats } from './formats.ts'
 import type { ConsumedRecord } from './record.ts'
 
 const { optional } = argument
@@ -117,7 +117,7 @@ export class RecordDecoder<K, V> {
     const bytes = record[part]
     if (bytes === null) return undefined
     try {
-      return this.options[part]?.prepareDecode?.(bytes, { topic: record.topic, part })
+      return this.options[part]?.prepareDecode?.(bytes, contextOf(record, part))
     } catch (error) {
       this.refused.set(record, new DecodingError(record, part, error))
       return undefined
@@ -157,11 +157,15 @@ function retriable(error: unknown): unknown {
   return Object.assign(new Error(message, { cause: error }), { retriable: true })
 }
 
+function contextOf({ topic, headers }: ConsumedRecord, part: Part): FormatContext {
+  return headers.length === 0 ? { topic, part } : { topic, part, headers }
+}
+
 function decodePart<T>(record: ConsumedRecord, part: Part, format: Format<T> | undefined): T | null {
   const bytes = record[part]
   if (bytes === null || format === undefined) return bytes as T | null
   try {
-    return format.decode(bytes, { topic: record.topic, part })
+    return format.decode(bytes, contextOf(record, part))
   } catch (error) {
     throw new DecodingError(record, part, error)
   }

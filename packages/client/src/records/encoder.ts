@@ -1,7 +1,7 @@
 import { argument, isRetriable } from '@millrace/base'
 import type { Format, FormatContext, RecordFormats } from './formats.ts'
 import { checkLimits } from './record-checks.ts'
-import { type Data, isData, type ProducerHeaders, type ProducerRecord } from './record.ts'
+import { type Data, headerEntries, isData, type ProducerHeaders, type ProducerRecord } from './record.ts'
 
 /** A format could not encode a key or a value. The record was not sent. */
 export class EncodingError extends Error {
@@ -34,8 +34,13 @@ class EncodedRecord<K, V> implements ProducerRecord {
   readonly partition?: number
   readonly timestamp?: number
 
-  constructor(original: ProducerRecord<K, V>, key: Data | null, value: Data | null) {
-    const { topic, headers, partition, timestamp } = original
+  constructor(
+    original: ProducerRecord<K, V>,
+    key: Data | null,
+    value: Data | null,
+    headers: ProducerHeaders | undefined,
+  ) {
+    const { topic, partition, timestamp } = original
     this.original = original
     this.topic = topic
     this.key = key
@@ -54,7 +59,8 @@ export function originalOf<K, V>(record: ProducerRecord): ProducerRecord<K, V> {
 /** A copy for a record that has to wait: the program may change what it has passed to `send`. */
 export function ownRecord<K, V>(record: ProducerRecord<K, V>): ProducerRecord<K, V> {
   if (!(record instanceof EncodedRecord)) return copyOf({ ...record })
-  return new EncodedRecord(copyOf(record.original), copyOf(record.key), copyOf(record.value)) as ProducerRecord<K, V>
+  const { original, key, value, headers } = record
+  return new EncodedRecord(copyOf(original), copyOf(key), copyOf(value), copyOf(headers)) as ProducerRecord<K, V>
 }
 
 /** Copies bytes, lists and plain objects. Other values, such as text and dates, stay as they are. */
@@ -80,10 +86,14 @@ function isPlainObject(value: unknown): value is Readonly<Record<string, unknown
 export class RecordEncoder<K, V> {
   private readonly formats: RecordFormats<K, V>
   private readonly mustPrepare: boolean
+  private readonly droppedHeaders: readonly string[]
 
   constructor(formats: RecordFormats<K, V>) {
     this.formats = formats
     this.mustPrepare = formats.key?.prepareEncode !== undefined || formats.value?.prepareEncode !== undefined
+    this.droppedHeaders = [formats.key?.describedBy?.key, formats.value?.describedBy?.value].filter(
+      (name) => name !== undefined,
+    )
   }
 
   /**
@@ -103,10 +113,24 @@ export class RecordEncoder<K, V> {
 
   private encodeNow(record: ProducerRecord<K, V>): ProducerRecord {
     const { key, value } = this.formats
-    const encoded = new EncodedRecord(record, encodePart(record, 'key', key), encodePart(record, 'value', value))
+    const headers = without(record.headers, this.droppedHeaders)
+    const encoded = new EncodedRecord(
+      record,
+      encodePart(record, 'key', key),
+      encodePart(record, 'value', value),
+      headers,
+    )
     checkLimits(encoded)
     return encoded
   }
+}
+
+function without(headers: ProducerHeaders | undefined, names: readonly string[]): ProducerHeaders | undefined {
+  if (names.length === 0 || headers === undefined || headers === null) return headers
+  const kept = headerEntries(headers).filter(([name]) => !names.includes(name))
+  return Array.isArray(headers)
+    ? (kept.map(([key, value]) => ({ key, value })) as ProducerHeaders)
+    : Object.fromEntries(kept)
 }
 
 /** Rejects with `EncodingError`. */

@@ -1,10 +1,12 @@
 import type { argument } from '@millrace/base'
-import type { ConsumedRecord } from './record.ts'
+import type { ConsumedRecord, RecordHeader } from './record.ts'
 
 /** The place of a key or a value: a schema registry finds its schema by it. */
 export interface FormatContext {
   readonly topic: string
   readonly part: 'key' | 'value'
+  /** The headers of a record that is decoded, if it has any. One of them may name its schema. */
+  readonly headers?: readonly RecordHeader[]
 }
 
 /**
@@ -19,6 +21,8 @@ export interface Format<T> {
   decode(bytes: Uint8Array, context: FormatContext): T
   prepareEncode?(value: T, context: FormatContext): Promise<void> | undefined
   prepareDecode?(bytes: Uint8Array, context: FormatContext): Promise<void> | undefined
+  /** The headers in which other producers describe the bytes of a key or value. They would be wrong for new bytes, so a producer with this format drops them. */
+  readonly describedBy?: { readonly key: string; readonly value: string }
 }
 
 export const ENCODER: argument.Kind = {

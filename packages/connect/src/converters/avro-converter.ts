@@ -1,5 +1,5 @@
 import type { Format } from '@millrace/client'
-import { schemaIdOf, type SchemaRegistry } from '@millrace/registry'
+import { framed, type SchemaKey, type SchemaRegistry } from '@millrace/registry'
 import { type Data, NOTHING } from '../record.ts'
 import type { Schema } from '../schema.ts'
 import { avroFieldNames } from './avro-names.ts'
@@ -26,8 +26,8 @@ export function avroConverter(config: RegistrySettings, part: ConvertedKey): Con
   const register = config['auto.register.schemas']
   const formats = new Prepared<Schema, Format<unknown>>()
   const reading: Format<unknown> = registry.avro({ dates: false })
-  const schemas = new Map<number, Schema>()
-  const schemaOf = async (id: number): Promise<Schema> => {
+  const schemas = new Map<SchemaKey, Schema>()
+  const schemaOf = async (id: SchemaKey): Promise<Schema> => {
     const schema = schemas.get(id) ?? (await schemaWithId(registry, id))
     schemas.set(id, schema)
     return schema
@@ -47,11 +47,11 @@ export function avroConverter(config: RegistrySettings, part: ConvertedKey): Con
       await format.prepareEncode?.(value, { topic, part })
       return format.encode(toAvro(known, value), { topic, part })
     },
-    async decode(topic, bytes): Promise<Data> {
+    async decode(topic, bytes, headers = []): Promise<Data> {
       if (bytes === null) return NOTHING
-      await reading.prepareDecode?.(bytes, { topic, part })
-      const value = reading.decode(bytes, { topic, part })
-      const schema = await schemaOf(schemaIdOf(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)))
+      await reading.prepareDecode?.(bytes, { topic, part, headers })
+      const value = reading.decode(bytes, { topic, part, headers })
+      const schema = await schemaOf(framed(bytes, { part, headers }).key)
       return { schema, value: fromAvro(schema, value) }
     },
   }
@@ -62,7 +62,7 @@ function recordNameOf(avro: AvroSchema): string | null {
   return typeof avro === 'object' && 'name' in avro ? (avro.name ?? null) : null
 }
 
-async function schemaWithId(registry: SchemaRegistry, id: number): Promise<Schema> {
+async function schemaWithId(registry: SchemaRegistry, id: SchemaKey): Promise<Schema> {
   const known = new Map<string, Schema>()
   const add = ({ text, references }: Awaited<ReturnType<typeof registry.admin.schemaWithId>>): Schema => {
     for (const { schema } of references) add(schema)

@@ -1,4 +1,5 @@
-import { PREFIX_BYTES, schemaIdOf, writePrefix } from '@millrace/registry'
+import type { RecordHeader } from '@millrace/client'
+import { framed, PREFIX_BYTES, type SchemaKey, writePrefix } from '@millrace/registry'
 import { isDeepStrictEqual } from 'node:util'
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import { type Data, NOTHING } from '../record.ts'
@@ -47,7 +48,7 @@ export class JsonSchemaConverter implements Converter {
   private readonly config: ConfigOf<typeof JSON_SCHEMA_CONFIG>
   private readonly rules: ValueRules
   private readonly written = new Prepared<Schema, number>()
-  private readonly readers = new Map<number, JsonReader>()
+  private readonly readers = new Map<SchemaKey, JsonReader>()
 
   constructor(config: ConfigOf<typeof JSON_SCHEMA_CONFIG>, part: ConvertedKey) {
     this.config = config
@@ -69,16 +70,15 @@ export class JsonSchemaConverter implements Converter {
     return bytes
   }
 
-  async decode(_topic: string, bytes: Uint8Array | null): Promise<Data> {
+  async decode(_topic: string, bytes: Uint8Array | null, headers: readonly RecordHeader[] = []): Promise<Data> {
     if (bytes === null) return NOTHING
-    const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
-    const id = schemaIdOf(buffer)
+    const { key: id, bytes: buffer } = framed(bytes, { part: this.ids.part, headers })
     const reader = this.readers.get(id) ?? (await this.reader(id))
     this.readers.set(id, reader)
     return { schema: reader.schema, value: reader.read(parseExactly(buffer.toString('utf8', PREFIX_BYTES))) }
   }
 
-  private async reader(id: number): Promise<JsonReader> {
+  private async reader(id: SchemaKey): Promise<JsonReader> {
     const schema = await this.ids.registry.admin.schemaWithId(id)
     if (schema.type !== 'JSON') throw new DataError(`schema ${id} has the type ${schema.type}, not JSON`)
     return jsonReader(jsonDocument(schema), { optionalForNonRequired: this.config['use.optional.for.nonrequired'] })

@@ -1,4 +1,6 @@
+import type { RecordHeader } from '@millrace/client'
 import {
+  framed,
   indexesOf,
   messageAt,
   parseProtobuf,
@@ -6,7 +8,7 @@ import {
   type ProtobufFile,
   readMessageIndexes,
   type Schema as RegisteredSchema,
-  schemaIdOf,
+  type SchemaKey,
   writeMessageIndexes,
   writePrefix,
 } from '@millrace/registry'
@@ -78,7 +80,7 @@ export class ProtobufConverter implements Converter {
   private readonly ids: SchemaIds
   private readonly config: ProtobufConfig
   private readonly encoders = new Prepared<Schema, Encode>()
-  private readonly files = new Map<number, ReadFile>()
+  private readonly files = new Map<SchemaKey, ReadFile>()
 
   constructor(config: ProtobufConfig, part: ConvertedKey) {
     this.config = config
@@ -95,10 +97,9 @@ export class ProtobufConverter implements Converter {
     return encode(value)
   }
 
-  async decode(_topic: string, bytes: Uint8Array | null): Promise<Data> {
+  async decode(_topic: string, bytes: Uint8Array | null, headers: readonly RecordHeader[] = []): Promise<Data> {
     if (bytes === null) return NOTHING
-    const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
-    const id = schemaIdOf(buffer)
+    const { key: id, bytes: buffer } = framed(bytes, { part: this.ids.part, headers })
     const file = this.files.get(id) ?? { file: await this.file(id), decoders: new Map<string, Decoder>() }
     this.files.set(id, file)
     const { indexes, end } = readMessageIndexes(buffer)
@@ -108,7 +109,7 @@ export class ProtobufConverter implements Converter {
     return { schema: decoder.schema, value: decoder.read(decoder.type.decode(buffer.subarray(end))) }
   }
 
-  private async file(id: number): Promise<ProtobufFile> {
+  private async file(id: SchemaKey): Promise<ProtobufFile> {
     return parsed(await library(), await this.ids.registry.admin.schemaWithId(id))
   }
 

@@ -95,7 +95,7 @@ export interface WrittenSchema {
 export class SchemaIds {
   readonly registry: SchemaRegistry
   private readonly config: RegistrySettings
-  private readonly part: ConvertedKey
+  readonly part: ConvertedKey
 
   constructor(config: RegistrySettings, part: ConvertedKey) {
     this.config = config

@@ -61,8 +61,8 @@ export class SinkConversion {
     const { key, value, header } = this.parts.converters
     const { topic } = record
     const parts = [
-      staged('KEY_CONVERTER', 'key.converter', () => key.decode(topic, record.key)),
-      staged('VALUE_CONVERTER', 'value.converter', () => value.decode(topic, record.value)),
+      staged('KEY_CONVERTER', 'key.converter', () => key.decode(topic, record.key, record.headers)),
+      staged('VALUE_CONVERTER', 'value.converter', () => value.decode(topic, record.value, record.headers)),
       ...record.headers.map((one) =>
         staged('HEADER_CONVERTER', 'header.converter', () => header.decode(topic, one.value)),
       ),

@@ -60,8 +60,8 @@ async function* deletionsOf(
   if (source === undefined) return
   const context = { topic, part: 'key' } as const
   const present = new Set<string>()
-  for await (const { key } of client.consumer({ assign: [{ topic, partition }], until: 'end' })) {
-    const found = key === null ? undefined : await keyOf(source, key)
+  for await (const { key, headers } of client.consumer({ assign: [{ topic, partition }], until: 'end' })) {
+    const found = key === null ? undefined : await keyOf(source, key, headers)
     if (found !== undefined) present.add(textOf(keys.encode(found, context)))
   }
   for await (const entries of state.pages(name, { limit: AT_ONCE }))
@@ -76,8 +76,12 @@ async function* deletionsOf(
 }
 
 /** The key of a record in the topic. The state can have other bytes for it. Undefined if it cannot be decoded: then no table has it. */
-async function keyOf({ topic, key: format }: SourceNode, bytes: Uint8Array): Promise<unknown> {
-  const context = { topic, part: 'key' } as const
+async function keyOf(
+  { topic, key: format }: SourceNode,
+  bytes: Uint8Array,
+  headers: ConsumedRecord['headers'],
+): Promise<unknown> {
+  const context = { topic, part: 'key', headers } as const
   try {
     await format.prepareDecode?.(bytes, context)
     return format.decode(bytes, context)

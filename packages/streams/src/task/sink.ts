@@ -2,7 +2,7 @@ import type { Format, FormatContext } from '@millrace/client'
 import type { Receive, SinkNode } from '../graph/node.ts'
 import type { Row } from '../row.ts'
 import { encodeAsRead } from './as-read.ts'
-import { EARLY_TIME, OLD_VALUE } from './source.ts'
+import { EARLY_TIME, OLD_VALUE, withoutDescriptions } from './source.ts'
 import type { PendingWork } from './step-context.ts'
 import type { OutputRecord } from './task-options.ts'
 
@@ -52,7 +52,7 @@ function encode({ topic, role, key, value, partitionOf, partitionKey }: SinkNode
   const isObject = typeof row.key === 'object' && row.key !== null
   const partition = partitionOf?.(row.key)
   const old = role === 'repartition' ? row.old : null
-  let { headers } = row
+  let headers = withoutDescriptions(row.headers, { key, value })
   if (old !== null) headers = [...headers, { key: OLD_VALUE, value: value.encode(old, { topic, part: 'value' }) }]
   if (role === 'repartition' && timestamp < 0)
     headers = [{ key: EARLY_TIME, value: Buffer.from(String(timestamp)) }, ...headers]

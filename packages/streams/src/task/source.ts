@@ -11,16 +11,26 @@ export const EARLY_TIME = 'millrace-early'
 
 /** Decodes a record. Returns null for one that a stream skips because it has no value. Throws what the formats throw. */
 export function readRow({ role, key, value, at }: SourceNode, record: ConsumedRecord, now: number): Row | null {
-  const { topic, headers } = record
+  const { topic, headers: all } = record
   if (record.value === null && role === 'stream') return null
   const decoded = {
-    key: record.key === null ? null : key.decode(record.key, { topic, part: 'key' }),
-    value: record.value === null ? null : value.decode(record.value, { topic, part: 'value' }),
+    key: record.key === null ? null : key.decode(record.key, { topic, part: 'key', headers: all }),
+    value: record.value === null ? null : value.decode(record.value, { topic, part: 'value', headers: all }),
   }
   const bytes = value === JSON_FORMAT ? record.value : null
   if (role === 'repartition') return repartitionedRow({ ...decoded, bytes }, value, record)
+  const headers = withoutDescriptions(all, { key, value })
   const timestamp = at === 'timestamp' ? record.timestamp : at === 'arrival' ? now : timeIn(at(decoded.value, headers))
   return new Row(decoded.key, decoded.value, { timestamp, headers, value: decoded.value, bytes })
+}
+
+/** A header that names the schema of a key or value is wrong once that is encoded again. */
+export function withoutDescriptions(
+  headers: ConsumedRecord['headers'],
+  { key, value }: Pick<SourceNode, 'key' | 'value'>,
+): ConsumedRecord['headers'] {
+  if (headers.length === 0 || (key.describedBy === undefined && value.describedBy === undefined)) return headers
+  return headers.filter(({ key: name }) => name !== key.describedBy?.key && name !== value.describedBy?.value)
 }
 
 function repartitionedRow(
@@ -57,8 +67,8 @@ export function prepareRecord({ role, key, value }: SourceNode, record: Consumed
   const { topic, headers } = record
   const old = role === 'repartition' ? oldValueIn(headers) : null
   const missing = [
-    record.key === null ? undefined : key.prepareDecode?.(record.key, { topic, part: 'key' }),
-    record.value === null ? undefined : value.prepareDecode?.(record.value, { topic, part: 'value' }),
+    record.key === null ? undefined : key.prepareDecode?.(record.key, { topic, part: 'key', headers }),
+    record.value === null ? undefined : value.prepareDecode?.(record.value, { topic, part: 'value', headers }),
     old === null ? undefined : value.prepareDecode?.(old, { topic, part: 'value' }),
   ].filter((one) => one !== undefined)
   return missing.length === 0 ? undefined : Promise.all(missing)
