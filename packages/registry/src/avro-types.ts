@@ -23,8 +23,13 @@ export const WHOLE = Symbol('whole')
 
 /**
  * Types of avsc whose longs and decimals are exact. With `dates`, dates and timestamps are `Date`, else numbers, or what other logical types make of them.
+ * `primitives` replace the types with their names.
  */
-export function avroTypes(avsc: Library, dates: boolean | LogicalTypes): AvroTypes {
+export function avroTypes(
+  avsc: Library,
+  dates: boolean | LogicalTypes,
+  primitives: ReadonlyMap<unknown, Type> = new Map(),
+): AvroTypes {
   const long = exactLong(avsc)
   const ofDates = typeof dates === 'object' ? dates : dates ? dateTypes(avsc) : {}
   const logicalTypes = { decimal: decimalType(avsc), ...ofDates }
@@ -36,7 +41,9 @@ export function avroTypes(avsc: Library, dates: boolean | LogicalTypes): AvroTyp
   const typeHook = (schema: unknown, options: object): Type | undefined => {
     if (isPlainLong(schema)) return long
     if (Array.isArray(schema)) return unionOfNumbers(avsc, schema, options)
-    const { type } = schema as { type?: unknown }
+    const { type = schema } = schema as { type?: unknown }
+    if (primitives.has(type)) return primitives.get(type)
+    if (type === schema) return undefined
     if (type === 'array') return Object.create(new avsc.types.ArrayType(schema as Avsc.Schema, options), ARRAY) as Type
     return type === 'map'
       ? (Object.create(new avsc.types.MapType(schema as Avsc.Schema, options), MAP) as Type)
@@ -66,13 +73,14 @@ function makePlain(type: Avsc.types.RecordType): void {
 }
 
 /** The reader and writer inside of avsc. */
-interface Tap {
+export interface Tap {
   readonly buf: Buffer
   pos: number
   /** How many elements of lists have needed no bytes. */
   withoutBytes?: number
   readLong(): number
   skipLong(): void
+  readFloat(): number
   readString(): string
   skipString(): void
   writeLong(value: number): void
@@ -126,7 +134,9 @@ const MAP = {
       const map: Record<string, unknown> = {}
       eachElement(tap, () => {
         const key = tap.readString()
-        map[key] = this.valuesType._read(tap)
+        const value = this.valuesType._read(tap)
+        if (key !== '__proto__') map[key] = value
+        else Object.defineProperty(map, key, { value, enumerable: true, writable: true, configurable: true })
       })
       return map
     },
@@ -226,7 +236,7 @@ function dateTypes(avsc: Library): Record<string, LogicalClass> {
 }
 
 /** Decimals are text, such as "12.50", because a number would not be exact. Numbers and bigints can be written, too. */
-function decimalType(avsc: Library): LogicalClass {
+export function decimalType(avsc: Library): LogicalClass {
   return class extends avsc.types.LogicalType {
     readonly scale: number
     readonly precision: number

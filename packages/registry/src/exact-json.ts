@@ -38,6 +38,6 @@ export function stringifyExactly(value: unknown): string {
 }
 
 /** `JSON.rawJSON`, which TypeScript does not know yet. */
-export function rawJson(integer: bigint): object {
-  return (JSON as unknown as { readonly rawJSON: (text: string) => object }).rawJSON(String(integer))
+export function rawJson(number: bigint | string): object {
+  return (JSON as unknown as { readonly rawJSON: (text: string) => object }).rawJSON(String(number))
 }

@@ -31,5 +31,9 @@ export {
   PREFIX_BYTES,
 } from './wire-format.ts'
 export type { SchemaKey } from './wire-format.ts'
+export { Decimal } from './values/decimal.ts'
+export { Instant } from './values/instant.ts'
+export { hasFields, parseValue, valueText } from './values/record-value.ts'
+export type { RecordFields, RecordValue, ValueTextOptions } from './values/record-value.ts'
 export { typeScriptOf } from './typescript/source.ts'
 export type { SubjectSchema } from './typescript/source.ts'

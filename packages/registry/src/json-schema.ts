@@ -5,6 +5,7 @@ import { parseExactly, stringifyExactly } from './exact-json.ts'
 import { knownDraft } from './json-drafts.ts'
 import type { Decoder, Encoder, SchemaLanguage } from './schema-format.ts'
 import { parseJson, type Schema } from './schemas.ts'
+import { useExactMultiples } from './values/multiple-of.ts'
 import { PREFIX_BYTES, writePrefix } from './wire-format.ts'
 
 const MOST_PROBLEMS = 5
@@ -21,6 +22,7 @@ export async function loadJsonSchema<T>(): Promise<SchemaLanguage<T>> {
     const { schema: main, draft } = knownDraft(parseJson(schema))
     const Dialect = draft === '2020' ? Ajv2020 : draft === '2019' ? Ajv2019 : Ajv
     const ajv: Ajv = new Dialect({ strict: false, logger: false })
+    useExactMultiples(ajv)
     if (draft === '4') {
       // .NET uses further names with draft 4 for values of its own form, such as "duration" for 01:30:00, and writes dates without a time zone.
       formats.default(ajv, FORMATS_OF_DRAFT_4)

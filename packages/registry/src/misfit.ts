@@ -1,4 +1,5 @@
 import { argument } from '@millrace/base'
+import { Decimal } from './values/decimal.ts'
 
 /** A part of a value that its schema does not allow. */
 export class Misfit extends Error {
@@ -12,7 +13,13 @@ export class Misfit extends Error {
 }
 
 export function misfit(expected: string, value: unknown): Misfit {
-  return new Misfit(`must be ${expected}, not ${argument.shown(value)}`)
+  return new Misfit(
+    `must be ${expected}, not ${value instanceof Decimal ? shortened(value.text) : argument.shown(value)}`,
+  )
+}
+
+function shortened(digits: string): string {
+  return digits.length > 80 ? `${digits.slice(0, 80)}…` : digits
 }
 
 /** Converts the part of a value that is at a field or index. A `Misfit` in it gets this place. */

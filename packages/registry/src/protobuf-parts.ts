@@ -1,6 +1,7 @@
 import type { Enum } from 'protobufjs'
 import { misfit, writeAt } from './misfit.ts'
 import type { Library } from './protobuf-files.ts'
+import { hasFields } from './values/record-value.ts'
 
 /** Turns what protobufjs reads into the value of the program, and back. `write` throws a `Misfit`. */
 export interface Mapping {
@@ -81,7 +82,7 @@ export function enumOf({ name, values, valuesById }: Enum): Mapping {
     read: (value) => valuesById[value as number] ?? value,
     write: (value) => {
       const number = typeof value === 'string' && Object.hasOwn(values, value) ? values[value] : value
-      if (Number.isInteger(number)) return number
+      if (typeof number === 'number' && (number | 0) === number) return number
       throw misfit(`a value of ${name} (${Object.keys(values).join(', ')})`, value)
     },
   }
@@ -105,7 +106,7 @@ interface Keys {
 
 /** protobufjs has keys of 64 bits as eight characters. */
 export function keysOf({ util }: Library, type: string): Keys {
-  if (!type.endsWith('64')) return { read: (key) => key, write: (key) => key }
+  if (!type.endsWith('64')) return { read: (key) => key, write: type === 'string' ? (key) => key : checkedKey(type) }
   const unsigned = isUnsigned(type)
   const { read, write } = long(unsigned)
   return {
@@ -117,13 +118,23 @@ export function keysOf({ util }: Library, type: string): Keys {
   }
 }
 
+/** protobufjs would write any other text as 0 or false. */
+function checkedKey(type: string): Keys['write'] {
+  const { write } = scalar(type)
+  return (key) => {
+    if (type !== 'bool') write(/^-?\d+$/.test(key) ? Number(key) : key)
+    else if (!/^(?:true|false|0|1)$/.test(key)) throw misfit('true or false', key)
+    return key
+  }
+}
+
 export function mapOf({ read, write }: Mapping, keys: Keys): Mapping {
   return {
     read: (map) =>
       Object.fromEntries(Object.entries(map as object).map(([key, value]) => [keys.read(key), read(value)])),
     write: (map) => {
-      if (typeof map !== 'object' || Array.isArray(map)) throw misfit('an object', map)
-      const entries = Object.entries(map as object)
+      if (!hasFields(map)) throw misfit('an object', map)
+      const entries = Object.entries(map)
       return Object.fromEntries(
         entries.map(([key, value]) => [writeAt(keys.write as never, key, key), writeAt(write, value, key)]),
       )
@@ -142,8 +153,8 @@ export function entriesOf({ read, write }: Mapping): Mapping {
         }),
       ),
     write: (map) => {
-      if (typeof map !== 'object' || Array.isArray(map)) throw misfit('an object', map)
-      return Object.entries(map as object).map(([key, value]) => writeAt(write, { key, value }, key))
+      if (!hasFields(map)) throw misfit('an object', map)
+      return Object.entries(map).map(([key, value]) => writeAt(write, { key, value }, key))
     },
   }
 }

@@ -2,20 +2,32 @@ import { nearestName } from '@millrace/base'
 import type { Field, Type } from 'protobufjs'
 import { Misfit, misfit } from './misfit.ts'
 import type { Library } from './protobuf-files.ts'
-import { entriesOf, enumOf, keysOf, listOf, type Mapping, mapOf } from './protobuf-parts.ts'
-import { JSON_MESSAGES } from './protobuf-well-known.ts'
+import { entriesOf, enumOf, keysOf, listOf, type Mapping, mapOf, scalar } from './protobuf-parts.ts'
+import { JSON_MESSAGES, timestamp } from './protobuf-well-known.ts'
+import { hasFields } from './values/record-value.ts'
 
 /** What the parts of messages are in a program. */
 export interface ProtobufForm {
-  /** Null leaves it a message with `seconds` and `nanos`. */
-  readonly timestamp: Mapping | null
   readonly scalar: (type: string) => Mapping
-  /** The name of the field that is meant by another one. */
-  readonly fieldName: (name: string) => string
+  /** The name of a field in values, then others that a writer may use. */
+  readonly namesOf: (field: Field) => readonly [string, ...string[]]
+  /** The mapping of a message, given the one that makes it an object with its fields. */
+  readonly message: (type: Type, plain: Mapping, mappings: MessageMappings) => Mapping
+}
+
+/** The form of `registry.protobuf()`. Without `dates` a timestamp is a message with `seconds` and `nanos`. */
+export function programForm({ dates }: { readonly dates: boolean }): ProtobufForm {
+  const special: typeof JSON_MESSAGES = dates
+    ? { ...JSON_MESSAGES, '.google.protobuf.Timestamp': timestamp }
+    : JSON_MESSAGES
+  return { scalar, namesOf: ({ name }) => [name], message: ({ fullName }, plain) => special[fullName] ?? plain }
 }
 
 interface FieldMapping extends Mapping {
+  /** In the messages of protobufjs. */
   readonly name: string
+  /** In values. */
+  readonly names: readonly [string, ...string[]]
   readonly required: boolean
   /** Whether the field is left out where it was not set. The others have their default then. */
   readonly optional: boolean
@@ -27,36 +39,37 @@ const WRAPPER = /^\.google\.protobuf\.(?:Double|Float|U?Int32|U?Int64|Bool|Strin
 export class MessageMappings {
   private readonly protobuf: Library
   private readonly form: ProtobufForm
-  private readonly known: Map<string, Mapping>
+  private readonly known = new Map<string, Mapping>()
 
   constructor(protobuf: Library, form: ProtobufForm) {
     this.protobuf = protobuf
     this.form = form
-    this.known = new Map(Object.entries(JSON_MESSAGES))
-    if (form.timestamp !== null) this.known.set('.google.protobuf.Timestamp', form.timestamp)
   }
 
   of(type: Type): Mapping {
     const known = this.known.get(type.fullName)
     if (known !== undefined) return known
     if (WRAPPER.test(type.fullName)) return wrapper(this.form.scalar((type.fields['value'] as Field).type))
-    const mapping = new MessageMapping(type.fullName.slice(1), this.form)
+    const plain = new MessageMapping(type.fullName.slice(1))
+    const mapping = this.form.message(type, plain, this)
     // Messages may contain themselves, so the mapping is known before it is complete.
     this.known.set(type.fullName, mapping)
-    for (const field of type.fieldsArray) mapping.add(this.field(field.resolve()))
+    for (const field of type.fieldsArray) field.resolve()
+    for (const field of type.fieldsArray) plain.add(this.field(field))
     return mapping
   }
 
   private field(field: Field): FieldMapping {
     const { name, required, resolvedType } = field
+    const names = this.form.namesOf(field)
     const one = this.element(field)
     if (field instanceof this.protobuf.MapField)
-      return { name, required, optional: false, ...mapOf(one, keysOf(this.protobuf, field.keyType)) }
+      return { name, names, required, optional: false, ...mapOf(one, keysOf(this.protobuf, field.keyType)) }
     const isMessage = resolvedType instanceof this.protobuf.Type
-    if (!field.repeated) return { name, required, optional: isMessage || field.hasPresence, ...one }
+    if (!field.repeated) return { name, names, required, optional: isMessage || field.hasPresence, ...one }
     // Schemas that were made from compiled ones have maps as lists of entries.
     const isMap = isMessage && resolvedType.getOption('map_entry') === true
-    return { name, required, optional: false, ...(isMap ? entriesOf(one) : listOf(one)) }
+    return { name, names, required, optional: false, ...(isMap ? entriesOf(one) : listOf(one)) }
   }
 
   private element({ type, resolvedType }: Field): Mapping {
@@ -77,33 +90,30 @@ function wrapper({ read, write }: Mapping): Mapping {
 
 class MessageMapping implements Mapping {
   private readonly name: string
-  private readonly form: ProtobufForm
   private readonly fields: FieldMapping[] = []
   private readonly byName = new Map<string, FieldMapping>()
-  /** By the name in the notation of the form. */
-  private readonly byFormName = new Map<string, FieldMapping>()
 
-  constructor(name: string, form: ProtobufForm) {
+  constructor(name: string) {
     this.name = name
-    this.form = form
   }
 
   add(field: FieldMapping): void {
+    const [own, ...others] = field.names
     this.fields.push(field)
-    this.byName.set(field.name, field)
-    this.byFormName.set(this.form.fieldName(field.name), field)
+    this.byName.set(own, field)
+    for (const name of others) if (!this.byName.has(name)) this.byName.set(name, field)
   }
 
   read(message: unknown): unknown {
     const from = message as Record<string, unknown>
     const value: Record<string, unknown> = {}
     for (const field of this.fields)
-      if (!field.optional || Object.hasOwn(from, field.name)) value[field.name] = field.read(from[field.name])
+      if (!field.optional || Object.hasOwn(from, field.name)) value[field.names[0]] = field.read(from[field.name])
     return value
   }
 
   write(value: unknown): unknown {
-    if (typeof value !== 'object' || value === null || Array.isArray(value)) throw misfit(`a ${this.name}`, value)
+    if (!hasFields(value)) throw misfit(`a ${this.name}`, value)
     const given = value as Record<string, unknown>
     const message: Record<string, unknown> = {}
     let at = ''
@@ -111,7 +121,8 @@ class MessageMapping implements Mapping {
       for (at of Object.keys(given)) {
         const part = given[at]
         if (part === undefined || part === null) continue
-        const field = this.byName.get(at) ?? this.byFormName.get(this.form.fieldName(at)) ?? this.unknown(at)
+        const field = this.byName.get(at) ?? this.unknown(at)
+        if (Object.hasOwn(message, field.name)) throw new Misfit('is given twice, under two names')
         message[field.name] = field.write(part)
       }
       for (const { name, required } of this.fields)
@@ -125,7 +136,10 @@ class MessageMapping implements Mapping {
 
   /** All fields of a message may be missing, so a misspelled one would be lost without notice. */
   private unknown(name: string): never {
-    const near = nearestName(name, this.byName.keys())
+    const near = nearestName(
+      name,
+      this.fields.map(({ names }) => names[0]),
+    )
     throw new Misfit(`is no field of ${this.name}${near === null ? '' : `; did you mean ${near}?`}`)
   }
 }

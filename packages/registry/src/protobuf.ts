@@ -2,9 +2,8 @@ import type { Type } from 'protobufjs'
 import { reason, SchemaError } from './errors.ts'
 import { Misfit } from './misfit.ts'
 import { indexesOf, type Library, loadLibrary, messageAt, parseFile, type ProtobufFile } from './protobuf-files.ts'
-import { type Mapping, scalar } from './protobuf-parts.ts'
-import { MessageMappings, type ProtobufForm } from './protobuf-values.ts'
-import { timestamp } from './protobuf-well-known.ts'
+import type { Mapping } from './protobuf-parts.ts'
+import { MessageMappings, programForm, type ProtobufForm } from './protobuf-values.ts'
 import type { Decoder, Encoder, SchemaLanguage } from './schema-format.ts'
 import { PREFIX_BYTES, readMessageIndexes, writeMessageIndexes, writePrefix } from './wire-format.ts'
 
@@ -17,7 +16,7 @@ export interface ProtobufOptions {
 
 export async function loadProtobuf<T>(
   { message, dates = true }: ProtobufOptions,
-  form: ProtobufForm = { timestamp: dates ? timestamp : null, scalar, fieldName: (name) => name },
+  form: ProtobufForm = programForm({ dates }),
 ): Promise<SchemaLanguage<T>> {
   const protobuf = await loadLibrary()
   return {

@@ -20,6 +20,7 @@ import {
   type SubjectNameStrategy,
 } from './schema-format.ts'
 import { Schemas, type SchemaType } from './schemas.ts'
+import type { RecordValue } from './values/record-value.ts'
 
 export interface SchemaRegistryOptions extends ConnectionOptions {
   /** For all formats that do not choose another one. Default `topic`. */
@@ -81,12 +82,22 @@ export class SchemaRegistry {
    */
   jsonText(options: JsonTextOptions = {}): Format<string> {
     check('registry.jsonText', JSON_TEXT_OPTIONS, options)
-    const { type = null, message, ...format } = options
-    const load = async (type: SchemaType): Promise<SchemaLanguage<string>> => {
-      const { loadJsonText } = await import('./json-text/json-text.ts')
-      return loadJsonText(type, message === undefined ? {} : { message })
-    }
-    return new SchemaFormat(this.schemas, type, this.withStrategy(format), load)
+    return this.exactFormat(options, async () => (await import('./json-text/json-text.ts')).loadJsonText)
+  }
+
+  /** The values of which `jsonText()` has the text, for tools that compare them: with `Decimal`, `Instant`, bigints and bytes. */
+  values(options: JsonTextOptions = {}): Format<RecordValue> {
+    check('registry.values', JSON_TEXT_OPTIONS, options)
+    return this.exactFormat(options, async () => (await import('./json-text/json-text.ts')).loadValues)
+  }
+
+  private exactFormat<T>(
+    { type, message, ...format }: JsonTextOptions,
+    loader: () => Promise<(type: SchemaType, options: ProtobufOptions) => Promise<SchemaLanguage<T>>>,
+  ): Format<T> {
+    const load = async (type: SchemaType): Promise<SchemaLanguage<T>> =>
+      (await loader())(type, message === undefined ? {} : { message })
+    return new SchemaFormat(this.schemas, type ?? null, this.withStrategy(format), load)
   }
 
   private withStrategy(options: SchemaFormatOptions): SchemaFormatOptions {

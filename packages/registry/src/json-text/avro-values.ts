@@ -2,6 +2,8 @@ import { nearestName } from '@millrace/base'
 import type { Type, types as Types } from 'avsc'
 import { described } from '../avro.ts'
 import { Misfit, misfit, writeAt } from '../misfit.ts'
+import { floatIn, wholeIn } from '../values/numbers.ts'
+import { hasFields } from '../values/record-value.ts'
 import { bytesIn } from './bytes.ts'
 
 /**
@@ -17,7 +19,7 @@ export function avroValue(type: Type, json: unknown): unknown {
     return json.map((one, at) => valueAt(itemsType, one, at))
   }
   if (typeName === 'map') {
-    if (!isObject(json)) throw misfit(described(type), json)
+    if (!hasFields(json)) throw misfit(described(type), json)
     const { valuesType } = type as Types.MapType
     return Object.fromEntries(Object.entries(json).map(([key, one]) => [key, valueAt(valuesType, one, key)]))
   }
@@ -29,9 +31,7 @@ export function avroValue(type: Type, json: unknown): unknown {
 
 function plainValue(typeName: string, json: unknown): unknown {
   if (typeName === 'bytes' || typeName === 'fixed') return bytesIn(json, 'latin1')
-  if (typeName !== 'float' && typeName !== 'double') return json
-  if (typeof json === 'bigint') return Number(json)
-  return typeof json === 'string' && /^(?:NaN|-?Infinity)$/.test(json) ? Number(json) : json
+  return typeName === 'float' || typeName === 'double' ? floatIn(json, typeName) : wholeIn(json)
 }
 
 function valueAt(type: Type, json: unknown, at: string | number): unknown {
@@ -39,7 +39,7 @@ function valueAt(type: Type, json: unknown, at: string | number): unknown {
 }
 
 function recordValue(type: Types.RecordType, json: unknown): object {
-  if (!isObject(json)) throw misfit(described(type), json)
+  if (!hasFields(json)) throw misfit(described(type), json)
   const names = type.fields.map(({ name }) => name)
   const unknown = Object.keys(json).find((name) => !names.includes(name))
   if (unknown !== undefined) {
@@ -67,14 +67,14 @@ function unionValue(union: Types.UnwrappedUnionType, json: unknown): unknown {
   const found = possible.flatMap((branch) => branchValue(branch, json) ?? [])
   const [first] = found
   if (first === undefined) {
-    const named = isObject(json) ? branches.find((branch) => isNamed(json, branch)) : undefined
+    const named = hasFields(json) ? branches.find((branch) => isNamed(json, branch)) : undefined
     if (named !== undefined)
       return valueOf(union, named, valueAt(named, Object.values(json as object)[0], nameOf(named)))
     // With a single branch its own problem says more.
     if (branches.length === 1) return avroValue(branches[0] as Type, json)
     throw misfit(described(union), json)
   }
-  if (found.length > 1 && isObject(json))
+  if (found.length > 1 && hasFields(json))
     throw new Misfit(
       `fits ${found.map(({ branch }) => nameOf(branch)).join(' and ')}; name the one that you mean, as in {"${nameOf(first.branch)}": …}`,
     )
@@ -103,8 +103,4 @@ function nameOf(branch: Type): string {
 function isNamed(json: Readonly<Record<string, unknown>>, branch: Type): boolean {
   const keys = Object.keys(json)
   return keys.length === 1 && keys[0] === nameOf(branch)
-}
-
-function isObject(json: unknown): json is Readonly<Record<string, unknown>> {
-  return typeof json === 'object' && json !== null && !Array.isArray(json)
 }

@@ -1,5 +1,3 @@
-import { rawJson } from '../exact-json.ts'
-
 /** The bytes in a JSON value: `{"base64": "…"}`, or text in the encoding that the language of the schema has for them. Else the value as it is. */
 export function bytesIn(json: unknown, encoding: 'latin1' | 'base64'): unknown {
   const { base64 } = (json ?? {}) as { readonly base64?: unknown }
@@ -14,15 +12,4 @@ export function bytesIn(json: unknown, encoding: 'latin1' | 'base64'): unknown {
 function sameBase64(bytes: Buffer, text: string): boolean {
   const plain = text.replaceAll('-', '+').replaceAll('_', '/').replace(/=+$/, '')
   return bytes.toString('base64').replace(/=+$/, '') === plain
-}
-
-/** JSON in which bytes are `{"base64": "…"}`, and integers and special numbers are complete. */
-export function jsonText(value: unknown): string {
-  return JSON.stringify(value, function replace(this: Readonly<Record<string, unknown>>, key, part: unknown) {
-    // `part` is what the bytes have become by themselves.
-    const own = this[key]
-    if (own instanceof Uint8Array) return { base64: Buffer.from(own).toString('base64') }
-    if (typeof part === 'bigint') return rawJson(part)
-    return typeof part === 'number' && !Number.isFinite(part) ? String(part) : part
-  })
 }

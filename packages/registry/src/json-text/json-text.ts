@@ -1,49 +1,111 @@
 import { argument } from '@millrace/base'
+import { isUtf8 } from 'node:buffer'
 import { avroLanguage, compileAvro } from '../avro.ts'
-import { avroTypes } from '../avro-types.ts'
 import { reason, SchemaError } from '../errors.ts'
-import { parseExactly, stringifyExactly } from '../exact-json.ts'
 import { loadJsonSchema } from '../json-schema.ts'
-import { Misfit, misfit } from '../misfit.ts'
+import { Misfit } from '../misfit.ts'
 import { loadProtobuf, type ProtobufOptions } from '../protobuf.ts'
-import { type Mapping, scalar } from '../protobuf-parts.ts'
-import type { ProtobufForm } from '../protobuf-values.ts'
 import type { SchemaLanguage } from '../schema-format.ts'
-import type { Schema, SchemaType } from '../schemas.ts'
-import { textTimes } from './avro-times.ts'
+import type { SchemaType } from '../schemas.ts'
+import { parseValue, type RecordValue, valueText } from '../values/record-value.ts'
+import { PREFIX_BYTES } from '../wire-format.ts'
+import { exactAvroTypes } from './avro-types.ts'
 import { avroValue } from './avro-values.ts'
-import { bytesIn, jsonText } from './bytes.ts'
-import { instantText, instantUnits } from './times.ts'
+import { exactProtobuf } from './protobuf-form.ts'
 
-/** A language whose values are JSON texts. */
-export function loadJsonText(type: SchemaType, options: ProtobufOptions): Promise<SchemaLanguage<string>> {
-  return { AVRO: loadAvroText, PROTOBUF: () => loadProtobufText(options), JSON: loadJsonSchemaText }[type]()
+/** A language that writes JSON texts and reads exact values. */
+interface ExactLanguage extends Pick<SchemaLanguage<string>, 'recordName' | 'encoder'> {
+  readonly decoder: SchemaLanguage<RecordValue>['decoder']
 }
 
-/** Wraps a language whose values are objects. */
-function asText(
-  { recordName, encoder, decoder }: SchemaLanguage<unknown>,
-  { write, read }: { readonly write: (value: unknown) => string; readonly read: (schema: Schema) => Reader },
-): SchemaLanguage<string> {
+/** A language whose values are JSON texts. */
+export async function loadJsonText(type: SchemaType, options: ProtobufOptions): Promise<SchemaLanguage<string>> {
+  const language = await loadExact(type, options)
   return {
-    recordName,
-    encoder: (schema, id) => {
-      const encode = encoder(schema, id)
-      const valueOf = read(schema)
-      return (text) => encode(valueOf(parsed(text)))
-    },
+    ...language,
     decoder: (writer, reader) => {
-      const decode = decoder(writer, reader)
-      return (bytes) => write(decode(bytes))
+      const decode = language.decoder(writer, reader)
+      return (bytes) => valueText(decode(bytes))
     },
   }
 }
 
-type Reader = (json: unknown) => unknown
+/** A language whose values are those of the JSON texts, with their types. */
+export async function loadValues(type: SchemaType, options: ProtobufOptions): Promise<SchemaLanguage<RecordValue>> {
+  const language = await loadExact(type, options)
+  return {
+    ...language,
+    encoder: (schema, id) => {
+      const encode = language.encoder(schema, id)
+      return (value) => encode(valueText(value))
+    },
+  }
+}
 
-function parsed(text: string): unknown {
+function loadExact(type: SchemaType, options: ProtobufOptions): Promise<ExactLanguage> {
+  return { AVRO: exactAvro, PROTOBUF: () => exactMessages(options), JSON: exactJson }[type]()
+}
+
+async function exactAvro(): Promise<ExactLanguage> {
+  const { default: avsc } = await import('avsc')
+  const types = exactAvroTypes(avsc)
+  const language = avroLanguage<RecordValue>(types, false)
+  return {
+    ...language,
+    encoder: (schema, id) => {
+      const encode = language.encoder(schema, id)
+      const type = compileAvro(types, schema)
+      return (text) => {
+        try {
+          return encode(avroValue(type, parsedForUtf8(text)) as RecordValue)
+        } catch (error) {
+          if (!(error instanceof Misfit)) throw error
+          const problem = `the value does not fit the Avro schema: ${error.place} ${error.message}`
+          throw new SchemaError(problem, 'Correct the value, or change the schema.', error)
+        }
+      }
+    },
+  }
+}
+
+async function exactMessages(options: ProtobufOptions): Promise<ExactLanguage> {
+  const language = await loadProtobuf<RecordValue>(options, exactProtobuf)
+  return {
+    ...language,
+    encoder: (schema, id) => {
+      const encode = language.encoder(schema, id)
+      return (text) => encode(parsedForUtf8(text))
+    },
+  }
+}
+
+/** The format of programs checks the value with doubles. The digits are taken from the text. */
+async function exactJson(): Promise<ExactLanguage> {
+  const language = await loadJsonSchema<unknown>()
+  return {
+    ...language,
+    encoder: (schema, id) => {
+      const check = language.encoder(schema, id)
+      return (text) => {
+        const exact = Buffer.from(valueText(parsed(text)))
+        return Buffer.concat([check(JSON.parse(text)).subarray(0, PREFIX_BYTES), exact])
+      }
+    },
+    decoder: (writer, reader) => {
+      const check = language.decoder(writer, reader)
+      return (bytes) => {
+        const json = bytes.subarray(PREFIX_BYTES)
+        if (!isUtf8(json)) throw new SchemaError('the JSON is not in UTF-8', 'Check the producer of this record.')
+        check(bytes)
+        return parseValue(json.toString())
+      }
+    },
+  }
+}
+
+function parsed(text: string): RecordValue {
   try {
-    return parseExactly(text)
+    return parseValue(text)
   } catch (error) {
     throw new SchemaError(
       `${argument.shown(text)} is not JSON: ${reason(error)}`,
@@ -53,68 +115,16 @@ function parsed(text: string): unknown {
   }
 }
 
-async function loadAvroText(): Promise<SchemaLanguage<string>> {
-  const { default: avsc } = await import('avsc')
-  const types = avroTypes(avsc, textTimes(avsc))
-  return asText(avroLanguage(types, false), {
-    write: jsonText,
-    read: (schema) => {
-      const type = compileAvro(types, schema)
-      return (json) => {
-        try {
-          return avroValue(type, json)
-        } catch (error) {
-          if (!(error instanceof Misfit)) throw error
-          const problem = `the value does not fit the Avro schema: ${error.place} ${error.message}`
-          throw new SchemaError(problem, 'Correct the value, or change the schema.', error)
-        }
-      }
-    },
-  })
-}
-
-async function loadJsonSchemaText(): Promise<SchemaLanguage<string>> {
-  return asText(await loadJsonSchema(), { write: stringifyExactly, read: () => (json) => json })
-}
-
-async function loadProtobufText(options: ProtobufOptions): Promise<SchemaLanguage<string>> {
-  return asText(await loadProtobuf(options, TEXT), { write: jsonText, read: () => (json) => json })
-}
-
-const NANOS = 9
-
-/** With all digits; without a fraction or with the usual three where these are enough. */
-const timestamp: Mapping = {
-  read: (value) => {
-    const { seconds, nanos } = value as { readonly seconds: number | { toString(): string }; readonly nanos: number }
-    const text = instantText(BigInt(String(seconds)) * 10n ** 9n + BigInt(nanos), NANOS)
-    return text === null ? value : text.replace(/(\.\d{3})0{6}Z$/, '$1Z')
-  },
-  write: (value) => {
-    const units = typeof value === 'string' ? instantUnits(value, NANOS) : null
-    if (units === null) throw misfit('a time such as 2026-01-31T12:00:00Z', value)
-    const nanos = Number(units % 10n ** 9n)
-    const seconds = Number(units / 10n ** 9n)
-    return nanos < 0 ? { seconds: seconds - 1, nanos: nanos + 1e9 } : { seconds, nanos }
-  },
-}
-
-/** As Protobuf's own JSON has it, integers may be text, fields may have the names of the .proto file, and bytes are Base64. */
-const TEXT: ProtobufForm = {
-  timestamp,
-  fieldName: (name) => name.replaceAll(/_([a-z0-9])/gi, (_, letter: string) => letter.toUpperCase()),
-  scalar: (type) => {
-    const { read, write } = scalar(type)
-    if (type === 'bytes') return { read, write: (json) => write(bytesIn(json, 'base64')) }
-    const isNumber = type !== 'string' && type !== 'bool'
-    return { read, write: (json) => write(isNumber && typeof json === 'string' ? numberIn(json, type) : json) }
-  },
-}
-
-function numberIn(text: string, type: string): unknown {
-  if (/^(?:double|float)$/.test(type))
-    return text.trim() === '' || Number.isNaN(Number(text)) !== (text === 'NaN') ? text : Number(text)
-  if (!/^-?\d+$/.test(text)) return text
-  const number = Number(text)
-  return Number.isSafeInteger(number) ? number : BigInt(text)
+/** JSON can have half of a surrogate pair, which UTF-8 would store as U+FFFD. `valueText` escapes only such halves. */
+function parsedForUtf8(text: string): RecordValue {
+  const value = parsed(text)
+  if (text.isWellFormed() && !/\\ud/i.test(text)) return value
+  const half = valueText(value)
+    .match(/\\(?:ud...|.)/g)
+    ?.find((escape) => escape.startsWith('\\ud'))
+  if (half === undefined) return value
+  throw new SchemaError(
+    `the value has ${half}, half of a surrogate pair, which UTF-8 cannot hold`,
+    'Add the other half, or remove it.',
+  )
 }

@@ -1,4 +1,5 @@
 const DAY_SECONDS = 86_400n
+const INSTANT = /^([+-]?\d{4,6}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d+))?(Z|[+-]\d\d:\d\d)$/
 
 /** A time since 1970 as `2026-01-31T12:00:00.004Z`. A second has 10^`digits` units. Null for years that nobody means. */
 export function instantText(units: bigint, digits: number): string | null {
@@ -7,12 +8,13 @@ export function instantText(units: bigint, digits: number): string | null {
   return Number.isNaN(date.getTime()) ? null : date.toISOString().replace(/\.000Z$/, `${fraction}Z`)
 }
 
-/** The units of such a text; null if it is no time, or finer than the units. */
+/** The units of such a text; null if it is no time, not in the calendar, or finer than the units. */
 export function instantUnits(text: string, digits: number): bigint | null {
-  const [, start, fraction = '', zone] = /^(\S+?T\d\d:\d\d:\d\d)(?:\.(\d+))?(Z|[+-]\d\d:\d\d)$/.exec(text) ?? []
+  const [, start, fraction = '', zone] = INSTANT.exec(text) ?? []
   const ms = Date.parse(`${start}${zone}`)
-  const rest = fraction.slice(digits)
-  if (Number.isNaN(ms) || /[^0]/.test(rest)) return null
+  if (Number.isNaN(ms) || /[^0]/.test(fraction.slice(digits))) return null
+  // `Date.parse` takes February 30 for March 2, and 24:00 for the next day.
+  if (new Date(`${start}Z`).toJSON() !== `${start}.000Z`) return null
   return BigInt(ms / 1000) * 10n ** BigInt(digits) + BigInt(`0${fraction.slice(0, digits).padEnd(digits, '0')}`)
 }
 

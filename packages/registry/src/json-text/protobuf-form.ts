@@ -1,0 +1,145 @@
+import type { Field, NamespaceBase, Type } from 'protobufjs'
+import { Misfit, misfit } from '../misfit.ts'
+import { type Mapping, scalar } from '../protobuf-parts.ts'
+import type { MessageMappings, ProtobufForm } from '../protobuf-values.ts'
+import { JSON_MESSAGES } from '../protobuf-well-known.ts'
+import { Decimal } from '../values/decimal.ts'
+import { Instant } from '../values/instant.ts'
+import { floatIn, shortestFloat, wholeIn } from '../values/numbers.ts'
+import { hasFields, type RecordFields } from '../values/record-value.ts'
+import { instantText, instantUnits } from '../values/times.ts'
+import { bytesIn } from './bytes.ts'
+
+/** Messages as `RecordValue`. Fields have their names of Protobuf's own JSON, which can be written, too: with declared names, numbers as text, and Base64. */
+export const exactProtobuf: ProtobufForm = {
+  scalar: exactScalar,
+  namesOf,
+  message: (type, plain, mappings) => {
+    const json = JSON_MESSAGES[type.fullName]
+    if (json !== undefined) return { read: (value) => json.read(value), write: (value) => json.write(doublesIn(value)) }
+    if (type.fullName === '.google.protobuf.Timestamp') return timestamp(plain)
+    if (type.fullName === '.google.protobuf.Duration') return duration(plain)
+    return type.fullName === '.google.protobuf.Any' ? any(type, plain, mappings) : wholeMessage(type, plain)
+  },
+}
+
+function exactScalar(type: string): Mapping {
+  const plain = scalar(type)
+  if (type === 'string' || type === 'bool') return plain
+  const { read, write } = plain
+  if (type === 'bytes') return { read, write: (json) => write(bytesIn(json, 'base64')) }
+  const number = (json: unknown): unknown => (typeof json === 'string' ? (Decimal.parse(json) ?? json) : json)
+  if (type !== 'float' && type !== 'double') return { read, write: (json) => write(wholeIn(number(json))) }
+  return {
+    read: type === 'float' ? (value) => shortestFloat(value as number) : read,
+    write: (json) => write(floatIn(number(json), type)),
+  }
+}
+
+/** Where two fields have the same name in JSON, as `line_1` and `line1` do, both keep the declared one. */
+function namesOf(field: Field): readonly [string, ...string[]] {
+  const { name, protoName, jsonName } = field
+  const isShared = (field.parent as Type).fieldsArray.some((other) => other !== field && other.jsonName === jsonName)
+  return isShared ? [protoName] : [jsonName, protoName, name]
+}
+
+/** Refuses what the bytes would lose: all but one field of a `oneof`. Null is a value only for `google.protobuf.Value`. */
+function wholeMessage(type: Type, plain: Mapping): Mapping {
+  return {
+    read: (message) => plain.read(message),
+    write: (value) => {
+      const message = plain.write(value) as Record<string, unknown>
+      for (const field of type.fieldsArray) {
+        if (field.resolvedType?.fullName !== '.google.protobuf.Value' || field.repeated || field.map) continue
+        if (namesOf(field).some((name) => (value as RecordFields)[name] === null))
+          message[field.name] = { nullValue: 0 }
+      }
+      for (const { name, fieldsArray } of type.oneofsArray) {
+        const given = fieldsArray.filter((field) => Object.hasOwn(message, field.name)).map((one) => namesOf(one)[0])
+        if (given.length > 1) throw new Misfit(`has ${given.join(' and ')}, but the oneof ${name} holds only one`)
+      }
+      return message
+    },
+  }
+}
+
+/** The numbers of a `Struct` are doubles. */
+function doublesIn(json: unknown): unknown {
+  if (Array.isArray(json)) return json.map(doublesIn)
+  if (hasFields(json)) return Object.fromEntries(Object.entries(json).map(([name, part]) => [name, doublesIn(part)]))
+  return typeof json === 'string' ? json : floatIn(json, 'double')
+}
+
+const SECOND_NANOS = 10n ** 9n
+
+/** With the usual three digits behind the second where these are enough, else with nine. What is no time stays a message. */
+function timestamp(plain: Mapping): Mapping {
+  return {
+    read: (message) => {
+      const parts = plain.read(message) as { readonly seconds: number | bigint; readonly nanos: number }
+      const nanos = BigInt(parts.seconds) * SECOND_NANOS + BigInt(parts.nanos)
+      const text = instantText(nanos, 9)
+      return text === null ? parts : new Instant(nanos, text.replace(/(\.\d{3})0{6}Z$/, '$1Z'))
+    },
+    write: (value) => {
+      if (hasFields(value)) return plain.write(value)
+      const units = typeof value === 'string' ? instantUnits(value, 9) : null
+      if (units === null) throw misfit('a time such as 2026-01-31T12:00:00Z', value)
+      const nanos = ((units % SECOND_NANOS) + SECOND_NANOS) % SECOND_NANOS
+      return plain.write({ seconds: (units - nanos) / SECOND_NANOS, nanos: Number(nanos) })
+    },
+  }
+}
+
+/** A message with `seconds` and `nanos`, which can also be written as `1.5s`. */
+function duration(plain: Mapping): Mapping {
+  return {
+    read: (message) => plain.read(message),
+    write: (value) => {
+      if (typeof value !== 'string') return plain.write(value)
+      const [, sign, seconds, fraction = ''] = /^(-?)(\d+)(?:\.(\d{1,9}))?s$/.exec(value) ?? []
+      if (seconds === undefined) throw misfit('a duration such as 1.5s', value)
+      return plain.write({ seconds: `${sign}${seconds}`, nanos: `${sign}${fraction.padEnd(9, '0')}` })
+    },
+  }
+}
+
+/**
+ * The fields of the message inside, beside its `@type`; one of Google's own types is in `value`. A message that the schema does not have, or that cannot
+ * be decoded, remains `type_url` and the bytes in `value`.
+ */
+function any(type: Type, plain: Mapping, mappings: MessageMappings): Mapping {
+  const known = new Map(messagesIn(type.root).map((one) => [one.fullName.slice(1), one]))
+  const typeAt = (url: string): Type | undefined => known.get(url.slice(url.lastIndexOf('/') + 1))
+  const isGoogles = ({ fullName }: Type): boolean => fullName.startsWith('.google.protobuf.')
+  return {
+    read: (message) => {
+      const { typeUrl, value } = plain.read(message) as { readonly typeUrl: string; readonly value: Uint8Array }
+      const inner = typeAt(typeUrl)
+      try {
+        if (inner !== undefined) {
+          const content = mappings.of(inner).read(inner.decode(value))
+          return { '@type': typeUrl, ...(isGoogles(inner) ? { value: content } : (content as object)) }
+        }
+      } catch {
+        // The bytes are shown instead.
+      }
+      return { type_url: typeUrl, value }
+    },
+    write: (json) => {
+      if (!hasFields(json) || !Object.hasOwn(json, '@type')) return plain.write(json)
+      const { '@type': typeUrl, ...fields } = json
+      const inner = typeof typeUrl === 'string' ? typeAt(typeUrl) : undefined
+      if (inner === undefined) throw misfit('an Any whose @type is a message of the schema', typeUrl)
+      const content = isGoogles(inner) && Object.keys(fields).join() === 'value' ? fields['value'] : fields
+      return plain.write({ typeUrl, value: inner.encode(mappings.of(inner).write(content) as object).finish() })
+    },
+  }
+}
+
+function messagesIn({ nestedArray }: NamespaceBase): readonly Type[] {
+  return nestedArray.flatMap((nested) => [
+    ...('fieldsById' in nested ? [nested as Type] : []),
+    ...('nestedArray' in nested ? messagesIn(nested as NamespaceBase) : []),
+  ])
+}

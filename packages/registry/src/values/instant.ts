@@ -1,0 +1,36 @@
+import { instantUnits } from './times.ts'
+
+const TIME = /^((?:\d{4}|[+-]\d{6})-\d\d-\d\d)(?:[T ](\d\d:\d\d)(:\d\d(?:\.\d+)?)?(Z|[+-]\d\d:\d\d)?)?$/
+
+/** A point in time with all its digits. A date is its midnight in UTC, and a time without a zone counts as UTC. */
+export class Instant {
+  /** Since 1970. */
+  readonly nanos: bigint
+  /** In ISO 8601, as exact as its type: `2026-01-31`, `2026-01-31T12:00:00.004Z`. */
+  readonly text: string
+
+  constructor(nanos: bigint, text: string) {
+    this.nanos = nanos
+    this.text = text
+  }
+
+  /** Reads ISO 8601, also with a blank before the time, and without zone, seconds or time. Null for other text and for days such as 2026-02-30. */
+  static parse(text: string): Instant | null {
+    const [, day, minute = '00:00', second = ':00', zone = 'Z'] = TIME.exec(text) ?? []
+    const nanos = day === undefined ? null : instantUnits(`${day}T${minute}${second}${zone}`, 9)
+    return nanos === null ? null : new Instant(nanos, text)
+  }
+
+  /** Negative if this is the earlier one. */
+  compare({ nanos }: Instant): number {
+    return Number(this.nanos > nanos) - Number(this.nanos < nanos)
+  }
+
+  toString(): string {
+    return this.text
+  }
+
+  toJSON(): string {
+    return this.text
+  }
+}

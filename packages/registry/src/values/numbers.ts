@@ -1,0 +1,32 @@
+import { Misfit } from '../misfit.ts'
+import { Decimal } from './decimal.ts'
+
+/** The shortest number that stands for a float of 32 bits: 0.1 for 0.10000000149011612. */
+export function shortestFloat(float: number): number {
+  if (float === 0 || !Number.isFinite(float)) return float
+  for (let digits = 1; digits < 9; digits++) {
+    const short = Number(float.toPrecision(digits))
+    if (Math.fround(short) === float) return short
+  }
+  return Number(float.toPrecision(9))
+}
+
+/** A whole number that is written in another way, such as `1.0` or `1e3`, as number or bigint. Anything else as it is. */
+export function wholeIn(json: unknown): unknown {
+  const text = json instanceof Decimal ? json.plainText : null
+  if (text === null || !/^-?\d{1,20}$/.test(text)) return json
+  return Number.isSafeInteger(Number(text)) ? Number(text) : BigInt(text)
+}
+
+/** The number for a field of a floating-point type; what is no number stays as it is. Throws a `Misfit` if one of the given digits would change. */
+export function floatIn(json: unknown, type: 'float' | 'double'): unknown {
+  if (typeof json === 'string' && /^(?:NaN|-?Infinity)$/.test(json)) return Number(json)
+  const given = Decimal.of(json)
+  if (given === null) return json
+  const stored = type === 'float' ? Math.fround(given.toNumber()) : given.toNumber()
+  const shown = type === 'float' ? shortestFloat(stored) : stored
+  // Programs print the same float as 0.1, as 0.100000001 and as 0.10000000149011612.
+  const longer = (): Decimal => new Decimal(stored.toPrecision(Math.min(given.precision, 100)))
+  if (given.compare(shown) === 0 || (Number.isFinite(stored) && given.compare(longer()) === 0)) return stored
+  throw new Misfit(`has more digits than a ${type} holds: the nearest one is ${shown}`)
+}
