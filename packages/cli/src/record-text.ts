@@ -1,8 +1,7 @@
 import { terminalText } from '@millrace/base'
 import type { ConsumedRecord } from '@millrace/client'
-import type { SchemaResult } from '@millrace/query'
+import type { DecodedPart, DecodedRecord } from '@millrace/query'
 import { isUtf8 } from 'node:buffer'
-import type { DecodedRecord } from './schemas/record-decoder.ts'
 
 const NEWLINE = Buffer.from('\n')
 const TAB = Buffer.from('\t')
@@ -34,16 +33,16 @@ export function jsonLines(records: readonly PrintedRecord[]): string {
     .join('')
 }
 
-function partText(bytes: Uint8Array | null, decoded?: SchemaResult): string {
-  return decoded !== undefined && 'json' in decoded ? decoded.json : JSON.stringify(jsonData(bytes))
+function partText(bytes: Uint8Array | null, decoded: DecodedPart | null = null): string {
+  return (decoded?.error === null ? decoded.text : null) ?? JSON.stringify(jsonData(bytes))
 }
 
 /** The schema of a part, and why it was not decoded. */
-function schemaText(part: 'key' | 'value', decoded?: SchemaResult): string {
-  if (decoded === undefined) return ''
+function schemaText(part: 'key' | 'value', decoded: DecodedPart | null = null): string {
+  if (decoded === null) return ''
   const { schemaId } = decoded
   const id = schemaId === null ? '' : `,"${part}SchemaId":${schemaId}`
-  return 'json' in decoded ? id : `${id},"${part}Error":${JSON.stringify(decoded.error)}`
+  return decoded.error === null ? id : `${id},"${part}Error":${JSON.stringify(decoded.error)}`
 }
 
 /** Decoded parts become their JSON. One that could not be decoded is an object with the error, so that every line can be parsed. */
@@ -51,8 +50,8 @@ export function asPlainRecord(record: DecodedRecord): ConsumedRecord {
   const plain = (part: 'key' | 'value'): Uint8Array | null => {
     const { [part]: bytes, decoded } = record
     const found = decoded[part]
-    if (found === undefined || bytes === null) return bytes
-    if ('json' in found) return Buffer.from(found.json)
+    if (found === null || bytes === null) return bytes
+    if (found.error === null) return Buffer.from(found.text ?? '')
     return Buffer.from(JSON.stringify({ error: found.error, base64: asBuffer(bytes).toString('base64') }))
   }
   return { ...record, key: plain('key'), value: plain('value') }

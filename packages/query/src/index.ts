@@ -1,7 +1,13 @@
+export { hexText, textOrBytes } from './decoding/plain-values.ts'
 export { DECODERS, RecordDecoder, valueOf } from './decoding/record-decoder.ts'
-export type { DecodedPart, DecodedRecord, DecoderName, DecoderOptions, RecordPart } from './decoding/record-decoder.ts'
-export { SchemaDecoder } from './decoding/schema-decoder.ts'
-export type { SchemaResult } from './decoding/schema-decoder.ts'
+export type {
+  DecodedPart,
+  DecodedRecord,
+  DecoderName,
+  DecoderOptions,
+  PartValue,
+  RecordPart,
+} from './decoding/record-decoder.ts'
 export { mergedRecords } from './reading/merged-records.ts'
 export type { MergedRecords, Side } from './reading/merged-records.ts'
 export { rangesOf } from './reading/ranges.ts'

@@ -1,11 +1,12 @@
 import { commandText, ErrorCode, MillraceError } from '@millrace/base'
 import { type Client, type ConsumedRecord, type ConsumerPosition, KafkaError } from '@millrace/client'
+import type { DecodedRecord } from '@millrace/query'
 import { commandProcess } from '../command-process.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 import { printError, shown, writeOut } from '../output.ts'
 import { asPlainRecord, jsonLines, rawLines, terminalLines } from '../record-text.ts'
-import type { DecodedRecord, DecodeOptions, RecordDecoder } from '../schemas/record-decoder.ts'
+import type { Decode, DecodeOptions } from '../schemas/consumed-records.ts'
 import { onEndSignal } from '../signals.ts'
 import { startPosition } from '../start-position.ts'
 import { lastRecords } from './consume-tail.ts'
@@ -33,11 +34,11 @@ export async function consume(topic: string, options: ConsumeOptions): Promise<v
     )
   let left = options.count ?? Number.POSITIVE_INFINITY
   if (left === 0) return
-  const decoder = await openDecoder(options)
+  const decode = await decodeFor(options)
   const print = async (records: readonly ConsumedRecord[]): Promise<void> => {
     for (let at = 0; at < records.length; at += RECORDS_PER_WRITE) {
       const next = records.slice(at, at + RECORDS_PER_WRITE)
-      await writeOut(decoder === null ? render(next, options) : renderDecoded(await decoder.decode(next), options))
+      await writeOut(decode === null ? render(next, options) : renderDecoded(await decode(next), options))
     }
   }
   await withClient(options, async (client) => {
@@ -64,9 +65,9 @@ export async function consume(topic: string, options: ConsumeOptions): Promise<v
 }
 
 /** Null if nothing shall be decoded. The libraries for schemas are only loaded if they are needed. */
-async function openDecoder(options: ConsumeOptions): Promise<RecordDecoder | null> {
+async function decodeFor(options: ConsumeOptions): Promise<Decode | null> {
   if (options.decode !== true && options.keyFormat === undefined && options.valueFormat === undefined) return null
-  return (await import('../schemas/record-decoder.ts')).RecordDecoder.open(options)
+  return (await import('../schemas/consumed-records.ts')).openDecode(options)
 }
 
 /** Says why nothing was read. It is no failure: a script may ask for the records that have come since its last call. */

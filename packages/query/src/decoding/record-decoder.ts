@@ -1,8 +1,7 @@
-import { isRetriable } from '@millrace/base'
 import type { ConsumedRecord } from '@millrace/client'
-import { parseExactly, type SchemaRegistry, type SchemaType } from '@millrace/registry'
-import { isUtf8 } from 'node:buffer'
-import { SchemaDecoder, schemaIdIn } from './schema-decoder.ts'
+import { parseValue, type RecordValue, type SchemaRegistry, type SchemaType, valueText } from '@millrace/registry'
+import { hexText, jsonIn, textOrBytes, utf8In } from './plain-values.ts'
+import { SchemaDecoder, type SchemaResult } from './schema-decoder.ts'
 
 /** The ways to read a key or value. */
 export const DECODERS = ['avro', 'protobuf', 'json-schema', 'json', 'text', 'hex'] as const
@@ -10,14 +9,26 @@ export type DecoderName = (typeof DECODERS)[number]
 
 export type RecordPart = 'key' | 'value'
 
+/** A key or value, without any loss. */
+export interface PartValue {
+  /** Null with the form `none`, and for the null of JSON or of a schema. */
+  readonly value: RecordValue
+  /** `none`: the record has no key or no value, or it could not be decoded. */
+  readonly form: 'schema' | 'json' | 'text' | 'bytes' | 'none'
+  /** Why it could not be decoded. A key has its bytes then, so that different keys stay different. */
+  readonly error: string | null
+  /** The record's own text with the forms `json` and `text`, else null. */
+  readonly source: string | null
+}
+
 /** A key or value in a form that people and queries can read. */
 export interface DecodedPart {
   readonly decoder: DecoderName
   /** A sentence that says why this decoder was taken. */
   readonly why: string
-  /** Null if it was not written with a schema registry. */
+  /** Null if it was not written with a schema registry, or names its schema by a GUID. */
   readonly schemaId: number | null
-  /** JSON, or plain text with the decoders `text` and `hex`; null if it could not be decoded. */
+  /** JSON, or plain text with the decoders `text` and `hex`; null for a value that could not be decoded. */
   readonly text: string | null
   readonly error: string | null
 }
@@ -36,31 +47,34 @@ export interface DecoderOptions {
   readonly value?: DecoderName | undefined
 }
 
-const TYPES = { avro: 'AVRO', protobuf: 'PROTOBUF', 'json-schema': 'JSON' } as const
-const NAMES: Readonly<Record<SchemaType, keyof typeof TYPES>> = {
-  AVRO: 'avro',
-  PROTOBUF: 'protobuf',
-  JSON: 'json-schema',
+const TYPES: Readonly<Partial<Record<DecoderName, SchemaType>>> = {
+  avro: 'AVRO',
+  protobuf: 'PROTOBUF',
+  'json-schema': 'JSON',
 }
+const NAMES = { AVRO: 'avro', PROTOBUF: 'protobuf', JSON: 'json-schema' } as const
 
-/** Turns the keys and values of records into JSON or text: with the schema that a record names, else as JSON, as text, or as the digits of its bytes. */
+const PLAIN = {
+  json: { decoder: 'json', why: 'It is JSON.' },
+  text: { decoder: 'text', why: 'It is text in UTF-8.' },
+  bytes: { decoder: 'hex', why: 'It is not text in UTF-8.' },
+} as const
+
+const NOTHING: PartValue = { value: null, form: 'none', error: null, source: null }
+
+/** Reads the keys and values of records: with the schema that a record names, else as JSON, as text, or as bytes. */
 export class RecordDecoder {
-  private readonly registry: SchemaRegistry | null
   private readonly chosen: Readonly<Record<RecordPart, DecoderName | null>>
+  /** Null where a decoder without schemas was chosen. */
   private readonly schemas: Readonly<Record<RecordPart, SchemaDecoder | null>>
-  private readonly names = new Map<number, DecoderName>()
 
   constructor({ registry = null, key, value }: DecoderOptions = {}) {
-    this.registry = registry
+    const schemas = (part: RecordPart, chosen: DecoderName | undefined): SchemaDecoder | null => {
+      const type = chosen === undefined ? null : TYPES[chosen]
+      return type === undefined ? null : new SchemaDecoder({ registry, part, type })
+    }
     this.chosen = { key: key ?? null, value: value ?? null }
-    this.schemas = { key: this.schemaDecoder(key), value: this.schemaDecoder(value) }
-  }
-
-  private schemaDecoder(chosen: DecoderName | undefined): SchemaDecoder | null {
-    if (this.registry === null) return null
-    if (chosen === undefined) return new SchemaDecoder(this.registry.jsonText(), { isExpected: false })
-    const type = TYPES[chosen as keyof typeof TYPES] as SchemaType | undefined
-    return type === undefined ? null : new SchemaDecoder(this.registry.jsonText({ type }), { isExpected: true })
+    this.schemas = { key: schemas('key', key), value: schemas('value', value) }
   }
 
   /** Loads the schemas that records need; undefined if there is nothing to wait for. Rejects if the registry cannot be asked. */
@@ -68,149 +82,99 @@ export class RecordDecoder {
     records: readonly ConsumedRecord[],
     parts: readonly RecordPart[] = ['key', 'value'],
   ): Promise<void> | undefined {
-    const open = new Map<string, { readonly record: ConsumedRecord; readonly part: RecordPart }>()
-    for (const part of parts) {
-      if (this.schemas[part] === null) continue
-      for (const record of records) {
-        const bytes = record[part]
-        const id = bytes === null ? null : schemaIdIn(bytes)
-        if (id !== null && !this.prepared.has(`${part} ${id}`)) open.set(`${part} ${id}`, { record, part })
-      }
-    }
-    return open.size === 0 ? undefined : this.load(open)
+    const loading = parts.flatMap((part) => this.schemas[part]?.prepare(records) ?? [])
+    if (loading.length === 0) return undefined
+    return Promise.allSettled(loading).then(async () => void (await Promise.all(loading)))
   }
 
-  private readonly prepared = new Set<string>()
-
-  private async load(
-    open: ReadonlyMap<string, { readonly record: ConsumedRecord; readonly part: RecordPart }>,
-  ): Promise<void> {
-    for (const [name, { record, part }] of open) {
-      if (this.schemas[part]?.isAsking !== true) continue
-      const bytes = record[part] as Uint8Array
-      const id = schemaIdIn(bytes) as number
-      await this.schemas[part]?.prepare(bytes, { topic: record.topic, part })
-      const schema = await this.registry?.admin.schemaWithId(id).catch((error: unknown) => {
-        if (isRetriable(error)) throw error
-      })
-      if (schema !== undefined) this.names.set(id, NAMES[schema.type])
-      this.prepared.add(name)
-    }
+  /** Reads a key or value. Its schema must have been loaded with `prepare`. */
+  read(record: ConsumedRecord, part: RecordPart): PartValue {
+    return this.valueOf(record, part, this.bySchema(record, part))
   }
 
-  /** Decodes a key or value. Its schema must have been loaded with `prepare`. */
+  private bySchema(record: ConsumedRecord, part: RecordPart): SchemaResult | null {
+    return this.schemas[part]?.decode(record) ?? null
+  }
+
+  private valueOf(record: ConsumedRecord, part: RecordPart, result: SchemaResult | null): PartValue {
+    const bytes = record[part]
+    const chosen = this.chosen[part]
+    if (bytes === null) return NOTHING
+    if (result === null) return plain(bytes, chosen)
+    if (result.error === null) return { value: result.value, form: 'schema', error: null, source: null }
+    const { error } = result
+    return part === 'key' && chosen === null
+      ? { ...NOTHING, value: bytes, form: 'bytes', error }
+      : { ...NOTHING, error }
+  }
+
+  /** The text of what `read` returns, and how it was found. Null where the record has no such part. */
   decode(record: ConsumedRecord, part: RecordPart): DecodedPart | null {
-    const bytes = record[part]
-    if (bytes === null) return null
-    const chosen = this.chosen[part]
-    const schemaId = schemaIdIn(bytes)
-    if (chosen === null ? schemaId !== null : chosen in TYPES) return this.bySchema(record, part, schemaId)
-    return plain(bytes, chosen)
+    return record[part] === null ? null : this.partOf(record, part, this.bySchema(record, part))
   }
 
-  private bySchema(record: ConsumedRecord, part: RecordPart, schemaId: number | null): DecodedPart {
-    const chosen = this.chosen[part]
-    const decoder = chosen ?? this.names.get(schemaId as number) ?? 'avro'
-    const why = chosen === null ? `It begins with the id of schema ${schemaId}.` : CHOSEN
-    const result = this.schemas[part]?.decode(record[part] as Uint8Array, { topic: record.topic, part }) ?? {
-      error: `it was written with schema ${schemaId}, and no schema registry is given`,
-    }
-    if ('json' in result) return { decoder, why, schemaId, text: result.json, error: null }
-    return { decoder, why, schemaId, text: null, error: result.error }
+  /** The same for a program that leaves keys and values without a schema as they are: null for those. */
+  decodeWithSchema(record: ConsumedRecord, part: RecordPart): DecodedPart | null {
+    const result = this.bySchema(record, part)
+    return result === null ? null : this.partOf(record, part, result)
   }
 
-  /**
-   * The same for a program that does not ask how it was decoded, which is faster: JSON, except that text has no quotation marks, and that null is no text. Text
-   * that looks like JSON is not checked.
-   */
-  plainText(record: ConsumedRecord, part: RecordPart): { readonly text: string | null; readonly error: string | null } {
-    const bytes = record[part]
-    if (bytes === null) return { text: null, error: null }
-    const isPlain = this.chosen[part] === null && schemaIdIn(bytes) === null
-    const found = isPlain ? { decoder: 'json', text: textIn(bytes), error: null } : this.decode(record, part)
-    const { decoder, text, error } = found as DecodedPart
-    if (text === null || decoder === 'text' || decoder === 'hex') return { text, error }
-    return { text: withoutQuotes(text), error }
+  private partOf(record: ConsumedRecord, part: RecordPart, result: SchemaResult | null): DecodedPart {
+    const chosen = this.chosen[part]
+    const found = this.valueOf(record, part, result)
+    const { decoder, why } =
+      found.form === 'schema' || found.form === 'none'
+        ? { decoder: NAMES[result?.type ?? 'AVRO'], why: whySchema(result?.schema ?? null) }
+        : PLAIN[found.form]
+    const schemaId = typeof result?.schema === 'number' ? result.schema : null
+    return { decoder: chosen ?? decoder, why: chosen === null ? why : 'It was chosen.', schemaId, ...textOf(found) }
+  }
+
+  /** JSON, except that text has no quotation marks, and that null is no text. */
+  plainText(record: ConsumedRecord, part: RecordPart): Pick<DecodedPart, 'text' | 'error'> {
+    const found = this.read(record, part)
+    const { value, form, error } = found
+    return form !== 'bytes' && (value === null || typeof value === 'string') ? { text: value, error } : textOf(found)
   }
 
   /** Decodes records as a whole. Where the registry cannot be asked, the error is in the parts that need it. */
   async decodeAll(records: readonly ConsumedRecord[]): Promise<readonly DecodedRecord[]> {
-    const failure = await Promise.resolve(this.prepare(records)).then(
-      () => null,
-      (error: Error) => error.message,
-    )
-    const partOf = (record: ConsumedRecord, part: RecordPart): DecodedPart | null => {
-      const decoded = this.decode(record, part)
-      const isOpen = failure !== null && decoded?.error !== null && !this.prepared.has(`${part} ${decoded?.schemaId}`)
-      return decoded !== null && isOpen ? { ...decoded, error: failure } : decoded
-    }
+    await this.prepare(records)?.catch(() => {})
     return records.map((record) => ({
       ...record,
-      decoded: { key: partOf(record, 'key'), value: partOf(record, 'value') },
+      decoded: { key: this.decode(record, 'key'), value: this.decode(record, 'value') },
     }))
   }
 }
 
-const CHOSEN = 'It was chosen.'
-
-/** Decodes bytes that need no schema. */
-function plain(bytes: Uint8Array, chosen: DecoderName | null): DecodedPart {
-  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  const part = (decoder: DecoderName, why: string, text: string | null, error: string | null = null): DecodedPart => ({
-    decoder,
-    why: chosen === null ? why : CHOSEN,
-    schemaId: null,
-    text,
-    error,
-  })
-  if (chosen === 'hex' || (chosen === null && (!isUtf8(buffer) || hasControls(buffer.toString()))))
-    return part('hex', 'It is not text in UTF-8.', buffer.toString('hex'))
-  if (!isUtf8(buffer)) return part(chosen as DecoderName, CHOSEN, null, 'it is not text in UTF-8')
-  const text = buffer.toString()
-  if (chosen === 'text') return part('text', CHOSEN, text)
-  const problem = problemOfJson(text)
-  if (problem === null) return part('json', 'It is JSON.', text)
-  return chosen === 'json'
-    ? part('json', CHOSEN, null, `it is not JSON: ${problem}`)
-    : part('text', 'It is text in UTF-8.', text)
+/** Reads bytes that need no schema. */
+function plain(bytes: Uint8Array, chosen: DecoderName | null): PartValue {
+  const source = chosen === 'hex' ? bytes : chosen === null ? textOrBytes(bytes) : utf8In(bytes)
+  if (source === null) return { ...NOTHING, error: 'it is not text in UTF-8' }
+  if (typeof source !== 'string') return { value: bytes, form: 'bytes', error: null, source: null }
+  const json = chosen === 'text' ? null : jsonIn(source)
+  if (json !== null && 'value' in json) return { value: json.value, form: 'json', error: null, source }
+  if (json !== null && chosen === 'json') return { ...NOTHING, error: `it is not JSON: ${json.problem}` }
+  return { value: source, form: 'text', error: null, source }
 }
 
-/** Text, or the hexadecimal digits of other bytes. */
-function textIn(bytes: Uint8Array): string {
-  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  const text = isUtf8(buffer) ? buffer.toString() : null
-  return text === null || hasControls(text) ? buffer.toString('hex') : text
+function whySchema(schema: number | string | null): string {
+  return typeof schema === 'string'
+    ? `A header has the GUID of schema ${schema}.`
+    : `It begins with the id of schema ${schema}.`
 }
 
-/** Numbers in binary form are often valid UTF-8, but of signs that no text has. */
-function hasControls(text: string): boolean {
-  // oxlint-disable-next-line no-control-regex -- these are what is looked for
-  return /[\0-\x08\x0e-\x1a\x1c-\x1f]/.test(text)
-}
-
-function withoutQuotes(text: string): string | null {
-  if (text === 'null') return null
-  if (!/^\s*"/.test(text)) return text
+function textOf({ value, form, error, source }: PartValue): Pick<DecodedPart, 'text' | 'error'> {
+  if (form !== 'schema') return { text: form === 'bytes' ? hexText(value as Uint8Array) : source, error }
   try {
-    return JSON.parse(text) as string
+    return { text: valueText(value), error }
   } catch {
-    return text
+    return { text: null, error: 'it has too many levels' }
   }
 }
 
-function problemOfJson(text: string): string | null {
-  // Most text is recognised by its first letter, without the price of an error.
-  if (!/^\s*[[{"\d\-tfn]/.test(text)) return 'it begins with another sign'
-  try {
-    JSON.parse(text)
-    return null
-  } catch (error) {
-    return (error as Error).message
-  }
-}
-
-/** The value of a part that was decoded: parsed JSON with all digits of its integers, or text. Undefined after an error. */
-export function valueOf({ decoder, text }: DecodedPart): unknown {
+/** The value of a part as people see it: parsed JSON with all digits of its numbers, or text. Undefined for a value that could not be decoded. */
+export function valueOf({ decoder, text }: DecodedPart): RecordValue | undefined {
   if (text === null) return undefined
-  return decoder === 'text' || decoder === 'hex' ? text : parseExactly(text)
+  return decoder === 'text' || decoder === 'hex' ? text : parseValue(text)
 }

@@ -1,67 +1,131 @@
 import { isRetriable } from '@millrace/base'
-import type { Format, FormatContext } from '@millrace/client'
-import { PREFIX_BYTES } from '@millrace/registry'
+import type { ConsumedRecord, Format, FormatContext } from '@millrace/client'
+import {
+  PREFIX_BYTES,
+  type RecordValue,
+  type SchemaKey,
+  schemaKeyOf,
+  type SchemaRegistry,
+  type SchemaType,
+} from '@millrace/registry'
 
 /** What a schema made of a key or value. */
-export type SchemaResult =
-  | { readonly schemaId: number; readonly json: string }
-  | { readonly schemaId: number | null; readonly error: string }
+export type SchemaResult = {
+  /** The id or the GUID of the schema; null if the record names none. */
+  readonly schema: SchemaKey | null
+  /** Null if the schema is not known. */
+  readonly type: SchemaType | null
+} & ({ readonly value: RecordValue; readonly error: null } | { readonly error: string })
 
-const NO_PREFIX: SchemaResult = { schemaId: null, error: 'it was not written with a schema registry' }
+/** What the registry has said about a schema. */
+type Answer = { readonly type: SchemaType; readonly isOnlyForValues: boolean } | { readonly missing: string }
 
 /** Binary data can look as if each record named another schema. After so many that do not exist, the registry is not asked for further ones. */
 const MOST_MISSING = 200
 
+/** A number of 64 bits and a UUID. Those that begin with a zero look as if they named a schema: all numbers from 2^24 to 2^56 do. */
+const BINARY_LENGTHS: readonly number[] = [8, 16]
+
+interface SchemaDecoderOptions {
+  readonly registry: SchemaRegistry | null
+  readonly part: FormatContext['part']
+  /** The language in which all must be written. Null: each as it says. */
+  readonly type: SchemaType | null
+}
+
 /** Decodes keys or values with the schemas of a registry. What is wrong with one of them is a part of its result. */
 export class SchemaDecoder {
-  private readonly format: Format<string>
-  private readonly isExpected: boolean
-  /** Why a schema could not be loaded, so that not every record asks for it again. */
-  private readonly missing = new Map<number, string>()
+  private readonly options: SchemaDecoderOptions
+  private readonly format: Format<RecordValue> | null
+  private readonly answers = new Map<SchemaKey, Answer>()
+  private missing = 0
+  /** Why the registry could not be asked the last time. */
+  private failure: string | null = null
 
-  /** `isExpected`: bytes without the id of a schema are an error. */
-  constructor(format: Format<string>, { isExpected }: { readonly isExpected: boolean }) {
-    this.format = format
-    this.isExpected = isExpected
+  constructor(options: SchemaDecoderOptions) {
+    const { registry, type } = options
+    this.options = options
+    this.format = registry?.values(type === null ? {} : { type }) ?? null
   }
 
-  /** Whether the registry is still asked for schemas. */
-  get isAsking(): boolean {
-    return this.missing.size < MOST_MISSING
+  /** Loads the schemas that are missing; undefined if there are none. Rejects only if the registry cannot be asked. */
+  prepare(records: readonly ConsumedRecord[]): Promise<void> | undefined {
+    const { registry, part } = this.options
+    if (registry === null || this.missing >= MOST_MISSING) return undefined
+    const open = new Map<SchemaKey, ConsumedRecord>()
+    for (const record of records) {
+      const bytes = record[part]
+      const key = bytes === null ? null : schemaKeyOf(bytes, this.contextOf(record))
+      if (key !== null && !this.answers.has(key)) open.set(key, record)
+    }
+    return open.size === 0 ? undefined : this.load(registry, open)
   }
 
-  /** Loads the schema if it is missing. Rejects only if the registry cannot be asked. */
-  prepare(bytes: Uint8Array, context: FormatContext): Promise<void> | undefined {
-    const schemaId = schemaIdIn(bytes)
-    if (schemaId === null || this.missing.has(schemaId) || !this.isAsking) return undefined
-    return this.format.prepareDecode?.(bytes, context)?.catch((error: unknown) => {
-      if (isRetriable(error)) throw error
-      this.missing.set(schemaId, (error as Error).message)
-    })
-  }
-
-  /** Null for bytes without the id of a schema, if they need none. */
-  decode(bytes: Uint8Array, context: FormatContext): SchemaResult | null {
-    const schemaId = schemaIdIn(bytes)
-    if (schemaId === null) return this.isExpected ? NO_PREFIX : null
-    const missing = this.missing.get(schemaId)
-    if (missing !== undefined) return { schemaId, error: missing }
-    try {
-      return { schemaId, json: this.format.decode(bytes, context) }
-    } catch (error) {
-      const { message } = error as Error
-      const isSkipped = !this.isAsking && message.endsWith('is not loaded')
-      return {
-        schemaId,
-        error: isSkipped
-          ? `the registry was not asked for schema ${schemaId}, because it does not have ${MOST_MISSING} others`
-          : message,
+  private async load(registry: SchemaRegistry, open: ReadonlyMap<SchemaKey, ConsumedRecord>): Promise<void> {
+    for (const [key, record] of open) {
+      if (this.missing >= MOST_MISSING) return
+      try {
+        await this.format?.prepareDecode?.(record[this.options.part] as Uint8Array, this.contextOf(record))
+        const { type } = await registry.admin.schemaWithId(key)
+        this.answers.set(key, { type, isOnlyForValues: await this.isOnlyForValues(registry, key) })
+      } catch (error) {
+        const { message } = error as Error
+        if (isRetriable(error)) {
+          this.failure = message
+          throw error
+        }
+        this.answers.set(key, { missing: message })
+        this.missing++
       }
     }
   }
+
+  /** A key such as 20,000,000 begins like a record of schema 1, which could decode the rest by chance. A registry that does not tell changes nothing. */
+  private async isOnlyForValues({ admin }: SchemaRegistry, key: SchemaKey): Promise<boolean> {
+    if (this.options.part !== 'key' || typeof key !== 'number') return false
+    const versions = await admin.versionsWithId(key).catch(() => [])
+    return versions.length > 0 && versions.every(({ subject }) => subject.endsWith('-value'))
+  }
+
+  /** Null for a key or value that was written without a schema, if it needs none. */
+  decode(record: ConsumedRecord): SchemaResult | null {
+    const { part, type } = this.options
+    const bytes = record[part]
+    if (bytes === null) return null
+    const context = this.contextOf(record)
+    const key = schemaKeyOf(bytes, context)
+    if (key === null) return type === null ? null : { schema: null, type, error: this.withoutSchema }
+    const answer = this.answers.get(key) ?? { missing: this.notAsked(key) }
+    const mayBeBinary = type === null && BINARY_LENGTHS.includes(bytes.length) && schemaIdIn(bytes) === key
+    if ('missing' in answer) {
+      const isOpen = this.failure !== null && this.missing < MOST_MISSING && !this.answers.has(key)
+      return mayBeBinary && !isOpen ? null : { schema: key, type, error: answer.missing }
+    }
+    if (mayBeBinary && answer.isOnlyForValues) return null
+    try {
+      const value = (this.format as Format<RecordValue>).decode(bytes, context)
+      return { schema: key, type: answer.type, value, error: null }
+    } catch (error) {
+      return mayBeBinary ? null : { schema: key, type: answer.type, error: (error as Error).message }
+    }
+  }
+
+  private get withoutSchema(): string {
+    return this.format === null ? 'no schema registry is given' : 'it was not written with a schema registry'
+  }
+
+  private notAsked(key: SchemaKey): string {
+    if (this.format === null) return `it was written with schema ${key}, and no schema registry is given`
+    if (this.missing < MOST_MISSING) return this.failure ?? `schema ${key} is not loaded`
+    return `the registry was not asked for schema ${key}, because it does not have ${MOST_MISSING} others`
+  }
+
+  private contextOf({ topic, headers }: ConsumedRecord): FormatContext {
+    return { topic, part: this.options.part, headers }
+  }
 }
 
-/** The id of a schema before a key or value; null if it has none. Numbers as keys also begin with zeros, and no schema has the id 0. */
+/** The id of a schema before a key or value; null if it has none. */
 export function schemaIdIn(bytes: Uint8Array): number | null {
   if (bytes.length < PREFIX_BYTES || bytes[0] !== 0) return null
   const id = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength).getUint32(1)

@@ -1,5 +1,6 @@
 import { html, type Markup } from '@millrace/base'
 import { readPage, RecordDecoder, valueOf } from '@millrace/query'
+import { Decimal, hasFields } from '@millrace/registry'
 import { addressOf, type PageRequest } from '../page.ts'
 import { isFailure } from '../failures.ts'
 
@@ -88,8 +89,7 @@ async function fieldsOf(
 }
 
 function collect(value: unknown, path: readonly string[], types: Map<string, Set<string>>): void {
-  const isObject = typeof value === 'object' && value !== null && !Array.isArray(value)
-  if (isObject && path.length < MOST_DEPTH) {
+  if (hasFields(value) && path.length < MOST_DEPTH) {
     for (const [name, part] of Object.entries(value)) collect(part, [...path, name], types)
     return
   }
@@ -108,6 +108,7 @@ function expressionOf(path: readonly string[]): string {
 function typeOf(value: unknown): string {
   if (value === null) return 'null'
   if (Array.isArray(value)) return 'list'
+  if (value instanceof Decimal) return 'number'
   return (
     { string: 'text', number: 'number', bigint: 'number', boolean: 'true or false' }[typeof value as string] ?? 'JSON'
   )

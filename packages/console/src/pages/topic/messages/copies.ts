@@ -1,6 +1,6 @@
 import { commandText } from '@millrace/base'
 import type { ClusterSnapshot } from '@millrace/findings'
-import type { DecodedPart, DecodedRecord } from '@millrace/query'
+import { type DecodedPart, type DecodedRecord, textOrBytes } from '@millrace/query'
 import { isoTime } from '../../../text/times.ts'
 import { compactJson, shownValue } from './json-text.ts'
 
@@ -21,19 +21,20 @@ function kcat({ topic, partition, offset }: DecodedRecord, cluster: ClusterSnaps
   return `kcat -C -b ${bootstrapOf(cluster)} -t ${commandText(topic)} -p ${partition} -o ${offset} -c 1`
 }
 
-function json({ partition, offset, timestamp, headers, decoded }: DecodedRecord): string {
+function json({ partition, offset, timestamp, key, value, headers, decoded }: DecodedRecord): string {
   return compactJson({
     partition,
     offset,
     time: isoTime(timestamp),
-    key: plainValue(decoded.key),
-    value: plainValue(decoded.value),
-    headers: headers.map(({ key, value }) => ({ key, value: value === null ? null : Buffer.from(value).toString() })),
+    key: copied(decoded.key, key),
+    value: copied(decoded.value, value),
+    headers: headers.map((header) => ({ key: header.key, value: header.value && textOrBytes(header.value) })),
   })
 }
 
-function plainValue(part: DecodedPart | null): unknown {
-  return part === null ? null : shownValue(part)
+/** What is no text or could not be decoded is copied as its bytes, which cannot be taken for text or for null. */
+function copied(part: DecodedPart | null, bytes: Uint8Array | null): unknown {
+  return part === null || part.error !== null || part.decoder === 'hex' ? bytes : shownValue(part)
 }
 
 /** Where the commands reach the cluster. People who may not see the brokers fill it in. */

@@ -1,5 +1,6 @@
 import { html, type MarkupPart } from '@millrace/base'
 import { type DecodedPart, valueOf } from '@millrace/query'
+import { hasFields, type RecordValue, valueText } from '@millrace/registry'
 import { countOf, countText } from '../../../text/numbers.ts'
 
 /** How much of a value is written out. */
@@ -26,7 +27,7 @@ export const MOST_CHARACTERS = 1_000_000
 /** Functions that call themselves for each level must come to an end. */
 const MOST_LEVELS = 200
 
-/** The parsed value of a part, or its text if it has more levels or characters than a page can show. Undefined after an error. */
+/** The parsed value of a part, or its text if it has more levels or characters than a page can show. Undefined if it has no text. */
 export function shownValue(part: DecodedPart, most = MOST_CHARACTERS): unknown {
   const { text } = part
   return text === null || (text.length <= most && levelsOf(text) <= MOST_LEVELS) ? valueOf(part) : text
@@ -66,7 +67,7 @@ class JsonWriter {
   }
 
   write(value: unknown, indent: string): void {
-    if (typeof value !== 'object' || value === null) return this.scalar(value)
+    if (!Array.isArray(value) && !hasFields(value)) return this.scalar(value)
     // A list can be long, so that it gets no names.
     const isList = Array.isArray(value)
     const names = isList ? null : Object.keys(value)
@@ -140,24 +141,28 @@ class JsonWriter {
 /** What is left of a line after a value in its shortest form; negative if it does not fit. Of a large value only the beginning is looked at. */
 function roomAfter(value: unknown, room: number): number {
   if (typeof value === 'string') return room - value.length - 2
-  if (typeof value !== 'object' || value === null) return room - 1
+  if (!Array.isArray(value) && !hasFields(value)) return room - 1
   let left = room - 2
   if (Array.isArray(value)) {
     for (const part of value) if ((left = roomAfter(part, left)) < 0) break
     return left
   }
   for (const name in value) {
-    left = roomAfter((value as Readonly<Record<string, unknown>>)[name], left - name.length - 2)
+    left = roomAfter(value[name], left - name.length - 2)
     if (left < 0) break
   }
   return left
 }
 
-/** JSON on one line with spaces between its parts. Integers that a number cannot hold are bigints here. */
+/** JSON on one line with spaces between its parts. */
 export function compactJson(value: unknown): string {
-  if (typeof value === 'bigint') return String(value)
-  if (typeof value !== 'object' || value === null) return JSON.stringify(value) ?? 'null'
   if (Array.isArray(value)) return `[${value.map(compactJson).join(', ')}]`
+  if (!hasFields(value)) return valueText((value ?? null) as RecordValue)
   const fields = Object.entries(value).map(([name, part]) => `${JSON.stringify(name)}: ${compactJson(part)}`)
   return fields.length === 0 ? '{}' : `{ ${fields.join(', ')} }`
+}
+
+/** A text, cut after so many characters. */
+export function beginning(text: string, most: number): string {
+  return text.length <= most ? text : `${text.slice(0, most)}…`
 }

@@ -1,11 +1,10 @@
-import { isUtf8 } from 'node:buffer'
 import { html, type Markup, type MarkupPart } from '@millrace/base'
 import type { ClusterSnapshot } from '@millrace/findings'
-import { type DecodedPart, type DecodedRecord, DECODERS, type RecordPart } from '@millrace/query'
+import { type DecodedPart, type DecodedRecord, DECODERS, hexText, type RecordPart, textOrBytes } from '@millrace/query'
 import { countText, sizeText } from '../../../text/numbers.ts'
 import { durationText, isoTime, momentText, preciseTimeText } from '../../../text/times.ts'
 import { COPIES, type CopyName } from './copies.ts'
-import { CUT, jsonMarkup, MOST_CHARACTERS, shownValue, WHOLE } from './json-text.ts'
+import { beginning, CUT, jsonMarkup, MOST_CHARACTERS, shownValue, WHOLE } from './json-text.ts'
 import type { MessagesAddress } from './messages-address.ts'
 import type { OpenedRecord, SchemaPlace } from './opened-record.ts'
 
@@ -118,8 +117,10 @@ function shownPart(
   isWhole: boolean,
   marked: ReadonlySet<string> = new Set(),
 ): { readonly markup: MarkupPart; readonly isCut: boolean } {
-  if (part.error !== null)
-    return { markup: html`<span class="warn is">Not decoded: ${part.error}.</span>`, isCut: false }
+  if (part.error !== null) {
+    const bytes = part.text !== null && `${beginning(part.text, MOST_TEXT)} `
+    return { markup: html`${bytes}<span class="warn is">Not decoded: ${part.error}.</span>`, isCut: false }
+  }
   const content = shownValue(part)
   if (typeof content !== 'string') return jsonMarkup(content, { ...(isWhole ? WHOLE : CUT), marked })
   const most = isWhole ? MOST_CHARACTERS : MOST_TEXT
@@ -160,10 +161,10 @@ function headersPart({ headers }: DecodedRecord): Markup | null {
     ${headers.length > MOST_HEADERS && html`<p>These are the first ${MOST_HEADERS}.</p>`}`
 }
 
-function headerText(value: Uint8Array): string {
-  const bytes = Buffer.from(value.buffer, value.byteOffset, value.byteLength)
-  const text = isUtf8(bytes) ? bytes.toString() : bytes.toString('hex')
-  return text.length > MOST_HEADER_TEXT ? `${text.slice(0, MOST_HEADER_TEXT)}…` : text
+function headerText(value: Uint8Array): MarkupPart {
+  const content = textOrBytes(value)
+  if (typeof content === 'string') return beginning(content, MOST_HEADER_TEXT)
+  return html`${beginning(hexText(content), MOST_HEADER_TEXT)} <span class="soft">bytes</span>`
 }
 
 function copyPart(record: DecodedRecord, { address, snapshot, copy }: PaneOptions): Markup {

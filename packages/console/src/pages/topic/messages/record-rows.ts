@@ -1,9 +1,11 @@
 import { html, type Markup, type MarkupPart } from '@millrace/base'
-import type { DecodedPart, DecodedRecord } from '@millrace/query'
+import { type DecodedPart, type DecodedRecord, hexText } from '@millrace/query'
+import { hasFields } from '@millrace/registry'
+import { isUtf8 } from 'node:buffer'
 import { countText, sizeText } from '../../../text/numbers.ts'
 import { dayText, isoTime, preciseTimeText } from '../../../text/times.ts'
 import type { MessagesAddress } from './messages-address.ts'
-import { compactJson, shownValue } from './json-text.ts'
+import { beginning, compactJson, shownValue } from './json-text.ts'
 
 const DAY_MS = 86_400_000
 /** More does not fit into a row. */
@@ -89,8 +91,7 @@ function recordRow(record: DecodedRecord, { open, link, list }: RowOptions): Mar
 export function keyText(key: DecodedPart | null): Markup | string {
   if (key === null) return html`<span class="soft">none</span>`
   if (key.text === null) return html`<span class="warn">not decoded</span>`
-  const value = shownValue(key, MOST_PARSED)
-  return beginning(typeof value === 'string' ? value : compactJson(value), MOST_PART_CHARACTERS)
+  return shortText(shownValue(key, MOST_PARSED), MOST_PART_CHARACTERS)
 }
 
 function valueCell({ value, decoded }: DecodedRecord): Markup {
@@ -106,25 +107,24 @@ function valueCell({ value, decoded }: DecodedRecord): Markup {
 
 /** The fields of an object with their values; what does not fit is left out. */
 function preview(value: unknown): MarkupPart {
-  if (typeof value === 'string') return beginning(value, MOST_CHARACTERS)
-  if (typeof value !== 'object' || value === null || Array.isArray(value))
-    return beginning(compactJson(value), MOST_CHARACTERS)
+  if (!hasFields(value)) return shortText(value, MOST_CHARACTERS)
   const shown: MarkupPart[] = []
   let length = 0
   for (const [name, part] of Object.entries(value)) {
     if (length > MOST_CHARACTERS) break
-    const text = beginning(typeof part === 'string' ? part : compactJson(part), MOST_PART_CHARACTERS)
+    const text = shortText(part, MOST_PART_CHARACTERS)
     length += name.length + text.length
     shown.push(html`<i>${beginning(name, MOST_PART_CHARACTERS)}</i> ${text} `)
   }
   return shown.length === 0 ? '{}' : shown
 }
 
-function beginning(text: string, most: number): string {
-  return text.length <= most ? text : `${text.slice(0, most)}…`
+/** Text has no quotation marks, unless it would be taken for null. */
+function shortText(value: unknown, most: number): string {
+  return beginning(typeof value === 'string' && value !== 'null' ? value : compactJson(value), most)
 }
 
-/** A record for programs. Keys and values are JSON, or text, as `decoder` says. */
+/** A record for programs. Keys and values are JSON, or text, as `decoder` says; a header that is not UTF-8 has the decoder `hex`. */
 export function recordData({ partition, offset, timestamp, headers, decoded }: DecodedRecord): object {
   return {
     partition,
@@ -132,12 +132,22 @@ export function recordData({ partition, offset, timestamp, headers, decoded }: D
     timeMs: timestamp,
     key: partData(decoded.key),
     value: partData(decoded.value),
-    headers: headers.map(({ key, value }) => ({ key, value: value === null ? null : Buffer.from(value).toString() })),
+    headers: headers.map(headerData),
   }
+}
+
+function headerData({ key, value }: DecodedRecord['headers'][number]): object {
+  if (value === null) return { key, value }
+  return isUtf8(value) ? { key, value: Buffer.from(value).toString() } : { key, value: hexText(value), decoder: 'hex' }
 }
 
 function partData(part: DecodedPart | null): object | null {
   if (part === null) return null
   const { decoder, text, error, schemaId } = part
-  return { decoder, ...(schemaId !== null && { schemaId }), ...(error === null ? { text } : { error }) }
+  return {
+    decoder,
+    ...(schemaId !== null && { schemaId }),
+    ...(text !== null && { text }),
+    ...(error !== null && { error }),
+  }
 }

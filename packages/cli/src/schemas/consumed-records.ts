@@ -1,0 +1,41 @@
+import type { ConsumedRecord } from '@millrace/client'
+import { type DecodedPart, type DecodedRecord, type DecoderName, RecordDecoder, type RecordPart } from '@millrace/query'
+import { inOwnWords, openRegistry, type RegistryOptions } from './registry-access.ts'
+import { schemaTypeOf } from './schema-files.ts'
+
+export interface DecodeOptions extends RegistryOptions {
+  /** Decode all keys and values that name a schema. */
+  readonly decode?: boolean
+  readonly keyFormat?: string
+  readonly valueFormat?: string
+}
+
+/** Decodes the keys and values that have a schema; the others are null in `decoded`. Rejects only if the registry cannot be asked. */
+export type Decode = (records: readonly ConsumedRecord[]) => Promise<readonly DecodedRecord[]>
+
+const DECODERS = { AVRO: 'avro', PROTOBUF: 'protobuf', JSON: 'json-schema' } as const
+
+/** Decodes the parts that the options of `consume` name. */
+export async function openDecode({
+  decode = false,
+  keyFormat,
+  valueFormat,
+  ...options
+}: DecodeOptions): Promise<Decode> {
+  const chosen = (option: string, format?: string): DecoderName | undefined =>
+    format === undefined ? undefined : DECODERS[schemaTypeOf(option, format)]
+  const formats = { key: chosen('--key-format', keyFormat), value: chosen('--value-format', valueFormat) }
+  const decoder = new RecordDecoder({ ...formats, registry: await openRegistry(options) })
+  const parts = (['key', 'value'] as const).filter((part) => decode || formats[part] !== undefined)
+  const printed = (record: ConsumedRecord, part: RecordPart): DecodedPart | null =>
+    parts.includes(part) ? decoder.decodeWithSchema(record, part) : null
+  return async (records) => {
+    await decoder.prepare(records, parts)?.catch((error: unknown) => {
+      throw inOwnWords(error)
+    })
+    return records.map((record) => ({
+      ...record,
+      decoded: { key: printed(record, 'key'), value: printed(record, 'value') },
+    }))
+  }
+}

@@ -1,0 +1,35 @@
+import { parseValue, type RecordValue } from '@millrace/registry'
+import { isUtf8 } from 'node:buffer'
+
+/** Text, or the bytes if they are none. It is what a header is, and a key or value that has no schema and is no JSON. */
+export function textOrBytes(bytes: Uint8Array): string | Uint8Array {
+  const text = utf8In(bytes)
+  // Numbers in binary form are often valid UTF-8, but of characters that no text has.
+  // oxlint-disable-next-line no-control-regex -- these are what is looked for
+  return text === null || /[\0-\x08\x0e-\x1a\x1c-\x1f]/.test(text) ? bytes : text
+}
+
+/** Null for bytes that are not UTF-8. */
+export function utf8In(bytes: Uint8Array): string | null {
+  return isUtf8(bytes) ? asBuffer(bytes).toString() : null
+}
+
+/** How bytes are shown where only text can stand: two hexadecimal digits for each. */
+export function hexText(bytes: Uint8Array): string {
+  return asBuffer(bytes).toString('hex')
+}
+
+/** The value of a text, or why it is not JSON. */
+export function jsonIn(text: string): { readonly value: RecordValue } | { readonly problem: string } {
+  // Most text is recognised by its first character, without the price of an error.
+  if (!/^\s*(?:[[{"\d-]|true|false|null)/.test(text)) return { problem: 'it begins with another character' }
+  try {
+    return { value: parseValue(text) }
+  } catch (error) {
+    return { problem: error instanceof RangeError ? 'it has too many levels' : (error as Error).message }
+  }
+}
+
+function asBuffer(bytes: Uint8Array): Buffer {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+}
