@@ -100,7 +100,7 @@ export class OrderRun {
   async fail({ kind, workers, brokers, forMs }: Fault): Promise<void> {
     const failing = workers.map((at) => this.workers[at] as SupervisedProcess)
     const nodes = brokers.map((at) => this.cluster.nodes[at] as ProcessCluster['nodes'][number])
-    if (kind === 'pause') for (const worker of failing) await worker.kill('SIGSTOP')
+    if (kind === 'pause') for (const worker of failing) if (worker.running) await worker.exchange({}, 'pauses')
     const killed = kind === 'pause' ? [] : failing.map((worker) => worker.stop())
     await Promise.all([...killed, ...nodes.map((node) => node.kill('SIGKILL'))])
     await sleep(forMs)
