@@ -1,15 +1,15 @@
 import { UsageError } from './failure.ts'
 
-/** Splits `key=value` pairs. A key may occur several times. Throws `UsageError` if a pair has no `=`. */
+/** Splits `key=value` pairs. A key may occur several times, and a value keeps its blanks. Throws `UsageError` if a pair has no `=`. */
 export function pairList(items: readonly string[] = []): readonly (readonly [key: string, value: string])[] {
   return items.map((item) => {
     const at = item.indexOf('=')
     if (at <= 0) throw new UsageError(`"${item}" is not key=value`, 'Use the form key=value.')
-    return [item.slice(0, at).trim(), item.slice(at + 1).trim()]
+    return [item.slice(0, at).trim(), item.slice(at + 1)]
   })
 }
 
-/** Splits `key=value` pairs into an object. If a key occurs several times the last value counts. */
+/** Splits `key=value` pairs into an object of settings, without blanks around the values. If a key occurs several times the last value counts. */
 export function pairs(items: readonly string[] = []): Readonly<Record<string, string>> {
-  return Object.fromEntries(pairList(items))
+  return Object.fromEntries(pairList(items).map(([key, value]) => [key, value.trim()]))
 }

@@ -2,6 +2,7 @@ import { terminalText } from '@millrace/base'
 import type { ConsumedRecord } from '@millrace/client'
 import type { DecodedPart, DecodedRecord } from '@millrace/query'
 import { isUtf8 } from 'node:buffer'
+import { separatorBytes } from './key-separator.ts'
 
 const NEWLINE = Buffer.from('\n')
 const TAB = Buffer.from('\t')
@@ -69,7 +70,7 @@ export interface LineOptions {
 /** The unchanged bytes of each value, followed by a newline. */
 export function rawLines(records: readonly ConsumedRecord[], options: LineOptions): Buffer {
   const parts: Buffer[] = []
-  const between = options.keySeparator === undefined ? null : Buffer.from(options.keySeparator)
+  const between = options.keySeparator === undefined ? null : separatorBytes(options.keySeparator)
   const nothing = Buffer.from(options.null ?? '')
   const bytesOf = (data: Uint8Array | null): Buffer => (data === null ? nothing : asBuffer(data))
   for (const { key, value, headers } of records) {

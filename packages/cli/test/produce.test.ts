@@ -79,7 +79,52 @@ describe('input that is not sent', () => {
   })
 })
 
+describe('the key separator', () => {
+  it.each([
+    ['\\t', '\t'],
+    ['\\x1f|', '\x1f|'],
+    ['\\\\t', '\\t'],
+    ['\\', '\\'],
+  ])('%s has the escapes of kcat, for writing and reading', async (given, meant) => {
+    const topic = await newTopic()
+    await run(['produce', topic, '-K', given, ...at], input([`a${meant}b\n`]))
+    expect(await read(topic, '-K', '=')).toBe('a=b\n')
+    expect(await read(topic, '-K', given)).toBe(`a${meant}b\n`)
+  })
+
+  it('cannot be the end of a line', async () => {
+    const { code, stderr } = await run(['produce', 't', '-K', '\\n', ...at])
+    expect([code, stderr]).toEqual([2, expect.stringContaining('has a newline')])
+  })
+})
+
+describe('input that is not a record on each line', () => {
+  it.each([
+    ['[\n  {\n    "id": 1\n  }\n]\n \n', /one JSON array, and each of its lines .*jq -c '\.\[\]'/],
+    ['[{"id":1},\n{"id":2}]', /one JSON array, and each of its lines/],
+    ['[{"id":1},{"id":2}]\n', /one JSON array, and it was taken for one record/],
+    ['{\n  "id": 1\n}\n', /spread over several lines.*jq -c \./],
+    ['[1,2]\n[3,4]\n', /^2 records written in .*\n$/],
+    ['[2026-01-31] started\n[INFO] port [9092]\n', /^2 records written in .*\n$/],
+  ])('is named if it is one JSON document: %j', async (lines, said) => {
+    const { code, stderr } = await run(['produce', await newTopic(), ...at], input([lines]))
+    expect([code, stderr]).toEqual([0, expect.stringMatching(said)])
+  })
+
+  it('is named if --value leaves it unread', async () => {
+    const args = ['produce', await newTopic(), '--value', 'x', ...at]
+    expect((await run(args, input({ file: import.meta.filename }))).stderr).toMatch(/not read, because --value/)
+    expect((await run(args)).stderr).toBe('')
+  })
+})
+
 describe('headers', () => {
+  it('keep the blanks of their values', async () => {
+    const topic = await newTopic()
+    await run(['produce', topic, '--value', 'x', '-H', 'a= 1 ', ...at])
+    expect(await read(topic, '--headers')).toBe('a= 1 \tx\n')
+  })
+
   it('may have the same name several times', async () => {
     const topic = await newTopic()
     await run(['produce', topic, '--value', 'x', '-H', 'a=1', '-H', 'b=2', '-H', 'a=3', ...at])

@@ -91,6 +91,20 @@ describe('records with a schema', () => {
 })
 
 describe('a line that does not fit', () => {
+  it('is refused instead of being stored as a nearby value', async () => {
+    const topic = await newTopic()
+    const fields = [
+      { name: 'amount', type: { type: 'bytes', logicalType: 'decimal', precision: 38, scale: 18 } },
+      { name: 'day', type: { type: 'int', logicalType: 'date' } },
+    ]
+    const schema = file('payment.avsc', JSON.stringify({ type: 'record', name: 'Payment', fields }))
+    const lines = '{"amount":1.123456789012345678,"day":"2026-03-04"}\n{"amount":"1.5","day":"2026-02-30"}\n'
+    const { code, stderr } = await produce(topic, lines, '--schema', schema)
+    expect([code, stderr]).toEqual([1, expect.stringMatching(/Line 2: .*day must be date, not "2026-02-30"/)])
+    const stored = await consume(topic, '--registry', cluster.registry)
+    expect(stored).toBe('{"amount":"1.123456789012345678","day":"2026-03-04"}\n')
+  })
+
   it('is reported with its field, and the others are written', async () => {
     const topic = await newTopic()
     const lines = '{"id":1}\n{"id":"two"}\n{"id":3,"paidat":null}\n{"id":4\n{"id":5}\n'

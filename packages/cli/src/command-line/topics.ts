@@ -73,7 +73,7 @@ export function addProduce(program: Command): void {
     .option('-v, --value <text>', 'write one record with this value instead of reading standard input')
     .option('-k, --key <text>', 'key of the record that --value writes')
     .option('-H, --header <key=value>', 'header for every record; may be repeated, also with the same key', collect)
-    .option('-K, --key-separator <text>', 'text between the key and the value in each line')
+    .option('-K, --key-separator <text>', 'text between the key and the value in each line; \\t is a tab')
     .option('--null <text>', 'text that stands for a null key or value, such as NULL; "" makes empty ones null')
     .option(
       '--encoding <name>',
@@ -127,7 +127,7 @@ export function addConsume(program: Command): void {
     .option('--follow', 'go on with new records after --tail')
     .option('-e, --until-end', 'stop after the records that exist at the start')
     .option('-c, --count <number>', 'stop after this number of records', whole)
-    .option('-K, --key-separator <text>', 'print the key and this text before the value')
+    .option('-K, --key-separator <text>', 'print the key and this text before the value; \\t is a tab')
     .option('--headers', 'print the headers first, as key=value,key=value and a tab')
     .option('--null <text>', 'text to print for a null key or value (default: nothing)')
     .option('--decode', 'print keys and values as JSON that were written with a schema registry')

@@ -7,8 +7,10 @@ import { commandProcess } from '../command-process.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { report, UsageError } from '../failure.ts'
 import { inputLines } from '../input-lines.ts'
+import { JsonDocument } from '../json-document.ts'
+import { separatorBytes } from '../key-separator.ts'
 import { LineProducer } from '../line-producer.ts'
-import { print, printError, printJson } from '../output.ts'
+import { note, print, printError, printJson } from '../output.ts'
 import { pairList } from '../pairs.ts'
 import type { Encode, EncodeOptions, RecordEncoder } from '../schemas/record-encoder.ts'
 import { exitCodeOf, onEndSignal } from '../signals.ts'
@@ -40,6 +42,10 @@ export async function produce(topic: string, options: ProduceOptions): Promise<v
     )
   if (options.keySeparator === '')
     throw new UsageError('--key-separator is empty.', 'Give the text between key and value.')
+  if (separatorBytes(options.keySeparator ?? '').includes('\n'))
+    throw new UsageError('--key-separator has a newline, which ends a record.', "Use another one, such as '\\t'.")
+  if (options.value !== undefined && hasInput())
+    note('Standard input is not read, because --value is given. Leave --value out to write its lines.')
   const acks = options.acks === 'all' ? 'all' : options.acks === '1' ? 1 : 0
   const place = options.partition === undefined ? { topic } : { topic, partition: options.partition }
   const headers = pairList(options.header).map(([key, value]) => ({ key, value }))
@@ -61,6 +67,16 @@ export async function produce(topic: string, options: ProduceOptions): Promise<v
   await withClient(options, (client) => work(client.producer({ acks, compression: options.compression })), {
     outlivesReader: true,
   })
+}
+
+/** Whether a pipe or a file with content is standard input. It is not read, because it may belong to a loop of the shell. */
+function hasInput(): boolean {
+  try {
+    const kind = fstatSync(commandProcess().stdin.fd)
+    return kind.isFIFO() || (kind.isFile() && kind.size > 0)
+  } catch {
+    return false
+  }
 }
 
 /** The libraries for schemas are only loaded if an option needs them. */
@@ -90,10 +106,12 @@ async function produceInput(
     if (!isFile) stdin.destroy()
   }
   const notes = new LineNotes()
+  const document = new JsonDocument()
   const parts = partsOf(options, notes)
   const lines = new LineProducer(producer, {
     record: (line, number) => {
       if (options.encoding !== BYTES && options.encoder.value === null) notes.check(number, line)
+      document.add(line)
       return { ...base, ...parts(line, number) }
     },
     json: options.json === true,
@@ -111,6 +129,8 @@ async function produceInput(
   const unreadable = await read(stdin, lines, options.encoding)
   const problem = await lines.end(stdin.readableEnded || stdin.isTTY)
   notes.print()
+  const advice = document.advice({ hasSchema: options.encoder.value !== null })
+  if (advice !== null) note(advice)
   if (unreadable !== null) throw unreadable
   if (problem === null) return
   // After a signal the process ends with the signal's exit code.
@@ -139,7 +159,7 @@ function partsOf(
   { keySeparator, null: nullText, encoder }: InputOptions,
   notes: LineNotes,
 ): (line: Buffer, number: number) => Pick<ProducerRecord, 'key' | 'value'> {
-  const separator = keySeparator === undefined ? null : Buffer.from(keySeparator)
+  const separator = keySeparator === undefined ? null : separatorBytes(keySeparator)
   const nothing = nullText === undefined ? null : Buffer.from(nullText)
   const part = (bytes: Buffer, encode: Encode | null): Uint8Array | null => {
     if (nothing?.equals(bytes) === true) return null
