@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { type JsonTextOptions, schemaRegistry } from '../src/index.ts'
+import { Decimal, Instant, type JsonTextOptions, schemaRegistry } from '../src/index.ts'
 import { FakeRegistry } from './fake-registry.ts'
 import { decode, encode } from './round-trip.ts'
 
@@ -45,6 +45,7 @@ const card = { type: 'record', name: 'Card', fields: [{ name: 'number', type: 's
 const cash = { type: 'record', name: 'Cash', fields: [{ name: 'units', type: 'int' }] }
 const coupon = { type: 'record', name: 'Coupon', fields: [{ name: 'number', type: 'string' }] }
 const logical = (type: string, logicalType: string): object => ({ type, logicalType })
+const decimal = (precision: number, scale: number): object => ({ ...logical('bytes', 'decimal'), precision, scale })
 
 test.each([
   ['a nullable value', ['null', 'string'], '"a"', '"a"'],
@@ -78,6 +79,14 @@ test.each([
   ['times of day', logical('int', 'time-millis'), '"23:59:59"', '"23:59:59.000"'],
   ['dates', logical('int', 'date'), '"1969-12-31"', '"1969-12-31"'],
   ['decimals', { ...logical('bytes', 'decimal'), precision: 4, scale: 2 }, '12.5', '"12.50"'],
+  ['decimals with more digits than a double', decimal(38, 18), '1.123456789012345678', '"1.123456789012345678"'],
+  ['decimals with an exponent', decimal(9, 8), '1e-7', '"0.00000010"'],
+  ['whole numbers in other spellings', { type: 'array', items: 'long' }, '[1.0,1e18]', '[1,1000000000000000000]'],
+  ['floats in their shortest form', { type: 'array', items: 'float' }, '[0.1,0.10000000149011612,-0]', '[0.1,0.1,-0]'],
+  ['doubles with the 17 digits of C', 'double', '0.10000000000000001', '0.1'],
+  ['numbers in the branch that holds them', ['float', 'double'], '16777217', '{"double":16777217}'],
+  ['any key in a map', { type: 'map', values: 'int' }, '{"__proto__":1}', '{"__proto__":1}'],
+  ['the replacement character', 'string', '"\uFFFD\\ud83d\\ude00"', '"\uFFFD😀"'],
 ])('Avro has %s', async (_, type, text, expected) => {
   expect(await through(field(type), `{"x":${text}}`)).toBe(`{"x":${expected}}`)
 })
@@ -99,6 +108,54 @@ test.each([
   [field(['int', 'string']), '{"x":true}', /x must be int or string, not true/],
 ])('a value that does not fit names the field: %j %s', async (options, text, problem) => {
   await expect(through(options, text)).rejects.toThrow(problem)
+})
+
+test.each([
+  [logical('int', 'date'), '"2026-02-30"', /x must be date, not "2026-02-30"/],
+  [logical('long', 'timestamp-millis'), '"2025-02-29T00:00:00Z"', /x must be timestamp-millis/],
+  [logical('long', 'timestamp-millis'), '"2026-01-31T00:00:00.0001Z"', /x must be timestamp-millis/],
+  [logical('int', 'time-millis'), '"24:00:00"', /x must be time-millis/],
+  [decimal(38, 2), '1.0000000000000000001', /x must be decimal\(38,2\), not 1\.0000000000000000001/],
+  ['int', '1.0000000000000000001', /x must be int, not 1\.0000000000000000001/],
+  ['float', '16777217', /x has more digits than a float holds: the nearest one is 16777216/],
+  ['float', '1e39', /the nearest one is Infinity/],
+  ['double', '9007199254740993', /x has more digits than a double holds/],
+  ['double', '1e-400', /the nearest one is 0/],
+  ['string', '"\\ud83d"', /half of a surrogate pair/],
+  [{ type: 'map', values: 'string' }, '1.50', /x must be map, not 1\.50/],
+])('Avro refuses what %j would store as a nearby value: %s', async (type, text, problem) => {
+  await expect(through(field(type), `{"x":${text}}`)).rejects.toThrow(problem)
+})
+
+test.each([
+  [field('string'), '{"x":"a"}', 1],
+  [{ type: 'JSON', schema: { type: 'string' } }, '"a"', 2],
+] as const)('text that is not UTF-8 is an error: %j', async (options, text, fromEnd) => {
+  await using server = await FakeRegistry.start()
+  const format = schemaRegistry({ url: server.url }).jsonText(options)
+  const bytes = await encode(format, text)
+  await expect(decode(format, bytes.with(-fromEnd, 0xfc))).rejects.toThrow(/not in UTF-8/)
+})
+
+test('decimals and times have their types as values', async () => {
+  await using server = await FakeRegistry.start()
+  const registry = schemaRegistry({ url: server.url })
+  const fields = [decimal(4, 2), logical('int', 'date'), logical('long', 'timestamp-micros')]
+  const schema = { type: 'record', name: 'Order', fields: fields.map((type, at) => ({ name: 'abc'[at], type })) }
+  const bytes = await encode(registry.jsonText({ schema }), '{"a":9.5,"b":1,"c":1}')
+  expect(await decode(registry.values(), bytes)).toEqual({
+    a: new Decimal('9.50', { isQuoted: true }),
+    b: new Instant(86_400_000_000_000n, '1970-01-02'),
+    c: new Instant(1000n, '1970-01-01T00:00:00.000001Z'),
+  })
+})
+
+test('JSON Schema keeps all digits, and counts multiples in them', async () => {
+  const schema = { type: 'object', properties: { price: { type: 'number', multipleOf: 0.01 } } }
+  for (const text of ['{"price":19.99}', '{"price":10.50,"amount":1234.567890123456789012}', '{"price":1e21}'])
+    expect(await through({ type: 'JSON', schema }, text)).toBe(text)
+  await expect(through({ type: 'JSON', schema }, '{"price":19.995}')).rejects.toThrow(/price must be multiple of 0\.01/)
+  await expect(through({ type: 'JSON', schema }, '10.50')).rejects.toThrow(/must be object/)
 })
 
 const proto =
@@ -130,4 +187,41 @@ test.each([
   ['{"paidAt":"now"}', /paidAt must be a time such as/],
 ])('a Protobuf value that does not fit names the field: %s', async (text, problem) => {
   await expect(through({ type: 'PROTOBUF', schema: proto }, text)).rejects.toThrow(problem)
+})
+
+const event = {
+  type: 'PROTOBUF',
+  schema: `syntax = "proto3"; package s; import "google/protobuf/any.proto"; import "google/protobuf/struct.proto";
+    message Event {
+      optional string address_line_1 = 1; optional string cust = 2 [json_name = "cust_name"]; google.protobuf.Any body = 3;
+      google.protobuf.Value extra = 4; oneof paid { float cash = 5; string card = 6; } Counts counts = 7; optional State state = 8;
+    }
+    message Note { string text = 1; } message Counts { map<int32, int32> of = 1; } enum State { NEW = 0; }`,
+} as const
+
+test.each([
+  ['{"address_line_1":"a","cust":"b"}', '{"addressLine1":"a","cust_name":"b"}'],
+  ['{"addressLine_1":"a","cust_name":"b"}', '{"addressLine1":"a","cust_name":"b"}'],
+  ['{"body":{"type_url":"x/s.Note","value":"CgFh"}}', '{"body":{"@type":"x/s.Note","text":"a"}}'],
+  [
+    '{"body":{"@type":"x/google.protobuf.Value","value":1.50}}',
+    '{"body":{"@type":"x/google.protobuf.Value","value":1.5}}',
+  ],
+  ['{"body":{"typeUrl":"x/s.Other","value":"CgFh"}}', '{"body":{"type_url":"x/s.Other","value":{"base64":"CgFh"}}}'],
+  ['{"body":{"typeUrl":"x/s.Note","value":"Cgk="}}', '{"body":{"type_url":"x/s.Note","value":{"base64":"Cgk="}}}'],
+  ['{"extra":null,"cash":"0.1","card":null}', '{"extra":null,"cash":0.1}'],
+])('Protobuf shows %s as %s', async (text, expected) => {
+  expect(await through(event, text)).toBe(expected)
+})
+
+test.each([
+  ['{"cash":1,"card":"a"}', /has cash and card, but the oneof paid holds only one/],
+  ['{"cust":"a","cust_name":"b"}', /cust_name is given twice/],
+  ['{"cash":3.14159265}', /cash has more digits than a float holds/],
+  ['{"extra":[9007199254740993]}', /extra has more digits than a double holds/],
+  ['{"counts":{"of":{"a":1}}}', /counts\.of\.a must be a whole number/],
+  ['{"state":4294967296}', /state must be a value of State/],
+  ['{"body":{"@type":"x/s.Other"}}', /body must be an Any whose @type is a message of the schema/],
+])('Protobuf refuses what the bytes would lose: %s', async (text, problem) => {
+  await expect(through(event, text)).rejects.toThrow(problem)
 })

@@ -46,7 +46,7 @@ const FLINK = ['flink-sql-avro-confluent-registry', 'flink-core', 'flink-table-c
 const JACKSON = 'com.fasterxml.jackson.core:jackson-databind:2.21.2'
 const GO_BUILD_MS = 1_800_000
 
-async function python(): Promise<string> {
+export async function python(): Promise<string> {
   const folder = await cached('serializers-python', PYTHON.join(' '), async (folder) => {
     await step('python3', ['-m', 'venv', folder])
     await step(join(folder, 'bin', 'pip'), ['install', '--quiet', ...PYTHON])

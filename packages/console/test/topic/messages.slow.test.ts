@@ -127,6 +127,26 @@ describe('the messages of a topic', () => {
     expect(textOf(await open('strange', { open: '0:3', whole: '1' }))).toContain('299')
   })
 
+  it('show and copy the digits of decimals and the bytes of headers', async () => {
+    await cluster.client.admin.createTopic({ name: 'exact' })
+    await cluster.client.producer().send({
+      topic: 'exact',
+      key: Buffer.of(0xfc),
+      value: '{"amount":1234.567890123456789012,"price":10.50,"a":null,"b":"null"}',
+      headers: { offset: Buffer.of(0, 0xc8) },
+    })
+    const view = await open('exact', { open: '0:0', copy: 'json' })
+    const page = textOf(view).replaceAll('&quot;', '"')
+    expect(page).toContain('amount 1234.567890123456789012 price 10.50 a null b "null"')
+    expect(page).toContain(
+      '{ "amount": 1234.567890123456789012, "price": 10.50, "a": null, "b": "null" } Headers 1 offset 00c8 bytes',
+    )
+    expect(page).toMatch(
+      /"key": \{"base64":"\/A=="\}, "value": \{ "amount": 1234\.567890123456789012, .*"value": \{"base64":"AMg="\}/,
+    )
+    expect(view.data).toMatchObject({ records: [{ headers: [{ key: 'offset', value: '00c8', decoder: 'hex' }] }] })
+  })
+
   it('mark the fields that were searched for', async () => {
     const { main } = await open('orders', { open: '0:5', filter: 'value.total > 7' })
     expect(main.text).toContain('<mark>&quot;total&quot;: 7.5</mark>')

@@ -2,12 +2,12 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { ConsumedRecord } from '@millrace/client'
-import { schemaRegistry } from '@millrace/registry'
+import { Decimal, schemaRegistry } from '@millrace/registry'
 import { createTestCluster, freePorts } from '@millrace/testing'
 import { expect, it } from 'vitest'
 import { readPage, RecordDecoder, valueOf } from '../../src/index.ts'
 
-function record(value: string | Uint8Array | null, key: string | null = null): ConsumedRecord {
+function record(value: string | Uint8Array | null, key: string | Uint8Array | null = null): ConsumedRecord {
   const bytes = (data: string | Uint8Array | null) => (typeof data === 'string' ? Buffer.from(data) : data)
   return { topic: 't', partition: 0, offset: 0, timestamp: 0, key: bytes(key), value: bytes(value), headers: [] }
 }
@@ -24,6 +24,17 @@ it.each([
   const part = new RecordDecoder().decode(record(bytes), 'value')
   expect(part).toMatchObject({ decoder, error: null, schemaId: null })
   expect(part === null ? null : valueOf(part)).toEqual(value)
+})
+
+it.each([
+  [null, 'none', null],
+  ['null', 'json', null],
+  ['"null"', 'json', 'null'],
+  ['10.50', 'json', new Decimal('10.50')],
+  ['007', 'text', '007'],
+  [Buffer.of(0xfc), 'bytes', Buffer.of(0xfc)],
+])('gives %j the form %s and its exact value', (bytes, form, value) => {
+  expect(new RecordDecoder().read(record(bytes), 'value')).toMatchObject({ form, value, error: null })
 })
 
 it('reads all values in the way that was chosen, and says which do not fit', () => {
@@ -62,7 +73,7 @@ it('does not ask the registry for each record of binary data', async () => {
   registry.closeAllConnections()
 })
 
-it('reads what was written with a schema, and names the schema', async () => {
+it('reads what names a schema in its bytes or in a header, and keeps the bytes of keys and numbers that none decodes', async () => {
   await using cluster = await createTestCluster({ nodes: 1, registry: true, topics: { t: {} } })
   const registry = schemaRegistry({ url: cluster.registry })
   const schema = { type: 'record', name: 'Order', fields: [{ name: 'id', type: 'long' }] } as const
@@ -80,6 +91,23 @@ it('reads what was written with a schema, and names the schema', async () => {
     { schemaId: 2313, text: null, error: expect.stringMatching(/2313/) as string },
     { decoder: 'text', text: 'text' },
   ])
+
+  // Schema 1 could decode the last three bytes of 0x1_808001.
+  const numbers = [5n, 20_000_000n, 0x1_808001n, 1_700_000_000_000n].map((one) => one.toString(16).padStart(16, '0'))
+  const keys = await decoder.decodeAll(
+    [...numbers, unknown.toString('hex')].map((hex) => record(null, Buffer.from(hex, 'hex'))),
+  )
+  expect(keys.map(({ decoded }) => decoded.key)).toMatchObject([
+    ...numbers.map((text) => ({ decoder: 'hex', text, error: null })),
+    { decoder: 'hex', text: unknown.toString('hex'), error: expect.stringMatching(/2313/) as string },
+  ])
+  const [count] = await decoder.decodeAll([record(Buffer.from(numbers[3] as string, 'hex'))])
+  expect(count?.decoded.value).toMatchObject({ decoder: 'hex', error: null })
+
+  const { guid } = (await (await fetch(`${cluster.registry}/subjects/t-value/versions/1`)).json()) as { guid: string }
+  const headers = [{ key: '__value_schema_id', value: Buffer.from(`01${guid.replaceAll('-', '')}`, 'hex') }]
+  const [named] = await decoder.decodeAll([{ ...record(Buffer.of(14)), headers }])
+  expect(named?.decoded.value).toMatchObject({ decoder: 'avro', schemaId: null, text: '{"id":7}' })
 })
 
 it('shows records although the registry cannot be reached', async () => {

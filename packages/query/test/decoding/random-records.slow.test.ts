@@ -1,0 +1,47 @@
+import { SeededRandom } from '@millrace/host'
+import { schemaRegistry } from '@millrace/registry'
+import { createTestCluster, type TestCluster } from '@millrace/testing'
+import { afterAll, beforeAll, expect, inject, it } from 'vitest'
+import { RecordDecoder } from '../../src/index.ts'
+import { avroCase } from './random-records/avro.ts'
+import { jsonSchemaCase } from './random-records/json-schema.ts'
+import { protobufCase } from './random-records/protobuf.ts'
+import { comparable, Draws } from './random-records/samples.ts'
+
+const SEED = process.env['MILLRACE_SEED'] ?? '1'
+
+let cluster: TestCluster
+beforeAll(async () => {
+  cluster = await createTestCluster({ nodes: 1, registry: true })
+})
+afterAll(() => cluster.close())
+
+it.each([
+  ['AVRO', avroCase, 'avro'],
+  ['PROTOBUF', protobufCase, 'protobuf'],
+  ['JSON', jsonSchemaCase, 'json'],
+] as const)(
+  'random values of %s are shown as they were written, and programs get their types',
+  async (type, caseOf, name) => {
+    const draws = new Draws(new SeededRandom(`${SEED} ${type}`))
+    const registry = schemaRegistry({ url: cluster.registry })
+    const [decoder, program] = [new RecordDecoder({ registry }), registry[name]()]
+    for (let at = 0; at < 25 * inject('depth'); at++) {
+      const { samples, ...schema } = caseOf(draws)
+      const context = { topic: `${name}-${at}`, part: 'value' } as const
+      const [text, values] = [registry.jsonText({ type, ...schema }), registry.values({ type, ...schema })]
+      await Promise.all([text.prepareEncode?.('', context), values.prepareEncode?.(null, context)])
+      for (const sample of samples) {
+        const place = `seed ${SEED}: ${schema.schema}`
+        const value = Buffer.from(text.encode(sample.shown, context))
+        const record = { topic: context.topic, partition: 0, offset: 0, timestamp: 0, key: null, value, headers: [] }
+        await Promise.all([decoder.prepare([record]), program.prepareDecode?.(value, context)])
+        expect(decoder.decode(record, 'value'), place).toMatchObject({ text: sample.shown, error: null })
+        expect(comparable(program.decode(value, context)), place).toEqual(comparable(sample.program))
+        expect(Buffer.from(values.encode(decoder.read(record, 'value').value, context)), place).toEqual(value)
+        if (type === 'PROTOBUF')
+          expect(Buffer.from(text.encode(JSON.stringify(sample.given), context)), place).toEqual(value)
+      }
+    }
+  },
+)

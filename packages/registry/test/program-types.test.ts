@@ -1,0 +1,72 @@
+// What programs get from the client's formats is a promise: released versions return the same values.
+import type { Format } from '@millrace/client'
+import { expect, test } from 'vitest'
+import { type SchemaRegistry, schemaRegistry } from '../src/index.ts'
+import { FakeRegistry } from './fake-registry.ts'
+import { decode, encode } from './round-trip.ts'
+
+const AT = new Date('2026-01-31T12:00:00.004Z')
+
+/** What a program reads after it has written a value. */
+async function through(formatOf: (registry: SchemaRegistry) => Format<unknown>, value: unknown): Promise<unknown> {
+  await using server = await FakeRegistry.start()
+  const format = formatOf(schemaRegistry({ url: server.url }))
+  return await decode(format, await encode(format, value))
+}
+
+/** Each row has a field's name, its type, what is written, and what is read if that differs. */
+type Rows<Type> = readonly (readonly [name: string, type: Type, written: unknown, read?: unknown])[]
+
+const written = (rows: Rows<unknown>): object => Object.fromEntries(rows.map(([name, , value]) => [name, value]))
+const read = (rows: Rows<unknown>): object =>
+  Object.fromEntries(rows.map(([name, , value, other = value]) => [name, other]))
+
+test('Avro has numbers, bigints, decimals as text, dates and buffers', async () => {
+  const logical = (type: string, logicalType: string, more = {}): object => ({ type, logicalType, ...more })
+  const rows: Rows<unknown> = [
+    ['small', 'long', 7n, 7],
+    ['large', 'long', 2n ** 53n + 1n],
+    ['float', 'float', 0.1, Math.fround(0.1)],
+    ['price', logical('bytes', 'decimal', { precision: 6, scale: 2 }), 12.5, '12.50'],
+    ['day', logical('int', 'date'), AT, new Date('2026-01-31')],
+    ['millis', logical('long', 'timestamp-millis'), AT],
+    ['micros', logical('long', 'timestamp-micros'), AT],
+    ['nanos', logical('long', 'timestamp-nanos'), 1_769_860_800_004_000_001n],
+    ['local', logical('long', 'local-timestamp-millis'), 5],
+    ['clock', logical('int', 'time-millis'), 5],
+    ['token', 'bytes', Buffer.of(0, 255)],
+    ['note', ['null', 'string'], 'null'],
+    ['counts', { type: 'map', values: { type: 'array', items: 'int' } }, { a: [1] }],
+  ]
+  const schema = { type: 'record', name: 'Order', fields: rows.map(([name, type]) => ({ name, type })) }
+  expect(await through((registry) => registry.avro<unknown>({ schema }), written(rows))).toStrictEqual(read(rows))
+})
+
+test('Protobuf has its names in camel case, dates, and the bytes of an Any', async () => {
+  const rows: Rows<string> = [
+    ['addressLine_1', 'string address_line_1 = 1', 'a'],
+    ['cust', 'string cust = 2 [json_name = "cust_name"]', 'b'],
+    ['large', 'uint64 large = 3', 2n ** 64n - 1n],
+    ['weight', 'float weight = 4', 0.1, Math.fround(0.1)],
+    ['paidAt', 'google.protobuf.Timestamp paid_at = 5', AT],
+    ['wait', 'google.protobuf.Duration wait = 6', { seconds: 1, nanos: 5 }],
+    ['body', 'google.protobuf.Any body = 7', { type_url: 'type.googleapis.com/Order', value: Buffer.of(10, 1, 97) }],
+    ['extra', 'google.protobuf.Struct extra = 8', { a: [1.5, null] }],
+    ['count', 'google.protobuf.Int64Value count = 9', 7],
+    ['flags', 'map<int32, bool> flags = 10', { '-1': true }],
+  ]
+  const imports = ['any', 'duration', 'struct', 'timestamp', 'wrappers'].map(
+    (name) => `import "google/protobuf/${name}.proto";`,
+  )
+  const schema = `syntax = "proto3"; ${imports.join(' ')} message Order { ${rows.map(([, field]) => `${field};`).join(' ')} }`
+  expect(await through((registry) => registry.protobuf({ schema }), written(rows))).toStrictEqual(read(rows))
+})
+
+test('JSON Schema has numbers, and bigints only for long integers', async () => {
+  await using server = await FakeRegistry.start()
+  const format = schemaRegistry({ url: server.url }).json<unknown>({ schema: { type: 'array' } })
+  const prefix = (await encode(format, [])).subarray(0, 5)
+  const json = Buffer.from('[10.50,1e3,0.1234567890123456789,9007199254740993,"2026-01-31"]')
+  const values = [10.5, 1000, 0.123_456_789_012_345_68, 9007199254740993n, '2026-01-31']
+  expect(await decode(format, Buffer.concat([prefix, json]))).toStrictEqual(values)
+})
