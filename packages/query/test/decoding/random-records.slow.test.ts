@@ -2,7 +2,7 @@ import { SeededRandom } from '@millrace/host'
 import { schemaRegistry } from '@millrace/registry'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, inject, it } from 'vitest'
-import { RecordDecoder } from '../../src/index.ts'
+import { hexText, RecordDecoder } from '../../src/index.ts'
 import { avroCase } from './random-records/avro.ts'
 import { jsonSchemaCase } from './random-records/json-schema.ts'
 import { protobufCase } from './random-records/protobuf.ts'
@@ -32,15 +32,23 @@ it.each([
       const [text, values] = [registry.jsonText({ type, ...schema }), registry.values({ type, ...schema })]
       await Promise.all([text.prepareEncode?.('', context), values.prepareEncode?.(null, context)])
       for (const sample of samples) {
-        const place = `seed ${SEED}: ${schema.schema}`
         const value = Buffer.from(text.encode(sample.shown, context))
         const record = { topic: context.topic, partition: 0, offset: 0, timestamp: 0, key: null, value, headers: [] }
         await Promise.all([decoder.prepare([record]), program.prepareDecode?.(value, context)])
-        expect(decoder.decode(record, 'value'), place).toMatchObject({ text: sample.shown, error: null })
-        expect(comparable(program.decode(value, context)), place).toEqual(comparable(sample.program))
-        expect(Buffer.from(values.encode(decoder.read(record, 'value').value, context)), place).toEqual(value)
-        if (type === 'PROTOBUF')
-          expect(Buffer.from(text.encode(JSON.stringify(sample.given), context)), place).toEqual(value)
+        const given = type === 'PROTOBUF' ? JSON.stringify(sample.given) : sample.shown
+        expect({
+          ...schema,
+          shown: decoder.decode(record, 'value')?.text,
+          program: comparable(program.decode(value, context)),
+          again: [values.encode(decoder.read(record, 'value').value, context), text.encode(given, context)].map(
+            hexText,
+          ),
+        }).toEqual({
+          ...schema,
+          shown: sample.shown,
+          program: comparable(sample.program),
+          again: [value, value].map(hexText),
+        })
       }
     }
   },
