@@ -61,7 +61,8 @@ async function printed(cluster: TestCluster, ...args: string[]): Promise<readonl
 }
 
 async function consumed(cluster: TestCluster, topic: string, format: FormatName): Promise<readonly unknown[]> {
-  const value = schemaRegistry({ url: cluster.registry })[format]()
+  const registry = schemaRegistry({ url: cluster.registry })
+  const value = { avro: registry.avro(), json: registry.json(), protobuf: registry.protobuf() }[format]
   const found: unknown[] = []
   for await (const record of cluster.client.consumer({ assign: [{ topic, from: 'earliest' }], until: 'end', value }))
     found.push(comparable(record.value))

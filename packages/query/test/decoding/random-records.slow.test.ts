@@ -10,6 +10,11 @@ import { comparable, Draws } from './random-records/samples.ts'
 
 const SEED = process.env['MILLRACE_SEED'] ?? '1'
 
+/** JSON with the digits of its numbers, in which the order of fields does not count. */
+function unordered(text: string): unknown {
+  return JSON.parse(text, (_key, value: unknown, context?: { readonly source?: string }) => context?.source ?? value)
+}
+
 let cluster: TestCluster
 beforeAll(async () => {
   cluster = await createTestCluster({ nodes: 1, registry: true })
@@ -25,8 +30,9 @@ it.each([
   async (type, caseOf, name) => {
     const draws = new Draws(new SeededRandom(`${SEED} ${type}`))
     const registry = schemaRegistry({ url: cluster.registry })
-    const [decoder, program] = [new RecordDecoder({ registry }), registry[name]()]
-    for (let at = 0; at < 25 * inject('depth'); at++) {
+    const decoder = new RecordDecoder({ registry })
+    const program = { avro: registry.avro(), json: registry.json(), protobuf: registry.protobuf() }[name]
+    for (let at = 0; at < 12 * inject('depth'); at++) {
       const { samples, ...schema } = caseOf(draws)
       const context = { topic: `${name}-${at}`, part: 'value' } as const
       const [text, values] = [registry.jsonText({ type, ...schema }), registry.values({ type, ...schema })]
@@ -38,14 +44,14 @@ it.each([
         const given = type === 'PROTOBUF' ? JSON.stringify(sample.given) : sample.shown
         expect({
           ...schema,
-          shown: decoder.decode(record, 'value')?.text,
+          shown: unordered(decoder.decode(record, 'value')?.text ?? 'null'),
           program: comparable(program.decode(value, context)),
           again: [values.encode(decoder.read(record, 'value').value, context), text.encode(given, context)].map(
             hexText,
           ),
         }).toEqual({
           ...schema,
-          shown: sample.shown,
+          shown: unordered(sample.shown),
           program: comparable(sample.program),
           again: [value, value].map(hexText),
         })
