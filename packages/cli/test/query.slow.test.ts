@@ -40,6 +40,27 @@ describe('millrace query', () => {
     expect((await query('select key, value from orders where 0', '--csv')).stdout).toBe('key,value\n')
   })
 
+  it('says on standard error what it has left out, with --json as JSON', async () => {
+    await cluster.client.admin.createTopic({ name: 'saved', partitions: 1 })
+    const values = ['{"total":10}', "{'total': 30}", Buffer.from('{"name":"Zoë","total":7}', 'latin1')]
+    await cluster.client.producer().sendAll(values.map((value) => ({ topic: 'saved', value })))
+    const sql = "select sum(value->>'total') as total from saved"
+    expect((await query(sql)).stderr).toMatch(
+      /\n1 value of saved is not JSON.*\n1 value of saved is not UTF-8 text and is shown as hex/,
+    )
+    const { stdout, stderr } = await query(sql, '--json')
+    expect(stdout).toBe('{"total":10}\n')
+    expect(
+      stderr
+        .split('\n')
+        .slice(1, -1)
+        .map((line) => JSON.parse(line) as unknown),
+    ).toMatchObject([
+      { note: { kind: 'not-json', topic: 'saved', count: 1 } },
+      { note: { kind: 'not-utf8', topic: 'saved', count: 1 } },
+    ])
+  })
+
   it('reads only what the options say', async () => {
     const ids = async (...args: string[]) =>
       jsonLines<{ id: number }>(

@@ -15,7 +15,7 @@ const KINDS = [
   ['number', /(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?/iy],
   ['string', /'(?:[^']|'')*'/y],
   ['quoted', /"(?:[^"]|"")*"|`(?:[^`]|``)*`/y],
-  ['sign', /->>|->|\|\||&&|<=|>=|<>|!=|==|[^]/uy],
+  ['sign', /->>|->|\|\||&&|<<|>>|<=|>=|<>|!=|==|[^]/uy],
 ] as const
 
 /** Splits SQL into its parts, without spaces and comments. Understands nothing of the grammar. */

@@ -6,6 +6,7 @@ import {
   QueryLimitError,
   type QueryRow,
   RecordDecoder,
+  type ResultNote,
   type TopicSeen,
   withQuery,
 } from '@millrace/query'
@@ -59,11 +60,12 @@ export async function query(sql: string, options: QueryOptions): Promise<void> {
     if (options.follow === true) return follow(client, sql, { ...bounds, decode, signal, format })
     const print = rowPrinter(format)
     const { onProgress, clear } = progressLine()
-    await withQuery(client, sql, { ...bounds, decode, signal, onProgress }, async ({ columns, rows, seen }) => {
+    await withQuery(client, sql, { ...bounds, decode, signal, onProgress }, async ({ columns, rows, seen, notes }) => {
       clear()
       await writeOut(print(columns, []))
       for await (const some of rows) await writeOut(print(columns, some))
-      for (const topic of seen) report(topic, bounds)
+      for (const topic of seen) report(topic)
+      for (const one of await notes()) tell(withAdvice(one, bounds), format)
     }).catch((error: unknown) => {
       clear()
       throw error
@@ -109,18 +111,25 @@ function follow(client: Client, sql: string, { sinceMs, format, ...options }: Fo
   const print = rowPrinter(format)
   const onRows = (columns: readonly string[], rows: readonly QueryRow[]): Promise<void> =>
     writeOut(print(columns, rows))
-  const onUndecoded = (problem: string): void =>
-    note(`A record could not be decoded, and later ones are not reported: ${problem}`)
-  return followQuery(client, sql, { ...options, from, onRows, onUndecoded })
+  const onNote = (one: ResultNote): void =>
+    tell({ ...one, message: `${one.message.replace(/\.?$/, '.')} Later ones are not reported.` }, format)
+  return followQuery(client, sql, { ...options, from, onRows, onNote })
 }
 
 /** A result is only understood by who knows of how many records it is. */
-function report(seen: TopicSeen, { mostRecords }: { readonly mostRecords?: number | undefined }): void {
-  const { topic, records, ofRecords, isCut, bytes, firstMs, lastMs, undecoded, firstError } = seen
+function report({ topic, records, ofRecords, bytes, firstMs, lastMs }: TopicSeen): void {
   const times = firstMs === null || lastMs === null ? '' : `, from ${utc(firstMs)} to ${utc(lastMs)}`
   note(`Read ${records} of ${counted(ofRecords, 'record')} of ${topic}, ${sizeText(bytes)}${times}.`)
-  if (isCut && mostRecords === undefined) note('For others use --since 1h, --limit 100000 or --from earliest.')
-  if (undecoded > 0) note(`${counted(undecoded, 'record')} could not be decoded. The first one: ${firstError}`)
+}
+
+function withAdvice(one: ResultNote, { mostRecords }: { readonly mostRecords?: number | undefined }): ResultNote {
+  if (one.kind !== 'record-limit' || mostRecords !== undefined) return one
+  return { ...one, message: `${one.message} For others use --since 1h, --limit 100000 or --from earliest.` }
+}
+
+/** Standard output has only rows, also with --json. */
+function tell(one: ResultNote, format: RowFormat): void {
+  note(format === 'json' ? JSON.stringify({ note: one }) : one.message)
 }
 
 function utc(ms: number): string {

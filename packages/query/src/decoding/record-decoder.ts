@@ -77,6 +77,11 @@ export class RecordDecoder {
     this.schemas = { key: schemas('key', key), value: schemas('value', value) }
   }
 
+  /** Whether all keys or values are read in one way, whatever their bytes say. */
+  isChosen(part: RecordPart): boolean {
+    return this.chosen[part] !== null
+  }
+
   /** Loads the schemas that records need; undefined if there is nothing to wait for. Rejects if the registry cannot be asked. */
   prepare(
     records: readonly ConsumedRecord[],

@@ -1,3 +1,5 @@
+import type { ResultNote } from '../notes.ts'
+
 /** A value of SQLite. Integers that a number does not hold exactly are bigints. */
 export type SqlValue = null | number | bigint | string | Uint8Array
 
@@ -22,10 +24,15 @@ export interface Requests {
   /** Creates the table of a topic. */
   create: { readonly ask: { readonly topic: string }; readonly answer: null }
   insert: { readonly ask: { readonly topic: string; readonly rows: readonly TopicRow[] }; readonly answer: null }
-  /** Begins to run a statement that was checked. */
-  run: { readonly ask: { readonly sql: string }; readonly answer: { readonly columns: readonly string[] } }
+  /** Begins to run a statement that was checked. Its result ends before a row that has more than `mostRowBytes`. */
+  run: {
+    readonly ask: { readonly sql: string; readonly mostRowBytes?: number }
+    readonly answer: { readonly columns: readonly string[] }
+  }
   /** The next rows of the statement, at most `most`. None are left after an empty answer. */
   next: { readonly ask: { readonly most: number }; readonly answer: readonly (readonly SqlValue[])[] }
+  /** What is known so far about the result of the statement. */
+  notes: { readonly ask: object; readonly answer: readonly ResultNote[] }
   /** Removes the rows of a topic. */
   clear: { readonly ask: { readonly topic: string }; readonly answer: null }
 }

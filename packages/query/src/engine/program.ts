@@ -2,7 +2,10 @@
 // computes cannot be stopped.
 import type { DatabaseSync, StatementSync } from 'node:sqlite'
 import { Worker } from 'node:worker_threads'
+import { unmarked } from '../comparing/marked-json.ts'
+import type { ResultNote } from '../notes.ts'
 import { tokensOf } from '../tokens.ts'
+import { addFunctions } from './functions.ts'
 import {
   type Answer,
   type AnyAsk,
@@ -14,6 +17,8 @@ import {
   type SqlValue,
   type TopicRow,
 } from './messages.ts'
+import { quoted, rewritten } from './rewriting/statement.ts'
+import { Spellings } from './spellings.ts'
 
 const { DatabaseSync: Database } = process.getBuiltinModule('node:sqlite')
 
@@ -23,6 +28,8 @@ const LARGEST_ANSWER = 4e6
 const LARGEST_ROW = 150e6
 /** Several rows in one statement take half the time. */
 const ROWS_AT_ONCE = 20
+/** With more records a join must not compare each one with each. */
+const MOST_WITHOUT_INDEX = 1_000
 
 /** Answers the requests of the parent process. */
 export function serve(): void {
@@ -57,17 +64,23 @@ function watch(mostMemoryBytes: number): void {
 
 class Program {
   private readonly db: DatabaseSync = new Database(':memory:')
-  private readonly topics = new Set<string>()
   private readonly insertions = new Map<string, StatementSync>()
   private columns: readonly string[] = []
   private rows: Iterator<Record<string, SqlValue>> | null = null
   private statement: StatementSync | null = null
-  /** Has the operators for text. It must be kept: older versions of Node close a database that only its statements use. */
-  private plain: DatabaseSync | null = null
+  private inserted = 0
+  private mostRowBytes = LARGEST_ROW
+  private spellings: Spellings | null = null
+  private notes: ResultNote[] = []
+  private isDoubted = false
 
   constructor() {
     // Large sorts stay in memory, whose size is watched, and do not fill the disk.
     this.db.exec('pragma temp_store = memory; pragma journal_mode = off')
+    addFunctions(this.db, (sentence) => {
+      if (!this.isDoubted) this.inexact(sentence())
+      this.isDoubted = true
+    })
   }
 
   answer(ask: AnyAsk): unknown {
@@ -78,15 +91,18 @@ class Program {
     check: ({ sql }) => this.check(sql),
     create: ({ topic }) => {
       this.db.exec(`create table ${quoted(topic)} (${TABLE})`)
-      this.topics.add(topic)
       return null
     },
     insert: ({ topic, rows }) => {
       this.insert(topic, rows)
       return null
     },
-    run: ({ sql }) => ({ columns: this.run(sql) }),
+    run: ({ sql, mostRowBytes = LARGEST_ROW }) => {
+      this.mostRowBytes = mostRowBytes
+      return { columns: this.run(sql) }
+    },
     next: ({ most }) => this.next(most),
+    notes: () => [...this.notes, ...(this.spellings?.notes ?? [])],
     clear: ({ topic }) => {
       this.db.exec(`delete from ${quoted(topic)}`)
       return null
@@ -121,6 +137,7 @@ class Program {
       this.insertion(topic, ROWS_AT_ONCE).run(...rows.slice(at, at + ROWS_AT_ONCE).flat())
     for (const row of rows.slice(together)) this.insertion(topic, 1).run(...row)
     this.db.exec('commit')
+    this.inserted += rows.length
   }
 
   private insertion(topic: string, rows: number): StatementSync {
@@ -134,48 +151,43 @@ class Program {
     return statement
   }
 
-  /** Whether the statement looks for fields in text that is no JSON. */
-  private findsText(sql: string): boolean {
-    const tokens = tokensOf(sql)
-    const operators = tokens.flatMap(({ text }, at) =>
-      text === '->' || text === '->>' ? (tokens[at - 1]?.text ?? '') : [],
-    )
-    if (operators.length === 0) return false
-    // Most keys are text, and few statements look into them.
-    const column = operators.some((name) => name.toLowerCase() === 'key')
-      ? 'min(json_valid(key), json_valid(value))'
-      : 'json_valid(value)'
-    return [...this.topics].some(
-      (topic) => this.db.prepare(`select 1 from ${quoted(topic)} where ${column} = 0 limit 1`).get() !== undefined,
-    )
+  private inexact(message: string): void {
+    this.notes.push({ kind: 'inexact', message })
   }
 
-  /**
-   * SQLite ends a statement with an error when it looks for a field in text that is no JSON. One such record must not hide the others, so the operators are replaced
-   * by those of a second database, whose errors become null. That is slower, so it is done only where there is such text.
-   */
-  private allowText(): void {
-    const plain = new Database(':memory:')
-    this.plain = plain
-    for (const operator of ['->', '->>']) {
-      const statement = plain.prepare(`select ? ${operator} ? as field`)
-      statement.setReadBigInts(true)
-      this.db.function(operator, { deterministic: true, useBigIntArguments: true }, (value, path) => {
-        try {
-          return statement.get(value, path)?.['field'] ?? null
-        } catch (error) {
-          if (/malformed JSON/.test((error as Error).message)) return null
-          throw error
-        }
-      })
+  /** The statement with the rules of `comparing/`. */
+  private withRules(sql: string): string {
+    try {
+      const found = rewritten(sql, this.inserted > MOST_WITHOUT_INDEX ? this.indexedIn(sql) : new Set())
+      this.db.prepare(found.sql)
+      for (const column of found.inexactJoins)
+        this.inexact(
+          `The join on ${column} has more than ${MOST_WITHOUT_INDEX} records, so it finds only values that are written alike: not a number and its text, or a time in two zones.`,
+        )
+      return found.sql
+    } catch (error) {
+      this.inexact(
+        `This statement compares times, and numbers that are text, as text. It could not be rewritten: ${(error as Error).message}.`,
+      )
+      return sql
     }
+  }
+
+  /** The columns for which SQLite would build an index to join them. */
+  private indexedIn(sql: string): ReadonlySet<string> {
+    const steps = this.db.prepare(`explain query plan ${sql}`).all()
+    const lists = steps.flatMap(({ detail }) => /AUTOMATIC [A-Z ]*INDEX \((.*)\)/.exec(String(detail))?.[1] ?? [])
+    return new Set(lists.flatMap((list) => list.split(' AND ').map((term) => term.slice(0, -2).toLowerCase())))
   }
 
   /** The view gives each column a name of its own. */
   private run(sql: string): readonly string[] {
-    if (this.plain === null && this.findsText(sql)) this.allowText()
+    this.rows?.return?.()
+    this.notes = []
+    this.isDoubted = false
+    this.spellings = Spellings.of(sql)
     this.db.exec(`drop view if exists ${quoted(RESULT)}`)
-    this.db.prepare(asView(sql)).run()
+    this.db.prepare(asView(this.withRules(sql))).run()
     const columns = this.db.prepare(`pragma table_info(${quoted(RESULT)})`).all()
     this.columns = columns.map(({ name }) => String(name))
     this.statement = this.db.prepare(`select * from ${quoted(RESULT)}`)
@@ -194,10 +206,18 @@ class Program {
         break
       }
       const row = value as Record<string, SqlValue>
-      const values = this.columns.map((name) => plainNumber(row[name] ?? null))
-      size += sizeOfRow(values)
+      const values = this.columns.map((name) => shownValue(row[name] ?? null))
+      const bytes = sizeOfRow(values)
       // The caller must have room for it, too.
-      if (size > LARGEST_ROW) throw new Error(`A row of the result has more than ${LARGEST_ROW / 1e6} MB.`)
+      if (bytes > LARGEST_ROW) throw new Error(`A row of the result has more than ${LARGEST_ROW / 1e6} MB.`)
+      if (bytes > this.mostRowBytes) {
+        const message = `The result ends before a row of more than ${this.mostRowBytes / 1e6} MB. Choose less in the statement.`
+        this.notes.push({ kind: 'row-limit', message })
+        this.rows = null
+        break
+      }
+      size += bytes
+      this.spellings?.add(values)
       found.push(values)
     }
     return found
@@ -211,11 +231,8 @@ function asView(sql: string): string {
   return `create temp view ${quoted(RESULT)} as ${sql}`
 }
 
-function quoted(name: string): string {
-  return `"${name.replaceAll('"', '""')}"`
-}
-
-function plainNumber(value: SqlValue): SqlValue {
+function shownValue(value: SqlValue): SqlValue {
+  if (typeof value === 'string') return unmarked(value)
   if (typeof value !== 'bigint') return value
   const number = Number(value)
   return Number.isSafeInteger(number) ? number : value

@@ -1,5 +1,7 @@
 import type { Client, ConsumedRecord } from '@millrace/client'
-import { type OffsetRange, readRanges } from './ranges.ts'
+import { type OffsetRange, offsetsIn, readRanges } from './ranges.ts'
+import { type Held, PartitionRecords, type Room } from './partition-records.ts'
+import { bytesOf, copyOf, withoutData } from './sizes.ts'
 
 /** Which end of the ranges is read. */
 export type Side = 'newest' | 'oldest'
@@ -7,6 +9,8 @@ export type Side = 'newest' | 'oldest'
 interface Wanted {
   readonly side: Side
   readonly count: number
+  /** The result ends with the record that reaches so many bytes. Default: no limit. */
+  readonly mostBytes?: number | undefined
   readonly signal?: AbortSignal | undefined
   /** Returns what is kept of a record until all were read: itself, or only its place and time. Throws to stop. */
   readonly keep?: ((record: ConsumedRecord) => ConsumedRecord) | undefined
@@ -17,86 +21,104 @@ export interface MergedRecords {
   readonly records: readonly ConsumedRecord[]
   /** What is left of the ranges: the records before the newest ones, or after the oldest ones. */
   readonly rest: readonly OffsetRange[]
+  /** Whether `mostBytes` has left records out. */
+  readonly isFull: boolean
 }
 
-/** How much more is read where the records did not suffice. */
-const GROWTH = 4
+/** So many times the bytes of the result stay in memory. Of further records only the places are kept, and the chosen ones are read again. */
+const KEPT_RESULTS = 3
+/** After so many bytes of partitions that have enough, the others are read without them. */
+const MOST_WASTED_BYTES = 4e6
 
 /** The newest or oldest records of partitions together. Reads little more than these, also where compaction and transactions leave gaps. */
 export async function mergedRecords(
   client: Client,
   ranges: readonly OffsetRange[],
-  { side, count, signal, keep = (record) => record }: Wanted,
+  { side, count, mostBytes = Number.POSITIVE_INFINITY, signal, keep = (record) => record }: Wanted,
 ): Promise<MergedRecords> {
-  const partitions = ranges.map((range) => new PartitionRecords(range, side))
+  const size = Math.ceil(count / Math.max(1, ranges.filter(({ start, end }) => end > start).length))
+  const partitions = ranges.map((range) => new PartitionRecords(range, side, size))
+  let keptBytes = 0
+  const kept = (record: ConsumedRecord): ConsumedRecord => {
+    if (mostBytes === Number.POSITIVE_INFINITY) return keep(record)
+    keptBytes += bytesOf(record)
+    return keep(keptBytes > KEPT_RESULTS * mostBytes ? withoutData(record) : copyOf(record))
+  }
   let open = count === 0 ? [] : partitions.filter(({ isAtEnd }) => !isAtEnd)
-  let taken: readonly ConsumedRecord[] = []
-  let size = Math.ceil(count / Math.max(1, open.length))
+  let taken: readonly Held[] = []
   while (open.length > 0) {
-    const windows = new Map(open.map((one) => [one.range.partition, one.nextWindow(size)]))
-    const found = new Map<number, ConsumedRecord[]>(open.map(({ range }) => [range.partition, []]))
-    for await (const records of readRanges(client, [...windows.values()], signal)) {
-      const own = found.get((records[0] as ConsumedRecord).partition) as ConsumedRecord[]
-      for (const record of records) own.push(keep(record))
-    }
-    signal?.throwIfAborted()
-    for (const one of open) one.add(found.get(one.range.partition) ?? [])
-    taken = mergeOrder(
+    await readWindows(client, open, { room: { count, bytes: mostBytes / open.length }, signal, keep: kept })
+    const all = mergeOrder(
       partitions.map((one) => one.records),
       side,
-    ).slice(0, count)
-    const counts = Map.groupBy(taken, ({ partition }) => partition)
+    )
+    taken = withinBytes(all.slice(0, count), mostBytes)
+    const counts = Map.groupBy(taken, ({ record }) => record.partition)
     for (const one of partitions) one.taken = counts.get(one.range.partition)?.length ?? 0
     // Where all records are taken, the next ones could belong to the result, too.
     open = partitions.filter((one) => !one.isAtEnd && one.taken === one.records.length)
-    size *= GROWTH
+    if (taken.reduce((sum, { bytes }) => sum + bytes, 0) >= mostBytes)
+      open = open.filter((one) => one.records.at(-1) !== taken.at(-1))
   }
-  return { records: side === 'newest' ? taken.toReversed() : taken, rest: partitions.map((one) => one.rest) }
+  const rest = partitions.map((one) => one.rest)
+  const chosen = (side === 'newest' ? taken.toReversed() : taken).map(({ record }) => record)
+  const records = keptBytes > KEPT_RESULTS * mostBytes ? await readAgain(client, chosen, signal) : chosen
+  return { records, rest, isFull: taken.length < count && offsetsIn(rest) > 0 }
 }
 
-/** The records that were read of one partition, from its end on for the newest ones. */
-class PartitionRecords {
-  readonly range: OffsetRange
-  /** Beginning with those that are taken first. */
-  readonly records: ConsumedRecord[] = []
-  taken = 0
-  private readonly side: Side
-  /** Where the next window begins: it lies before this offset for the newest records. */
-  private cursor: number
-  private next: number
+function withinBytes(records: readonly Held[], mostBytes: number): readonly Held[] {
+  let sum = 0
+  const last = records.findIndex(({ bytes }) => (sum += bytes) >= mostBytes)
+  return last === -1 ? records : records.slice(0, last + 1)
+}
 
-  constructor(range: OffsetRange, side: Side) {
-    this.range = range
-    this.side = side
-    this.cursor = side === 'newest' ? range.end : range.start
-    this.next = this.cursor
-  }
+interface Round extends Pick<Wanted, 'signal'> {
+  readonly room: Room
+  readonly keep: (record: ConsumedRecord) => ConsumedRecord
+}
 
-  get isAtEnd(): boolean {
-    return this.cursor === (this.side === 'newest' ? this.range.start : this.range.end)
-  }
-
-  nextWindow(size: number): OffsetRange {
-    const { start, end } = this.range
-    if (this.side === 'newest') {
-      this.next = Math.max(start, this.cursor - size)
-      return { ...this.range, start: this.next, end: this.cursor }
+/** Reads the next window of each partition, until it ends or the partition has enough. */
+async function readWindows(
+  client: Client,
+  partitions: readonly PartitionRecords[],
+  { room, signal, keep }: Round,
+): Promise<void> {
+  const byNumber = new Map(partitions.map((one) => [one.range.partition, one]))
+  const reading = new Set(partitions)
+  for (const one of partitions) one.beginWindow(room)
+  while (reading.size > 0) {
+    const windows = Array.from(reading, (one) => one.unread)
+    let wastedBytes = 0
+    for await (const records of readRanges(client, windows, { signal, mostRecords: room.count + 1 })) {
+      const own = byNumber.get((records[0] as ConsumedRecord).partition) as PartitionRecords
+      for (const record of records)
+        if (!own.add(record, keep)) {
+          reading.delete(own)
+          wastedBytes += 1 + bytesOf(record)
+        }
+      if (reading.size === 0 || wastedBytes > MOST_WASTED_BYTES) break
     }
-    this.next = Math.min(end, this.cursor + size)
-    return { ...this.range, start: this.cursor, end: this.next }
+    signal?.throwIfAborted()
+    if (wastedBytes <= MOST_WASTED_BYTES) break
   }
+  for (const one of partitions) one.endWindow()
+}
 
-  add(found: readonly ConsumedRecord[]): void {
-    for (const record of this.side === 'newest' ? found.toReversed() : found) this.records.push(record)
-    this.cursor = this.next
-  }
-
-  /** The offsets whose records were not taken. */
-  get rest(): OffsetRange {
-    const left = this.records[this.taken]?.offset
-    if (this.side === 'newest') return { ...this.range, end: left === undefined ? this.cursor : left + 1 }
-    return { ...this.range, start: left ?? this.cursor }
-  }
+/** The records with their data. Those that were deleted meanwhile are left out. */
+async function readAgain(
+  client: Client,
+  places: readonly ConsumedRecord[],
+  signal: AbortSignal | undefined,
+): Promise<readonly ConsumedRecord[]> {
+  const ranges = Array.from(Map.groupBy(places, ({ partition }) => partition).values(), (own) => {
+    const { topic, partition, offset } = own[0] as ConsumedRecord
+    return { topic, partition, start: offset, end: (own.at(-1) as ConsumedRecord).offset + 1 }
+  })
+  const found = new Map<string, ConsumedRecord>()
+  for await (const records of readRanges(client, ranges, { signal }))
+    for (const record of records) found.set(`${record.partition} ${record.offset}`, copyOf(record))
+  signal?.throwIfAborted()
+  return places.flatMap(({ partition, offset }) => found.get(`${partition} ${offset}`) ?? [])
 }
 
 interface Timed {

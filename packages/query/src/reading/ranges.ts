@@ -1,4 +1,4 @@
-import { ErrorCode, MillraceError } from '@millrace/base'
+import { BUDGETS, ErrorCode, MillraceError } from '@millrace/base'
 import { type Client, type ConsumedRecord, KafkaError, type StartPosition, type TopicPartition } from '@millrace/client'
 
 /** The offsets of a partition from `start` to before `end`. Not each of them needs to have a record. */
@@ -74,11 +74,17 @@ export function offsetsIn(ranges: readonly OffsetRange[]): number {
   return ranges.reduce((sum, { start, end }) => sum + end - start, 0)
 }
 
+interface Reading {
+  readonly signal?: AbortSignal | undefined
+  /** How many records of a partition will be used, if that is less than its range may have. */
+  readonly mostRecords?: number
+}
+
 /** Reads the committed records of ranges, in batches of one partition each. What was deleted meanwhile is left out. Ends early when `signal` is aborted. */
 export async function* readRanges(
   client: Client,
   ranges: readonly OffsetRange[],
-  signal?: AbortSignal,
+  { signal, mostRecords = Number.POSITIVE_INFINITY }: Reading = {},
 ): AsyncGenerator<readonly ConsumedRecord[]> {
   const assign = ranges
     .filter(({ start, end }) => end > start)
@@ -88,10 +94,11 @@ export async function* readRanges(
     assign,
     until: 'end',
     onOutOfRange: 'earliest',
+    prefetchBytes: BUDGETS.readAheadBytes,
     // Of a few records the fetched bytes should be few, too.
     maxPartitionBytes: Math.min(
       MOST_PARTITION_BYTES,
-      Math.max(...assign.map(({ from, to }) => bytesFor(to - from.offset))),
+      Math.max(...assign.map(({ from, to }) => bytesFor(Math.min(mostRecords, to - from.offset)))),
     ),
     ...(signal !== undefined && { signal }),
   })

@@ -1,3 +1,4 @@
+import { BUDGETS } from '@millrace/base'
 import type { Client, ConsumedRecord } from '@millrace/client'
 import { type MergedRecords, mergedRecords, type Side } from './merged-records.ts'
 import { type OffsetRange, offsetsIn, rangesOf } from './ranges.ts'
@@ -21,6 +22,8 @@ export interface PageRequest {
   /** Default: all. */
   readonly partitions?: readonly number[] | undefined
   readonly count: number
+  /** The page ends with the record that reaches so many bytes. Default 8 MB, or less in a process with little memory. */
+  readonly mostBytes?: number | undefined
   readonly signal?: AbortSignal | undefined
 }
 
@@ -34,6 +37,8 @@ export interface RecordPage {
   readonly after: Offsets
   readonly hasOlder: boolean
   readonly hasNewer: boolean
+  /** Whether it has fewer records than were asked for, because they are large. */
+  readonly isFull: boolean
   /** Partitions whose records are missing, because they have no leader. */
   readonly withoutLeader: readonly number[]
 }
@@ -49,7 +54,7 @@ export async function readPage(client: Client, request: PageRequest): Promise<Re
   const all = await rangesOf(client, topic, { partitions, onlyLed: true })
   const wanted = partitions ?? description.partitions.map(({ partition }) => partition)
   const withoutLeader = wanted.filter((one) => !all.some(({ partition }) => partition === one))
-  const { records, older, newer } = await readAt(client, { ...request, at: placeIn(topicId, request.at) }, all)
+  const { records, older, newer, isFull } = await readAt(client, { ...request, at: placeIn(topicId, request.at) }, all)
   const left = placesWithoutLeader(withoutLeader, request.at)
   return {
     topicId,
@@ -58,6 +63,7 @@ export async function readPage(client: Client, request: PageRequest): Promise<Re
     after: { ...left, ...Object.fromEntries(newer.map(({ partition, start }) => [partition, start])) },
     hasOlder: offsetsIn(older) > 0,
     hasNewer: offsetsIn(newer) > 0,
+    isFull,
     withoutLeader,
   }
 }
@@ -78,31 +84,38 @@ interface Parts {
   readonly records: readonly ConsumedRecord[]
   readonly older: readonly OffsetRange[]
   readonly newer: readonly OffsetRange[]
+  readonly isFull: boolean
 }
 
 async function readAt(
   client: Client,
-  { topic, at, partitions, count, signal }: PageRequest,
+  { topic, at, partitions, count, mostBytes = BUDGETS.pageBytes, signal }: PageRequest,
   all: readonly OffsetRange[],
 ): Promise<Parts> {
+  const share = typeof at === 'object' && 'timeMs' in at ? mostBytes / 2 : mostBytes
   const read = (ranges: readonly OffsetRange[], side: Side, most: number): Promise<MergedRecords> =>
-    mergedRecords(client, ranges, { side, count: most, signal })
+    mergedRecords(client, ranges, { side, count: most, mostBytes: share, signal })
   if (at === 'newest' || (typeof at === 'object' && 'before' in at)) {
     const [before, newer] = splitAt(all, at === 'newest' ? {} : at.before, 'end')
-    const { records, rest } = await read(before, 'newest', count)
-    return { records, older: rest, newer }
+    const { records, rest, isFull } = await read(before, 'newest', count)
+    return { records, older: rest, newer, isFull }
   }
   if (at === 'oldest' || 'after' in at) {
     const [older, after] = splitAt(all, at === 'oldest' ? {} : at.after, 'start')
-    const { records, rest } = await read(after, 'oldest', count)
-    return { records, older, newer: rest }
+    const { records, rest, isFull } = await read(after, 'oldest', count)
+    return { records, older, newer: rest, isFull }
   }
   const later = await rangesOf(client, topic, { partitions, onlyLed: true, from: { timestamp: at.timeMs } })
   const starts = Object.fromEntries(later.map(({ partition, start }) => [partition, start]))
   const [before, after] = splitAt(all, starts, 'end')
   const newer = await read(after, 'oldest', Math.ceil(count / 2))
   const older = await read(before, 'newest', count - newer.records.length)
-  return { records: [...older.records, ...newer.records], older: older.rest, newer: newer.rest }
+  return {
+    records: [...older.records, ...newer.records],
+    older: older.rest,
+    newer: newer.rest,
+    isFull: older.isFull || newer.isFull,
+  }
 }
 
 /** What is before offsets and what begins with them. Partitions without an offset are split at their start or end. */

@@ -1,18 +1,20 @@
 import { MillraceError } from '@millrace/base'
+import { comparison, isLike, type Operator, OPERATORS, type Scalar } from '../comparing/comparison.ts'
+import { heldNumber } from '../comparing/numbers.ts'
+import { sqlTime, timeKey } from '../comparing/times.ts'
 import type { RecordPart } from '../decoding/record-decoder.ts'
-import { timeIn } from '../sql/times.ts'
+import type { FieldPath, RecordView } from '../record-view.ts'
 import { type Token, tokensOf } from '../tokens.ts'
-import { compares, isLike, type Operator, scalarOf } from './comparison.ts'
-import type { RecordView } from './record-view.ts'
+import { pathIn } from './field-path.ts'
 import { allOf, anyOf, type Condition, inverse } from './verdict.ts'
 
 /** Reads a value from a record; undefined if the record cannot have it. */
-type Read = (record: RecordView) => unknown
+type Read = (record: RecordView) => Scalar | null | undefined
 
 interface Operand {
   readonly read: Read
-  /** Whether it is the time of the record, which is compared with times that are written as text. */
-  readonly isTime: boolean
+  /** Whether it is the time of the record, or the word `null`. */
+  readonly is: 'time' | 'null' | 'other'
   /** Text that is written in the condition. */
   readonly text: string | null
   readonly at: number
@@ -31,16 +33,6 @@ export class FilterError extends MillraceError {
 
 export const FILTER_COLUMNS = ['key', 'value', 'partition', 'offset', 'time', 'headers', 'error'] as const
 
-const OPERATORS: Readonly<Record<string, Operator>> = {
-  '=': '=',
-  '==': '=',
-  '!=': '!=',
-  '<>': '!=',
-  '<': '<',
-  '<=': '<=',
-  '>': '>',
-  '>=': '>=',
-}
 /** Parentheses are read by functions that call each other. */
 const MOST_TOKENS = 1_000
 /** The time for a long value grows with the length of the pattern, and nothing else runs meanwhile. */
@@ -114,11 +106,15 @@ export class ConditionParser {
   private comparison(): Condition {
     const left = this.operand()
     const sign = this.takes(...Object.keys(OPERATORS))
-    if (sign !== null) return compared(left, OPERATORS[sign] as Operator, this.operand())
+    if (sign !== null) {
+      const [operator, right] = [OPERATORS[sign] as Operator, this.operand()]
+      if (right.is !== 'null' || !/^!?=$/.test(operator)) return compared(left, operator, right)
+      return operator === '=' ? isNull(left) : inverse(isNull(left))
+    }
     if (this.takes('is') !== null) {
-      const operator = this.takes('not') === null ? '=' : '!='
+      const condition = this.takes('not') === null ? isNull(left) : inverse(isNull(left))
       this.needs('null')
-      return (record) => compares(left.read(record), operator, null)
+      return condition
     }
     const isNegated = this.takes('not') !== null
     const condition = this.wordComparison(left)
@@ -136,8 +132,7 @@ export class ConditionParser {
         )
       return (record) => {
         const text = left.read(record)
-        if (text === undefined) return null
-        return text !== null && isLike(String(scalarOf(text)), pattern)
+        return text === undefined || text === null ? null : isLike(String(text), pattern)
       }
     }
     if (this.takes('between') !== null) {
@@ -160,16 +155,16 @@ export class ConditionParser {
     if (isNegative && kind !== 'number') throw this.wrong('a number')
     if (kind === 'end' || kind === 'sign') throw this.wrong('a column or value')
     this.at++
-    const constant = (value: unknown): Operand => ({
+    const constant = (value: Scalar | null): Operand => ({
       read: () => value,
-      isTime: false,
-      text: typeof value === 'string' ? value : null,
+      is: value === null ? 'null' : 'other',
+      text: kind === 'string' || kind === 'quoted' ? text : null,
       at,
     })
     if (kind === 'string' || kind === 'quoted') return constant(text)
-    if (kind === 'number') return constant(numberIn(isNegative ? `-${text}` : text))
+    if (kind === 'number') return constant(heldNumber(isNegative ? `-${text}` : text))
     if (text === 'null') return constant(null)
-    if (text === 'true' || text === 'false') return constant(text === 'true')
+    if (text === 'true' || text === 'false') return constant(Number(text === 'true'))
     const column = FILTER_COLUMNS.find((one) => one === text)
     if (column === undefined)
       throw new FilterError(
@@ -177,14 +172,15 @@ export class ConditionParser {
         at,
         `For a field of the value, write value.${text}. Text stands in 'quotation marks'.`,
       )
-    return { read: this.column(column), isTime: column === 'time', text: null, at }
+    return { read: this.column(column), is: column === 'time' ? 'time' : 'other', text: null, at }
   }
 
   private column(column: (typeof FILTER_COLUMNS)[number]): Read {
     const path = this.path()
     if (column === 'key' || column === 'value') {
       this.parts.add(column)
-      return path.length === 0 ? (record) => record.text(column) : (record) => fieldOf(record.value(column), path)
+      if (path.length > 0) return (record) => record.field(column, path)
+      return (record) => record.text(column) ?? (record.read(column).error === null ? null : undefined)
     }
     if (column === 'headers') {
       const [name, ...more] = path
@@ -194,14 +190,13 @@ export class ConditionParser {
     if (path.length > 0) throw this.wrong('a comparison')
     if (column === 'error') {
       this.parts.add('key').add('value')
-      return (record) => record.error()
+      return errorOf
     }
-    const field = column === 'time' ? 'timestamp' : column
-    return ({ record }) => record[field]
+    return column === 'time' ? ({ record }) => sqlTime(record.timestamp) : ({ record }) => record[column]
   }
 
   /** The fields after a column: `.name`, `[0]`, `->>'name'` and `->>'$.name.other'`. */
-  private path(): readonly (string | number)[] {
+  private path(): FieldPath {
     const path: (string | number)[] = []
     for (;;) {
       // In `items.0` the tokens are `items` and `.0`.
@@ -212,48 +207,57 @@ export class ConditionParser {
       }
       const sign = this.takes(...STEPS)
       if (sign === null) return path
-      const { kind, text, at, end } = this.next
-      const isName = sign === '.' ? kind === 'name' || kind === 'quoted' : kind === 'string' || kind === 'number'
-      if (!isName) throw this.wrong('the name of a field')
-      this.at++
+      path.push(...this.steps(sign))
       if (sign === '[') this.needs(']')
-      if (kind === 'number') path.push(Number(text))
-      else if (kind === 'string' && text.startsWith('$')) path.push(...text.slice(1).split('.').filter(Boolean))
-      else path.push(kind === 'name' ? this.source.slice(at, end) : text)
     }
+  }
+
+  private steps(sign: string): FieldPath {
+    const isFromEnd = sign !== '.' && this.takes('-') !== null
+    const { kind, text, at, end } = this.next
+    const kinds = sign === '.' ? ['name', 'quoted'] : isFromEnd ? ['number'] : ['string', 'number']
+    if (!kinds.includes(kind)) throw this.wrong('the name of a field')
+    this.at++
+    if (kind === 'number') return [isFromEnd ? -Number(text) : Number(text)]
+    if (kind !== 'string') return [kind === 'name' ? this.source.slice(at, end) : text]
+    const path = sign === '[' && !text.startsWith('$.') ? [text] : pathIn(text)
+    if (path !== null) return path
+    throw new FilterError(`"${text}" is no path`, at, `Write a path such as '$.items[0]."first-name"'.`)
   }
 }
 
 const STEPS = ['.', '[', '->', '->>'] as const
 
-function compared(left: Operand, operator: Operator, right: Operand): Condition {
-  const [a, b] = [timeFor(left, right), timeFor(right, left)]
-  return (record) => compares(a(record), operator, b(record))
+function errorOf(record: RecordView): string | null {
+  record.read('key')
+  record.read('value')
+  return record.error
 }
 
-/** Text that is compared with the time of the record becomes a time. */
-function timeFor({ read, text, at }: Operand, other: Operand): Read {
-  if (!other.isTime || text === null) return read
-  const time = timeIn(text)
-  if (Number.isNaN(time)) throw new FilterError(`"${text}" is no time`, at, 'Write a time such as 2026-01-31T12:00Z.')
-  return () => time
-}
-
-function numberIn(text: string): number | bigint {
-  const number = Number(text)
-  return Number.isSafeInteger(number) || !/^-?\d+$/.test(text) ? number : BigInt(text)
-}
-
-/**
- * Null where an object or list has no such field. Undefined where there are no fields at all, as in deletions and text: conditions do not find these. Only own fields
- * count, not those that all objects have.
- */
-function fieldOf(value: unknown, path: readonly (string | number)[]): unknown {
-  if (typeof value !== 'object' || value === null) return undefined
-  let found: unknown = value
-  for (const step of path) {
-    if (typeof found !== 'object' || found === null || !Object.hasOwn(found, step)) return null
-    found = (found as Readonly<Record<string | number, unknown>>)[step]
+function isNull({ read }: Operand): Condition {
+  return (record) => {
+    const value = read(record)
+    return value === undefined ? null : value === null
   }
-  return found
+}
+
+function compared(left: Operand, operator: Operator, right: Operand): Condition {
+  checkTime(left, right)
+  checkTime(right, left)
+  let current: RecordView | null = null
+  const holds = comparison(operator, (sentence) => current?.doubted(sentence))
+  return (record) => {
+    const [a = null, b = null] = [left.read(record), right.read(record)]
+    if (a === null || b === null) return null
+    current = record
+    const verdict = holds(a, b)
+    // A record is a view of all the bytes with which it was fetched.
+    current = null
+    return verdict
+  }
+}
+
+function checkTime({ text, at }: Operand, other: Operand): void {
+  if (other.is === 'time' && text !== null && timeKey(text) === null)
+    throw new FilterError(`"${text}" is no time`, at, 'Write a time such as 2026-01-31T12:00Z.')
 }

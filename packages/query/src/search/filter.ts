@@ -1,9 +1,12 @@
 import type { ConsumedRecord } from '@millrace/client'
+import { schemaKeyOf } from '@millrace/registry'
+import { textOrBytes } from '../decoding/plain-values.ts'
 import type { RecordDecoder, RecordPart } from '../decoding/record-decoder.ts'
-import { schemaIdIn } from '../decoding/schema-decoder.ts'
+import type { Gap } from '../notes.ts'
+import { headerText, RecordView } from '../record-view.ts'
 import { type Token, tokensOf } from '../tokens.ts'
 import { ConditionParser, FILTER_COLUMNS, FilterError } from './condition.ts'
-import { RecordView } from './record-view.ts'
+import { unescaped } from './field-path.ts'
 
 /** Decides which records are looked for. */
 export interface RecordFilter {
@@ -11,7 +14,8 @@ export interface RecordFilter {
   readonly kind: 'condition' | 'text'
   /** What has to be decoded: `decode.prepare(records, parts)` must have loaded the schemas. */
   readonly parts: readonly RecordPart[]
-  matches(record: ConsumedRecord, decode: RecordDecoder): boolean
+  /** `onGap` is told why a record that does not match could not be judged. */
+  matches(record: ConsumedRecord, decode: RecordDecoder, onGap?: (gap: Gap) => void): boolean
 }
 
 /**
@@ -29,7 +33,19 @@ export function compileFilter(text: string): RecordFilter {
   return {
     kind: 'condition',
     parts: [...parser.parts],
-    matches: (record, decode) => condition(new RecordView(record, decode)) === true,
+    matches: judging((view) => condition(view) === true),
+  }
+}
+
+function judging(isFound: (view: RecordView) => boolean): RecordFilter['matches'] {
+  return (record, decode, onGap = () => {}) => {
+    const view = new RecordView(record, decode)
+    const matches = isFound(view)
+    // A record that was found is not left out, but a doubtful comparison may be why it was found.
+    view.report((gap) => {
+      if (!matches || gap.kind === 'inexact') onGap(gap)
+    })
+    return matches
   }
 }
 
@@ -56,22 +72,32 @@ function isCondition(tokens: readonly Token[]): boolean {
 }
 
 function textFilter(text: string): RecordFilter {
-  const bytes = Buffer.from(text)
-  const contains = (record: ConsumedRecord, part: RecordPart, decode: RecordDecoder): boolean => {
-    const data = record[part]
-    if (data === null) return false
-    // With a schema, numbers and names of fields are not in the bytes.
-    if (schemaIdIn(data) !== null) return decode.plainText(record, part).text?.includes(text) ?? false
-    return Buffer.from(data.buffer, data.byteOffset, data.byteLength).includes(bytes)
-  }
+  const inHeaders = ({ headers }: ConsumedRecord): boolean =>
+    headers.some(
+      ({ key, value }) => key.includes(text) || headerText(value)?.includes(text) === true || has(value, text),
+    )
   return {
     kind: 'text',
     parts: ['key', 'value'],
-    matches: (record, decode) =>
-      contains(record, 'value', decode) ||
-      contains(record, 'key', decode) ||
-      record.headers.some(
-        ({ key, value }) => key.includes(text) || (value !== null && Buffer.from(value).includes(bytes)),
-      ),
+    matches: judging((view) => contains(view, 'value', text) || contains(view, 'key', text) || inHeaders(view.record)),
   }
+}
+
+/** Looks at the text that people see, and at the bytes of what could not be decoded. */
+function contains(view: RecordView, part: RecordPart, text: string): boolean {
+  const { record, decoder } = view
+  const bytes = record[part]
+  if (bytes === null) return false
+  const isPlain = !decoder.isChosen(part) && schemaKeyOf(bytes, { part, headers: record.headers }) === null
+  const plain = isPlain ? textOrBytes(bytes) : null
+  // Text without escapes is shown as it is, so it need not be parsed.
+  if (typeof plain === 'string' && !plain.includes('\\')) return plain.includes(text)
+  const { form, value } = view.read(part)
+  const shown = view.text(part) ?? ''
+  if (shown.includes(text) || (form !== 'schema' && has(bytes, text))) return true
+  return typeof value !== 'string' && unescaped(shown).includes(text)
+}
+
+function has(bytes: Uint8Array | null, text: string): boolean {
+  return bytes !== null && Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).includes(text)
 }

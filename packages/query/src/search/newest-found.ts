@@ -1,5 +1,6 @@
 import type { ConsumedRecord } from '@millrace/client'
 import { mergeOrder } from '../reading/merged-records.ts'
+import { bytesOf, copyOf, withoutData } from '../reading/sizes.ts'
 
 export interface FoundLimits {
   readonly records: number
@@ -50,31 +51,15 @@ class PartitionFound {
   /** The newest record is kept, however large it is. */
   add(record: ConsumedRecord): void {
     this.records.push(copyOf(record))
-    this.bytes += sizeOf(record)
+    this.bytes += bytesOf(record)
     while (this.records.length > 1 && (this.records.length > this.limits.records || this.bytes > this.limits.bytes)) {
       const oldest = this.records.shift() as ConsumedRecord
-      this.bytes -= sizeOf(oldest)
-      this.forgotten = { ...oldest, key: null, value: null, headers: [] }
+      this.bytes -= bytesOf(oldest)
+      this.forgotten = withoutData(oldest)
     }
   }
 
   newestFirst(): readonly ConsumedRecord[] {
     return [...this.records.toReversed(), ...(this.forgotten === null ? [] : [this.forgotten])]
-  }
-}
-
-function sizeOf({ key, value, headers }: ConsumedRecord): number {
-  const ofHeaders = headers.reduce((sum, header) => sum + header.key.length + (header.value?.length ?? 0), 0)
-  return (key?.length ?? 0) + (value?.length ?? 0) + ofHeaders
-}
-
-/** A record is a view of all the bytes with which it was fetched, which would stay in memory. */
-function copyOf(record: ConsumedRecord): ConsumedRecord {
-  const copy = (bytes: Uint8Array | null): Uint8Array | null => (bytes === null ? null : Uint8Array.from(bytes))
-  return {
-    ...record,
-    key: copy(record.key),
-    value: copy(record.value),
-    headers: record.headers.map(({ key, value }) => ({ key, value: copy(value) })),
   }
 }

@@ -1,7 +1,8 @@
-import { MillraceError } from '@millrace/base'
+import { BUDGETS, MillraceError } from '@millrace/base'
 import type { Client, ConsumedRecord, StartPosition } from '@millrace/client'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { RecordDecoder } from '../decoding/record-decoder.ts'
+import { type Gap, Gaps, leaderNotes, type ResultNote } from '../notes.ts'
 import { type OffsetRange, offsetsIn, rangesOf, readRanges } from '../reading/ranges.ts'
 import type { Offsets } from '../reading/read-page.ts'
 import type { RecordFilter } from './filter.ts'
@@ -38,12 +39,25 @@ export interface SearchState {
   readonly oldestMs: number | null
   /** The newest first. */
   readonly found: readonly ConsumedRecord[]
+  /** How many of them come before the newest record that has not been read. Fewer than all only after `extend`. */
+  readonly foundInOrder: number
   /** Null before the search has begun. */
   readonly position: SearchPosition | null
   readonly isDone: boolean
-  /** Partitions that are not searched, because they had no leader at the start. */
+  /** Partitions that are not searched, because they had no leader at the start, or at the last `extend`. */
   readonly withoutLeader: readonly number[]
+  /** What the search has left out so far. */
+  readonly notes: readonly ResultNote[]
 }
+
+/** Offsets that were the newest ones at some time. */
+interface Stretch {
+  /** What has not been read yet. */
+  left: readonly OffsetRange[]
+  found: readonly ConsumedRecord[]
+}
+
+type PlacedGap = readonly [Gap, Pick<ConsumedRecord, 'topic' | 'partition' | 'offset'>]
 
 const FIRST_SLICE = 2_000
 const LARGEST_SLICE = 100_000
@@ -55,50 +69,89 @@ const TURN_MS = 15
 export class TopicSearch {
   private readonly options: SearchOptions
   private topicId = ''
-  /** What has not been read yet; null before the first run. */
-  private left: readonly OffsetRange[] | null = null
+  /** The newest first. Only the last one can have been read to its end; there is none before the first run. */
+  private stretches: Stretch[] = []
+  /** Up to where the stretches reach, by partition. */
+  private readonly ends = new Map<number, number>()
   private withoutLeader: readonly number[] = []
   private total = 0
   private readBytes = 0
   private bytesOf = 0
   private oldestMs: number | null = null
-  private readonly found: ConsumedRecord[] = []
+  private readonly gaps = new Gaps()
 
   constructor(options: SearchOptions) {
     this.options = options
   }
 
   get state(): SearchState {
-    const { left, total, readBytes, oldestMs, found, topicId, withoutLeader } = this
-    const readRecords = left === null ? 0 : total - offsetsIn(left)
-    const before = Object.fromEntries((left ?? []).map(({ partition, end }) => [partition, end]))
+    const { stretches, total, readBytes, oldestMs, topicId, withoutLeader } = this
+    const [first] = stretches
+    const readRecords = total - offsetsIn(stretches.flatMap(({ left }) => left))
+    const ends = stretches
+      .toReversed()
+      .flatMap(({ left }) => left.map(({ partition, end }) => [partition, end] as const))
     return {
       readBytes,
       totalBytes: this.bytesOf === 0 ? 0 : Math.round((readBytes / this.bytesOf) * total),
       readRecords,
       totalRecords: total,
       oldestMs,
-      found,
-      position: left === null ? null : { topicId, before },
-      isDone: left !== null && readRecords === total,
+      found: stretches.flatMap(({ found }) => found),
+      foundInOrder: first?.found.length ?? 0,
+      position: first === undefined ? null : { topicId, before: Object.fromEntries(ends) },
+      isDone: first !== undefined && readRecords === total,
       withoutLeader,
+      notes: [...leaderNotes(this.options.topic, withoutLeader), ...this.gaps.notes],
     }
   }
 
-  /** Searches until `mostFound` more records or 10 MB were found, all was read, or `signal` is aborted. The next run goes on there. */
+  /**
+   * Searches until `mostFound` more records or 10 MB were found, all was read, or `signal` is aborted. After `extend` it also ends where the earlier search
+   * began. The next run goes on there.
+   */
   async run(signal: AbortSignal): Promise<void> {
-    await this.begin()
-    const most = this.found.length + this.options.mostFound
+    if (this.stretches.length === 0) await this.extend()
+    else await this.partitionsOfSameTopic()
+    const stretch = this.stretches[0] as Stretch
+    const most = stretch.found.length + this.options.mostFound
     let size = FIRST_SLICE
     let isFull = false
-    while (!signal.aborted && !isFull && this.found.length < most && !this.state.isDone) {
-      isFull = await this.searchSlice(slicesOf(this.left ?? [], size), { room: most - this.found.length, signal })
+    while (!signal.aborted && !isFull && stretch.found.length < most && offsetsIn(stretch.left) > 0) {
+      isFull = await this.searchSlice(stretch, { size, room: most - stretch.found.length, signal })
       size = Math.min(2 * size, LARGEST_SLICE)
     }
+    const at = this.stretches.indexOf(stretch)
+    const older = this.stretches[at + 1]
+    if (older === undefined || offsetsIn(stretch.left) > 0) return
+    older.found = [...stretch.found, ...older.found]
+    this.stretches.splice(at, 1)
   }
 
-  private async begin(): Promise<void> {
+  /** Adds the records that were written since the search began, and partitions that are new or have a leader again. They are read next. Returns whether there are any. */
+  async extend(): Promise<boolean> {
     const { client, topic, from, to, partitions, position } = this.options
+    const known = await this.partitionsOfSameTopic()
+    const all = await rangesOf(client, topic, { from, to, partitions, onlyLed: true })
+    this.withoutLeader = (partitions ?? known).filter((one) => !all.some(({ partition }) => partition === one))
+    const added = all.map((range) => {
+      const start = Math.max(range.start, this.ends.get(range.partition) ?? 0)
+      return { ...range, start, end: Math.max(start, range.end) }
+    })
+    const isFirst = this.stretches.length === 0
+    if (!isFirst && offsetsIn(added) === 0) return false
+    for (const { partition, end } of added) this.ends.set(partition, end)
+    this.total += offsetsIn(added)
+    const left = added.map((range) => {
+      const end = (isFirst ? position?.before[range.partition] : undefined) ?? range.end
+      return { ...range, end: Math.max(range.start, Math.min(range.end, end)) }
+    })
+    this.stretches = [{ left, found: [] }, ...this.stretches]
+    return true
+  }
+
+  private async partitionsOfSameTopic(): Promise<readonly number[]> {
+    const { client, topic, position } = this.options
     const description = await client.admin.describeTopic(topic)
     const { topicId } = description
     const known = this.topicId || (position?.topicId ?? topicId)
@@ -107,36 +160,31 @@ export class TopicSearch {
         fix: 'Begin a new search.',
       })
     this.topicId = topicId
-    if (this.left !== null) return
-    const all = await rangesOf(client, topic, { from, to, partitions, onlyLed: true })
-    const wanted = partitions ?? description.partitions.map(({ partition }) => partition)
-    this.withoutLeader = wanted.filter((one) => !all.some(({ partition }) => partition === one))
-    this.total = offsetsIn(all)
-    this.left = all.map((range) => {
-      const end = position?.before[range.partition] ?? range.end
-      return { ...range, end: Math.max(range.start, Math.min(range.end, end)) }
-    })
+    return description.partitions.map(({ partition }) => partition)
   }
 
   /** Returns whether it has found more than there is room for. */
   private async searchSlice(
-    slices: readonly OffsetRange[],
-    { room, signal }: { readonly room: number; readonly signal: AbortSignal },
+    stretch: Stretch,
+    { size, room, signal }: { readonly size: number; readonly room: number; readonly signal: AbortSignal },
   ): Promise<boolean> {
-    const { client, filter, decode } = this.options
+    const { client, topic, filter, decode } = this.options
+    const slices = slicesOf(stretch.left, size)
+    const gaps: PlacedGap[] = []
     const found = new NewestFound(
       slices.map(({ partition }) => partition),
-      { records: room, bytes: MOST_FOUND_BYTES },
+      { records: room, bytes: Math.min(MOST_FOUND_BYTES, BUDGETS.readAheadBytes) },
     )
     const read = { bytes: 0, oldestMs: this.oldestMs ?? Number.POSITIVE_INFINITY }
     let since = performance.now()
-    for await (const records of readRanges(client, slices, signal)) {
+    for await (const records of readRanges(client, slices, { signal })) {
       const loading = decode.prepare(records, filter.parts)
       if (loading !== undefined) await loading
       for (const record of records) {
         read.bytes += (record.key?.length ?? 0) + (record.value?.length ?? 0)
         read.oldestMs = Math.min(read.oldestMs, record.timestamp)
-        if (filter.matches(record, decode)) found.add(record)
+        const { partition, offset } = record
+        if (filter.matches(record, decode, (gap) => gaps.push([gap, { topic, partition, offset }]))) found.add(record)
       }
       if (performance.now() - since < TURN_MS) continue
       await nextTurn()
@@ -145,11 +193,12 @@ export class TopicSearch {
     // A slice that was not read to its end is read again.
     if (signal.aborted) return false
     const { records, leftOut } = found.take()
-    this.found.push(...records)
+    stretch.found = [...stretch.found, ...records]
+    for (const [gap, place] of gaps) if (place.offset > (leftOut.get(place.partition) ?? -1)) this.gaps.add(gap, place)
     // The search goes on with the first record that was left out.
-    this.left = slices.map((slice, at) => {
+    stretch.left = slices.map((slice, at) => {
       const next = leftOut.get(slice.partition)
-      return { ...(this.left?.[at] as OffsetRange), end: next === undefined ? slice.start : next + 1 }
+      return { ...(stretch.left[at] as OffsetRange), end: next === undefined ? slice.start : next + 1 }
     })
     this.readBytes += read.bytes
     this.bytesOf += offsetsIn(slices)

@@ -1,4 +1,4 @@
-import type { RecordView } from './record-view.ts'
+import type { RecordView } from '../record-view.ts'
 
 /** Whether a condition is true of a record; null if the record does not say it, as in SQL. Only records of which it is true are found. */
 export type Verdict = boolean | null

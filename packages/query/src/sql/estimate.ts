@@ -29,7 +29,7 @@ export async function estimateQuery(
 ): Promise<readonly TopicEstimate[]> {
   const timeout = AbortSignal.timeout(DEFAULTS.mostMs)
   const signal = options.signal === undefined ? timeout : AbortSignal.any([timeout, options.signal])
-  await using engine = new Engine({ mostMemoryBytes: DEFAULTS.mostMemoryBytes, signal })
+  await using engine = new Engine({ mostMemoryBytes: options.mostMemoryBytes ?? DEFAULTS.mostMemoryBytes, signal })
   const { topics } = await planQuery(client, engine, sql, options)
   const bytesOf = options.bytesOf ?? (topics.length === 0 ? () => null : await storedBytes(client, topics))
   return topics.map(({ topic, ranges, mostRecords, ofRecords }) => {

@@ -2,6 +2,8 @@ import { MillraceError } from '@millrace/base'
 import type { Client, StartPosition } from '@millrace/client'
 import type { RecordDecoder } from '../decoding/record-decoder.ts'
 import { Engine } from '../engine/engine.ts'
+import type { ResultNote } from '../notes.ts'
+import { piecesOf } from '../reading/sizes.ts'
 import { type Token, tokensOf } from '../tokens.ts'
 import { DEFAULTS } from './bounds.ts'
 import { planQuery, type QueryPlan, withAdvice } from './plan.ts'
@@ -20,9 +22,9 @@ export interface FollowOptions {
   readonly onRows: (columns: readonly string[], rows: readonly QueryRow[]) => Promise<void>
   /** Called for the first record that cannot be decoded, with its place and the reason. Filters do not find such records. */
   readonly onUndecoded?: ((problem: string) => void) | undefined
+  /** Called for the first note of each kind, that about records which cannot be decoded included. */
+  readonly onNote?: ((note: ResultNote) => void) | undefined
 }
-
-const ROWS_PER_STEP = 2_000
 
 /** Applies a statement to the records of a topic as they come, until `signal` is aborted. The statement must decide about each record alone. */
 export async function followQuery(client: Client, sql: string, options: FollowOptions): Promise<void> {
@@ -31,20 +33,26 @@ export async function followQuery(client: Client, sql: string, options: FollowOp
     await using engine = new Engine({ mostMemoryBytes: DEFAULTS.mostMemoryBytes, signal })
     const plan = await planQuery(client, engine, sql, { partitions: options.partitions })
     const topic = await topicToFollow(engine, plan)
-    const writer = new RowWriter(decode, plan.shortcuts)
+    const writer = new RowWriter(decode, plan)
     await onRows((await engine.ask('run', { sql: plan.sql })).columns, [])
-    let isComplete = true
+    const told = new Set<ResultNote['kind']>()
+    const tell = (notes: readonly ResultNote[]): void => {
+      for (const note of notes) {
+        if (told.has(note.kind)) continue
+        told.add(note.kind)
+        if (note.kind === 'undecoded') options.onUndecoded?.(writer.gaps.undecoded.firstError as string)
+        options.onNote?.(note)
+      }
+    }
     for await (const records of recordsOf(client, topic, options))
-      for (let at = 0; at < records.length; at += ROWS_PER_STEP) {
-        const { rows, firstError } = await writer.write(records.slice(at, at + ROWS_PER_STEP))
-        if (isComplete && firstError !== null) {
-          isComplete = false
-          options.onUndecoded?.(firstError)
-        }
+      for await (const piece of piecesOf([records])) {
+        const rows = await writer.write(piece)
+        tell(writer.gaps.notes)
         if (rows.length === 0) continue
         await engine.ask('insert', { topic, rows })
-        const { columns } = await engine.ask('run', { sql: plan.sql })
+        const { columns } = await engine.ask('run', { sql })
         for await (const found of rowsOf(engine)) await onRows(columns, found)
+        tell(await engine.ask('notes', {}))
         await engine.ask('clear', { topic })
       }
   } catch (error) {

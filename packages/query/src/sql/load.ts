@@ -1,7 +1,9 @@
+import { BUDGETS } from '@millrace/base'
 import type { Client, ConsumedRecord } from '@millrace/client'
 import type { Engine } from '../engine/engine.ts'
 import { mergedRecords } from '../reading/merged-records.ts'
 import { type OffsetRange, offsetsIn, readRanges } from '../reading/ranges.ts'
+import { bytesOf, piecesOf, withoutData } from '../reading/sizes.ts'
 import { QueryLimitError } from '../limits.ts'
 import type { TopicPlan } from './plan.ts'
 import type { RowWriter } from './rows.ts'
@@ -33,81 +35,80 @@ interface Loading {
   readonly onProgress: (seen: TopicSeen) => void
 }
 
-const ROWS_PER_INSERT = 2_000
 /** So much stays in memory while the newest or oldest records of a topic are looked for. Of more only the places are kept, and they are read again. */
-const MOST_KEPT_BYTES = 20e6
+function mostKeptBytes(): number {
+  return Math.min(20e6, BUDGETS.readAheadBytes)
+}
 
 /** Copies the records of a topic into its table. */
 export async function loadTopic(plan: TopicPlan, loading: Loading): Promise<TopicSeen> {
   const { client, signal } = loading
-  const counter = new SeenRecords(plan, loading.mostBytes)
+  const counter = new SeenRecords(plan, loading)
   if (offsetsIn(plan.ranges) <= plan.mostRecords) return loadRanges(plan.ranges, counter, loading)
   const side = plan.isFromStart ? 'oldest' : 'newest'
   const count = plan.mostRecords
   const { records, rest } = await mergedRecords(client, plan.ranges, { side, count, signal, keep: counter.keep })
   counter.isCut = offsetsIn(rest) > 0
-  if (counter.keptBytes > MOST_KEPT_BYTES) {
+  if (counter.keptBytes > mostKeptBytes()) {
     const chosen = plan.ranges.map((range, at) => {
       const left = rest[at] as OffsetRange
       return side === 'newest' ? { ...range, start: left.end } : { ...range, end: left.start }
     })
     return loadRanges(chosen, counter, loading)
   }
-  for (let at = 0; at < records.length; at += ROWS_PER_INSERT)
-    await counter.insert(records.slice(at, at + ROWS_PER_INSERT), loading)
+  for await (const piece of piecesOf([records])) await counter.insert(piece)
   return counter.seen
 }
 
 async function loadRanges(ranges: readonly OffsetRange[], counter: SeenRecords, loading: Loading): Promise<TopicSeen> {
   const { client, signal, onProgress } = loading
   let inserting: Promise<void> = Promise.resolve()
-  let waiting: ConsumedRecord[] = []
-  // The next records are read and decoded while SQLite takes the last ones.
-  const insert = async (): Promise<void> => {
-    const rows = waiting
-    waiting = []
+  // The next records are read while SQLite takes the last ones.
+  for await (const piece of piecesOf(readRanges(client, ranges, { signal }))) {
+    counter.checkBytes(piece)
     await inserting
-    inserting = counter.insert(rows, loading)
+    inserting = counter.insert(piece)
     inserting.catch(() => {})
     onProgress(counter.seen)
   }
-  for await (const records of readRanges(client, ranges, signal)) {
-    counter.checkBytes(records)
-    for (const record of records) waiting.push(record)
-    if (waiting.length >= ROWS_PER_INSERT) await insert()
-  }
   signal.throwIfAborted()
-  if (waiting.length > 0) await insert()
   await inserting
   return counter.seen
 }
 
 class SeenRecords {
   private readonly plan: TopicPlan
-  private readonly mostBytes: number
+  private readonly loading: Loading
   isCut = false
   keptBytes = 0
   private readBytes = 0
-  private counts = { records: 0, bytes: 0, undecoded: 0 }
+  private counts = { records: 0, bytes: 0 }
   private times: readonly [number, number] | null = null
-  private firstError: string | null = null
 
-  constructor(plan: TopicPlan, mostBytes: number) {
+  constructor(plan: TopicPlan, loading: Loading) {
     this.plan = plan
-    this.mostBytes = mostBytes
+    this.loading = loading
   }
 
   get seen(): TopicSeen {
     const [firstMs, lastMs] = this.times ?? [null, null]
     const { topic, ofRecords } = this.plan
-    return { topic, ofRecords, isCut: this.isCut, ...this.counts, firstMs, lastMs, firstError: this.firstError }
+    return {
+      topic,
+      ofRecords,
+      isCut: this.isCut,
+      ...this.counts,
+      firstMs,
+      lastMs,
+      ...this.loading.writer.gaps.undecoded,
+    }
   }
 
   /** What `mergedRecords` keeps. */
   readonly keep = (record: ConsumedRecord): ConsumedRecord => {
     this.keptBytes += bytesOf(record)
     this.refuseAbove(this.keptBytes)
-    return this.keptBytes <= MOST_KEPT_BYTES ? record : { ...record, key: null, value: null, headers: [] }
+    return this.keptBytes <= mostKeptBytes() ? record : withoutData(record)
   }
 
   checkBytes(records: readonly ConsumedRecord[]): void {
@@ -116,13 +117,14 @@ class SeenRecords {
   }
 
   private refuseAbove(bytes: number): void {
-    if (bytes <= this.mostBytes) return
-    const most = Math.round(this.mostBytes / 1e6)
+    if (bytes <= this.loading.mostBytes) return
+    const most = Math.round(this.loading.mostBytes / 1e6)
     throw new QueryLimitError('bytes', `The query reads more than ${most} MB of topic ${this.plan.topic}.`)
   }
 
-  async insert(records: readonly ConsumedRecord[], { engine, writer }: Loading): Promise<void> {
-    const { rows, undecoded, firstError } = await writer.write(records)
+  async insert(records: readonly ConsumedRecord[]): Promise<void> {
+    const { engine, writer } = this.loading
+    const rows = await writer.write(records)
     let [first, last] = this.times ?? [Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY]
     for (const record of records) {
       this.counts.bytes += bytesOf(record)
@@ -131,14 +133,6 @@ class SeenRecords {
     }
     if (records.length > 0) this.times = [first, last]
     this.counts.records += records.length
-    this.counts.undecoded += undecoded
-    this.firstError ??= firstError
     if (rows.length > 0) await engine.ask('insert', { topic: this.plan.topic, rows })
   }
-}
-
-function bytesOf({ key, value, headers }: ConsumedRecord): number {
-  let bytes = (key?.length ?? 0) + (value?.length ?? 0)
-  for (const header of headers) bytes += header.key.length + (header.value?.length ?? 0)
-  return bytes
 }

@@ -1,10 +1,11 @@
 import { byLikeness, MillraceError, nearestName } from '@millrace/base'
 import type { Client } from '@millrace/client'
+import { timeIn } from '../comparing/times.ts'
 import type { Engine } from '../engine/engine.ts'
 import { type OffsetRange, offsetsIn, rangesOf } from '../reading/ranges.ts'
 import { type QueryBounds, DEFAULTS } from './bounds.ts'
 import { type Shortcuts, shortcutsOf } from './shortcuts.ts'
-import { timeIn, withSqlTimes } from './times.ts'
+import { type Uses, usesOf } from './uses.ts'
 
 /** What is read of a topic. */
 export interface TopicPlan {
@@ -17,25 +18,19 @@ export interface TopicPlan {
 }
 
 export interface QueryPlan {
-  /** The statement as SQLite runs it. */
   readonly sql: string
   readonly shortcuts: Shortcuts
+  readonly uses: Uses
   readonly topics: readonly TopicPlan[]
 }
 
 /** Finds out which topics a statement reads, and what of them. Creates their tables. Throws for a statement that cannot be run. */
-export async function planQuery(
-  client: Client,
-  engine: Engine,
-  given: string,
-  bounds: QueryBounds,
-): Promise<QueryPlan> {
-  const sql = withSqlTimes(given)
+export async function planQuery(client: Client, engine: Engine, sql: string, bounds: QueryBounds): Promise<QueryPlan> {
   const names = await topicsIn(client, engine, sql)
   const shortcuts = shortcutsOf(sql)
   const fromMs = Math.max(shortcuts.fromMs ?? 0, await timeOf(engine, shortcuts.fromSql))
   const topics = await Promise.all(names.map((topic) => planTopic(client, topic, { bounds, shortcuts, fromMs })))
-  return { sql, shortcuts, topics }
+  return { sql, shortcuts, uses: usesOf(sql), topics }
 }
 
 /** SQLite names the tables that it misses one by one, and knows best which names are topics. */

@@ -3,9 +3,10 @@ import type { RecordDecoder } from '../decoding/record-decoder.ts'
 import { Engine } from '../engine/engine.ts'
 import { sizeOfRow, type SqlValue } from '../engine/messages.ts'
 import { QueryLimitError } from '../limits.ts'
+import type { ResultNote } from '../notes.ts'
 import { DEFAULTS, type QueryBounds } from './bounds.ts'
 import { loadTopic, type TopicSeen } from './load.ts'
-import { planQuery, withAdvice } from './plan.ts'
+import { planQuery, type TopicPlan, withAdvice } from './plan.ts'
 import { RowWriter } from './rows.ts'
 
 export interface QueryOptions extends QueryBounds {
@@ -13,6 +14,8 @@ export interface QueryOptions extends QueryBounds {
   readonly signal?: AbortSignal | undefined
   /** Called while a topic is read. */
   readonly onProgress?: ((seen: TopicSeen) => void) | undefined
+  /** The result ends before a row that has more, and a note says so. Default: a row of more than 150 MB is an error. */
+  readonly mostRowBytes?: number | undefined
 }
 
 export type QueryRow = readonly SqlValue[]
@@ -24,6 +27,8 @@ export interface OpenQuery {
   readonly seen: readonly TopicSeen[]
   /** The rows in batches. SQLite computes them as they are asked for. */
   readonly rows: AsyncIterable<readonly QueryRow[]>
+  /** What the result has left out, and what may not be exact in it. Some of it is only known after the rows were read. */
+  readonly notes: () => Promise<readonly ResultNote[]>
 }
 
 const ROWS_PER_BATCH = 1_000
@@ -42,19 +47,29 @@ export async function withQuery<T>(
   try {
     await using engine = new Engine({ mostMemoryBytes: options.mostMemoryBytes ?? DEFAULTS.mostMemoryBytes, signal })
     const plan = await planQuery(client, engine, sql, options)
-    const writer = new RowWriter(options.decode, plan.shortcuts)
-    const { mostBytes = DEFAULTS.mostBytes, onProgress = () => {} } = options
+    const { mostBytes = DEFAULTS.mostBytes, mostRowBytes = Number.POSITIVE_INFINITY, onProgress = () => {} } = options
     const seen: TopicSeen[] = []
-    for (const topic of plan.topics)
-      seen.push(await loadTopic(topic, { client, engine, writer, mostBytes, signal, onProgress }))
-    const { columns } = await engine.ask('run', { sql: plan.sql })
-    return await use({ columns, seen, rows: rowsOf(engine) })
+    const ofRecords: ResultNote[] = []
+    for (const topic of plan.topics) {
+      const writer = new RowWriter(options.decode, plan)
+      const own = await loadTopic(topic, { client, engine, writer, mostBytes, signal, onProgress })
+      seen.push(own)
+      ofRecords.push(...(own.isCut ? [cutNote(topic)] : []), ...writer.gaps.notes)
+    }
+    const { columns } = await engine.ask('run', { sql, mostRowBytes })
+    const notes = async (): Promise<readonly ResultNote[]> => [...ofRecords, ...(await engine.ask('notes', {}))]
+    return await use({ columns, seen, rows: rowsOf(engine), notes })
   } catch (error) {
     signal.throwIfAborted()
     throw withAdvice(error as Error)
   } finally {
     clearTimeout(timer)
   }
+}
+
+function cutNote({ topic, mostRecords, isFromStart }: TopicPlan): ResultNote {
+  const message = `Only the ${isFromStart ? 'first' : 'last'} ${mostRecords} of the records of ${topic} were read.`
+  return { kind: 'record-limit', message, topic, count: mostRecords }
 }
 
 /** A longer timer of Node would end at once. */
@@ -79,12 +94,14 @@ export interface QueryResult {
   /** Whether there are more rows than these. */
   readonly isCut: boolean
   readonly seen: readonly TopicSeen[]
+  /** What the result has left out, and what may not be exact in it. */
+  readonly notes: readonly ResultNote[]
 }
 
 export interface ResultLimits {
   /** Default 1,000. */
   readonly mostRows?: number | undefined
-  /** No more rows are returned after so many bytes. Default 20 MB. */
+  /** No more rows are returned after so many bytes, and none that is larger. Default 20 MB. */
   readonly mostResultBytes?: number | undefined
 }
 
@@ -94,15 +111,25 @@ export function runQuery(
   sql: string,
   { mostRows = 1_000, mostResultBytes = 20e6, ...options }: QueryOptions & ResultLimits,
 ): Promise<QueryResult> {
-  return withQuery(client, sql, options, async ({ columns, seen, rows }) => {
-    const found: QueryRow[] = []
-    let bytes = 0
-    for await (const batch of rows)
-      for (const row of batch) {
-        if (found.length === mostRows || bytes > mostResultBytes) return { columns, rows: found, isCut: true, seen }
-        found.push(row)
-        bytes += sizeOfRow(row)
-      }
-    return { columns, rows: found, isCut: false, seen }
+  return withQuery(client, sql, { mostRowBytes: mostResultBytes, ...options }, async ({ columns, seen, ...query }) => {
+    const { rows, hasMore } = await firstRows(query.rows, { mostRows, mostResultBytes })
+    const message = `The result has more rows than these ${rows.length}.`
+    const notes = [...(await query.notes()), ...(hasMore ? [{ kind: 'row-limit', message } as const] : [])]
+    return { columns, rows, isCut: notes.some(({ kind }) => kind === 'row-limit'), seen, notes }
   })
+}
+
+async function firstRows(
+  all: OpenQuery['rows'],
+  { mostRows, mostResultBytes }: { readonly mostRows: number; readonly mostResultBytes: number },
+): Promise<{ readonly rows: readonly QueryRow[]; readonly hasMore: boolean }> {
+  const rows: QueryRow[] = []
+  let bytes = 0
+  for await (const batch of all)
+    for (const row of batch) {
+      if (rows.length === mostRows || bytes > mostResultBytes) return { rows, hasMore: true }
+      rows.push(row)
+      bytes += sizeOfRow(row)
+    }
+  return { rows, hasMore: false }
 }

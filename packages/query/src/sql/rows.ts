@@ -1,93 +1,89 @@
 import type { ConsumedRecord } from '@millrace/client'
+import { comparison } from '../comparing/comparison.ts'
+import { markedFields } from '../comparing/marked-json.ts'
+import { sqlTime } from '../comparing/times.ts'
 import type { RecordDecoder, RecordPart } from '../decoding/record-decoder.ts'
-import type { Column, TopicRow } from '../engine/messages.ts'
+import type { TopicRow } from '../engine/messages.ts'
+import { Gaps } from '../notes.ts'
+import { headerText, RecordView } from '../record-view.ts'
 import type { FieldShortcut, Shortcuts } from './shortcuts.ts'
-import { sqlTime } from './times.ts'
+import type { Uses } from './uses.ts'
 
-/** The rows of a batch of records. */
-export interface Rows {
-  readonly rows: readonly TopicRow[]
-  /** How many records have an error, and the first one. */
-  readonly undecoded: number
-  readonly firstError: string | null
-}
+const isEqual = comparison('=')
 
-/** Turns records into rows of SQLite. Decodes only what the statement needs. */
+/** Turns the records of a topic into rows of SQLite. Decodes only what the statement needs. */
 export class RowWriter {
+  /** What is missing in the rows so far. */
+  readonly gaps = new Gaps()
   private readonly decoder: RecordDecoder
-  private readonly columns: ReadonlySet<Column>
-  private readonly key: string | null
-  private readonly fields: readonly FieldShortcut[]
+  private readonly shortcuts: Shortcuts
+  private readonly uses: Uses
   private readonly parts: readonly RecordPart[]
+  private isRounding = false
 
-  constructor(decoder: RecordDecoder, { columns, key, fields }: Pick<Shortcuts, 'columns' | 'key' | 'fields'>) {
+  constructor(decoder: RecordDecoder, { shortcuts, uses }: { readonly shortcuts: Shortcuts; readonly uses: Uses }) {
+    const { columns } = shortcuts
     this.decoder = decoder
-    this.columns = columns
-    this.key = key
-    this.fields = fields
-    const needs = (part: RecordPart): boolean => columns.has(part) || columns.has('error')
-    this.parts = (['key', 'value'] as const).filter(needs)
+    this.shortcuts = shortcuts
+    this.uses = uses
+    this.parts = (['key', 'value'] as const).filter((part) => columns.has(part) || columns.has('error'))
   }
 
   /** Rejects if the schema registry cannot be asked: without it the result would be wrong. */
-  async write(records: readonly ConsumedRecord[]): Promise<Rows> {
+  async write(records: readonly ConsumedRecord[]): Promise<readonly TopicRow[]> {
     const loading = this.decoder.prepare(records, this.parts)
     if (loading !== undefined) await loading
     const rows: TopicRow[] = []
-    const found = { undecoded: 0, firstError: null as string | null }
     for (const record of records) {
-      const key = this.cell(record, 'key')
-      if (this.key !== null && key.text !== this.key) continue
-      const value = this.cell(record, 'value')
-      if (this.fields.length > 0 && value.text !== null && isOther(value.text, this.fields)) continue
-      const error = errorOf(key, value)
-      if (error !== null) {
-        found.undecoded++
-        found.firstError ??= `partition ${record.partition} offset ${record.offset}: ${error}`
-      }
-      const time = this.columns.has('time') ? sqlTime(record.timestamp) : null
-      const headers = this.columns.has('headers') ? headersOf(record) : null
-      rows.push([record.partition, record.offset, time, key.text, value.text, headers, error])
+      const view = new RecordView(record, this.decoder)
+      const row = this.rowOf(view)
+      if (row !== null) rows.push(row)
+      view.report((gap) => this.gaps.add(gap, record))
     }
-    return { rows, ...found }
+    return rows
   }
 
-  private cell(record: ConsumedRecord, part: RecordPart): Cell {
-    return this.parts.includes(part) ? this.decoder.plainText(record, part) : NOTHING
+  /** Null for a record that certainly does not matter. */
+  private rowOf(view: RecordView): TopicRow | null {
+    const { record } = view
+    const { columns, key: wanted, fields } = this.shortcuts
+    if (wanted !== null) {
+      const found = view.text('key')
+      if (found === null || !isEqual(found, wanted)) return null
+    }
+    if (fields.some((field) => isOther(view, field))) return null
+    const [key, value] = [this.cell(view, 'key'), this.cell(view, 'value')]
+    const time = columns.has('time') ? sqlTime(record.timestamp) : null
+    const headers = columns.has('headers') ? headersOf(record) : null
+    return [record.partition, record.offset, time, key, value, headers, view.error]
   }
-}
 
-/**
- * Whether a field of a JSON object certainly has another value, so that SQLite need not see the record. It sees all that are read differently by some: text that is no
- * JSON, names that occur several times, and values of another type.
- */
-function isOther(text: string, fields: readonly FieldShortcut[]): boolean {
-  if (!text.startsWith('{')) return false
-  let value: Readonly<Record<string, unknown>>
-  try {
-    value = JSON.parse(text) as typeof value
-  } catch {
-    return false
+  private cell(view: RecordView, part: RecordPart): string | null {
+    if (!this.parts.includes(part)) return null
+    const text = view.sqlText(part)
+    // The view notices what has no fields when it is asked for them.
+    if (this.uses.fieldsOf.has(part)) view.fields(part)
+    if (text !== null && this.uses.computesWith !== null && !this.isRounding) this.checkRounding(view, text)
+    return text
   }
-  return fields.some(({ name, equals }) => {
-    const found = Object.hasOwn(value, name) ? value[name] : null
-    const quoted = `"${name}"`
-    return (
-      (found === null || typeof found === typeof equals) &&
-      found !== equals &&
-      text.indexOf(quoted) === text.lastIndexOf(quoted)
+
+  private checkRounding(view: RecordView, json: string): void {
+    const name = markedFields(json).find((one) => this.uses.computesWith?.(one))
+    if (name === undefined) return
+    this.isRounding = true
+    view.doubted(
+      () =>
+        `The field ${name} has decimals or long numbers. They are compared exactly, but sums and other arithmetic keep about 15 digits.`,
     )
-  })
+  }
 }
 
-type Cell = ReturnType<RecordDecoder['plainText']>
-const NOTHING: Cell = { text: null, error: null }
-
-function errorOf(key: Cell, value: Cell): string | null {
-  if (key.error === null && value.error === null) return null
-  return [key.error === null ? [] : `key: ${key.error}`, value.error === null ? [] : `value: ${value.error}`]
-    .flat()
-    .join('; ')
+/** Whether a field certainly has another value, so that SQLite need not see the record. Of a name that occurs several times, SQLite takes the first field. */
+function isOther(view: RecordView, { name, equals }: FieldShortcut): boolean {
+  const found = view.field('value', [name])
+  if (found === undefined || (found !== null && isEqual(found, equals))) return false
+  const { source } = view.read('value')
+  return source === null || source.indexOf(`"${name}"`) === source.lastIndexOf(`"${name}"`)
 }
 
 /** An object; a name that occurs several times has a list. */
@@ -97,7 +93,7 @@ function headersOf({ headers }: ConsumedRecord): string {
   return JSON.stringify(
     Object.fromEntries(
       Array.from(byName, ([name, own]) => {
-        const values = own.map(({ value }) => (value === null ? null : Buffer.from(value).toString()))
+        const values = own.map(({ value }) => headerText(value))
         return [name, values.length === 1 ? values[0] : values]
       }),
     ),

@@ -1,6 +1,7 @@
+import { OPERATORS } from '../comparing/comparison.ts'
+import { timeIn } from '../comparing/times.ts'
 import { type Column, COLUMNS } from '../engine/messages.ts'
 import { type Token, tokensOf } from '../tokens.ts'
-import { isComparison, timeIn } from './times.ts'
 
 /** What a statement certainly does not need, so that it is not read or decoded. */
 export interface Shortcuts {
@@ -49,7 +50,7 @@ export function shortcutsOf(sql: string): Shortcuts {
   const [key] = valuesOf('key', '= ==')
   const since = valuesOf('time', '= == > >=')
   const times = since.flatMap(([token, ...more]) =>
-    more.length === 0 && token?.kind === 'string' ? timeIn(token.text) : [],
+    more.length === 0 && token?.kind === 'string' ? Math.floor(timeIn(token.text)) : [],
   )
   const computed = since.find((value) => value[0]?.text === 'datetime' && value.length > 1)
   return {
@@ -67,7 +68,7 @@ export function shortcutsOf(sql: string): Shortcuts {
       ...wholeOf('offset', '= == <=').map((one) => one + 1),
       ...wholeOf('offset', '<'),
     ),
-    fromMs: times.find((time) => time >= 0) ?? null,
+    fromMs: [...times, ...wholeOf('time', '= == > >=')].find((time) => time >= 0) ?? null,
     fromSql: computed === undefined ? null : sql.slice(computed[0]?.at, computed.at(-1)?.end),
   }
 }
@@ -168,7 +169,7 @@ function conditionIn(part: readonly Token[], all: readonly Token[]): readonly Co
       { ...condition, operator: '>=', value: [first] },
       { ...condition, operator: '<=', value: [last] },
     ]
-  if (!isComparison(operator)) return []
+  if (operator.kind !== 'sign' || !Object.hasOwn(OPERATORS, operator.text)) return []
   if (more.length === 0) return [{ ...condition, value: [first] }]
   // A call, of which only the parentheses are left here.
   const isCall = first.kind === 'name' && more.length === 2 && more[0]?.text === '(' && more[1]?.text === ')'

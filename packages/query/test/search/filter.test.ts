@@ -39,6 +39,9 @@ describe('a condition', () => {
     "headers.trace = 'abc'",
     'value like \'%"status":"new"%\'',
     'error is null',
+    "value->>'$.items[0].name' = 'Tea' and value->>'$.items[#-1].name' = 'Tea' and value->'items'->-1->>'name' = 'Tea'",
+    `value->>'$.customer."first-name"' = 'Ada'`,
+    `time = ${Date.UTC(2026, 0, 31, 12)} and time in ('2026-01-31 13:00+01:00')`,
     '! (value.paid = false || offset < 3)',
   ])('%s fits', (text) => {
     expect(compileFilter(text).kind).toBe('condition')
@@ -50,6 +53,7 @@ describe('a condition', () => {
     "value.nosuch != 'new'",
     'value.toString is not null',
     'value.total > 0',
+    'not value.total > 0',
     'value.status > 5',
     "value.customer = 'DE'",
     "key like 'c-2041'",
@@ -95,6 +99,8 @@ describe('a condition', () => {
     ['key = 5 5', /"5" stands where "and", "or" or the end is expected \(at character 9\)/, /Write/],
     ['(key = 5', /ends where "\)" is expected/, /Write/],
     ["time > 'noon'", /"noon" is no time \(at character 8\)/, /2026-/],
+    ["time > '2026-02-30'", /"2026-02-30" is no time/, /2026-/],
+    ["value->>'$items' = 1", /is no path/, /items\[0\]/],
     ['headers = 5', /name of a header/, /Write/],
     [`${'('.repeat(5_000)}key = 1`, /too long/, /Write/],
   ])('says where %s is wrong', (text, problem, fix) => {
@@ -117,5 +123,14 @@ describe('text', () => {
     expect(['20417', '"DE"', 'abc', 'Ada'].map((text) => matches(text))).toEqual([true, true, true, true])
     expect(matches('nosuch')).toBe(false)
     expect(matches('"key = 5"', { value: Buffer.from('the key = 5') })).toBe(true)
+  })
+
+  it.each([
+    ['Müller', String.raw`{"name": "M\u00fcller"}`],
+    ['https://shop/🍵', String.raw`["https:\/\/shop\/\ud83c\udf75"]`],
+    ['c-20417', '\0\0\0\0\x01\x0ec-20417'],
+    ['0102', '\x01\x02'],
+  ])('%s is found in %j', (text, value) => {
+    expect(matches(text, { value: Buffer.from(value), key: null })).toBe(true)
   })
 })

@@ -72,6 +72,36 @@ describe('a search', () => {
     expect(idsOf(all)).toEqual(Array.from({ length: 24 }, (_, at) => 23 - at))
   })
 
+  it('says once what it could not judge, and reads new records and partitions when it is extended', async () => {
+    const { admin } = cluster.client
+    await admin.createTopic({ name: 'growing', partitions: 1 })
+    const write = (partition: number, values: readonly (string | Buffer)[]) =>
+      cluster.client.producer().sendAll(values.map((value) => ({ topic: 'growing', partition, value })))
+    await write(0, ['{"id":', '{"id":1}', Buffer.of(0xff), '\0\0\0\0\x07x', '{"id":2}', '{"id":3}'])
+    const growing = search('value.id > 0', 1, { topic: 'growing' })
+    await growing.run(NEVER)
+    expect(await growing.extend()).toBe(false)
+    await write(0, ['{"id":4}'])
+    await admin.createPartitions('growing', 2)
+    await expect.poll(() => write(1, ['{"id":5}']).then(() => true)).toBe(true)
+    expect(await growing.extend()).toBe(true)
+    while (!growing.state.isDone) await growing.run(NEVER)
+    expect([
+      idsOf(growing)
+        .slice(0, 2)
+        .toSorted((a, b) => a - b),
+      idsOf(growing).slice(2),
+    ]).toEqual([
+      [4, 5],
+      [3, 2, 1],
+    ])
+    expect(growing.state.notes.map(({ kind, count }) => `${count} ${kind}`).toSorted()).toEqual([
+      '1 not-json',
+      '1 not-utf8',
+      '1 undecoded',
+    ])
+  })
+
   it('stops when it is aborted, and can go on', async () => {
     const ending = new AbortController()
     const stopping = search('value.id = 3', 10, {

@@ -36,6 +36,15 @@ const TOPICS: Readonly<Record<string, TestTopic>> = {
       (value) => ({ value }),
     ),
   },
+  broken: {
+    partitions: 1,
+    records: [
+      '{"total":10,"at":{"city":"Ulm"}}',
+      '{"total":20',
+      "{'total': 30}",
+      Buffer.from('{"name":"Zoë"}', 'latin1'),
+    ].map((value) => ({ value })),
+  },
   empty: {},
 }
 
@@ -103,10 +112,39 @@ describe('a query', () => {
     ])
   })
 
-  it('sees fields as SQLite does where a condition on them makes it read less', async () => {
+  it('finds the same records where a condition on a field makes it copy less', async () => {
     const sql = (value: string) => `select offset from fields where value->>'id' = ${value} order by 1`
-    expect(await rows(sql('5'))).toEqual([[0], [3], [5]])
-    expect(await rows(sql("'5'"))).toEqual([[1]])
+    expect(await rows(sql('5'))).toEqual([[0], [1], [3], [5]])
+    expect(await rows(sql("'5'"))).toEqual([[0], [1], [3], [5]])
+  })
+
+  it('says which values had no fields, and uses the others', async () => {
+    const sql = `select sum(value->>'total'), max(json_object('at', value->'at')), max(json_extract(value, '$.total')) from broken
+      where time > datetime('now', '-1 day')`
+    expect(await query(sql)).toMatchObject({
+      rows: [[10, '{"at":{"city":"Ulm"}}', 10]],
+      notes: [
+        {
+          kind: 'not-json',
+          count: 2,
+          message: '2 values of broken are not JSON and have no fields. The first one: partition 0 offset 1.',
+        },
+        { kind: 'not-utf8', count: 1, topic: 'broken' },
+      ],
+    })
+    expect((await query('select count(*) from broken')).notes).toEqual([])
+  })
+
+  it('says which limits it has reached', async () => {
+    const { notes } = await runQuery(cluster.client, 'select key from orders', {
+      decode: new RecordDecoder(),
+      mostRecords: 7,
+      mostRows: 5,
+    })
+    expect(notes.map(({ message }) => message)).toEqual([
+      'Only the last 7 of the records of orders were read.',
+      'The result has more rows than these 5.',
+    ])
   })
 
   it('can be about an empty topic, or none', async () => {

@@ -1,3 +1,4 @@
+import type { ConsumedRecord } from '@millrace/client'
 import { schemaRegistry } from '@millrace/registry'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -63,6 +64,23 @@ describe('what a query reads', () => {
     expect(last.seen).toMatchObject([{ records: 24, isCut: true }])
     expect((await query(sql, { mostRecords: 24, from: 'earliest' })).rows).toEqual([[24, 0, 23]])
     await expect(query(sql, { mostRecords: 24, mostBytes: 10e6 })).rejects.toThrow('more than 10 MB of topic large')
+  })
+
+  it('is decoded in pieces of few bytes, and a row larger than the result is left out', async () => {
+    await cluster.client.admin.createTopic({ name: 'scans' })
+    const value = 'x'.repeat(500_000)
+    await using producer = cluster.client.producer({ compression: 'gzip' })
+    for (let at = 0; at < 24; at++) await producer.send({ topic: 'scans', value })
+    const pieces: number[] = []
+    class Measuring extends RecordDecoder {
+      override prepare(records: readonly ConsumedRecord[]): undefined {
+        pieces.push(records.length)
+      }
+    }
+    const sql = "select 'small' union all select group_concat(value) from scans"
+    const result = await runQuery(cluster.client, sql, { decode: new Measuring(), mostResultBytes: 5e6 })
+    expect(pieces).toEqual([9, 9, 6])
+    expect(result).toMatchObject({ rows: [['small']], isCut: true, notes: [{ kind: 'row-limit' }] })
   })
 
   it('are committed records only', async () => {

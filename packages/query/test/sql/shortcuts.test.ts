@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest'
 import { shortcutsOf } from '../../src/sql/shortcuts.ts'
-import { withSqlTimes } from '../../src/sql/times.ts'
 
 const NONE = {
   key: null,
@@ -32,6 +31,7 @@ describe('conditions that make a query read less', () => {
       },
     ],
     ["select * from t where time > '2026-01-31' and (offset = 1 or key = 'a')", { fromMs: DAY }],
+    [`select * from t where time >= ${DAY}`, { fromMs: DAY }],
     ["select * from t where time >= datetime('now', '-10 minutes')", { fromSql: "datetime('now', '-10 minutes')" }],
   ])('%s', (sql, found) => {
     expect(shortcutsOf(sql)).toMatchObject({ ...NONE, ...found })
@@ -70,20 +70,4 @@ describe('conditions that make a query read less', () => {
     expect(columns('select t.* from t')).toHaveLength(7)
     expect(columns('select 1 from t natural join u')).toHaveLength(7)
   })
-})
-
-it.each([
-  ["time > '2026-01-31T12:00:00Z'", "time > '2026-01-31 12:00:00.000'"],
-  [
-    "t.time >= '2026-01-31T12:00:00+01:00' and x = '2026-01-31T12:00Z'",
-    "t.time >= '2026-01-31 11:00:00.000' and x = '2026-01-31T12:00Z'",
-  ],
-  [
-    "time between '2026-01-31T12:00' and '2026-01-31T13:00'",
-    "time between '2026-01-31 12:00:00.000' and '2026-01-31 13:00:00.000'",
-  ],
-  ["'2026-01-31T12:00Z' < t.time", "'2026-01-31 12:00:00.000' < t.time"],
-  ["time > '2026-01-31' or time > 'T'", "time > '2026-01-31' or time > 'T'"],
-])('%s is compared as SQLite writes times', (given, sql) => {
-  expect(withSqlTimes(given)).toBe(sql)
 })

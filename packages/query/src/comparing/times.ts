@@ -1,0 +1,36 @@
+const LAST_MS = Date.UTC(9999, 11, 31, 23, 59, 59, 999)
+/** The length of a time with milliseconds. */
+const MS_LENGTH = 23
+
+/** A time as the column `time` has it, in UTC: 2026-01-31 12:00:00.000. Null for one that is no date. */
+export function sqlTime(ms: number): string | null {
+  if (!(ms >= 0 && ms <= LAST_MS)) return null
+  return new Date(ms).toISOString().slice(0, MS_LENGTH).replace('T', ' ')
+}
+
+const TIME =
+  /^(\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|[12]\d|3[01]))(?:[ Tt]([01]\d|2[0-3])(?::([0-5]\d)(?::([0-5]\d)(?:\.(\d{1,12}))?)?)? ?(?:[Zz]|UTC|([+-])([01]\d)(?::?([0-5]\d))?)?)?$/
+
+/**
+ * Text that sorts as the instant does and is the same for all its spellings: that of `sqlTime`, with further digits if it has any. It reads what SQLite and
+ * ISO 8601 write. A time without a zone is in UTC, and a day is its midnight. Null for other text, and for days such as 2026-02-30.
+ */
+export function timeKey(text: string): string | null {
+  const match = text[4] === '-' ? TIME.exec(text) : null
+  if (match === null) return null
+  const [, day = '', hour = '00', minute = '00', second = '00', digits = '', sign, hours = '0', minutes = '0'] = match
+  const date = Number(day.slice(8))
+  if (date > 28 && new Date(day).getUTCDate() !== date) return null
+  const fraction = digits.length === 3 ? digits : digits.replace(/0+$/, '').padEnd(3, '0')
+  const aheadMs = (sign === '-' ? -60_000 : 60_000) * (60 * Number(hours) + Number(minutes))
+  if (aheadMs === 0) return `${day} ${hour}:${minute}:${second}.${fraction}`
+  const utc = new Date(Date.parse(`${day}T${hour}:${minute}:${second}Z`) - aheadMs).toISOString()
+  return utc[4] === '-' ? `${utc.slice(0, 10)} ${utc.slice(11, 19)}.${fraction}` : null
+}
+
+/** The milliseconds since 1970 of such a text; NaN for any other. A time between two milliseconds counts as their middle. */
+export function timeIn(text: string): number {
+  const key = timeKey(text)
+  if (key === null) return Number.NaN
+  return Date.parse(`${key.slice(0, MS_LENGTH).replace(' ', 'T')}Z`) + (key.length > MS_LENGTH ? 0.5 : 0)
+}

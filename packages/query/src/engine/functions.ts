@@ -1,0 +1,91 @@
+import type { DatabaseSync } from 'node:sqlite'
+import {
+  comparison,
+  isLike,
+  keyBesideNumber,
+  type OnDoubt,
+  type Operator,
+  type Scalar,
+  sortKey,
+} from '../comparing/comparison.ts'
+import { unmarked } from '../comparing/marked-json.ts'
+import type { SqlValue } from './messages.ts'
+
+/** The functions through which a rewritten statement compares. */
+export const FUNCTIONS = {
+  '=': 'millrace_equal',
+  '!=': 'millrace_unequal',
+  '<': 'millrace_less',
+  '<=': 'millrace_at_most',
+  '>': 'millrace_greater',
+  '>=': 'millrace_at_least',
+  sortKey: 'millrace_sort_key',
+  crossKey: 'millrace_cross_key',
+  ranked: 'millrace_ranked',
+  unranked: 'millrace_unranked',
+} as const
+
+const COMPARISONS: readonly Operator[] = ['=', '!=', '<', '<=', '>', '>=']
+
+/** Gives a database the rules of `comparing/`. SQLite takes the number of arguments of a function from its parameters. */
+export function addFunctions(db: DatabaseSync, onDoubt: OnDoubt): void {
+  const add = (name: string, compute: (...values: SqlValue[]) => SqlValue): void =>
+    db.function(name, { deterministic: true, useBigIntArguments: true }, compute)
+  for (const operator of COMPARISONS) {
+    const holds = comparison(operator, onDoubt)
+    add(FUNCTIONS[operator], (a, b) => {
+      if (a === null || b === null) return null
+      if (typeof a === 'object' || typeof b === 'object') return truth(holds(orderWithBytes(a, b), 0))
+      return truth(holds(seen(a), seen(b)))
+    })
+  }
+  add('like', (pattern, text) =>
+    pattern === null || text === null ? null : truth(isLike(textOf(text), textOf(pattern))),
+  )
+  add(FUNCTIONS.sortKey, (value) => (typeof value === 'object' ? value : sortKey(value)))
+  add(FUNCTIONS.crossKey, (value, side) => (typeof value === 'object' ? value : crossKey(value, side === 1n)))
+  add(FUNCTIONS.ranked, (value) => (typeof value === 'object' ? value : ranked(value)))
+  add(FUNCTIONS.unranked, (value) => (typeof value === 'string' ? unranked(value) : value))
+}
+
+/** A number of JavaScript would be a double for SQLite. */
+function truth(isTrue: boolean): bigint {
+  return isTrue ? 1n : 0n
+}
+
+function seen(value: Scalar): Scalar {
+  return typeof value === 'string' ? unmarked(value) : value
+}
+
+function textOf(value: Scalar | Uint8Array): string {
+  return typeof value === 'object' ? Buffer.from(value).toString() : String(seen(value))
+}
+
+/** Bytes come after all other values. */
+function orderWithBytes(a: Scalar | Uint8Array, b: Scalar | Uint8Array): number {
+  if (typeof a !== 'object') return -1
+  return typeof b === 'object' ? Buffer.compare(a, b) : 1
+}
+
+/** The number 9.5 equals the texts "9.50" and "9.500", which differ. So `in` needs a second key, by which only text on one side meets a number on the other. */
+function crossKey(value: Scalar, isLeft: boolean): string {
+  const key = keyBesideNumber(value)
+  return key === null ? sortKey(value) : `${(typeof value === 'string') === isLeft ? 'a' : 'b'}${key}`
+}
+
+/** Comes before all characters of text. */
+const SEPARATOR = '\u0001'
+
+/** The sort key with the value itself behind it, so that SQLite's own `min` and `max` choose the value, and with it the other columns of its row. */
+function ranked(value: Scalar): string {
+  const key = sortKey(value)
+  if (typeof value !== 'string') return `${key}${SEPARATOR}${typeof value === 'bigint' ? 'i' : 'r'}${value}`
+  return `${key}${SEPARATOR}${key === `t${value}` ? '' : `t${value}`}`
+}
+
+function unranked(text: string): Scalar {
+  const at = text.lastIndexOf(SEPARATOR)
+  const [type, value] = [text[at + 1], text.slice(at + 2)]
+  if (type === undefined) return text.slice(1, at)
+  return type === 't' ? value : type === 'i' ? BigInt(value) : Number(value)
+}

@@ -1,0 +1,80 @@
+import { type Token, tokensOf } from '../../tokens.ts'
+
+/** Reads the tokens of a statement that SQLite has accepted. */
+export class Cursor {
+  private readonly source: string
+  private readonly tokens: readonly Token[]
+  private at = 0
+
+  constructor(source: string) {
+    this.source = source
+    this.tokens = joined(tokensOf(source), source)
+  }
+
+  get next(): Token {
+    return this.tokens[this.at] as Token
+  }
+
+  /** Whether a statement, or what is in parentheses, ends here. */
+  get isAtEnd(): boolean {
+    return this.next.kind === 'end' || this.word() === ')' || this.word() === ';'
+  }
+
+  /** The next keyword or sign, or a later one; empty for any other token. */
+  word(ahead = 0): string {
+    const token = this.tokens[this.at + ahead]
+    return token?.kind === 'name' || token?.kind === 'sign' ? token.text : ''
+  }
+
+  /** Returns the next token as it is written. */
+  take(): string {
+    const { kind, at, end } = this.next
+    if (kind === 'end') throw new Error('the statement ends too early')
+    this.at++
+    return this.source.slice(at, end)
+  }
+
+  /** Goes on if these keywords or signs come next. */
+  takes(...words: readonly string[]): boolean {
+    if (!words.every((word, ahead) => this.word(ahead) === word)) return false
+    this.at += words.length
+    return true
+  }
+
+  needs(word: string): void {
+    if (!this.takes(word)) throw new Error(`"${word}" is expected at character ${this.next.at + 1}`)
+  }
+
+  /** Reads things with commas between them. */
+  list<T>(read: () => T): readonly T[] {
+    const all = [read()]
+    while (this.takes(',')) all.push(read())
+    return all
+  }
+
+  /** What was taken from this token on, as it is written. */
+  since({ at }: Token): string {
+    return this.source.slice(at, this.tokens[this.at - 1]?.end)
+  }
+}
+
+/** Makes one token of [a name], x'00ff', 0x1f and 1_000. */
+function joined(tokens: readonly Token[], source: string): readonly Token[] {
+  const all: Token[] = []
+  for (const token of tokens) {
+    const last = all.at(-1)
+    if (last === undefined || token.kind === 'end') all.push(token)
+    else if (last.kind === 'sign' && last.text === '[') {
+      if (token.text === ']')
+        all[all.length - 1] = { ...last, kind: 'quoted', text: source.slice(last.end, token.at), end: token.end }
+    } else if (last.end === token.at && isContinued(last, token))
+      all[all.length - 1] = { ...last, kind: 'number', text: source.slice(last.at, token.end), end: token.end }
+    else all.push(token)
+  }
+  return all
+}
+
+function isContinued(first: Token, second: Token): boolean {
+  if (first.kind === 'number') return second.kind === 'name' || second.kind === 'number'
+  return first.kind === 'name' && first.text === 'x' && second.kind === 'string'
+}

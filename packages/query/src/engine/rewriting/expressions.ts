@@ -1,0 +1,178 @@
+import { type Operator, OPERATORS } from '../../comparing/comparison.ts'
+import { heldNumber } from '../../comparing/numbers.ts'
+import type { Cursor } from './cursor.ts'
+import { called, compared, inList, inQuery, onlyJson, same, type Term } from './terms.ts'
+
+/** What an expression needs from the statement around it. */
+export interface Surroundings {
+  /** Reads a query, the definition of a window, or other clauses, up to the closing parenthesis. */
+  clauses(): string
+  /** Whether SQLite has to compare these itself. */
+  isIndexed(a: Term, b: Term): boolean
+}
+
+/** The operators of SQLite, from the one that binds least (https://sqlite.org/lang_expr.html). */
+const LEVELS = [
+  'or',
+  'and',
+  '= == != <> is between in like glob regexp match isnull notnull not',
+  '< <= > >=',
+  'escape',
+  '& | << >>',
+  '+ -',
+  '* / %',
+  '|| -> ->>',
+  'collate',
+].map((words) => words.split(' '))
+const LEVEL_OF: ReadonlyMap<string, number> = new Map(LEVELS.flatMap((words, at) => words.map((word) => [word, at])))
+const EQUALITY = LEVEL_OF.get('=') as number
+
+const QUERY = /^(?:select|with|values)$/
+
+/** Reads expressions, and rewrites each comparison in them. */
+export class Expressions {
+  private readonly cursor: Cursor
+  private readonly around: Surroundings
+
+  constructor(cursor: Cursor, around: Surroundings) {
+    this.cursor = cursor
+    this.around = around
+  }
+
+  /** Ends before an operator that binds less than `least`. */
+  read(least = 0): Term {
+    let term = this.operand()
+    for (;;) {
+      const level = LEVEL_OF.get(this.cursor.word())
+      if (level === undefined || level < least) return term
+      term = level === EQUALITY ? { sql: this.test(term) } : this.operation(term, level)
+    }
+  }
+
+  private operation(left: Term, level: number): Term {
+    const { cursor } = this
+    const sign = cursor.take().toLowerCase()
+    if (sign === 'collate') return { sql: `${left.sql} collate ${cursor.take()}`, isCollated: true }
+    const right = this.read(level + 1)
+    if (Object.hasOwn(OPERATORS, sign)) return { sql: compared(left, OPERATORS[sign] as Operator, right) }
+    if (sign.startsWith('->')) return { sql: `${onlyJson(left)} ${sign} ${right.sql}`, isJson: sign === '->' }
+    return { sql: `${left.sql} ${sign} ${right.sql}`, isCollated: left.isCollated ?? right.isCollated ?? false }
+  }
+
+  /** `=` and the operators that bind as much. */
+  private test(left: Term): string {
+    const { cursor } = this
+    const right = (): Term => this.read(EQUALITY + 1)
+    if (cursor.takes('not')) return `(not ${this.test(left)})`
+    const sign = cursor.take().toLowerCase()
+    if (sign === 'null' || sign === 'isnull') return `((${left.sql}) is null)`
+    if (sign === 'notnull') return `((${left.sql}) is not null)`
+    if (sign === 'in') return this.among(left)
+    if (sign === 'is') {
+      const isNegated = cursor.takes('not') !== cursor.takes('distinct', 'from')
+      return `(${isNegated ? 'not ' : ''}${this.equality(left, right(), 'is')})`
+    }
+    if (sign === 'between') {
+      const least = compared(left, '>=', this.read(EQUALITY))
+      cursor.needs('and')
+      return `(${least} and ${compared(left, '<=', right())})`
+    }
+    if (!Object.hasOwn(OPERATORS, sign)) return `(${left.sql} ${sign} ${right().sql})`
+    return this.equality(left, right(), OPERATORS[sign] as '=' | '!=')
+  }
+
+  private equality(a: Term, b: Term, sign: '=' | '!=' | 'is'): string {
+    // In SQL `= null` is never true, which nobody means. The search reads it as `is null`, too.
+    if (/^null$/i.test(b.sql)) return `((${a.sql}) is ${sign === '!=' ? 'not ' : ''}null)`
+    if (sign !== '!=' && this.around.isIndexed(a, b)) return `((${a.sql}) ${sign} (${b.sql}))`
+    return sign === 'is' ? same(a, b) : compared(a, sign, b)
+  }
+
+  private among(left: Term): string {
+    const { cursor } = this
+    if (!cursor.takes('(')) return inQuery(left, `select * from ${this.named().sql}`)
+    const sql = QUERY.test(cursor.word()) ? inQuery(left, this.around.clauses()) : inList(left, this.values())
+    cursor.needs(')')
+    return sql
+  }
+
+  private values(): readonly Term[] {
+    return this.cursor.isAtEnd ? [] : this.cursor.list(() => this.read())
+  }
+
+  private operand(): Term {
+    const { cursor } = this
+    const word = cursor.word()
+    const { kind } = cursor.next
+    if (kind === 'number') return numberTerm(cursor.take())
+    if (kind === 'string' || word === 'null') return literalTerm(cursor.take())
+    if (cursor.takes('not')) return { sql: `(not ${this.read(EQUALITY).sql})` }
+    if (cursor.takes('case')) return { sql: this.choice() }
+    if (cursor.takes('(')) return this.enclosed()
+    if (kind !== 'sign') return this.named()
+    if (!/^[-+~]$/.test(word)) throw new Error(`"${word}" stands where a value is expected`)
+    cursor.take()
+    if (word === '-' && cursor.next.kind === 'number') return numberTerm(`-${cursor.take()}`)
+    return { sql: `${word} ${this.operand().sql}` }
+  }
+
+  /** After an opening parenthesis. */
+  private enclosed(): Term {
+    const parts = QUERY.test(this.cursor.word()) ? [{ sql: this.around.clauses() }] : this.values()
+    this.cursor.needs(')')
+    const sql = `(${parts.map((part) => part.sql).join(', ')})`
+    return parts.length === 1 ? { ...parts[0], sql } : { sql, parts }
+  }
+
+  /** After `case`. */
+  private choice(): string {
+    const { cursor } = this
+    const subject = cursor.word() === 'when' ? null : this.read()
+    let sql = '(case'
+    while (cursor.takes('when')) {
+      const condition = this.read()
+      cursor.needs('then')
+      sql += ` when ${subject === null ? condition.sql : compared(subject, '=', condition)} then ${this.read().sql}`
+    }
+    if (cursor.takes('else')) sql += ` else ${this.read().sql}`
+    cursor.needs('end')
+    return `${sql} end)`
+  }
+
+  /** A column, or the call of a function. */
+  named(): Term {
+    const { cursor } = this
+    let name = cursor.next.text.toLowerCase()
+    let sql = cursor.take()
+    if (cursor.takes('(')) return { sql: this.call(name) }
+    while (cursor.takes('.')) {
+      name = cursor.next.text.toLowerCase()
+      sql += `.${cursor.take()}`
+    }
+    return { sql, column: name }
+  }
+
+  private call(name: string): string {
+    const { cursor, around } = this
+    const isDistinct = !cursor.takes('all') && cursor.takes('distinct')
+    const values = cursor.word() === '*' || QUERY.test(cursor.word()) ? [] : this.values()
+    const rest = around.clauses()
+    cursor.needs(')')
+    let clauses = ''
+    for (const word of ['filter', 'over'])
+      if (cursor.takes(word, '(')) {
+        clauses += ` ${word} (${around.clauses()})`
+        cursor.needs(')')
+      }
+    if (cursor.takes('over')) clauses += ` over ${cursor.take()}`
+    return called({ name, isDistinct, values, rest, clauses })
+  }
+}
+
+function literalTerm(sql: string): Term {
+  return { sql, literal: sql }
+}
+
+function numberTerm(sql: string): Term {
+  return typeof heldNumber(sql) === 'string' ? { sql, literal: `'${sql}'` } : literalTerm(sql)
+}

@@ -1,0 +1,172 @@
+// SQLite compares text byte by byte, and Node lets nobody give it a collation. So a statement is read once more, and whatever compares, sorts or groups in it
+// is handed to the functions of `functions.ts`. All else is copied, and the values stay as the records have them.
+import { COLUMNS } from '../messages.ts'
+import { Cursor } from './cursor.ts'
+import { Expressions, type Surroundings } from './expressions.ts'
+import { sortKeyOf, type Term } from './terms.ts'
+
+export interface Rewritten {
+  readonly sql: string
+  /** The columns of joins that SQLite compares itself, although their values may have several spellings. */
+  readonly inexactJoins: readonly string[]
+}
+
+/**
+ * Rewrites a statement that SQLite has accepted. An equality with one of the `indexed` columns stays, because without its index a join compares each record
+ * with each. Throws for what it cannot read.
+ */
+export function rewritten(sql: string, indexed: ReadonlySet<string>): Rewritten {
+  const statement = new Statement(sql, indexed)
+  return { sql: statement.clauses(), inexactJoins: [...statement.inexactJoins] }
+}
+
+/** A column of a result; null for a star. */
+type Item = { readonly term: Term; readonly name: string; readonly isNamed: boolean } | null
+
+/** What is known of a query when its `group by` and `order by` are read. */
+interface Query {
+  /** Those of its first `select`, which name the columns, and of the last one. */
+  first: readonly Item[] | null
+  last: readonly Item[]
+  isCompound: boolean
+}
+
+const AFTER_ITEM = /^(?:,|from|where|group|having|window|order|limit|union|intersect|except)$/
+const DIRECTION = /^(?:asc|desc|nulls|first|last)$/
+/** Columns of a topic whose values have one spelling. */
+const PLAIN_COLUMNS: readonly string[] = COLUMNS.filter((name) => name !== 'time' && name !== 'value')
+
+class Statement implements Surroundings {
+  readonly inexactJoins = new Set<string>()
+  private readonly cursor: Cursor
+  private readonly expressions: Expressions
+  private readonly indexed: ReadonlySet<string>
+  private isRecursive = false
+
+  constructor(sql: string, indexed: ReadonlySet<string>) {
+    this.cursor = new Cursor(sql)
+    this.expressions = new Expressions(this.cursor, this)
+    this.indexed = indexed
+  }
+
+  isIndexed(a: Term, b: Term): boolean {
+    const column = [a.column, b.column].find((name) => name !== undefined && this.indexed.has(name))
+    if (column === undefined || a.literal !== undefined || b.literal !== undefined) return false
+    const isPlain = PLAIN_COLUMNS.includes(column) || (a.column === 'time' && b.column === 'time')
+    if (!isPlain) this.inexactJoins.add(column)
+    return true
+  }
+
+  clauses(): string {
+    const query: Query = { first: null, last: [], isCompound: false }
+    let sql = ''
+    while (!this.cursor.isAtEnd)
+      sql = this.cursor.takes('order', 'by') ? this.ordered(sql, query) : `${sql} ${this.clause(query)}`
+    return sql
+  }
+
+  /** Reads a keyword with its expressions, or copies a token. */
+  private clause(query: Query): string {
+    const { cursor, expressions } = this
+    const word = cursor.word()
+    if (word === 'select') return this.select(query)
+    if (/^(?:where|on|having)$/.test(word)) return `${cursor.take()} ${expressions.read().sql}`
+    if (word === 'values') return `${cursor.take()} ${cursor.list(() => expressions.read().sql).join(', ')}`
+    if (cursor.takes('group', 'by')) return `group by ${cursor.list(() => groupKey(expressions.read(), query)).join()}`
+    if (cursor.takes('partition', 'by'))
+      return `partition by ${cursor.list(() => sortKeyOf(expressions.read())).join()}`
+    if (/^jsonb?_(?:each|tree)$/.test(word) && cursor.word(1) === '(') return expressions.named().sql
+    if (cursor.takes('(')) {
+      const inner = this.clauses()
+      cursor.needs(')')
+      return `(${inner})`
+    }
+    query.isCompound ||= /^(?:union|intersect|except)$/.test(word)
+    this.isRecursive ||= word === 'recursive'
+    return cursor.take()
+  }
+
+  private select(query: Query): string {
+    const { cursor } = this
+    const start = `${cursor.take()} ${/^(?:distinct|all)$/.test(cursor.word()) ? cursor.take() : ''}`
+    const items = cursor.list(() => this.item())
+    query.last = items.map(({ item }) => item)
+    query.first ??= query.last
+    return `${start} ${items.map(({ sql }) => sql).join(', ')}`
+  }
+
+  /** A column without a name is called as it was written, not as it is rewritten. */
+  private item(): { readonly sql: string; readonly item: Item } {
+    const { cursor } = this
+    if (cursor.takes('*')) return { sql: '*', item: null }
+    if (cursor.word(1) === '.' && cursor.word(2) === '*')
+      return { sql: cursor.take() + cursor.take() + cursor.take(), item: null }
+    const start = cursor.next
+    const term = this.expressions.read()
+    if (cursor.takes('as') || !(cursor.isAtEnd || AFTER_ITEM.test(cursor.word()))) {
+      const name = cursor.next.text.toLowerCase()
+      return { sql: `${term.sql} as ${cursor.take()}`, item: { term, name, isNamed: true } }
+    }
+    const name = term.column ?? cursor.since(start)
+    const keepsName = term.column !== undefined || term.isCollated === true
+    return { sql: keepsName ? term.sql : `${term.sql} as ${quoted(name)}`, item: { term, name, isNamed: false } }
+  }
+
+  /** Returns what was read before with its `order by`. */
+  private ordered(before: string, query: Query): string {
+    const { cursor } = this
+    const terms = cursor.list(() => {
+      const term = this.expressions.read()
+      let direction = ''
+      while (DIRECTION.test(cursor.word())) direction += ` ${cursor.take()}`
+      return { term, direction }
+    })
+    const by = (keys: readonly (string | null)[]): string =>
+      `order by ${terms.map(({ term, direction }, at) => `${keys[at] ?? term.sql}${direction}`).join(', ')}`
+    // The frame of a window can be a distance, for which SQLite needs the number itself.
+    if (cursor.word() === 'range') return `${before} ${by([])}`
+    if (!query.isCompound) return `${before} ${by(terms.map(({ term }) => orderKey(term, query)))}`
+    // A compound can only be sorted by its columns as they are. In a recursive one the order decides what comes next.
+    const names = terms.map(({ term }) => columnOfCompound(term, query))
+    if (this.isRecursive || names.includes(null)) return `${before} ${by([])}`
+    return `select * from (${before}) ${by(names.map((name) => sortKeyOf({ sql: quoted(name as string) })))}`
+  }
+}
+
+/** The column that a number stands for; undefined after a star, whose columns are not known. */
+function itemAt(items: readonly Item[], number: string): Item | undefined {
+  const first = items.slice(0, Number(number))
+  return first.includes(null) ? undefined : first.at(-1)
+}
+
+/** The key of a column of the result that `term` names. Its expression is evaluated again, so it must have the same value again. */
+function keyOfItem(term: Term, item: Item | undefined): string {
+  const isRepeatable = item?.term.isCollated !== true && !/\brandom(?:blob)?\(/.test(item?.term.sql ?? '')
+  return item !== undefined && item !== null && isRepeatable ? sortKeyOf(item.term) : term.sql
+}
+
+function groupKey(term: Term, { last }: Query): string {
+  const isNumber = /^\d+$/.test(term.literal ?? '') && last.length > 0
+  return isNumber ? keyOfItem(term, itemAt(last, term.literal as string)) : sortKeyOf(term)
+}
+
+/** Only here the name of a result's column wins over that of a table's column. */
+function orderKey(term: Term, query: Query): string {
+  const named = query.last.find((item) => item?.isNamed === true && item.name === term.column)
+  return named === undefined || term.sql.includes('.') ? groupKey(term, query) : keyOfItem(term, named)
+}
+
+/** The name of the column that a term stands for; null if no name tells it. */
+function columnOfCompound(term: Term, { first }: Query): string | null {
+  const items = first ?? []
+  const item = /^\d+$/.test(term.literal ?? '')
+    ? itemAt(items, term.literal as string)
+    : items.find((one) => one !== null && (one.name === term.column || one.term.sql === term.sql))
+  if (item === undefined || item === null) return items.includes(null) ? (term.column ?? null) : null
+  return items.find((one) => one?.name === item.name) === item ? item.name : null
+}
+
+/** A name as SQL has it. */
+export function quoted(name: string): string {
+  return `"${name.replaceAll('"', '""')}"`
+}

@@ -1,0 +1,98 @@
+// What an expression that compares becomes. Each result is a call or stands in parentheses, so it fits wherever the expression stood.
+import type { Operator } from '../../comparing/comparison.ts'
+import { FUNCTIONS } from '../functions.ts'
+
+/** An expression, rewritten. */
+export interface Term {
+  readonly sql: string
+  /** If it is only a column: its name in small letters. */
+  readonly column?: string
+  /** If it is only a literal: what is compared. A number that SQLite would round is text here. */
+  readonly literal?: string
+  /** If it is a row such as `(a, b)`. */
+  readonly parts?: readonly Term[]
+  /** It names a collation, so its author has chosen how it is compared. */
+  readonly isCollated?: boolean
+  /** It is valid JSON or null. */
+  readonly isJson?: boolean
+}
+
+const LIST = '"the list"'
+
+export function sortKeyOf(term: Term): string {
+  return term.isCollated === true ? term.sql : `${FUNCTIONS.sortKey}(${term.literal ?? term.sql})`
+}
+
+export function compared(a: Term, operator: Operator, b: Term): string {
+  if (a.isCollated === true || b.isCollated === true) return `((${a.sql}) ${operator} (${b.sql}))`
+  const width = (a.parts ?? b.parts)?.length
+  if (width !== undefined) return `(${rowKeys(a, width)} ${operator} ${rowKeys(b, width)})`
+  return `${FUNCTIONS[operator]}(${a.literal ?? a.sql}, ${b.literal ?? b.sql})`
+}
+
+/** `is`: the same as `=`, and true for two nulls. */
+export function same(a: Term, b: Term): string {
+  const native = `((${a.sql}) is (${b.sql}))`
+  return /^(?:null|true|false)$/i.test(b.sql) ? native : `coalesce(${compared(a, '=', b)}, ${native})`
+}
+
+/** A row, or a query with one. */
+function rowKeys({ sql, parts }: Term, width: number): string {
+  if (parts !== undefined) return `(${parts.map(sortKeyOf).join()})`
+  const names = Array.from({ length: width }, (_, at) => `v${at}`)
+  const keys = names.map((name) => sortKeyOf({ sql: name }))
+  return `(with ${LIST}(${names.join()}) as (select * from ${sql}) select ${keys.join()} from ${LIST})`
+}
+
+/** So many values are compared one by one. SQLite looks the others up. */
+const MOST_COMPARED = 8
+
+export function inList(term: Term, list: readonly Term[]): string {
+  if (list.length === 0) return '0'
+  if (list.length > MOST_COMPARED && list.every(({ literal }) => literal !== undefined))
+    return inQuery(term, `values ${list.map(({ literal }) => `(${literal})`).join()}`)
+  return `(${list.map((one) => compared(term, '=', one)).join(' or ')})`
+}
+
+export function inQuery(term: Term, query: string): string {
+  if (term.isCollated === true) return `((${term.sql}) in (${query}))`
+  const width = term.parts?.length
+  if (width !== undefined) return `(${rowKeys(term, width)} in ${rowKeys({ sql: `(${query})` }, width)})`
+  const { sortKey, crossKey } = FUNCTIONS
+  const among = (key: string): string => `in (with ${LIST}(v) as (${query}) select ${key} from ${LIST})`
+  const value = term.literal ?? term.sql
+  return `(${sortKey}(${value}) ${among(`${sortKey}(v)`)} or ${crossKey}(${value}, 1) ${among(`${crossKey}(v, 0)`)})`
+}
+
+/** Accepts JSON as RFC 8259 has it, and SQLite's binary form of it. */
+const JSON_FORMS = 5
+
+/** SQLite ends a statement with an error when it looks for a field in text that is no JSON. One such record must not hide the others. */
+export function onlyJson({ sql, literal, isJson }: Term): string {
+  return literal !== undefined || isJson === true ? sql : `iif(json_valid(${sql}, ${JSON_FORMS}), ${sql}, null)`
+}
+
+export interface Call {
+  readonly name: string
+  readonly isDistinct: boolean
+  readonly values: readonly Term[]
+  /** What stands after the last argument, such as `order by` or the type of a cast. */
+  readonly rest: string
+  /** `filter` and `over`. */
+  readonly clauses: string
+}
+
+const READS_JSON = /^jsonb?_(?:extract|each|tree|type|array_length)$/
+
+export function called({ name, isDistinct, values, rest, clauses }: Call): string {
+  const call = (all: readonly string[]): string =>
+    `${name}(${isDistinct ? 'distinct ' : ''}${all.join(', ')} ${rest}) ${clauses}`
+  const [first, second] = values
+  const plain = values.map(({ sql }) => sql)
+  if (first === undefined || values.some(({ isCollated }) => isCollated === true)) return call(plain)
+  if (name === 'min' || name === 'max')
+    return `${FUNCTIONS.unranked}(${call(values.map(({ sql, literal }) => `${FUNCTIONS.ranked}(${literal ?? sql})`))})`
+  if (name === 'count' && isDistinct) return call([sortKeyOf(first)])
+  if (name === 'nullif' && second !== undefined) return `iif(${compared(first, '=', second)}, null, ${first.sql})`
+  return call(READS_JSON.test(name) ? [onlyJson(first), ...plain.slice(1)] : plain)
+}

@@ -1,0 +1,76 @@
+import type { ConsumedRecord } from '@millrace/client'
+import type { RecordPart } from './decoding/record-decoder.ts'
+
+/** Something that a result has left out, or that may not be exact in it. */
+export interface ResultNote {
+  readonly kind: Gap['kind'] | 'without-leader' | 'record-limit' | 'row-limit'
+  /** Whole sentences, for people. */
+  readonly message: string
+  readonly topic?: string
+  /** How many records or partitions it is about. */
+  readonly count?: number
+}
+
+/** Why a record may be missing in a result, or wrong in it. */
+export type Gap =
+  | { readonly kind: 'not-utf8' | 'not-json'; readonly part: RecordPart }
+  | { readonly kind: 'undecoded' | 'inexact'; readonly reason: string }
+
+type Place = Pick<ConsumedRecord, 'topic' | 'partition' | 'offset'>
+
+interface Counted {
+  readonly gap: Gap
+  readonly first: Place
+  count: number
+}
+
+/** Counts the gaps of one topic by their kind, and keeps the first one of each. */
+export class Gaps {
+  private readonly counted = new Map<string, Counted>()
+
+  add(gap: Gap, { topic, partition, offset }: Place): void {
+    const name = 'part' in gap ? `${gap.kind} ${gap.part}` : gap.kind
+    const known = this.counted.get(name)
+    if (known === undefined) this.counted.set(name, { gap, first: { topic, partition, offset }, count: 1 })
+    else known.count++
+  }
+
+  /** How many records could not be decoded, and the place and the reason of the first one. */
+  get undecoded(): { readonly undecoded: number; readonly firstError: string | null } {
+    const found = this.counted.get('undecoded')
+    return { undecoded: found?.count ?? 0, firstError: found === undefined ? null : firstText(found) }
+  }
+
+  get notes(): readonly ResultNote[] {
+    return Array.from(this.counted.values(), (one) => ({
+      kind: one.gap.kind,
+      message: messageOf(one),
+      topic: one.first.topic,
+      ...(one.gap.kind !== 'inexact' && { count: one.count }),
+    }))
+  }
+}
+
+function messageOf(counted: Counted): string {
+  const { gap, first, count } = counted
+  const where = `The first one: ${firstText(counted)}`
+  const [s, is, has] = count === 1 ? ['', 'is', 'has'] : ['s', 'are', 'have']
+  if (!('part' in gap))
+    return gap.kind === 'inexact' ? gap.reason : `${count} record${s} could not be decoded. ${where}`
+  const what = gap.kind === 'not-json' ? `not JSON and ${has} no fields` : `not UTF-8 text and ${is} shown as hex`
+  return `${count} ${gap.part}${s} of ${first.topic} ${is} ${what}. ${where}.`
+}
+
+function firstText({ gap, first }: Counted): string {
+  return `partition ${first.partition} offset ${first.offset}${'reason' in gap ? `: ${gap.reason}` : ''}`
+}
+
+/** None if all partitions have a leader. */
+export function leaderNotes(topic: string, partitions: readonly number[]): readonly ResultNote[] {
+  if (partitions.length === 0) return []
+  const message =
+    partitions.length === 1
+      ? `Partition ${partitions.join()} has no leader, so its records cannot be read now.`
+      : `Partitions ${partitions.join(', ')} have no leader, so their records cannot be read now.`
+  return [{ kind: 'without-leader', message, topic, count: partitions.length }]
+}

@@ -1,0 +1,147 @@
+import type { ConsumedRecord } from '@millrace/client'
+import { Decimal, hasFields, Instant, type RecordValue, valueText } from '@millrace/registry'
+import type { Scalar } from './comparing/comparison.ts'
+import { markedDecimal, withLongNumbersMarked } from './comparing/marked-json.ts'
+import { heldNumber } from './comparing/numbers.ts'
+import { hexText, jsonIn, textOrBytes } from './decoding/plain-values.ts'
+import type { PartValue, RecordDecoder, RecordPart } from './decoding/record-decoder.ts'
+import type { Gap } from './notes.ts'
+
+/** The names and positions that lead to a field. A negative position counts from the end of a list. */
+export type FieldPath = readonly (string | number)[]
+
+/** A record as SQL and the search see it. Decodes only what is asked for, and that once. */
+export class RecordView {
+  readonly record: ConsumedRecord
+  readonly decoder: RecordDecoder
+  private key: PartValue | undefined
+  private value: PartValue | undefined
+  private withoutFields: readonly RecordPart[] = []
+  private doubt: (() => string) | null = null
+
+  constructor(record: ConsumedRecord, decoder: RecordDecoder) {
+    this.record = record
+    this.decoder = decoder
+  }
+
+  read(part: RecordPart): PartValue {
+    return (this[part] ??= this.decoder.read(this.record, part))
+  }
+
+  /** What people see: JSON, text without quotation marks, or the hexadecimal digits of bytes. Null for a deletion and for what cannot be decoded. */
+  text(part: RecordPart): string | null {
+    const { value, form, source } = this.read(part)
+    if (form === 'bytes') return hexText(value as Uint8Array)
+    if (value === null || typeof value === 'string') return value
+    if (source !== null) return source
+    if (value instanceof Decimal || value instanceof Instant) return value.text
+    return this.written(part, valueText)
+  }
+
+  /** The same for SQLite, which must find each number as `field` does. */
+  sqlText(part: RecordPart): string | null {
+    const { value, form } = this.read(part)
+    if (typeof value === 'string' && /^\s*[[{]/.test(value)) return withLongNumbersMarked(value)
+    if (!isCompound(value)) return this.text(part)
+    const json = form === 'schema' ? this.written(part, markedText) : this.text(part)
+    return json === null ? null : withLongNumbersMarked(json)
+  }
+
+  private written(part: RecordPart, write: (value: RecordValue) => string): string | null {
+    try {
+      return write(this.read(part).value)
+    } catch {
+      this[part] = { value: null, form: 'none', error: 'it has too many levels', source: null }
+      return null
+    }
+  }
+
+  /** The object or list in which fields are looked for; undefined if there is none, as in deletions and text. */
+  fields(part: RecordPart): RecordValue | undefined {
+    const { value, form } = this.read(part)
+    if (typeof value !== 'string') return isCompound(value) ? value : undefined
+    // Text of a schema often has JSON in it.
+    const json = jsonIn(value)
+    if ('value' in json) return isCompound(json.value) ? json.value : undefined
+    if (form !== 'json' && !this.withoutFields.includes(part)) this.withoutFields = [...this.withoutFields, part]
+    return undefined
+  }
+
+  /** What `->>` gives in SQL: null for a field that is missing. Undefined where there are no fields at all. */
+  field(part: RecordPart, path: FieldPath): Scalar | null | undefined {
+    let found = this.fields(part)
+    if (found === undefined) return undefined
+    for (const step of path) found = partOf(found, step)
+    try {
+      return scalarOf(found)
+    } catch {
+      this.doubt ??= () => 'A field has too many levels to be compared.'
+      return undefined
+    }
+  }
+
+  /** A header; of several with this name the last one. */
+  header(name: string): string | null {
+    return headerText(this.record.headers.findLast(({ key }) => key === name)?.value ?? null)
+  }
+
+  /** Why the parts that were read could not be decoded. */
+  get error(): string | null {
+    const [key = null, value = null] = [this.key?.error, this.value?.error]
+    if (key === null) return value === null ? null : `value: ${value}`
+    return value === null ? `key: ${key}` : `key: ${key}; value: ${value}`
+  }
+
+  /** Keeps the first doubt about a comparison. */
+  doubted(sentence: () => string): void {
+    this.doubt ??= sentence
+  }
+
+  /** Tells what stood in the way of that which was asked for. */
+  report(onGap: (gap: Gap) => void): void {
+    const { error, doubt } = this
+    if (error !== null) onGap({ kind: 'undecoded', reason: error })
+    for (const part of PARTS)
+      if (this[part]?.form === 'bytes' && this[part].error === null && !this.decoder.isChosen(part))
+        onGap({ kind: 'not-utf8', part })
+    for (const part of this.withoutFields) onGap({ kind: 'not-json', part })
+    if (doubt !== null) onGap({ kind: 'inexact', reason: doubt() })
+  }
+}
+
+const PARTS = ['key', 'value'] as const
+
+/** Text, or the hexadecimal digits of other bytes. */
+export function headerText(bytes: Uint8Array | null): string | null {
+  const found = bytes === null ? null : textOrBytes(bytes)
+  return found instanceof Uint8Array ? hexText(found) : found
+}
+
+function isCompound(value: RecordValue): boolean {
+  return Array.isArray(value) || hasFields(value)
+}
+
+/** Only own fields count, not those that all objects have. */
+function partOf(value: RecordValue, step: string | number): RecordValue {
+  if (value instanceof Uint8Array) return step === 'base64' ? Buffer.from(value).toString('base64') : null
+  if (Array.isArray(value) && typeof step === 'number') return (value as readonly RecordValue[]).at(step) ?? null
+  if (!isCompound(value) || !Object.hasOwn(value as object, step)) return null
+  return (value as Readonly<Record<string | number, RecordValue>>)[step] ?? null
+}
+
+function scalarOf(value: RecordValue): Scalar | null {
+  if (value === null || typeof value === 'string') return value
+  if (typeof value === 'boolean') return Number(value)
+  if (typeof value === 'number') return Number.isFinite(value) ? value : String(value)
+  if (typeof value === 'bigint' || value instanceof Decimal) return heldNumber(String(value))
+  return value instanceof Instant ? value.text : valueText(value)
+}
+
+/** `valueText`, with the decimals marked that it puts into quotation marks. */
+function markedText(value: RecordValue): string {
+  if (value instanceof Decimal && value.isQuoted) return markedDecimal(value.text)
+  if (Array.isArray(value)) return `[${(value as readonly RecordValue[]).map(markedText).join()}]`
+  if (!hasFields(value)) return valueText(value)
+  const fields = Object.keys(value).map((name) => `${JSON.stringify(name)}:${markedText(value[name] ?? null)}`)
+  return `{${fields.join()}}`
+}

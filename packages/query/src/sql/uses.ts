@@ -1,0 +1,32 @@
+import type { RecordPart } from '../decoding/record-decoder.ts'
+import { type Token, tokensOf } from '../tokens.ts'
+
+/** What a statement may do with records, as far as its words tell. It decides only which notes its result gets. */
+export interface Uses {
+  /** The parts in which it looks for fields. */
+  readonly fieldsOf: ReadonlySet<RecordPart>
+  /** Whether it names this field; null if it has no arithmetic. */
+  readonly computesWith: ((field: string) => boolean) | null
+}
+
+export function usesOf(sql: string): Uses {
+  const tokens = tokensOf(sql)
+  const sources = tokens.flatMap((token, at) => {
+    if (token.kind === 'sign' && token.text.startsWith('->')) return tokens[at - 1] ?? []
+    if (token.kind !== 'name' || !/^jsonb?_(?:extract|each|tree|type|array_length)$/.test(token.text)) return []
+    return tokens[tokens[at + 3]?.text === '.' ? at + 4 : at + 2] ?? []
+  })
+  // Any other name may stand for the value.
+  const names = sources.flatMap(({ kind, text }) => (kind === 'string' ? [] : text.toLowerCase()))
+  const parts = names.flatMap((name): RecordPart[] => (name === 'headers' ? [] : [name === 'key' ? 'key' : 'value']))
+  const words = new Set(tokens.flatMap(({ kind, text }) => (kind === 'string' ? [text, ...text.split(/[.["]/)] : [])))
+  return { fieldsOf: new Set(parts), computesWith: tokens.some(computes) ? (field) => words.has(field) : null }
+}
+
+function computes({ kind, text }: Token, at: number, tokens: readonly Token[]): boolean {
+  if (kind === 'name') return /^(?:sum|total|avg|round|abs|cast)$/.test(text)
+  // Neither the star of all columns nor the sign of a number follows a value.
+  const before = tokens[at - 1]
+  const isWord = before?.kind === 'name' && /^(?:select|distinct|between|and|or|when|then|else)$/.test(before.text)
+  return kind === 'sign' && /^[-+*/%]$/.test(text) && !isWord && (before?.kind !== 'sign' || before.text === ')')
+}

@@ -1,0 +1,97 @@
+import { DatabaseSync } from 'node:sqlite'
+import { afterAll, describe, expect, it } from 'vitest'
+import { unmarked, withLongNumbersMarked } from '../../src/comparing/marked-json.ts'
+import { addFunctions } from '../../src/engine/functions.ts'
+import { rewritten } from '../../src/engine/rewriting/statement.ts'
+import { Spellings } from '../../src/engine/spellings.ts'
+
+const doubts: string[] = []
+const db = new DatabaseSync(':memory:')
+const plain = new DatabaseSync(':memory:')
+addFunctions(db, (sentence) => doubts.push(sentence()))
+for (const one of [db, plain])
+  one.exec(`
+    create table t (n integer, key text, value text, "a b" text);
+    insert into t values (1, 'b', '{"a":3,"l":[1,2]}', 'x'), (2, 'a', '{"a":1.5,"l":[]}', null), (3, 'b', '{"b":{"c":7}}', 'Y'), (4, null, null, 'y');
+    create table times (n integer, at text);
+    insert into times values (1, '2026-01-31T13:00:00+01:00'), (2, '2026-01-31 12:30:00.000'), (3, '2026-01-31T12:00:00Z'), (4, '2026-01-31T11:59:59.999999999Z')`)
+afterAll(() => [db, plain].forEach((one) => one.close()))
+
+function rows(sql: string): readonly Readonly<Record<string, unknown>>[] {
+  return db.prepare(rewritten(sql, new Set()).sql).all()
+}
+
+describe('a rewritten statement', () => {
+  it.each([
+    'select *, t.*, t.n, (key), n + 1, - - n, not n = 1, n > 1 = 1, 1 << n, 0x1f, 1_000, x\'00ff\', [a b], "a b" c from t; -- end',
+    'select distinct key, count(*) over w, sum(n) filter (where n > 1) over (order by n range 1 preceding) from t window w as (partition by key) order by 1 desc nulls last, 3',
+    "select key, max(n), value, count(distinct key), group_concat(n, '' order by n desc) from t group by key having min(n) < 3 order by key",
+    "select value->>'a', value->'b'->>'c', value->>'b'->>'$.c', json_object('l', value->'l'), json_extract(value, '$.a') from t",
+    "select t.n, e.value from t, json_each(t.value, '$.l') as e where e.value between 1 and 1 + 1 and t.n not between 2 and 3",
+    "select n from t where key not in ('a', null) or key in () or n in (1, 2, 5, 6, 7, 8, 9, 10, 11) and key is not 'a'",
+    'select n, key in (select key from t u where u.n > t.n), n not in (select null), exists (select 1 from t u where u.n > t.n) from t',
+    "select n, key isnull, key notnull, key not null, key is distinct from 'a', n is true, key is not distinct from null from t",
+    `select n from t where "a b" = 'y' collate nocase or "a b" not like 'x!%' escape '!' and key glob '[ab]' order by "a b" collate nocase, 1`,
+    "select case key when 'a' then 1 when 'b' then case when n > 1 then 2 end else 0 end, cast(n as decimal(5, 2)), nullif(n, 2), max(n, 2.5) from t",
+    "select n from t where (key, n) > ('a', 2) and (key, n) in (select key, n from t) and (n, key) != (select 1, 'b')",
+    'with recursive c(x) as (select 1 union all select x + 1 from c where x < 4 order by 1 desc) select x from c limit 2 offset 1',
+    'select key as k, n from t union select key, 9 from t except select null, 4 order by k desc, 2 limit 4',
+    'select "max(n)", m from (select max(n), min(key) m from t) a left join (t join t u using (n)) on a.m = t.key',
+    'select -n as n, n as m from t order by n, t.n',
+    'values (1 < 2, 2), (3, 4)',
+  ])('gives what SQLite gives for plain values: %s', (sql) => {
+    expect(rows(sql)).toEqual(plain.prepare(sql).all())
+  })
+
+  it.each([
+    ["select n from times where at = '2026-01-31 12:00'", [1, 3]],
+    ["select n from times where at not between '2026-01-31T12:00:00Z' and datetime('2026-01-31 12:29')", [2, 4]],
+    ['select n from times where at >= 1769862600000', [2]],
+    ['select n from times where at in (select 1769860800000)', [1, 3]],
+    ['select n from times order by at, n', [4, 1, 3, 2]],
+    ['select n, at from times union all select 0, null order by 2, 1', [0, 4, 1, 3, 2]],
+    ['select n, max(at) from times', [2]],
+    ['select count(distinct at) as n from times', [3]],
+    ['select count(*) as n from times group by at order by min(at)', [1, 2, 1]],
+    ["select max(column1) as n from (values ('9.50'), ('120.00'), (25), ('-130'))", ['120.00']],
+    [
+      "select column1 as n from (values ('0100'), ('a000'), ('00ff'), ('01e5'), ('0099')) order by 1",
+      ['0099', '00ff', '0100', '01e5', 'a000'],
+    ],
+    ["select '1.10' = '1.1' as n union all select '1.10' = 1.1 union all select 'n/a' > 1", [0, 1, 0]],
+    ["select '1.123456789012345678' > 1.123456789012345677 as n union all select 'ÄRGER' like 'ä%'", [1, 1]],
+  ])('%s', (sql, expected) => {
+    expect(rows(sql).map(({ n }) => n)).toEqual(expected)
+  })
+
+  it('doubts comparisons that cannot be meant', () => {
+    doubts.length = 0
+    rows("select at > 1769860800, at = '2026-02-30', at = 'other', 'n/a' = 1 from times where n = 1")
+    expect(doubts).toEqual([
+      expect.stringContaining('not as seconds'),
+      expect.stringContaining('"2026-02-30" is no time'),
+    ])
+  })
+
+  it('leaves a join its index, and says where that is not exact', () => {
+    const sql = "select 1 from a join b on a.key = b.key and a.id = b.id and a.id = 'x'"
+    const found = rewritten(sql, new Set(['key', 'id']))
+    expect([found.sql.match(/millrace_equal/g)?.length, found.inexactJoins]).toEqual([1, ['id']])
+  })
+})
+
+it('long numbers are text for SQLite, and numbers again for people', () => {
+  const json = '{"a":[1.123456789012345678, 9223372036854775807,18446744073709551615],"b":"\\":1.123456789012345678"}'
+  const marked = withLongNumbersMarked(json)
+  expect(JSON.parse(marked)).toMatchObject({ a: ['1.123456789012345678', 2 ** 63, '18446744073709551615'] })
+  expect(unmarked(marked)).toBe(json)
+})
+
+it('rows that are compared as a whole get a note if a column spells times in several ways', () => {
+  const spellings = Spellings.of('select distinct at from times')
+  for (const at of ['2026-01-31T12:00:00Z', '2026-01-31T13:00:00Z']) spellings?.add([at])
+  expect(spellings?.notes).toEqual([])
+  spellings?.add(['2026-01-31T13:00:00+01:00'])
+  expect(spellings?.notes).toMatchObject([{ kind: 'inexact' }])
+  expect(Spellings.of('select count(distinct at) from times union all select 1')).toBeNull()
+})
