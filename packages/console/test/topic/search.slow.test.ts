@@ -24,9 +24,12 @@ beforeAll(async () => {
 })
 afterAll(() => cluster.close())
 
+let nowMs = Date.UTC(2026, 0, 1, 2)
+
+/** Each request comes a little later. */
 function open(query: Readonly<Record<string, string>>): Promise<PageView> {
   const seen = snapshot({ topics: [topic('orders', { partitions: [partition(0, { bytes: null })] })] })
-  return messagesPage.show(requestFor(seen, { params: { topic: 'orders' }, query, visitor }))
+  return messagesPage.show(requestFor(seen, { params: { topic: 'orders' }, query, visitor, nowMs: ++nowMs }))
 }
 
 /** What the page says when the search has come to its end, or to a pause. */
@@ -57,6 +60,19 @@ describe('a search', () => {
     const query = { filter: 'nothing has this text', search: 'stopped' }
     expect(textOf(await outcomeOf(query))).toMatch(/Searched 0 %, nothing found Go on/)
     expect(textOf(await outcomeOf({ filter: query.filter }))).toContain('Searched all, nothing found')
+  })
+
+  it('from some time ago ends', async () => {
+    expect(textOf(await outcomeOf({ at: '1 h ago', filter: 'value.total == null' }))).toContain('Searched all, 1 found')
+  })
+
+  it('that is repeated finds what was written meanwhile, and says what it could not judge', async () => {
+    const query = { filter: "value.kind = 'late'" }
+    expect(textOf(await outcomeOf(query))).toContain('Searched all, nothing found')
+    await cluster.send('orders', [{ value: { kind: 'late', total: 1 } }, { value: '{"kind":"late"' }])
+    const page = await outcomeOf(query)
+    expect(textOf(page)).toMatch(/1 value of orders is not JSON .* Searched all, 1 found 6,002 records/)
+    expect(page.data).toMatchObject({ search: { notes: [{ kind: 'not-json', count: 1 }] } })
   })
 
   it('says what is wrong with a condition, and where', async () => {

@@ -63,6 +63,7 @@ async function view(request: PageRequest): Promise<PageView> {
       isRunning: job?.isRunning ?? false,
       problem: job?.problem ?? null,
       columns: job?.result?.columns ?? [],
+      notes: job?.result?.notes ?? [],
     },
     refreshMs: job?.isRunning === true ? RUNNING_MS : Infinity,
   }

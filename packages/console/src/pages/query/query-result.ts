@@ -12,6 +12,7 @@ import { countOf, countText, sizeText } from '../../text/numbers.ts'
 import { durationText, typedTime } from '../../text/times.ts'
 import { footOf, rowsIn } from '../lists.ts'
 import { addressOf, type PageRequest, type PageView } from '../page.ts'
+import { notesOf } from '../result-notes.ts'
 import type { QueryJob } from './query-job.ts'
 
 /** The rows of a statement with what was read for them, or how far it is. */
@@ -25,7 +26,8 @@ export function resultOf(job: QueryJob, query: PageRequest['query']): Markup {
   if (problem !== null || result === null)
     return html`<p class="note err gap" role="alert">${problem?.message ?? null} ${problem?.fix ?? null}</p>`
   const shown = result.rows.slice(0, rowsIn(query))
-  return html`<div class="gap pic" tabindex="0" role="region" aria-label="Result">${tableOf(result, shown, job)}</div>
+  return html`${notesOf(result.notes)}
+    <div class="gap pic" tabindex="0" role="region" aria-label="Result">${tableOf(result, shown, job)}</div>
     ${result.rows.length > shown.length && footOf('query', query, { found: result.rows.length, shown: shown.length })}
     ${result.rows.length > 0 && downloads(query)}`
 }
@@ -62,10 +64,9 @@ function isNumber(value: SqlValue): boolean {
 function seenText(seen: readonly TopicSeen[]): string {
   if (seen.length === 0) return 'without a topic'
   return seen
-    .map(({ topic, records, ofRecords, bytes, firstMs, lastMs, undecoded }) => {
+    .map(({ topic, records, ofRecords, bytes, firstMs, lastMs }) => {
       const times = firstMs === null || lastMs === null ? '' : `, from ${typedTime(firstMs)} to ${typedTime(lastMs)}`
-      const errors = undecoded === 0 ? '' : `; ${countOf(undecoded, 'record')} could not be decoded`
-      return `from ${countText(records)} of ${countOf(ofRecords, 'record')} of ${topic}, ${sizeText(bytes)}${times}${errors}`
+      return `from ${countText(records)} of ${countOf(ofRecords, 'record')} of ${topic}, ${sizeText(bytes)}${times}`
     })
     .join('; ')
 }

@@ -1,12 +1,9 @@
+import { BUDGETS } from '@millrace/base'
 import type { Client, ConsumedRecord } from '@millrace/client'
 import type { TopicState } from '@millrace/findings'
-import { rangesOf, readPage, type RecordPage } from '@millrace/query'
+import { bytesOf, rangesOf, readPage, type RecordPage } from '@millrace/query'
 import type { Visitor } from '../../../visitors/visitor.ts'
 import type { Start } from './messages-address.ts'
-
-/** Of large records fewer are shown. */
-const MOST_BYTES = 8_000_000
-const FEWEST = 5
 
 export interface Wanted {
   readonly topic: TopicState
@@ -21,26 +18,33 @@ export interface Wanted {
 export interface MessageList {
   readonly records: readonly ConsumedRecord[]
   readonly hasMore: boolean
+  /** Whether it has fewer records than were asked for, because they are large. */
+  readonly isFull: boolean
   /** Partitions that cannot be read now. */
   readonly withoutLeader: readonly number[]
 }
 
 /** Reads what a list shows: the newest record first, or from the oldest one or a time on in the order of time. */
 export async function readMessages({ client }: Pick<Visitor, 'client'>, wanted: Wanted): Promise<MessageList> {
-  const { topic, start, untilMs, partition, signal } = wanted
-  const withoutLeader = topic.partitions.filter(({ leader }) => leader === null).map((one) => one.partition)
+  const { topic, start, untilMs, partition, count, signal } = wanted
   const partitions = partitionsOf(topic, partition)
-  const request = { topic: topic.name, partitions, count: countFor(topic, wanted.count), signal }
+  const request = { topic: topic.name, partitions, count, signal }
+  // The snapshot can be some seconds old, so the page may have found further partitions without a leader.
+  const skipped = topic.partitions.map((one) => one.partition).filter((one) => partitions?.includes(one) === false)
+  const factsOf = ({ isFull, withoutLeader }: RecordPage): Pick<MessageList, 'isFull' | 'withoutLeader'> => ({
+    isFull,
+    withoutLeader: [...(partition === null ? skipped : []), ...withoutLeader].toSorted((a, b) => a - b),
+  })
   if (start === 'newest' || start === 'live') {
     const before = untilMs === null ? null : await offsetsAt(client, request, untilMs + 1)
     const page = await (start === 'live'
       ? live.read(client, request)
       : readPage(client, { ...request, at: before === null ? start : { before } }))
-    return { records: page.records.toReversed(), hasMore: page.hasOlder, withoutLeader }
+    return { records: page.records.toReversed(), hasMore: page.hasOlder, ...factsOf(page) }
   }
   const at = start === 'oldest' ? start : { after: await offsetsAt(client, request, start.timeMs) }
-  const { records, hasNewer } = await readPage(client, { ...request, at })
-  return { records, hasMore: hasNewer, withoutLeader }
+  const page = await readPage(client, { ...request, at })
+  return { records: page.records, hasMore: page.hasNewer, ...factsOf(page) }
 }
 
 /** Undefined means all. One partition without a leader must not hide the others. */
@@ -48,14 +52,6 @@ function partitionsOf({ partitions }: TopicState, only: number | null): readonly
   if (only !== null) return [only]
   const led = partitions.filter(({ leader }) => leader !== null)
   return led.length === partitions.length ? undefined : led.map(({ partition }) => partition)
-}
-
-function countFor({ partitions }: TopicState, wanted: number): number {
-  const known = partitions.filter(({ bytes, endOffset }) => bytes !== null && endOffset !== null)
-  const bytes = known.reduce((sum, one) => sum + (one.bytes ?? 0), 0)
-  const records = known.reduce((sum, { startOffset, endOffset }) => sum + (endOffset ?? 0) - (startOffset ?? 0), 0)
-  if (bytes === 0 || records === 0) return wanted
-  return Math.max(FEWEST, Math.min(wanted, Math.floor((MOST_BYTES * records) / bytes)))
 }
 
 interface Request {
@@ -105,6 +101,10 @@ async function newerThan(client: Client, old: RecordPage, request: Request): Pro
   const at = { after: old.after, topicId: old.topicId }
   const page = await readPage(client, { ...request, at })
   if (page.hasNewer || page.topicId !== old.topicId) return null
-  const records = [...old.records, ...page.records]
-  return { ...page, records: records.slice(-request.count), hasOlder: old.hasOlder || records.length > request.count }
+  const all = [...old.records, ...page.records]
+  let bytes = 0
+  const last = all.findLastIndex((record) => (bytes += bytesOf(record)) >= BUDGETS.pageBytes)
+  const records = all.slice(Math.max(0, last, all.length - request.count))
+  const hasOlder = old.hasOlder || records.length < all.length
+  return { ...page, records, hasOlder, isFull: hasOlder && records.length < request.count }
 }

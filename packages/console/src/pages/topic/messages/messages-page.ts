@@ -1,9 +1,10 @@
 import { html, type Markup, type MarkupPart } from '@millrace/base'
 import type { TopicState } from '@millrace/findings'
-import { type DecodedRecord, RecordDecoder } from '@millrace/query'
+import { type DecodedRecord, leaderNotes, RecordDecoder } from '@millrace/query'
 import { countText } from '../../../text/numbers.ts'
 import { momentText, typedTime } from '../../../text/times.ts'
 import { problemIn } from '../../failures.ts'
+import { notesOf } from '../../result-notes.ts'
 import type { Page, PageRequest, PageView } from '../../page.ts'
 import { problemNote } from '../problem-note.ts'
 import { topicOf, topicView } from '../topic-frame.ts'
@@ -13,7 +14,7 @@ import { browseForm } from './browse-form.ts'
 import { type MessagesAddress, MOST_ROWS, readMessagesAddress, ROWS } from './messages-address.ts'
 import { openRecord } from './opened-record.ts'
 import { recordPane } from './record-pane.ts'
-import { searchFor } from './search-job.ts'
+import { renewSearch, searchBegunMs, searchFor } from './search-job.ts'
 import { searchResults } from './search-results.ts'
 import { recordData, recordRows } from './record-rows.ts'
 
@@ -27,7 +28,7 @@ export const messagesPage: Page = { path: '/topics/:topic', place: 'topics', sho
 
 async function view(request: PageRequest): Promise<PageView> {
   const topic = await topicOf(request)
-  const address = readMessagesAddress(request)
+  const address = readMessagesAddress({ ...request, nowMs: searchBegunMs(request) })
   const { schemas: registry } = request.cluster
   const decoder = new RecordDecoder({
     registry,
@@ -75,8 +76,8 @@ interface Reading {
 }
 
 async function searched(topic: TopicState, address: MessagesAddress, { request, decoder }: Reading): Promise<Shown> {
-  const job = searchFor(request, decoder, { topic, address })
-  return { ...(await searchResults(job, address, request)), isRunning: job.isRunning }
+  await renewSearch(request, { topic, address })
+  return searchResults(searchFor(request, decoder, { topic, address }), address, request)
 }
 
 async function listOf(topic: TopicState, address: MessagesAddress, { request, decoder }: Reading): Promise<Shown> {
@@ -90,14 +91,11 @@ async function listOf(topic: TopicState, address: MessagesAddress, { request, de
       ? emptyText(topic, address)
       : html`${recordRows(records, { address, nowMs, caption: captionOf(address, nowMs) })}
         ${footOf(records, list, address)}`
-  return { shown: html`${missingText(list)} ${shown}`, data: { records: records.map(recordData) } }
-}
-
-function missingText({ withoutLeader }: MessageList): Markup | null {
-  if (withoutLeader.length === 0) return null
-  const which = withoutLeader.length === 1 ? 'Partition' : 'Partitions'
-  const verb = withoutLeader.length === 1 ? 'has no leader, so its' : 'have no leader, so their'
-  return html`<p class="note err">${which} ${withoutLeader.join(', ')} ${verb} records cannot be read now.</p>`
+  const notes = leaderNotes(topic.name, list.withoutLeader)
+  return {
+    shown: html`${notesOf(notes)} ${shown}`,
+    data: { records: records.map(recordData), isFull: list.isFull, notes },
+  }
 }
 
 function captionOf({ start, untilMs, partition }: MessagesAddress, nowMs: number): MarkupPart {
@@ -122,15 +120,16 @@ function emptyText({ name }: TopicState, { start, partition, with: link }: Messa
 
 function footOf(
   records: readonly DecodedRecord[],
-  { hasMore }: MessageList,
+  { hasMore, isFull }: MessageList,
   { start, rows, filter, with: link }: MessagesAddress,
 ): Markup | null {
   if (filter !== '') return null
   const others = start === 'newest' ? 'older' : 'newer'
-  const canGrow = hasMore && start !== 'live' && rows < MOST_ROWS
+  const canGrow = hasMore && !isFull && start !== 'live' && rows < MOST_ROWS
   return html`<p class="foot">
     ${canGrow && html`<a data-more href="${link({ rows: rows + ROWS })}">Show ${others} ones</a>`}
-    ${hasMore && rows >= MOST_ROWS && `These are ${countText(records.length)}. Choose a time to see others.`}
+    ${isFull && 'No more of these large records fit on a page.'}
+    ${hasMore && (isFull || rows >= MOST_ROWS) && `These are ${countText(records.length)}. Choose a time to see others.`}
     ${!hasMore && start !== 'live' && 'These are all.'}
     <span class="wide"><kbd>J</kbd> <kbd>K</kbd> next and previous</span>
   </p>`

@@ -2,6 +2,7 @@ import { html, type Markup, type MarkupPart } from '@millrace/base'
 import { countText, sizeText } from '../../../text/numbers.ts'
 import { durationText, momentText } from '../../../text/times.ts'
 import type { PageRequest } from '../../page.ts'
+import { notesOf } from '../../result-notes.ts'
 import { FOUND_AT_ONCE, type MessagesAddress } from './messages-address.ts'
 import { recordData, recordRows } from './record-rows.ts'
 import type { SearchJob } from './search-job.ts'
@@ -11,28 +12,33 @@ export async function searchResults(
   job: SearchJob,
   address: MessagesAddress,
   { nowMs }: PageRequest,
-): Promise<{ readonly shown: Markup; readonly data: object }> {
-  const { found, isDone, readRecords, totalRecords, readBytes, totalBytes, oldestMs } = job.state
-  const records = await job.decoder.decodeAll(found)
+): Promise<{ readonly shown: Markup; readonly data: object; readonly isRunning: boolean }> {
+  const { problem, isRunning } = job
+  const { found, isDone, readRecords, totalRecords, readBytes, totalBytes, oldestMs, notes } = job.state
   const caption = [headingOf(job), ' ', progressOf(job, nowMs), ' ', controlOf(job, address)]
-  const { problem } = job
+  job.shown()
+  // The search goes on meanwhile, so its state is not looked at again.
+  const records = await job.decoder.decodeAll(found)
   return {
+    isRunning,
     shown: html`${problem !== null && html`<p class="note err" role="alert">${problem.message} ${problem.fix}</p>`}
+    ${notesOf(notes)}
     ${
       records.length === 0
         ? html`<p class="search">${caption}</p>`
         : recordRows(records, { address, nowMs, caption, isStill: true })
     }`,
     data: {
-      search: { isRunning: job.isRunning, isDone, readRecords, totalRecords, readBytes, totalBytes, oldestMs },
+      search: { isRunning, isDone, readRecords, totalRecords, readBytes, totalBytes, oldestMs, notes, problem },
       found: records.map(recordData),
     },
   }
 }
 
-function headingOf({ state: { found, isDone, readRecords, totalRecords } }: SearchJob): Markup {
+function headingOf({ state: { found, isDone, readRecords, totalRecords, withoutLeader } }: SearchJob): Markup {
   const count = found.length === 0 ? 'nothing' : countText(found.length)
-  if (isDone) return html`<b>Searched all, ${count} found</b>`
+  if (isDone)
+    return html`<b>Searched ${withoutLeader.length === 0 ? 'all' : 'the other partitions'}, ${count} found</b>`
   // It is 100 % only at the end.
   const percent = totalRecords === 0 ? 0 : Math.min(99, Math.floor((100 * readRecords) / totalRecords))
   return html`<b>Searched ${percent} %, ${count} found</b>`
