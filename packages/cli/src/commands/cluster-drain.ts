@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { cordon, drainOf, emptyBroker, LONG_TIMEOUT, refuseHidden, uncordon, viewCluster } from '@millrace/balance'
-import { ErrorCode, MillraceError } from '@millrace/base'
-import { type Client, KafkaError } from '@millrace/client'
+import { MillraceError } from '@millrace/base'
+import type { Client } from '@millrace/client'
 import { sparesOf, sparesText, type Votes, votesOf } from '@millrace/findings'
 import { partitionsText, printPlan } from '../balance/plan-output.ts'
 import {
@@ -90,11 +90,7 @@ async function empty(client: Client, { run, id, options, emptied }: Emptying): P
 
 /** The voters, if the node is one of them; else null. */
 async function votesWith({ admin }: Client, id: number): Promise<Votes | null> {
-  const votes = await votesOf(admin).catch((error: unknown) => {
-    // Brokers of Kafka before 3.3 know no voters.
-    if (error instanceof KafkaError && error.code === ErrorCode.UNSUPPORTED_VERSION) return null
-    throw error
-  })
+  const votes = await votesOf(admin)
   return votes?.voters.includes(id) === true ? votes : null
 }
 

@@ -16,8 +16,15 @@ export interface NodeReport {
 /** The header `Date` has whole seconds. */
 const TOLERATED_MS = 2_000
 
-/** Compares the clocks of the nodes with each other. */
+/** Compares the clocks of the nodes with each other. A cluster without HTTP endpoints, such as Apache Kafka, tells no times, which is no fault. */
 export function checkClocks(asked: readonly NodeReport[]): readonly CheckResult[] {
+  if (asked.length === 1) return orOk('clocks', [], 'There is only one broker, and so only one clock.')
+  if (asked.every(({ url, failure }) => url === null && failure === undefined))
+    return orOk(
+      'clocks',
+      [],
+      'There are no clocks to compare: only brokers of Millrace with http.listener tell theirs.',
+    )
   const known = asked.flatMap(({ node, aheadMs: ahead }) => (ahead === null ? [] : [{ node, ahead }]))
   const silent = asked.filter(({ aheadMs: ahead }) => ahead === null).map(notChecked)
   return silent.length === 0

@@ -6,9 +6,17 @@ import { type CheckResult, orOk } from './check-result.ts'
 const FREE_PART = 0.15
 const MAX_NAMES = 5
 const MAKE_ROOM = 'Make room, or lower retention.ms or retention.bytes of large topics.'
-/** The settings that differ between nodes by their purpose, or that count only until controllers are added or removed. */
-const OWN_SETTINGS =
-  /^(controller\.quorum\.(voters|bootstrap\.servers)|node\.id|broker\.id|broker\.rack|process\.roles|log\.dirs?|metadata\.log\.dir|(advertised\.|http\.)?listeners?|peer\.listener\.name)$/
+/** The settings that differ between healthy brokers. */
+const OWN_SETTINGS = [
+  // Who a node is. The voters count only until controllers are added or removed.
+  /^(node\.id|broker\.(id|rack)|process\.roles|controller\.quorum\.(voters|bootstrap\.servers))$/,
+  // Its addresses, also by their names before Kafka 3.
+  /(^|\.)listeners?$|^peer\.listener\.name$|^(advertised\.)?(host\.name|port)$/,
+  // Its folders and files.
+  /\.(dirs?|location|path)$|^migration\.source\.config$/,
+  // What tools set on single brokers while partitions move.
+  /\.throttled\.rate$|^replica\.alter\.log\.dirs\.io\.max\.bytes\.per\.second$/,
+]
 
 /** Reports brokers that do not run, and partitions without a leader or with replicas that are not in sync. */
 export function checkPartitions(
@@ -115,7 +123,7 @@ export function checkSettings(configs: ReadonlyMap<number, readonly ConfigEntry[
   const values = new Map<string, Map<string, number[]>>()
   for (const [broker, entries] of configs)
     for (const { name, value } of entries) {
-      if (value === null || OWN_SETTINGS.test(name)) continue
+      if (value === null || OWN_SETTINGS.some((own) => own.test(name))) continue
       const byValue = values.get(name) ?? new Map<string, number[]>()
       byValue.set(value, [...(byValue.get(value) ?? []), broker])
       values.set(name, byValue)

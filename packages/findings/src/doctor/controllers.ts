@@ -6,7 +6,9 @@ import { type CheckResult, orOk } from './check-result.ts'
 /** Reports a cluster without an active controller, and voters that do not answer. */
 export async function checkControllers(admin: Admin): Promise<readonly CheckResult[]> {
   try {
-    return judgeVotes(await votesOf(admin))
+    const votes = await votesOf(admin)
+    if (votes !== null) return judgeVotes(votes)
+    return orOk('controllers', [], 'There are no voters to check: the brokers know none, as with ZooKeeper.')
   } catch (error) {
     if (!isWithoutController(error)) throw error
     return [

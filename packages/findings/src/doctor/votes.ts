@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Admin, QuorumDescription } from '@millrace/client'
+import { ErrorCode } from '@millrace/base'
+import { type Admin, KafkaError, type QuorumDescription } from '@millrace/client'
 
 /** The controllers that elect the active one and store the metadata. */
 export interface Votes {
@@ -13,12 +14,20 @@ export interface Votes {
 const SILENT_MS = 3_000
 const LOOK_AGAIN_MS = 1_000
 
-/** Asks the active controller for the voters. A new one may not have heard from all, so it is asked twice before a voter counts as silent. */
-export async function votesOf(admin: Admin): Promise<Votes> {
-  const votes = votesIn(await admin.quorum.describe())
-  if (votes.silent.length === 0) return votes
-  await sleep(LOOK_AGAIN_MS)
-  return votesIn(await admin.quorum.describe())
+/**
+ * Asks the active controller for the voters. A new one may not have heard from all, so it is asked twice before a voter counts as silent. Null if the brokers
+ * know no voters, as those of Kafka with ZooKeeper.
+ */
+export async function votesOf(admin: Admin): Promise<Votes | null> {
+  try {
+    const votes = votesIn(await admin.quorum.describe())
+    if (votes.silent.length === 0) return votes
+    await sleep(LOOK_AGAIN_MS)
+    return votesIn(await admin.quorum.describe())
+  } catch (error) {
+    if (error instanceof KafkaError && error.code === ErrorCode.UNSUPPORTED_VERSION) return null
+    throw error
+  }
 }
 
 function votesIn({ leaderId, voters }: QuorumDescription): Votes {

@@ -1,10 +1,17 @@
 import { ErrorCode } from '@millrace/base'
-import type { BrokerDescription, ConfigEntry, LogDir, TopicMetadata } from '@millrace/client'
+import {
+  type Admin,
+  type BrokerDescription,
+  type ConfigEntry,
+  KafkaError,
+  type LogDir,
+  type TopicMetadata,
+} from '@millrace/client'
 import { describe, expect, it } from 'vitest'
 import { unreachable } from '../../src/doctor/addresses.ts'
 import { checkClocks, clockDifferences } from '../../src/doctor/clocks.ts'
 import { checkDisks, checkPartitions, checkSettings } from '../../src/doctor/cluster.ts'
-import { judgeVotes } from '../../src/doctor/controllers.ts'
+import { checkControllers, judgeVotes } from '../../src/doctor/controllers.ts'
 
 const broker = (id: number, host: string, port = 9092): BrokerDescription => ({
   id,
@@ -112,6 +119,35 @@ describe('the checks of a cluster', () => {
     const configs = new Map([1, 2, 3].map((id) => [id, entries(String(id), id === 3 ? '6' : '3')]))
     expect(checkSettings(configs).map(({ message }) => message)).toEqual([
       'num.partitions differs between brokers: 3 on 1, 2; 6 on 3.',
+    ])
+  })
+
+  it.each([
+    'console.listener',
+    'schema.registry.listener',
+    'advertised.listeners',
+    'advertised.host.name',
+    'port',
+    'metadata.log.dir',
+    'ssl.keystore.location',
+    'listener.name.clients.ssl.keystore.location',
+    'leader.replication.throttled.rate',
+  ])('let %s differ between brokers', (name) => {
+    const configs = new Map(['', 'a'].map((value, id) => [id, [{ name, value }] as unknown as readonly ConfigEntry[]]))
+    expect(checkSettings(configs)).toMatchObject([{ severity: 'ok' }])
+  })
+
+  it('miss neither voters nor HTTP endpoints in Kafka with ZooKeeper', async () => {
+    const unsupported = () => Promise.reject(new KafkaError(ErrorCode.UNSUPPORTED_VERSION, 'DescribeQuorum'))
+    const admin = { quorum: { describe: unsupported } } as unknown as Admin
+    expect(await checkControllers(admin)).toMatchObject([{ severity: 'ok' }])
+    const reports = [1, 2, 3].map((node) => ({ node, url: null, aheadMs: null, refusals: [] }))
+    expect(checkClocks(reports)).toMatchObject([{ severity: 'ok' }])
+  })
+
+  it('need no clock of a single broker, whose HTTP port may not be published', () => {
+    expect(checkClocks([{ node: 1, url: 'http://a:1', aheadMs: null, refusals: [] }])).toMatchObject([
+      { severity: 'ok' },
     ])
   })
 

@@ -10,8 +10,7 @@ import {
   type Steps,
   viewCluster,
 } from '@millrace/balance'
-import { ErrorCode } from '@millrace/base'
-import { type Client, KafkaError } from '@millrace/client'
+import type { Client } from '@millrace/client'
 import { sparesOf, votesOf } from '@millrace/findings'
 import type { Visitor } from '../../../visitors/visitor.ts'
 import { Refusal } from '../../page.ts'
@@ -116,11 +115,7 @@ async function make(client: Client, purpose: Purpose, signal: AbortSignal): Prom
 
 /** A node that is also a controller goes on counting as a voter when it has stopped. */
 async function afterwardsText(admin: Client['admin'], id: number): Promise<string> {
-  const votes = await votesOf(admin).catch((error: unknown) => {
-    // Brokers of Kafka before 3.3 know no voters.
-    if (error instanceof KafkaError && error.code === ErrorCode.UNSUPPORTED_VERSION) return null
-    throw error
-  })
+  const votes = await votesOf(admin)
   if (votes?.voters.includes(id) !== true || votes.silent.includes(id)) return `Then broker ${id} can be stopped.`
   return sparesOf({ voters: votes.voters, silent: [...votes.silent, id] }) >= 0
     ? `Then broker ${id} can be stopped. It is also a controller: if it will not come back, remove its vote before, with millrace quorum remove-controller ${id}.`
