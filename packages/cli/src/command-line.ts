@@ -1,5 +1,5 @@
 import { VERSION } from '@millrace/base'
-import { Command, type OutputConfiguration } from 'commander'
+import type { Command, OutputConfiguration } from 'commander'
 import { commandProcess } from './command-process.ts'
 import { failWith } from './failure.ts'
 import { withOwnName } from './own-name.ts'
@@ -16,6 +16,7 @@ import {
   addChaos,
 } from './command-line/nodes.ts'
 import { addTopic, addProduce, addConsume } from './command-line/topics.ts'
+import { Program } from './command-line/program.ts'
 import { addQuery } from './command-line/query.ts'
 import { addGroup, addTransaction, addQuota, addAcl, addUser } from './command-line/clients.ts'
 import { addCluster, addQuorum, addHealth, addDoctor, addChanges } from './command-line/cluster.ts'
@@ -25,7 +26,7 @@ import { addConnect, addConnector } from './command-line/connectors.ts'
 
 /** Runs one command. If it fails the process prints the reason on standard error and ends with exit code 1, or 2 for wrong arguments. */
 export async function runCommandLine(argv: readonly string[]): Promise<void> {
-  const program = new Command('millrace')
+  const program = new Program('millrace')
     .description('Event streaming: an ordered, replicated log that speaks Kafka’s protocol.')
     .version(VERSION)
     .exitOverride()

@@ -1,0 +1,28 @@
+import { Command, type OptionValueSource } from 'commander'
+import { printError } from '../output.ts'
+
+/**
+ * A command that drops no value of an option silently. An option either collects its values in a list, or a repetition with another value gets a warning. It is
+ * no error, because scripts and aliases append options to replace earlier ones.
+ */
+export class Program extends Command {
+  private readonly repeated = new Set<string>()
+
+  override createCommand(name?: string): Program {
+    return new Program(name)
+  }
+
+  override setOptionValueWithSource(key: string, value: unknown, source: OptionValueSource): this {
+    const isRepeated = source === 'cli' && this.getOptionValueSource(key) === 'cli'
+    if (isRepeated && !Array.isArray(value) && value !== this.getOptionValue(key)) this.warnOfRepetition(key)
+    return super.setOptionValueWithSource(key, value, source)
+  }
+
+  /** The values are not shown, because they can have passwords. A hidden option is another name of one that gets the warning. */
+  private warnOfRepetition(key: string): void {
+    const option = this.options.find((one) => !one.hidden && one.attributeName() === key)
+    if (option === undefined || this.repeated.has(key)) return
+    this.repeated.add(key)
+    printError(`${option.long} was given more than once, and only its last value counts.\n`)
+  }
+}
