@@ -22,7 +22,8 @@ COPY --from=build /opt/millrace /opt/millrace
 COPY deploy/server.properties deploy/one-node.properties /etc/millrace/
 COPY --from=build --chown=1000:1000 /var/lib/millrace /var/lib/millrace
 RUN ln -s /opt/millrace/dist/main.js /usr/local/bin/millrace
-ENV NODE_ENV=production
+# The command `dev` listens on all interfaces of the container, so that published ports and other containers reach it.
+ENV NODE_ENV=production MILLRACE_DEV_HOST=0.0.0.0
 USER 1000:1000
 VOLUME /var/lib/millrace
 EXPOSE 9092 9093 19092

@@ -1,12 +1,13 @@
 import { createClient } from '@millrace/client'
 import { spawn } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { get, type IncomingMessage } from 'node:http'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { once } from 'node:events'
 import { freePorts } from '@millrace/testing'
-import { describe, expect, it, vi } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { ended, MAIN, run, runProcess, startProcess } from './command.ts'
 import { isFree } from '../../testing/src/ports.ts'
 import { untilNodesEnded } from '../src/dev/node-files.ts'
@@ -66,6 +67,44 @@ describe('millrace dev', () => {
     child.kill('SIGINT')
     await end
     for (const blocker of blockers) blocker.close()
+  })
+
+  it.each([1, 2])('with %i nodes tells each client its address, and takes topics and variables', async (nodes) => {
+    const folder = mkdtempSync(join(tmpdir(), 'millrace-cli-'))
+    const [port, further] = [await freePort(nodes), await freePort(nodes)]
+    const [registryPort, consolePort] = await freePorts(2)
+    const args = `dev --json -n ${nodes} -p ${port} --registry-port ${registryPort} --console-port ${consolePort} --host 0.0.0.0 --advertise localhost:${further} --topic a --topic b`
+    const env = { ...process.env, KAFKA_NUM_PARTITIONS: '5', KAFKA_LISTENERS: 'PLAINTEXT://:1' }
+    const file = join(folder, 'address')
+    const child = spawn(process.execPath, [MAIN, ...args.split(' '), '--advertise-file', file], { env })
+    onTestFinished(() => void child.kill())
+    const end = ended(child)
+    await once(child.stderr, 'data')
+    // As with a mapped port, the command itself cannot use this address.
+    writeFileSync(file, 'mapped.invalid:500\n')
+    const [line] = (await once(child.stdout, 'data')) as [Buffer]
+    const bootstrap = ['mapped.invalid:500', 'mapped.invalid:501'].slice(0, nodes).join()
+    expect(JSON.parse(line.toString())).toMatchObject({ bootstrap, topics: ['a', 'b'] })
+
+    await using mapped = createClient({ bootstrap: [`127.0.0.1:${port}`] })
+    expect((await mapped.admin.describeCluster()).brokers[0]).toMatchObject({ host: 'mapped.invalid', port: 500 })
+    await using client = createClient({ bootstrap: [`127.0.0.1:${further}`] })
+    await client.producer().send({ topic: 'b', partition: 4, value: 'x' })
+    await Promise.all([mapped.close(), client.close()])
+
+    for (const at of [registryPort, consolePort]) {
+      const status = async (host: string) => {
+        const request = get({ host: '127.0.0.1', port: at, headers: { host, 'accept-language': 'en' }, agent: false })
+        return ((await once(request, 'response')) as [IncomingMessage])[0].resume().statusCode
+      }
+      await expect.poll(() => status('kafka:1234')).toBe(200)
+      expect(await status('stranger.example')).toBe(403)
+    }
+    child.kill('SIGINT')
+    expect((await end).stderr).toMatch(
+      /environment: .*KAFKA_NUM_PARTITIONS[^]*ignored:[^]*KAFKA_LISTENERS: .*--advertise/,
+    )
+    rmSync(folder, { recursive: true })
   })
 
   it('reports a port in use and suggests others, with the command that was used to start it', async () => {

@@ -32,6 +32,13 @@ describe('the command line', () => {
       /^log.retention.hours=90m is not a whole number of hours\.\n/,
     ],
     [['dev', '--connect', '70000'], /there is no port 70000/],
+    [['dev', '--topic', 'a', '--topic', 'b,c'], /--topic: topic name "b,c" must[^]*repeat the option/],
+    [['dev', '--host', ''], /--host: this machine cannot listen on ""/],
+    [['dev', '--advertise', 'PLAINTEXT://kafka:9092'], /is not host or host:port/],
+    [['dev', '--advertise', '0.0.0.0'], /clients cannot connect to 0.0.0.0[^]*--host 0.0.0.0/],
+    [['dev', '--advertise', 'kafka:0'], /there is no port 0/],
+    [['dev', '--advertise', 'kafka:65535', '-n', '2'], /there is no port 65536/],
+    [['dev', '--advertise', 'localhost', '--advertise', 'kafka'], /kafka needs a port of its own/],
     [['console', '--connect', 'connect-1:8083'], /"connect-1:8083" is no address[^]*--connect http:/],
     [['console', '--listener', 'here'], /"here" is not host:port[^]*127.0.0.1:8080/],
     [['registry', '--listener', 'here'], /"here" is not host:port[^]*127.0.0.1:8081/],
@@ -84,6 +91,21 @@ describe('the command line', () => {
     expect(stderr).toMatch(problem)
     expect(stderr).not.toMatch(/\n\s+at /)
     expect({ code, stdout }).toEqual({ code: 2, stdout: '' })
+  })
+
+  it.each([
+    [['acl', 'add', '--topic', 'a', '--topic', 'b', '--topic=c'], ['--topic']],
+    [
+      ['consume', 't', '-p', '0', '--partition', '1', '--from', 'latest', '--from-beginning'],
+      ['--partition', '--from'],
+    ],
+    [['topic', 'list', '--bootstrap-server', 'a:1', '--bootstrap-server', 'b:1'], ['--bootstrap']],
+    [['topic', 'list', '-b', 'a:1', '--broker-list', 'a:1', '--json', '--json'], []],
+    [['topic', 'create', 't', '--config', 'a=1', '--config', 'b=2'], []],
+  ])('warns if a value of %j is replaced by a later one', async (args, options) => {
+    const { stderr } = await run([...args, '--help'])
+    const warnings = options.map((option) => `${option} was given more than once, and only its last value counts.\n`)
+    expect(stderr).toBe(warnings.join(''))
   })
 
   it('takes the file of settings by its names in Kafka’s tools', async () => {

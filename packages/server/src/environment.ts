@@ -5,12 +5,12 @@ import type { Property } from './properties.ts'
 
 /** Variables of Millrace's and Kafka's programs, and those that Kubernetes sets for a service named `millrace` or `kafka`. */
 const NO_SETTING = [
-  /^MILLRACE_(BOOTSTRAP|COMMAND_CONFIG|CONNECT_URL|REGISTRY|CLIENT_.+|QUIET|STACK)$/,
+  /^MILLRACE_(BOOTSTRAP|COMMAND_CONFIG|CONNECT_URL|DEV_HOST|REGISTRY|CLIENT_.+|QUIET|STACK)$/,
   // Compose files have these names for the image. With env_file the container gets them, too.
   /^MILLRACE_(HOME|VERSION|TAG|IMAGE(_.+)?)$/,
   // Those of our own compose files, and of the tests of this repository.
   /^MILLRACE_((PORT|HTTP)_\d|SECURE|DEPTH|SEED|KEEP|REWRITE|PLANTED_BUG|TEST_.+)$/,
-  /^KAFKA_(HOME|VERSION|BOOTSTRAP_SERVERS?|JMX_.*|(TOOLS_)?LOG4J_.*|(.*_)?OPTS)$/,
+  /^KAFKA_(HOME|LIBS|VERSION|BOOTSTRAP_SERVERS?|JMX_.*|(TOOLS_)?LOG4J_.*|(.*_)?OPTS)$/,
   /_SERVICE_(HOST|PORT(_.*)?)$/,
   /_PORT(_\d+_(TCP|UDP|SCTP)(_.*)?)?$/,
 ]

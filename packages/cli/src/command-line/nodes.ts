@@ -29,7 +29,23 @@ export function addDev(program: Command): void {
     .command('dev')
     .description('run a development cluster on this machine')
     .option('-n, --nodes <count>', 'number of nodes; more than one run as a process each', whole, 1)
-    .option('-p, --port <port>', 'port of the first node; the other nodes take the next ones', whole, 9092)
+    .option(
+      '-p, --port <port>',
+      'port of the first node; the other nodes take the next ones; 0 for free ports',
+      whole,
+      9092,
+    )
+    .addOption(
+      new Option('--host <address>', 'address to listen on; 0.0.0.0 for all (default: 127.0.0.1)').env(
+        'MILLRACE_DEV_HOST',
+      ),
+    )
+    .option(
+      '--advertise <host[:port]>',
+      'address that clients are told to use; may be repeated, and each further one needs a port of its own',
+      collect,
+    )
+    .option('--advertise-file <file>', 'wait until this file has the first address to advertise')
     .option('--data <folder>', 'keep the data in this folder')
     .option(
       '--http-port <port>',
@@ -56,7 +72,11 @@ export function addDev(program: Command): void {
         .conflicts('console'),
     )
     .option('--no-console', 'open no console')
-    .option('--topic <name>', 'topic to create at the start (default: hello, with a few records)')
+    .option(
+      '--topic <name>',
+      'topic to create at the start; may be repeated (default: hello, with a few records)',
+      collect,
+    )
     .option('--json', 'print the addresses as one line of JSON when the cluster is ready')
     .option(
       '--connect [port]',

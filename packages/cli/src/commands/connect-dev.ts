@@ -1,6 +1,7 @@
+import { addressText } from '@millrace/base'
 import { readWorkerConfig, startWorker, type Worker } from '@millrace/connect'
 import { processLogger } from '@millrace/host'
-import type { DevCluster } from '../dev/cluster.ts'
+import { type DevCluster, LOOPBACK, ownHost } from '../dev/cluster.ts'
 import { type Connector, createConnectors } from './connector.ts'
 
 const GROUP = 'millrace-dev-connect'
@@ -15,13 +16,14 @@ export interface DevWorker {
 
 interface DevWorkerOptions extends DevWorker {
   readonly bootstrap: readonly string[]
+  readonly host: string | undefined
   readonly verbose: boolean
 }
 
 /** A development cluster with a worker for connectors, which ends before the cluster. */
 export function withWorker(
   cluster: DevCluster,
-  { bootstrap, port, connectors, verbose }: DevWorkerOptions,
+  { bootstrap, host = LOOPBACK, port, connectors, verbose }: DevWorkerOptions,
 ): DevCluster {
   let worker: Worker | null = null
   return {
@@ -30,7 +32,8 @@ export function withWorker(
       const { config } = readWorkerConfig({
         'bootstrap.servers': bootstrap.join(),
         'group.id': GROUP,
-        listeners: `http://127.0.0.1:${port}`,
+        listeners: `http://${addressText({ host, port })}`,
+        'rest.advertised.host.name': ownHost(host),
         'config.storage.topic': 'connect-configs',
         'offset.storage.topic': 'connect-offsets',
         'status.storage.topic': 'connect-status',

@@ -1,6 +1,15 @@
+import { addressText, plainAddress } from '@millrace/base'
+
 export interface DevOptions {
   readonly nodes: number
+  /** 0: free ports. */
   readonly port: number
+  /** The address on which everything but the nodes' port for each other listens. Default: 127.0.0.1. */
+  readonly host?: string
+  /** What clients are told, as `host` or `host:port`: the first one on `port`, each further one on its own port. */
+  readonly advertise?: readonly string[]
+  /** A file that will have the first address to advertise. */
+  readonly advertiseFile?: string
   /** The port of the first node's HTTP endpoint. Default: 20,000 above `port`, or free ones. */
   readonly httpPort?: number
   /** The port at which other nodes reach the first one. Default: 10,000 above `port`, or free ones. */
@@ -14,8 +23,8 @@ export interface DevOptions {
   /** The port of the console. Default: 8080, or the next free one. */
   readonly consolePort?: number
   readonly data?: string
-  /** The topic to create. Default: `hello`, with a few records. */
-  readonly topic?: string
+  /** The topics to create. Default: `hello`, with a few records. */
+  readonly topic?: readonly string[]
   readonly json?: boolean
   readonly verbose?: boolean
   /** Whether to run a worker for connectors, or the port of its REST API. */
@@ -24,7 +33,7 @@ export interface DevOptions {
   readonly connectors?: string
 }
 
-/** The ports of one node on 127.0.0.1. */
+/** The ports of one node. */
 export interface NodePorts {
   readonly client: number
   /** For the other nodes. */
@@ -32,6 +41,26 @@ export interface NodePorts {
   readonly http: number
   /** Of the schema registry, which only the first node has; null if there is none. */
   readonly registry: number | null
+  /** Of the listeners that tell their own address, where that of `client` tells another one. */
+  readonly spare?: number
+  /** Settings that replace the usual ones, with which the node listens on 127.0.0.1. */
+  readonly settings?: Readonly<Record<string, string>>
+}
+
+export const LOOPBACK = '127.0.0.1'
+
+/** Whether the host stands for all interfaces. */
+export function isEverywhere(host: string): boolean {
+  return ['0.0.0.0', '::'].includes(plainAddress(host))
+}
+
+/** Where this machine reaches what listens on the host. */
+export function ownHost(host = LOOPBACK): string {
+  return isEverywhere(host) ? LOOPBACK : host
+}
+
+export function ownUrl(host: string | undefined, port: number): string {
+  return `http://${addressText({ host: ownHost(host), port })}`
 }
 
 /** Where programs look for a schema registry if they are not told. */
@@ -66,26 +95,30 @@ export interface DevCluster {
 
 /** The `server.properties` of a node with its data in `folder`. */
 export function properties(id: number, ports: readonly NodePorts[], folder: string): string {
-  const { client, peer, http, registry } = ports[id - 1] as NodePorts
-  const voters = ports.map((each, at) => `${at + 1}@127.0.0.1:${each.peer}`).join(',')
+  const { client, peer, http, registry, settings } = ports[id - 1] as NodePorts
   const replicas = Math.min(3, ports.length)
-  return [
-    '# Written by millrace dev.',
-    'process.roles=broker,controller',
-    `node.id=${id}`,
-    `controller.quorum.voters=${voters}`,
-    `listeners=PLAINTEXT://127.0.0.1:${client},CONTROLLER://127.0.0.1:${peer}`,
-    `advertised.listeners=PLAINTEXT://127.0.0.1:${client}`,
-    `http.listener=127.0.0.1:${http}`,
-    ...(registry === null ? [] : [`schema.registry.listener=127.0.0.1:${registry}`]),
-    'controller.listener.names=CONTROLLER',
-    'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT',
-    `log.dirs=${folder}`,
-    `default.replication.factor=${replicas}`,
-    `min.insync.replicas=${Math.max(1, replicas - 1)}`,
-    'num.partitions=3',
-    'auto.create.topics.enable=true',
-    'group.initial.rebalance.delay.ms=0',
-    '',
-  ].join('\n')
+  const all = {
+    'process.roles': 'broker,controller',
+    'node.id': id,
+    'controller.quorum.voters': ports.map((each, at) => `${at + 1}@${LOOPBACK}:${each.peer}`).join(),
+    listeners: `PLAINTEXT://${LOOPBACK}:${client},CONTROLLER://${LOOPBACK}:${peer}`,
+    'advertised.listeners': `PLAINTEXT://${LOOPBACK}:${client}`,
+    'http.listener': `${LOOPBACK}:${http}`,
+    ...(registry !== null && { 'schema.registry.listener': `${LOOPBACK}:${registry}` }),
+    'controller.listener.names': 'CONTROLLER',
+    'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT',
+    'log.dirs': folder,
+    'default.replication.factor': replicas,
+    'min.insync.replicas': Math.max(1, replicas - 1),
+    'num.partitions': 3,
+    'auto.create.topics.enable': true,
+    'group.initial.rebalance.delay.ms': 0,
+    ...settings,
+  }
+  const lines = Object.entries(all).map(([key, value]) => `${key}=${escaped(String(value))}\n`)
+  return `# Written by millrace dev.\n${lines.join('')}`
+}
+
+function escaped(value: string): string {
+  return value.replaceAll('\\', '\\\\').replaceAll('\n', '\\n').replaceAll('\r', '\\r')
 }

@@ -10,6 +10,7 @@ import {
 import { readNodeConfig, startNode } from '@millrace/server'
 import { join, resolve } from 'node:path'
 import { type DevCluster, type DevOptions, type NodePorts, properties } from './cluster.ts'
+import { withNeighbours } from './neighbours.ts'
 
 /** Runs one node in this process, with its data in memory or in the folder of --data. */
 export async function startInProcess(options: DevOptions, ports: NodePorts): Promise<DevCluster> {
@@ -21,7 +22,14 @@ export async function startInProcess(options: DevOptions, ports: NodePorts): Pro
   if (config === null) throw new MillraceError('CONFIG_INVALID', problems.map(({ message }) => message).join('\n'))
   const logger = { pretty: true, level: options.verbose === true ? ('info' as const) : ('warn' as const) }
   const world = folder === null ? inMemory(logger) : productionWorld({ logger, node: 1 })
-  const node = await startNode(world, config, { isNew: true, ...(folder !== null && { lock: lockFolder }) })
+  const { client: port, spare } = ports
+  // Addresses that the user has chosen are told to everybody.
+  const isChosen = options.advertise !== undefined || options.advertiseFile !== undefined
+  const streams = spare === undefined || isChosen ? world.streams : withNeighbours(world.streams, { port, spare })
+  const node = await startNode({ ...world, streams }, config, {
+    isNew: true,
+    ...(folder !== null && { lock: lockFolder }),
+  })
   return { folder, persistent: folder !== null, ready: node.ready, stop: () => node.stop(), kill: () => undefined }
 }
 

@@ -1,21 +1,23 @@
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { createClient } from '@millrace/client'
 import type { Console } from '@millrace/console'
 import { processLogger } from '@millrace/host/logger'
 import { report } from '../failure.ts'
 import { printError } from '../output.ts'
-import type { DevCluster } from './cluster.ts'
+import { type DevCluster, LOOPBACK, ownUrl } from './cluster.ts'
 import { consolePort } from './free-ports.ts'
 
 interface OwnConsoleOptions {
   readonly bootstrap: readonly string[]
+  /** Default: 127.0.0.1. */
+  readonly host?: string | undefined
   /** Default: 8080, or the next free one. */
   readonly port?: number | undefined
   readonly verbose: boolean
 }
 
-const HOST = '127.0.0.1'
 /** Loading the console takes a third of a second, in which a node in this process answers nobody. The first programs come at once, people later. */
 const LOAD_AFTER_MS = 3_000
 
@@ -54,7 +56,7 @@ class OwnConsole {
     this.registry = registry
     const port = await this.listen()
     setTimeout(() => void this.load().catch(report), LOAD_AFTER_MS).unref()
-    return `http://${HOST}:${port}`
+    return ownUrl(this.options.host, port)
   }
 
   async close(): Promise<void> {
@@ -64,11 +66,12 @@ class OwnConsole {
   }
 
   private async listen(): Promise<number> {
+    const { host = LOOPBACK } = this.options
     for (;;) {
-      const port = this.options.port ?? (await consolePort())
+      const port = this.options.port ?? (await consolePort(host))
       try {
-        await once(this.front.listen(port, HOST), 'listening')
-        return port
+        await once(this.front.listen(port, host), 'listening')
+        return (this.front.address() as AddressInfo).port
       } catch (error) {
         // Another program was faster to take the free port.
         if (this.options.port !== undefined || (error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
@@ -89,14 +92,14 @@ class OwnConsole {
     return (this.console ??= this.start())
   }
 
-  /** Everybody who reaches the address is on this machine, so the console may change the cluster without a login. */
+  /** The brokers listen on the same address without a login, so the console may change the cluster, too. It refuses pages of strangers on any address. */
   private async start(): Promise<Console> {
     const { bootstrap, verbose } = this.options
     const { registry } = this
     const { openConsole } = await import('../console/open-console.ts')
     const { schemaRegistry } = await import('@millrace/registry')
     return openConsole({
-      host: HOST,
+      host: LOOPBACK,
       port: 0,
       client: createClient({ bootstrap, clientId: 'console' }),
       connection: { bootstrap },

@@ -19,7 +19,7 @@ it.each([
   const { port } = other.address() as AddressInfo
   const stderr = new PassThrough({ encoding: 'utf8' })
   const command = { stderr } as unknown as CommandProcess
-  expect(await withCommandProcess(command, () => registryAt(port, 'a', 300))).toBeNull()
+  expect(await withCommandProcess(command, () => registryAt(`http://127.0.0.1:${port}`, 'a', 300))).toBeNull()
   expect(stderr.read()).toContain(`The schema registry does not answer on port ${port},`)
   for (const socket of sockets) socket.destroy()
   other.close()

@@ -1,0 +1,76 @@
+import { addressText, commandText, isLoopback } from '@millrace/base'
+import { box, print, printJson } from '../output.ts'
+import { withOwnName } from '../own-name.ts'
+import { type DevCluster, type DevOptions, LOOPBACK, ownUrl, REGISTRY_PORT } from './cluster.ts'
+import type { DevNodes } from './listeners.ts'
+
+/** A development cluster that is ready, with the addresses of what runs beside it. */
+export interface Ready extends DevNodes {
+  readonly cluster: DevCluster
+  readonly topics: readonly string[]
+  readonly worker: string | null
+  readonly registry: string | null
+  readonly console: string | null
+  readonly seconds: number
+}
+
+/** Says how to use the cluster: in a box for people, or as one line of JSON. */
+export function announce(ready: Ready, options: DevOptions): void {
+  if (options.json === true) printJson(forPrograms(ready, options))
+  else print(`${box(forPeople(ready, options))}\n`)
+}
+
+function forPrograms(ready: Ready, { host }: DevOptions): object {
+  const { cluster, nodes, local, advertised, topics, worker, registry, console, seconds } = ready
+  return {
+    ready: true,
+    bootstrap: advertised[0],
+    advertised,
+    local: local.join(),
+    http: nodes.map(({ http }) => ownUrl(host, http)),
+    peers: nodes.map(({ peer }) => addressText({ host: LOOPBACK, port: peer })),
+    nodes: nodes.length,
+    data: cluster.folder,
+    persistent: cluster.persistent,
+    topic: topics.at(-1),
+    topics,
+    ...(worker !== null && { connect: worker }),
+    ...(registry !== null && { registry }),
+    ...(console !== null && { console }),
+    seconds: Number(seconds.toFixed(3)),
+  }
+}
+
+function forPeople(ready: Ready, options: DevOptions): readonly string[] {
+  const { cluster, nodes, local, advertised, topics, worker, registry, console, seconds } = ready
+  const { host = LOOPBACK } = options
+  const [topic = ''] = topics
+  const at = local[0] === `${LOOPBACK}:9092` ? '' : ` -b ${local[0]}`
+  return [
+    `Millrace is ready: ${nodes.length} node${nodes.length === 1 ? '' : 's'} in ${seconds.toFixed(1)} s`,
+    '',
+    ...(console === null ? [] : [`console    ${console} shows all of this in a browser`]),
+    ...advertised.map((bootstrap, index) => `${index === 0 ? 'bootstrap' : 'or       '}  ${bootstrap}`),
+    ...(isLoopback(host) ? [] : [`open       on ${host} without a login: whoever reaches it may change everything`]),
+    ...(topics.length === 1 ? [] : [`topics     ${topics.join(', ')}`]),
+    `data       ${dataText(cluster)}`,
+    `produce    ${withOwnName(`millrace produce ${commandText(topic)}${at}`)} --value "hello"`,
+    `consume    ${withOwnName(`millrace consume ${commandText(topic)}${at}`)}`,
+    `or         kcat -C -b ${local[0]} -t ${topic} -e`,
+    `watch      ${ownUrl(host, nodes[0]?.http ?? 0)}/groups and /metrics`,
+    ...(registry === null ? [] : [registryLine(registry, options)]),
+    ...(worker === null ? [] : [`connect    ${worker}, ${withOwnName('millrace connector')} --help`]),
+    `also uses  ${nodes.length === 1 ? 'port' : 'ports'} ${nodes.map(({ peer }) => peer).join(', ')} between controllers`,
+    'stop       Ctrl-C',
+  ]
+}
+
+function dataText({ folder, persistent }: DevCluster): string {
+  if (folder === null) return 'in memory, gone when this stops (--data FOLDER keeps it)'
+  return persistent ? `${folder}, stays` : `${folder}, removed when this stops (--data FOLDER keeps it)`
+}
+
+function registryLine(url: string, { port, registryPort }: DevOptions): string {
+  const hasMoved = port !== 0 && registryPort === undefined && !url.endsWith(`:${REGISTRY_PORT}`)
+  return `schemas    ${url} is a schema registry${hasMoved ? `, because port ${REGISTRY_PORT} is in use` : ''}`
+}

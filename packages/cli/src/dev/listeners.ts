@@ -1,0 +1,130 @@
+// A Kafka client uses its bootstrap address only to ask for the addresses of the brokers, and a listener has one answer to that. So programs that know the
+// machine by different addresses need a listener each.
+import { type Address, addressText, isLoopback, parseAddress } from '@millrace/base'
+import { readFile } from 'node:fs/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { UsageError } from '../failure.ts'
+import { printError } from '../output.ts'
+import { type DevOptions, isEverywhere, LOOPBACK, type NodePorts, ownHost } from './cluster.ts'
+import { portsOf } from './free-ports.ts'
+import { ownNetworks } from './neighbours.ts'
+
+/** The nodes of a development cluster, and how programs reach them. */
+export interface DevNodes {
+  readonly nodes: readonly NodePorts[]
+  /** For programs on the same machine or in the same container, such as the console. */
+  readonly local: readonly string[]
+  /** The bootstrap addresses of each listener. The first is that of `--port`. */
+  readonly advertised: readonly string[]
+}
+
+interface Listener {
+  readonly bind: Address
+  readonly advertised: Address
+}
+
+/** An address of `--advertise`. Port 0 stands for that of `--port`. */
+type Advertised = Address
+
+const POLL_INTERVAL_MS = 50
+const FILE_WAIT_MINUTES = 5
+
+/** Chooses the ports and listeners of all nodes. Throws `UsageError` for wrong addresses, and what `portsOf` throws. */
+export async function devNodes(options: DevOptions, workerPort: number | null): Promise<DevNodes> {
+  const { host = LOOPBACK } = options
+  const [first, ...further] = await advertisedBy(options)
+  const isOwn = first?.host === ownHost(host) && [0, options.port].includes(first.port)
+  const spare = first === undefined ? isEverywhere(host) : !isOwn
+  const ports = await portsOf(options, workerPort, { advertised: further.map(({ port }) => port), spare })
+  const listeners = ports.map((node, at): readonly Listener[] => {
+    const told = { host: first?.host ?? ownHost(host), port: first?.port ? first.port + at : node.client }
+    const others = further.map((one) => ({ ...one, port: one.port + at }))
+    const direct = first === undefined ? ownNetworks().map(({ address }) => address) : [ownHost(host)]
+    const spares = direct.flatMap((one) => (node.spare === undefined ? [] : [{ host: one, port: node.spare }]))
+    return [
+      { bind: { host, port: node.client }, advertised: told },
+      ...others.map((advertised) => ({ bind: { host, port: advertised.port }, advertised })),
+      ...spares.map((address) => ({ bind: address, advertised: address })),
+    ]
+  })
+  const bootstrapOf = (at: number): string[] => listeners.map((all) => addressText((all.at(at) as Listener).advertised))
+  return {
+    nodes: ports.map((node, at) => ({ ...node, settings: settingsOf(node, host, listeners[at] ?? []) })),
+    local: bootstrapOf(first !== undefined && spare ? -1 : 0),
+    advertised: (listeners[0] ?? []).map((_, at) => bootstrapOf(at).join()),
+  }
+}
+
+/** The nodes run on one machine, so their listener for each other stays on 127.0.0.1. */
+function settingsOf(
+  { peer, http, registry }: NodePorts,
+  host: string,
+  listeners: readonly Listener[],
+): Record<string, string> {
+  const names = listeners.map((_, at) => (at === 0 ? 'PLAINTEXT' : `PLAINTEXT_${at + 1}`))
+  const text = (of: keyof Listener): string =>
+    listeners.map((one, at) => `${names[at]}://${addressText(one[of])}`).join()
+  return {
+    listeners: `${text('bind')},CONTROLLER://${LOOPBACK}:${peer}`,
+    'advertised.listeners': text('advertised'),
+    'listener.security.protocol.map': [...names, 'CONTROLLER'].map((name) => `${name}:PLAINTEXT`).join(),
+    'http.listener': addressText({ host, port: http }),
+    ...(registry !== null && { 'schema.registry.listener': addressText({ host, port: registry }) }),
+  }
+}
+
+async function advertisedBy(options: DevOptions): Promise<readonly Advertised[]> {
+  const { host = LOOPBACK, advertise = [], advertiseFile, nodes } = options
+  const given = advertise.map((text) => parseAdvertised(text, nodes))
+  const all = advertiseFile === undefined ? given : [parseAdvertised(await textOf(advertiseFile), nodes), ...given]
+  const portless = all.slice(1).find(({ port }) => port === 0)
+  if (portless !== undefined)
+    throw new UsageError(
+      `--advertise: ${portless.host} needs a port of its own, because clients of one port are all told the same address.`,
+      `Write it as in --advertise ${addressText({ ...portless, port: 19_092 })}.`,
+    )
+  const foreign = all.find((one) => !isLoopback(one.host))
+  if (foreign !== undefined && isLoopback(host))
+    printError(
+      `Clients are told ${foreign.host}, but only this machine reaches ${host}. --host 0.0.0.0 lets others in.\n`,
+    )
+  return all
+}
+
+function parseAdvertised(text: string, nodes: number): Advertised {
+  const whole = parseAddress(text)
+  const address = whole ?? parseAddress(`${text.trim()}:0`)
+  if (address === null || address.host === '' || address.host.includes(','))
+    throw new UsageError(
+      `--advertise: "${text}" is not host or host:port.`,
+      'Write it as in --advertise kafka:9092, and repeat the option for further addresses.',
+    )
+  if (isEverywhere(address.host))
+    throw new UsageError(
+      `--advertise: clients cannot connect to ${address.host}.`,
+      `Give the name or address by which they know this machine. --host ${address.host} listens on all interfaces.`,
+    )
+  if (whole?.port === 0 || address.port + nodes > 65_536)
+    throw new UsageError(
+      `--advertise: there is no port ${whole?.port && address.port + nodes - 1}.`,
+      'Choose another one.',
+    )
+  return address
+}
+
+/** Waits until the file has a text. A port that Docker maps at random is known only when the container runs. */
+async function textOf(path: string): Promise<string> {
+  printError(`Waiting for the address to advertise in ${path}\n`)
+  for (let left = (FILE_WAIT_MINUTES * 60_000) / POLL_INTERVAL_MS; left > 0; left--) {
+    const text = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
+      if (error.code === 'ENOENT') return ''
+      throw new UsageError(`--advertise-file: ${error.message}`, 'Name a file that this user can read.')
+    })
+    if (text.trim() !== '') return text.trim()
+    await sleep(POLL_INTERVAL_MS)
+  }
+  throw new UsageError(
+    `--advertise-file: ${path} has no address after ${FILE_WAIT_MINUTES} minutes.`,
+    'Write host:port into it as soon as the port is known.',
+  )
+}

@@ -1,0 +1,66 @@
+import { type ByteStreams, plainAddress } from '@millrace/base'
+import { readFileSync } from 'node:fs'
+import { BlockList } from 'node:net'
+import { networkInterfaces } from 'node:os'
+
+/** An IPv4 network of this machine or container. */
+export interface Network {
+  /** The address that the machine has in it. */
+  readonly address: string
+  readonly prefixBits: number
+}
+
+type Accept = Parameters<ByteStreams['listen']>[1]
+
+export function ownNetworks(): readonly Network[] {
+  const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? [])
+  const own = all.filter(({ family, internal }) => family === 'IPv4' && !internal)
+  const byAddress = new Map(own.map(({ address, cidr }) => [address, Number(cidr?.split('/')[1] ?? 32)]))
+  return Array.from(byAddress, ([address, prefixBits]) => ({ address, prefixBits }))
+}
+
+/** The gateways in Linux's table of routes, which has each address as eight hexadecimal digits with the last byte first. */
+export function gatewaysIn(routes: string): readonly string[] {
+  const gateways = routes.matchAll(/^\S+\s+[0-9A-F]{8}\s+([0-9A-F]{8})\s/gm)
+  return Array.from(gateways, ([, digits = '']) => Buffer.from(digits, 'hex').reverse().join('.'))
+}
+
+/** Empty on other systems than Linux, which run no containers themselves. */
+function ownGateways(): readonly string[] {
+  try {
+    return gatewaysIn(readFileSync('/proc/net/route', 'utf8'))
+  } catch {
+    return []
+  }
+}
+
+/**
+ * Lets one port serve both the host of a container and the containers beside it. A connection to `port` from a neighbour in one of the networks is given to
+ * the listener on the address in that network, and so is told this address. A connection through a published port comes from the gateway, from the
+ * container's own address or from outside its networks, and stays with the listener of `port`.
+ */
+export function withNeighbours(
+  streams: ByteStreams,
+  { port, spare }: { readonly port: number; readonly spare: number },
+  { networks, gateways } = { networks: ownNetworks(), gateways: ownGateways() },
+): ByteStreams {
+  const listeners = new Map<string, Accept>()
+  const listenerFor = (remote: string): Accept | undefined => {
+    const from = plainAddress(remote.slice(0, remote.lastIndexOf(':')))
+    const network = gateways.includes(from) ? undefined : networks.find((one) => isNeighbour(from, one))
+    return network && listeners.get(network.address)
+  }
+  return {
+    connect: (to, handler) => streams.connect(to, handler),
+    listen(at, accept, done) {
+      if (at.port === spare) listeners.set(at.host, accept)
+      streams.listen(at, at.port === port ? (stream) => (listenerFor(stream.remote) ?? accept)(stream) : accept, done)
+    },
+  }
+}
+
+function isNeighbour(other: string, { address, prefixBits }: Network): boolean {
+  const network = new BlockList()
+  network.addSubnet(address, prefixBits)
+  return other !== address && network.check(other)
+}

@@ -1,0 +1,48 @@
+import { environmentSettings, parseProperties, type Property, readSettings } from '@millrace/server'
+import { isMeantForSecurity } from '@millrace/settings'
+import { invalidSettings } from '../node-settings.ts'
+import { type NodePorts, properties } from './cluster.ts'
+
+/** What a development cluster makes of variables such as `KAFKA_NUM_PARTITIONS`. */
+export interface DevVariables {
+  readonly honoured: readonly Property[]
+  /** Each with the reason. */
+  readonly ignored: readonly string[]
+}
+
+const SECURITY = /^(?:security\.|authorizer\.|super\.users$|allow\.everyone\.|peer\.principals$)/
+const IDENTITY = /^(?:process\.roles|(?:node|broker)\.id|controller\.quorum\.(?:voters|bootstrap\.servers))$/
+const FOLDERS = /^(?:metadata\.)?log\.dirs?$/
+const REPLICAS = /(?:replication\.factor|min\.isr|min\.insync\.replicas)$/
+
+/**
+ * Reads the variables as `millrace server` does. One that cannot be honoured does not stop the start, because it may be meant for another program in the same
+ * shell. Throws a `MillraceError` CONFIG_INVALID only if those that are left contradict other settings.
+ */
+export function devVariables(
+  variables: Readonly<Record<string, string | undefined>>,
+  nodes: readonly NodePorts[],
+): DevVariables {
+  const { settings, ignored } = environmentSettings(variables)
+  const own = parseProperties(properties(1, nodes, '/data'))
+  const read = (given: readonly Property[]) => readSettings([...own, ...given], 'localhost')
+  const { problems, withoutEffect } = read(settings.filter((one) => obstacleTo(one, nodes.length) === null))
+  const reasonAgainst = (one: Property): string | null =>
+    obstacleTo(one, nodes.length) ??
+    problems.find(({ origin }) => origin === one.origin)?.message ??
+    (withoutEffect.includes(one.key) ? 'it has no effect in Millrace' : null)
+  const honoured = settings.filter((one) => reasonAgainst(one) === null)
+  const result = read(honoured)
+  if (result.config === null) throw invalidSettings(result, 'the environment')
+  const refused = settings.filter((one) => !honoured.includes(one))
+  return { honoured, ignored: [...refused.map((one) => `${one.origin}: ${reasonAgainst(one)}`), ...ignored] }
+}
+
+function obstacleTo({ key, value }: Property, nodes: number): string | null {
+  if (isMeantForSecurity(key) || SECURITY.test(key))
+    return 'a development cluster has no TLS, logins or ACLs; millrace server has them'
+  if (key.includes('listener')) return 'the listeners follow from --host, --port and --advertise, and are PLAINTEXT'
+  if (IDENTITY.test(key)) return 'the nodes follow from --nodes'
+  if (FOLDERS.test(key)) return '--data chooses the folder'
+  return REPLICAS.test(key) && Number(value) > nodes ? `it needs --nodes ${value}` : null
+}
