@@ -65,12 +65,13 @@ const REQUIREMENTS: readonly Requirement[] = [
     fix: 'install micromamba',
   },
   {
-    name: 'readers of Parquet and Avro',
-    suites: ['connectors'],
+    name: 'Python',
+    suites: ['processes', 'connectors'],
     isMet: () => succeeds('python3', '-c', 'import ensurepip, venv'),
     fix: 'install python3 and python3-venv',
   },
-  { name: 'Maven', suites: ['connectors'], isMet: () => onPath('mvn'), fix: 'install Maven and Java 17' },
+  { name: 'Maven', suites: ['processes', 'connectors'], isMet: () => onPath('mvn'), fix: 'install Maven and Java 17' },
+  { name: 'Go', suites: ['processes'], isMet: () => onPath('go'), fix: 'install Go' },
   {
     name: 'databases, S3 and OpenSearch',
     suites: ['connectors'],

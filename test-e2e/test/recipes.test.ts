@@ -1,0 +1,61 @@
+// Runs the recipes of docs/local-kafka.md with the test runners and clients of their languages. scripts/docs.ts checks that the page shows these files.
+import { spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { delimiter, join } from 'node:path'
+import { afterAll, expect, it } from 'vitest'
+import { JAVA_OPTIONS } from '../conformance/clients/java-clients.ts'
+
+const MAIN = join(import.meta.dirname, '../../packages/cli/src/main.js')
+/** Detects a hang. The first run downloads and compiles the clients. */
+const TIMEOUT_MS = 1_200_000
+
+const folder = mkdtempSync(join(tmpdir(), 'millrace-recipes-'))
+const bin = join(folder, 'bin')
+cpSync(join(import.meta.dirname, '../recipes'), folder, { recursive: true })
+mkdirSync(bin)
+writeFileSync(join(bin, 'millrace'), `#!/bin/sh\nexec "${process.execPath}" "${MAIN}" "$@"\n`, { mode: 0o755 })
+
+afterAll(() => rmSync(folder, { recursive: true, maxRetries: 10 }))
+
+function has(program: string, ...args: string[]): boolean {
+  return spawnSync(program, args, { stdio: 'ignore' }).status === 0
+}
+
+/** Resolves with the output when nobody can add to it, so only after the recipe has stopped its `millrace dev`. */
+async function run(recipe: string, program: string, ...args: string[]): Promise<string> {
+  const env = {
+    ...process.env,
+    PATH: `${bin}${delimiter}${process.env['PATH']}`,
+    MAVEN_OPTS: [...JAVA_OPTIONS, process.env['MAVEN_OPTS'] ?? ''].join(' '),
+  }
+  const child = spawn(program, args, { cwd: join(folder, recipe), env, stdio: ['ignore', 'pipe', 'pipe'] })
+  let output = ''
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk: Buffer) => (output += chunk.toString()))
+  const [code] = await once(child, 'close')
+  if (code !== 0) throw new Error(`${program} ${args.join(' ')} ended with ${code}:\n${output}`)
+  return output
+}
+
+it.skipIf(!has('python3', '-c', 'import ensurepip, venv'))(
+  'the recipe for pytest passes',
+  { timeout: TIMEOUT_MS },
+  async () => {
+    const python = join(folder, 'python/venv/bin/python')
+    await run('python', 'python3', '-m', 'venv', 'venv')
+    await run('python', python, '-m', 'pip', 'install', '--no-compile', '-r', 'requirements.txt')
+    expect(await run('python', python, '-m', 'pytest', 'test_orders.py')).toContain('1 passed')
+  },
+)
+
+it.skipIf(!has('go', 'version'))('the recipe for go test passes', { timeout: TIMEOUT_MS }, async () => {
+  // Without optimisations and vet the first build takes half the time.
+  const output = await run('go', 'go', 'test', '-v', '-count=1', '-vet=off', '-gcflags=all=-N -l -dwarf=false')
+  expect(output).toContain('--- PASS: TestAnOrderArrives')
+})
+
+it.skipIf(!has('mvn', '--version'))('the recipe for JUnit passes', { timeout: TIMEOUT_MS }, async () => {
+  const output = await run('java', 'mvn', '-B', 'test', `-DargLine=${JAVA_OPTIONS.join(' ')}`)
+  expect(output).toContain('Tests run: 1, Failures: 0, Errors: 0, Skipped: 0')
+})
