@@ -1,4 +1,5 @@
 import { argument } from '@millrace/base'
+import type { RecordFormats } from '@millrace/client'
 import type { ReadOptions, StableOptions, WaitOptions } from './cluster-states.ts'
 import { durationMs } from './test-clock.ts'
 import type { Delays, TestClusterOptions } from './test-cluster.ts'
@@ -42,10 +43,21 @@ export const OPTIONS = objectOf<TestClusterOptions>(
   { instead: { brokers: 'use nodes', config: 'use properties', settings: 'use properties' } },
 )
 
-const format: argument.Kind = {
-  expected: 'a format, such as json() or text',
-  fits: (value) => typeof (value as { readonly decode?: unknown } | null)?.decode === 'function',
+function formatWith(method: 'encode' | 'decode'): argument.Kind {
+  return {
+    expected: 'a format, such as json() or text',
+    fits: (value) => typeof (value as Readonly<Record<string, unknown>> | null)?.[method] === 'function',
+  }
 }
+
+const encoder = formatWith('encode')
+const decoder = formatWith('decode')
+const parts = objectOf<RecordFormats<unknown, unknown>>('the formats of key and value, as in { value: json() }', {
+  key: optional(encoder),
+  value: optional(encoder),
+})
+/** A format in the place of `{ value: format }` would be ignored, and the records written as JSON. */
+const formats: argument.Kind = { ...parts, fits: (value) => parts.fits(value) && !encoder.fits(value) }
 const timeout = { timeoutMs: optional(numberFrom(0)) }
 const waiting = optional(objectOf<WaitOptions>('an object with options', timeout))
 const end: argument.Kind = {
@@ -65,12 +77,12 @@ function argumentsOf(fields: Readonly<Record<string, argument.Kind>>): argument.
 /** The arguments of the functions of a cluster. */
 export const CLUSTER = {
   start: objectOf<{ readonly wipe?: boolean }>('an object with options', { wipe: optional(flag) }),
-  send: argumentsOf({ topic: text, records }),
+  send: argumentsOf({ topic: text, records, formats }),
   records: argumentsOf({
     topic: text,
     options: objectOf<ReadOptions<unknown, unknown>>(
       'an object with options',
-      { ...timeout, count: optional(wholeFrom(0)), key: optional(format), value: optional(format) },
+      { ...timeout, count: optional(wholeFrom(0)), key: optional(decoder), value: optional(decoder) },
       { instead: { timeout: 'use timeoutMs', length: 'use count', limit: 'use count' } },
     ),
   }),

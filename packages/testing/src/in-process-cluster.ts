@@ -6,6 +6,7 @@ import {
   type ConsumedRecord,
   createClient,
   type GroupDescription,
+  type RecordFormats,
 } from '@millrace/client'
 import { type Cut, DirectNetwork, MemoryLogger } from '@millrace/host'
 import type { ClusterImage } from '@millrace/metadata'
@@ -111,9 +112,13 @@ export class InProcessCluster implements TestCluster {
     return this.member(id).disk.disk
   }
 
-  async send(topic: string, records: readonly TestRecord[]): Promise<void> {
-    check('cluster.send', CLUSTER.send, { topic, records })
-    await sendAll(this.observer, topic, records)
+  async send(
+    topic: string,
+    records: readonly TestRecord<unknown, unknown>[],
+    formats: RecordFormats<unknown, unknown> = {},
+  ): Promise<void> {
+    check('cluster.send', CLUSTER.send, { topic, records, formats })
+    await sendAll(this.observer, topic, records, formats)
   }
 
   async records<K = string, V = string>(

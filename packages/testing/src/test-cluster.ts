@@ -1,5 +1,5 @@
 import type { Disk, Logger } from '@millrace/base'
-import type { Client, ConsumedRecord, GroupDescription } from '@millrace/client'
+import type { Client, ConsumedRecord, Data, GroupDescription, RecordFormats } from '@millrace/client'
 import type { Cut, DirectNetwork } from '@millrace/host'
 import type { Node } from '@millrace/server'
 import { check, OPTIONS } from './arguments.ts'
@@ -69,8 +69,12 @@ export interface TestCluster extends AsyncDisposable {
   /** A node's disk, with its files under `/data`. */
   disk(id: number): Disk
 
-  /** Writes records to a topic. Resolves when all in-sync replicas have them. */
-  send(topic: string, records: readonly TestRecord[]): Promise<void>
+  /** Writes records to a topic, with the formats of a producer if they are given. Resolves when all in-sync replicas have them. */
+  send<K = Data, V = unknown>(
+    topic: string,
+    records: readonly TestRecord<NoInfer<V> | null, NoInfer<K>>[],
+    formats?: RecordFormats<K, V>,
+  ): Promise<void>
   /** All records of a topic, sorted by partition and offset. With `count` it waits until there are at least so many. */
   records<K = string, V = string>(topic: string, options?: ReadOptions<K, V>): Promise<ConsumedRecord<K, V>[]>
   /** The node that leads a partition (default 0). Waits until one that runs is elected. */

@@ -1,9 +1,9 @@
 import { argument, MillraceError } from '@millrace/base'
-import type { Client, Data, ProducerHeaders, ProducerRecord } from '@millrace/client'
+import type { Client, Data, ProducerHeaders, ProducerRecord, RecordFormats } from '@millrace/client'
 
-/** A record for a test. Text and bytes are written as they are, null as a tombstone, and any other value as JSON. */
-export interface TestRecord<V = unknown> {
-  readonly key?: Data | null
+/** A record for a test. Null is a tombstone. Without a format, text and bytes are written as they are, and any other value as JSON. */
+export interface TestRecord<V = unknown, K = Data> {
+  readonly key?: K | null
   readonly value: V
   readonly headers?: ProducerHeaders
   /** Default: chosen by the key, as all clients do it; records without a key go to the partitions in turn. */
@@ -32,16 +32,25 @@ export async function createTopics(client: Client, topics: Readonly<Record<strin
 }
 
 /** Resolves when all in-sync replicas have the records. */
-export async function sendAll(client: Client, topic: string, records: readonly TestRecord[]): Promise<void> {
+export async function sendAll(
+  client: Client,
+  topic: string,
+  records: readonly TestRecord<unknown, unknown>[],
+  { key: keyFormat, value: valueFormat }: RecordFormats<unknown, unknown> = {},
+): Promise<void> {
   const { partitions } = await client.admin.describeTopic(topic)
-  const encoded = records.map(({ key = null, ...record }, at): ProducerRecord => ({
+  const encoded = records.map(({ key = null, ...record }, at): ProducerRecord<unknown, unknown> => ({
     ...(key === null ? { partition: at % partitions.length } : {}),
     ...record,
     topic,
     key,
-    value: encode(record.value, `record ${at} for topic ${topic}`),
+    value: valueFormat === undefined ? encode(record.value, `record ${at} for topic ${topic}`) : record.value,
   }))
-  const producer = client.producer({ lingerMs: 0 })
+  const producer = client.producer<unknown, unknown>({
+    lingerMs: 0,
+    ...(keyFormat === undefined ? {} : { key: keyFormat }),
+    ...(valueFormat === undefined ? {} : { value: valueFormat }),
+  })
   try {
     await producer.sendAll(encoded)
   } finally {

@@ -1,6 +1,6 @@
 import { schemaRegistry } from '@millrace/registry'
 import { expect, test } from 'vitest'
-import { createTestCluster, type TestCluster } from '../src/index.ts'
+import { createTestCluster, json, type TestCluster } from '../src/index.ts'
 
 const ORDER = { type: 'record', name: 'Order', fields: [{ name: 'id', type: 'long' }] } as const
 
@@ -14,6 +14,24 @@ test('a cluster has a schema registry if the test asks for one', async () => {
   expect(await cluster.records('_schemas', { count: 1 })).toMatchObject([
     { key: '{"keytype":"SCHEMA","subject":"orders-value","version":1,"magic":1}' },
   ])
+})
+
+test('send writes keys and values with the formats that it is given', async () => {
+  await using cluster = await createTestCluster({ registry: true, topics: { orders: {} } })
+  const value = schemaRegistry({ url: cluster.registry }).avro({ schema: ORDER })
+  const formats = { key: json<{ shop: number }>(), value }
+  const records = [
+    { key: { shop: 1 }, value: { id: 7 } },
+    { key: { shop: 1 }, value: null },
+  ]
+  await cluster.send('orders', records, formats)
+  // @ts-expect-error The type of the records follows from the format.
+  const misfit = cluster.send('orders', [{ value: { id: 'seven' } }], { value })
+  await expect(misfit).rejects.toThrow('topic orders: the value cannot be encoded')
+  await expect(cluster.send('orders', [{ value: { id: 8 } }], value as never)).rejects.toThrow(
+    'cluster.send: formats must be the formats of key and value, as in { value: json() }',
+  )
+  expect(await cluster.records('orders', formats)).toMatchObject(records)
 })
 
 test('the registry goes on when nodes are killed, at the same address', async () => {
