@@ -44,11 +44,18 @@ export function lazyPackages(root: string): Plugin {
   }
 }
 
-/** In a program that was bundled as CommonJS, `import.meta` is empty. */
 const LAZY_PACKAGE = `
 function lazyPackage(specifier) {
   let loaded
-  const load = () => (loaded ??= createRequire(import.meta.url ?? __filename)(specifier))
+  const load = () => {
+    try {
+      return (loaded ??= createRequire(import.meta.url)(specifier))
+    } catch (cause) {
+      if (!String(cause?.message).includes("'" + specifier + "'")) throw cause
+      const fix = 'A bundle does not contain it: run "npm install ' + specifier + '" where the program runs.'
+      throw new Error("The package " + specifier + " is not installed. " + fix, { cause })
+    }
+  }
   return (pick) =>
     new Proxy(function () {}, {
       apply: (_, self, args) => Reflect.apply(pick(load()), self, args),
@@ -57,6 +64,21 @@ function lazyPackage(specifier) {
     })
 }`
 
+/** Changes code within its lines, so that the source map remains good for stack traces. */
+function inPlace(name: string, change: (code: string) => string, filter: string | RegExp): Plugin {
+  return {
+    name,
+    transform: { filter: { code: filter }, handler: (code) => ({ code: change(code), map: null }) },
+  }
+}
+
+const MODULE_URL = '(import.meta.url ?? process.getBuiltinModule("node:url").pathToFileURL(__filename).href)'
+
+/** In a program that was bundled as CommonJS, `import.meta` is empty. */
+export function moduleUrl(): Plugin {
+  return inPlace('module-url', (code) => code.replaceAll('import.meta.url', MODULE_URL), 'import.meta.url')
+}
+
 const NODE_MODULES = /^import \{([^}]+)\} from (['"])node:(module|zlib)\2;?$/gm
 
 /**
@@ -64,25 +86,26 @@ const NODE_MODULES = /^import \{([^}]+)\} from (['"])node:(module|zlib)\2;?$/gm
  * an import that names them.
  */
 export function readableImports(): Plugin {
-  return {
-    name: 'readable-imports',
-    transform: {
-      filter: { id: /\.[jt]s$/ },
-      handler: (code) => {
-        const readable = code.replaceAll(NODE_MODULES, (_, names: string, _quote, module: string) => {
-          const values = names.split(',').filter((name) => !/^\s*type /.test(name))
-          return `import ${module}$ from "node:${module}"; const {${values.join().replaceAll(' as ', ': ')}} = ${module}$`
-        })
-        return readable === code ? null : readable
-      },
-    },
+  const readable = (_: string, names: string, _quote: string, module: string): string => {
+    const values = names.replaceAll(/\btype [^,\n]+,?/g, '').replaceAll(' as ', ': ')
+    return `import ${module}$ from "node:${module}"; const {${values}} = ${module}$`
   }
+  return inPlace('readable-imports', (code) => code.replaceAll(NODE_MODULES, readable), /node:(?:module|zlib)/)
 }
 
-/** The beginning of each file: it refuses versions of Node before this one, as in `>=22.15`. */
-export function nodeCheck(engines: string): string {
-  const [major = '', minor = ''] = engines.replace('>=', '').split('.')
-  const test = `major < ${major} || (major === ${major} && minor < ${minor})`
-  const message = `"Millrace needs Node ${major}.${minor} or newer, and this is Node " + process.versions.node + "."`
-  return `{ const [major, minor] = process.versions.node.split(".").map(Number); if (${test}) throw new Error(${message}); }`
+/** A file in `dist` that every ES module imports first. It does nothing unless the program was bundled. */
+export const BUNDLED_REQUIRE = {
+  file: 'bundled-require.js',
+  code: `// Libraries such as avsc and fastify are CommonJS, and require Node's own modules. In an ES module that esbuild has bundled, their "require" throws
+// unless there is a global one. Only such a program gets one here.
+import { createRequire } from "node:module"
+
+if (typeof require === "function") {
+  try {
+    require("node:module")
+  } catch {
+    globalThis.require ??= createRequire(import.meta.url)
+  }
 }
+`,
+} as const

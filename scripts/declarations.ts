@@ -1,5 +1,6 @@
 // Collects the type declarations of a package that users install. The compiler writes a file for each source file. Only those are taken that the entry
 // points need: imports of another package of the workspace lead to the file that declares the name, not to everything that the other package exports.
+// They are written as CommonJS, which both kinds of modules can import, so that a project with both has each type once.
 import { readFileSync } from 'node:fs'
 import { dirname, join, posix } from 'node:path'
 import { workspaceFolder } from './workspace.ts'
@@ -18,7 +19,7 @@ interface Home {
 }
 
 export class Declarations {
-  /** The text of each file by its path in `dist`, such as `client/index.d.ts`. */
+  /** The text of each file by its path in `dist`, such as `client/index.d.cts`. */
   readonly files = new Map<string, string>()
   /** The specifiers of other packages, which npm installs. */
   readonly imports = new Set<string>()
@@ -32,8 +33,11 @@ export class Declarations {
     this.compiled = compiled
     this.provided = provided
     this.open = entries.map((folder) => `${folder}/index.d.ts`)
-    for (let path = this.open.pop(); path !== undefined; path = this.open.pop())
-      if (!this.files.has(path)) this.files.set(path, this.linked(path))
+    for (const path of this.open) this.files.set(path, "export * from './index.cjs';\n")
+    for (let path = this.open.pop(); path !== undefined; path = this.open.pop()) {
+      const written = path.replace(/ts$/, 'cts')
+      if (!this.files.has(written)) this.files.set(written, this.linked(path))
+    }
   }
 
   /** The text of a file with the imports that it has in `dist`. */
@@ -91,7 +95,7 @@ export class Declarations {
   private resolve(from: string, specifier: string): string {
     if (specifier.startsWith('.')) {
       this.open.push(posix.join(dirname(from), specifier).replace(/\.ts$/, '.d.ts'))
-      return specifier.replace(/\.ts$/, '.js')
+      return specifier.replace(/\.ts$/, '.cjs')
     }
     const external = this.provided.get(workspaceFolder(specifier) ?? '') ?? specifier
     this.imports.add(external)

@@ -2,7 +2,16 @@
 // which receive time, randomness and input/output as parameters do not use them directly.
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
-import { type Manifest, readManifest, ROOT, workspaceFolder, workspaceManifests } from './workspace.ts'
+import {
+  exportedFolders,
+  libraryExport,
+  libraryTypes,
+  type Manifest,
+  readManifest,
+  ROOT,
+  workspaceFolder,
+  workspaceManifests,
+} from './workspace.ts'
 
 const CORE = ['base', 'settings', 'schema', 'records', 'protocol', 'rpc', 'security']
 const MACHINES = ['raft', 'metadata', 'replication', 'groups', 'transactions']
@@ -120,16 +129,21 @@ function checkManifest(name: string, manifest: Manifest, allowed: readonly strin
 
 /** The root's package.json describes the package `millrace`. It must have what the packages inside of it have. Packages that need large libraries are installed on their own: connectors, and S3 for streams. */
 function checkRoot(manifests: ReadonlyMap<string, Manifest>): void {
-  const { version, exports = {}, dependencies = {} } = readManifest(ROOT)
+  const root = readManifest(ROOT)
+  const { version, engines, exports = {}, typesVersions, dependencies = {} } = root
+  const check = (what: string, found: unknown, expected: unknown): void => {
+    if (JSON.stringify(found) !== JSON.stringify(expected)) problems.push(`${what} must be ${JSON.stringify(expected)}`)
+  }
   for (const [name, manifest] of manifests) {
     if (manifest.private === true) continue
-    const path = `./dist/${name}/index.js`
-    if (exports[`./${name}`] !== path && !/^(connect|streams)-/.test(name))
-      problems.push(`package.json: exports must have "./${name}": "${path}"`)
-    if (manifest.version !== version) problems.push(`packages/${name}/package.json: the version must be ${version}`)
+    check(`packages/${name}/package.json: version`, manifest.version, version)
+    check(`packages/${name}/package.json: engines`, manifest.engines, engines)
+    if (/^(connect|streams)-/.test(name)) continue
+    check(`package.json: "./${name}" in exports`, exports[`./${name}`], libraryExport(name))
+    check(`package.json: "${name}" in typesVersions`, typesVersions?.['*'][name], libraryTypes(name))
   }
   const needed = new Set<string>()
-  const inside = new Set(Object.values(exports).flatMap((path) => /^\.\/dist\/([^/]+)/.exec(path)?.[1] ?? []))
+  const inside = new Set(exportedFolders(root))
   for (const name of inside)
     for (const [dependency, range] of Object.entries(manifests.get(name)?.dependencies ?? {})) {
       const local = workspaceFolder(dependency)

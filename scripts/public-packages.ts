@@ -1,29 +1,47 @@
 // Builds the packages that users install: `millrace`, described by the root's package.json, and each package in `packages/` that is not private. The
 // workspace has many packages and users get few: a public package contains the internal ones that it needs. Their code is bundled, because Node spends
 // most of the time of an import on finding and opening files. Packages of the registry are not bundled, but remain dependencies.
+// Each library is written twice, as an ES module and as CommonJS.
 import { execFileSync } from 'node:child_process'
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join, relative } from 'node:path'
-import { type OutputChunk, rolldown } from 'rolldown'
-import { lazyPackages, lazyPackagesIn, nodeCheck, readableImports } from './bundle-plugins.ts'
+import { dirname, join, posix, relative } from 'node:path'
+import { type OutputChunk, type OutputOptions, rolldown } from 'rolldown'
+import { BUNDLED_REQUIRE, lazyPackages, lazyPackagesIn, moduleUrl, readableImports } from './bundle-plugins.ts'
 import { Declarations } from './declarations.ts'
-import { type Manifest, readManifest, workspaceFolder, workspaceManifests } from './workspace.ts'
+import { launcher, nodeCheck } from './node-check.ts'
+import {
+  exportedFolders,
+  libraryExport,
+  libraryTypes,
+  type Manifest,
+  readManifest,
+  workspaceFolder,
+  workspaceManifests,
+} from './workspace.ts'
 
 /** Has the classes of errors, which users compare with `instanceof`. They must exist once, so a package imports them from the one that it depends on. */
 const SHARED = 'base'
+/** Only an ES module. */
+const COMMAND_LINE = 'cli'
+/** A dependency that is only an ES module. The CommonJS files contain it, because their loaders could not require it. */
+const ONLY_MODULE = 'jose'
 
 /** Specifiers of the workspace's packages that come from a dependency, by folder. */
 type Provided = ReadonlyMap<string, string>
+/** Source files, by their path in `dist` without its extension. */
+type Input = Readonly<Record<string, string>>
 
 export class PackageBuilder {
   private readonly root: string
+  private readonly engines: string
   private readonly manifests: ReadonlyMap<string, Manifest>
   private readonly declarations = mkdtempSync(join(tmpdir(), 'millrace-declarations-'))
 
   /** Compiles the declarations of the workspace into a temporary folder, which `close` removes. */
   constructor(root: string) {
     this.root = root
+    this.engines = readManifest(root).engines?.['node'] ?? ''
     this.manifests = workspaceManifests(root)
     const compiler = join(root, 'node_modules', 'typescript', 'bin', 'tsc')
     const args = [compiler, '-p', join(root, 'tsconfig.build.json'), '--outDir', this.declarations]
@@ -36,12 +54,11 @@ export class PackageBuilder {
 
   /** Writes the files of `millrace`. It contains everything and depends on no other package of the workspace, so that git is enough to install it. */
   async millrace(target: string): Promise<void> {
-    const paths = Object.values(readManifest(this.root).exports ?? {})
-    const entries = paths.flatMap((path) => /^\.\/dist\/([^/]+)\/index\.js$/.exec(path)?.[1] ?? [])
+    const entries = exportedFolders(readManifest(this.root))
     // The command line starts processes with these files, in the folder above its code.
-    const programs = { main: this.source('cli', 'main.js'), ...this.queryEngine }
+    const programs = { main: this.source(COMMAND_LINE, 'main.js'), ...this.queryEngine }
     await this.write(target, entries, new Map(), programs)
-    cpSync(this.source('cli', 'millrace.cjs'), join(target, 'dist', 'millrace.cjs'))
+    writeFileSync(join(target, 'dist', 'millrace.cjs'), launcher(this.engines), { mode: 0o755 })
   }
 
   /** Writes a complete folder for each public package and returns their paths. */
@@ -64,7 +81,7 @@ export class PackageBuilder {
   }
 
   /** The program that runs the statements of queries. */
-  private get queryEngine(): Readonly<Record<string, string>> {
+  private get queryEngine(): Input {
     return { 'query-engine': this.source('query', 'query-engine.js') }
   }
 
@@ -94,12 +111,14 @@ export class PackageBuilder {
     target: string,
     entries: readonly string[],
     provided: Provided,
-    programs: Readonly<Record<string, string>> = {},
+    programs: Input = {},
   ): Promise<ReadonlySet<string>> {
     const dist = join(target, 'dist')
     rmSync(dist, { recursive: true, force: true })
-    const sources = entries.map((name) => [`${name}/index`, this.source(name, 'index.ts')])
-    const chunks = await this.bundle(dist, { ...Object.fromEntries(sources), ...programs }, provided)
+    const inputOf = (names: readonly string[]): Input =>
+      Object.fromEntries(names.map((name) => [`${name}/index`, this.source(name, 'index.ts')]))
+    const chunks = await this.writeModules(dist, { ...inputOf(entries), ...programs }, provided)
+    await this.writeCommonJs(dist, inputOf(entries.filter((name) => name !== COMMAND_LINE)), provided)
     const { files, imports } = new Declarations(this.declarations, entries, provided)
     for (const [path, text] of files) {
       mkdirSync(dirname(join(dist, path)), { recursive: true })
@@ -118,28 +137,56 @@ export class PackageBuilder {
     return new Set([...imports, ...left, ...chunks.flatMap(({ code }) => lazyPackagesIn(code))])
   }
 
-  private async bundle(dist: string, input: Record<string, string>, provided: Provided): Promise<OutputChunk[]> {
+  private async writeModules(dist: string, input: Input, provided: Provided): Promise<OutputChunk[]> {
+    const chunks = await this.bundle(input, provided, {
+      dir: dist,
+      format: 'esm',
+      entryFileNames: '[name].js',
+      chunkFileNames: 'chunks/[name]-[hash].js',
+      banner: ({ fileName }) =>
+        `import "./${posix.relative(posix.dirname(fileName), BUNDLED_REQUIRE.file)}"; ${nodeCheck(this.engines)}`,
+      sourcemap: true,
+      // The map contains the sources. Their paths tell where they are in the repository.
+      sourcemapPathTransform: (path, map) => relative(this.root, join(dirname(map), path)),
+    })
+    writeFileSync(join(dist, BUNDLED_REQUIRE.file), BUNDLED_REQUIRE.code)
+    return chunks
+  }
+
+  private async writeCommonJs(dist: string, input: Input, provided: Provided): Promise<void> {
+    const chunks = await this.bundle(input, provided, {
+      dir: dist,
+      format: 'cjs',
+      entryFileNames: '[name].cjs',
+      chunkFileNames: 'chunks/[name]-[hash].cjs',
+      strict: true,
+      intro: nodeCheck(this.engines),
+      // Jest has `import()` only with a flag of Node.
+      dynamicImportInCjs: false,
+    })
+    if (chunks.some(({ moduleIds }) => moduleIds.some((id) => id.includes(join('node_modules', ONLY_MODULE)))))
+      cpSync(join(this.root, 'node_modules', ONLY_MODULE, 'LICENSE.md'), join(dist, `${ONLY_MODULE}.LICENSE.md`))
+  }
+
+  private async bundle(input: Input, provided: Provided, options: OutputOptions): Promise<OutputChunk[]> {
+    const isCommonJs = options.format === 'cjs'
+    const resolveId = (specifier: string) =>
+      isCommonJs && specifier === ONLY_MODULE ? null : this.resolve(specifier, provided)
     const bundle = await rolldown({
       input,
       platform: 'node',
       transform: { target: 'node22' },
       // Files only declare things, so one whose exports are unused can be left out.
       treeshake: { moduleSideEffects: false },
+      // The first depends on the load of the machine. And what one package loads late, another one may need from its start.
+      checks: { bundlerTimings: false, ineffectiveDynamicImport: false },
       plugins: [
         lazyPackages(this.root),
-        readableImports(),
-        { name: 'workspace', resolveId: (specifier) => this.resolve(specifier, provided) },
+        ...(isCommonJs ? [] : [moduleUrl(), readableImports()]),
+        { name: 'workspace', resolveId },
       ],
     })
-    const { output } = await bundle.write({
-      dir: dist,
-      entryFileNames: '[name].js',
-      chunkFileNames: 'chunks/[name]-[hash].js',
-      banner: nodeCheck(readManifest(this.root).engines?.['node'] ?? ''),
-      sourcemap: true,
-      // The map contains the sources. Their paths tell where they are in the repository.
-      sourcemapPathTransform: (path, map) => relative(this.root, join(dirname(map), path)),
-    })
+    const { output } = await bundle.write(options)
     await bundle.close()
     return output.filter((file) => file.type === 'chunk')
   }
@@ -161,7 +208,7 @@ export class PackageBuilder {
     if (external !== undefined) return { id: external, external: true }
     const entry = `.${specifier.slice(`@millrace/${folder}`.length)}`
     const path = this.manifests.get(folder as string)?.exports?.[entry]
-    if (path === undefined) throw new Error(`${specifier} is not among the exports of its package`)
+    if (typeof path !== 'string') throw new Error(`${specifier} is not among the exports of its package`)
     return join(this.root, 'packages', folder as string, path)
   }
 
@@ -171,17 +218,19 @@ export class PackageBuilder {
 
   /** The fields that differ between the workspace, which runs sources, and the installed package. */
   private installed(name: string, provided: Provided, imports: ReadonlySet<string>): Partial<Manifest> {
-    const main = `./dist/${name}/index.js`
+    const hasShared = !provided.has(SHARED)
     const names = Array.from(imports, (specifier) => specifier.split('/', specifier.startsWith('@') ? 2 : 1).join('/'))
     const packages = [...new Set(names)].filter((name) => !name.startsWith('node:')).sort()
     return {
-      main,
+      main: `./dist/${name}/index.js`,
       types: `./dist/${name}/index.d.ts`,
       exports: {
-        '.': main,
-        ...(provided.has(SHARED) ? {} : { [`./internal/${SHARED}`]: `./dist/${SHARED}/index.js` }),
+        '.': libraryExport(name),
+        ...(hasShared ? { [`./internal/${SHARED}`]: libraryExport(SHARED) } : {}),
         './package.json': './package.json',
       },
+      ...(hasShared ? { typesVersions: { '*': { [`internal/${SHARED}`]: libraryTypes(SHARED) } } } : {}),
+      sideEffects: [`./dist/${BUNDLED_REQUIRE.file}`],
       dependencies: Object.fromEntries(packages.map((one) => [one, this.version(one, name)])),
     }
   }

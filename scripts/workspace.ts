@@ -11,7 +11,9 @@ export interface Manifest {
   readonly version: string
   /** Internal packages are private. Users install the others. */
   readonly private?: boolean
-  readonly exports?: Readonly<Record<string, string>>
+  readonly exports?: Readonly<Record<string, string | Conditions>>
+  readonly typesVersions?: { readonly '*': Readonly<Record<string, readonly string[]>> }
+  readonly sideEffects?: boolean | readonly string[]
   readonly bin?: Readonly<Record<string, string>>
   readonly main?: string
   readonly engines?: Readonly<Record<string, string>>
@@ -19,6 +21,29 @@ export interface Manifest {
   readonly dependencies?: Readonly<Record<string, string>>
   readonly devDependencies?: Readonly<Record<string, string>>
   readonly scripts?: Readonly<Record<string, string>>
+}
+
+/** The files of an entry point, by the conditions that loaders know. */
+export type Conditions = Readonly<Record<string, string>>
+
+/**
+ * How a library is exported. Node, bundlers and Bun can require an ES module, and get that one, so that a program has each class once. CommonJS is for
+ * loaders that cannot, such as jest's.
+ */
+export function libraryExport(name: string): Conditions {
+  const file = `./dist/${name}/index.js`
+  return { 'module-sync': file, module: file, bun: file, require: `./dist/${name}/index.cjs`, default: file }
+}
+
+/** The entry of a library in `typesVersions`. TypeScript 5 with `module: commonjs` reads that instead of `exports`. */
+export function libraryTypes(name: string): readonly string[] {
+  return [`./dist/${name}/index.d.ts`]
+}
+
+/** The folders in `packages/` whose code the package `millrace` exports. */
+export function exportedFolders({ exports = {} }: Manifest): readonly string[] {
+  const files = Object.values(exports).map((entry) => (typeof entry === 'string' ? entry : entry['default']))
+  return files.flatMap((file = '') => /^\.\/dist\/([^/]+)\/index\.js$/.exec(file)?.[1] ?? [])
 }
 
 export function readManifest(folder: string): Manifest {

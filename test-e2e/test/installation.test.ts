@@ -11,6 +11,7 @@ import { freePorts } from '../../packages/testing/src/ports.ts'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { freePort } from '../../packages/cli/test/dev-ports.ts'
 import { FIRST_RELEASE, releasedFile, releases } from '../src/cluster/released-program.ts'
+import { testProjectKinds, TOOLS } from './project-kinds.ts'
 
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))))
 const INSTALL_TIMEOUT_MS = 900_000
@@ -19,7 +20,7 @@ const NODE_22 = { linux: `node-linux-${process.arch}`, darwin: `node-bin-darwin-
   process.platform as string
 ]
 /** The packages besides the command line: `client`, `testing` and others. */
-const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { exports: Record<string, string> }
+const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { exports: object }
 const PACKAGES = Object.keys(exports).flatMap((path) => /^\.\/(\w+)$/.exec(path)?.[1] ?? [])
 const COMPILER_OPTIONS = {
   strict: true,
@@ -52,9 +53,12 @@ async function install(name: string, ...args: readonly string[]): Promise<string
   return project
 }
 
+let packWarnings: string | undefined
+
 async function packAndInstall(): Promise<string> {
   const tarballs = join(folder, 'tarballs')
-  await run(root, process.execPath, ['scripts/pack.ts', tarballs])
+  const options = { cwd: root, env: environment(running) }
+  packWarnings = (await promisify(execFile)(process.execPath, ['scripts/pack.ts', tarballs], options)).stderr
   const paths = readdirSync(tarballs).map((name) => join(tarballs, name))
   return install('from-tarballs', '--ignore-scripts', ...paths)
 }
@@ -144,7 +148,8 @@ beforeAll(async () => {
   if (NODE_22 === undefined) return
   installations['node'] = install('node-22', `${NODE_22}@22`)
   installations['old-node'] = install('node-20', `${NODE_22}@20`)
-  installations['esbuild'] = install('esbuild', 'esbuild')
+  installations['oldest-node'] = install('node-oldest', `${NODE_22}@22.15.0`)
+  installations['tools'] = install('tools', ...TOOLS)
   installations['tarballs'] = packAndInstall()
   installations['git'] = install('from-git', `git+file://${root}`)
   await Promise.all(Object.values(installations))
@@ -211,8 +216,22 @@ process.stdout.write(String([style.includes('@media'), script.includes('addEvent
     }
   })
 
+  it('refuses the versions of Node 23 that lack zstd', async () => {
+    const as = (version: string) => [
+      `--import=data:text/javascript,Object.defineProperty(process.versions, 'node', { value: '${version}' })`,
+    ]
+    const needs = 'needs Node 23.8 or newer, and this is Node 23.7.0'
+    for (const args of [
+      ['node_modules/millrace/dist/millrace.cjs', '--version'],
+      ['-e', `require('${scope}/client')`],
+    ]) {
+      await expect(run(project, 'node', [...as('23.7.0'), ...args])).rejects.toThrow(needs)
+      await run(project, 'node', [...as('23.8.0'), ...args])
+    }
+  })
+
   it('can be bundled without further options', async () => {
-    const esbuild = join(folder, 'esbuild', 'node_modules', '.bin', 'esbuild')
+    const esbuild = join(folder, 'tools', 'node_modules', '.bin', 'esbuild')
     for (const name of ['program', 'everything']) {
       const options = ['--bundle', '--platform=node', '--format=esm', `--outfile=${name}.mjs`]
       await run(project, esbuild, [`${name}.js`, ...options])
@@ -251,5 +270,19 @@ process.stdout.write(String([style.includes('@media'), script.includes('addEvent
     expect(names).toContain('connect-elasticsearch')
     expect(plugins).toContain('io.confluent.connect.elasticsearch.ElasticsearchSinkConnector')
     expect(plugins).toContain('io.debezium.connector.postgresql.PostgresConnector')
+  })
+})
+
+describe.skipIf(NODE_22 === undefined)('Packing', () => {
+  it('prints no warnings', () => {
+    expect(packWarnings).toBe('')
+  })
+})
+
+describe.skipIf(NODE_22 === undefined)('A service with the tarballs', () => {
+  testProjectKinds({
+    project: join(folder, 'from-tarballs'),
+    tools: join(folder, 'tools', 'node_modules'),
+    oldestNode: join(folder, 'node-oldest', 'node_modules', String(NODE_22), 'bin', 'node'),
   })
 })

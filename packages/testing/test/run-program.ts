@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path'
 const require = createRequire(import.meta.url)
 
 /** The environment of somebody who starts a test runner: without that of the runner around this test, which asks for colours. */
-function outerEnvironment(): NodeJS.ProcessEnv {
+export function outerEnvironment(): NodeJS.ProcessEnv {
   const isOurs = (name: string): boolean => /^(VITEST|JEST|TEST$|NODE_ENV$|NODE_OPTIONS$|FORCE_COLOR$)/.test(name)
   const outer = Object.entries(process.env).filter(([name]) => !isOurs(name))
   return { ...Object.fromEntries(outer), NO_COLOR: '1' }
