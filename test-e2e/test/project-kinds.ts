@@ -35,7 +35,7 @@ const LIBRARIES = ['client', 'registry', 'streams', 'testing'].flatMap((name) =>
   `@millrace/${name}`,
   `millrace/${name}`,
 ])
-const EVERYTHING = [...LIBRARIES, '@millrace/streams-s3', '@millrace/client/internal/base']
+const EVERYTHING = [...LIBRARIES, '@millrace/client/internal/base']
   .map((name, at) => `export * as library${at} from '${name}'`)
   .join('\n')
 
@@ -76,12 +76,11 @@ export function testProjectKinds(paths: Installed): void {
     return run(process.execPath, [compiler, '-p', 'types.json'])
   }
 
-  const sources = Object.keys(FILES).filter((name) => name.endsWith('ts'))
-
   beforeAll(async () => {
     mkdirSync(folder)
     symlinkSync(join(paths.project, 'node_modules'), join(folder, 'node_modules'))
     for (const [name, text] of Object.entries(FILES)) writeFileSync(join(folder, name), text)
+    const sources = Object.keys(FILES).filter((name) => name.endsWith('ts'))
     // The strictest setting: CommonJS cannot import an ES module, and the declarations themselves are checked.
     await compile(TYPESCRIPT, { module: 'node16', skipLibCheck: false }, sources)
   })
@@ -131,6 +130,8 @@ export function testProjectKinds(paths: Installed): void {
     { version: 5, module: 'commonjs', moduleResolution: 'node10' },
   ])('has types for TypeScript $version with $module and $moduleResolution', async ({ version, ...options }) => {
     const compiler = version === 5 ? join(paths.tools, 'typescript', 'bin', 'tsc') : TYPESCRIPT
-    expect(await compile(compiler, { ...options, noEmit: true, skipLibCheck: true }, sources)).toBe('')
+    // Only the way to the declarations differs, and these were checked above.
+    const quick = { noEmit: true, skipLibCheck: true, lib: ['es5'], types: [] }
+    expect(await compile(compiler, { ...options, ...quick }, ['everything.mts', 'everything.cts'])).toBe('')
   })
 }

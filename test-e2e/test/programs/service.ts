@@ -12,7 +12,7 @@ type Compression = 'gzip' | 'snappy' | 'lz4' | 'zstd'
 
 /** The machine may be busy. */
 const TIMEOUT_MS = 200_000
-const AVRO = { type: 'record', name: 'Order', fields: [{ name: 'id', type: 'long' }] } as const
+const AVRO = { type: 'record', name: 'Order', fields: [{ name: 'id', type: 'int' }] } as const
 const PROTOBUF = 'syntax = "proto3"; message Order { int64 id = 1; }'
 /** The same message as a `FileDescriptorProto`, which some clients register. */
 const DESCRIPTOR = 'CgtvcmRlci5wcm90byITCgVPcmRlchIKCgJpZBgBIAEoA2IGcHJvdG8z'
