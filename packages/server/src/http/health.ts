@@ -1,6 +1,6 @@
 import type { BrokerStatus } from '@millrace/broker'
 import type { Controller } from '@millrace/controller'
-import { type ClusterImage, isOffline } from '@millrace/metadata'
+import { type BrokerImage, type ClusterImage, isOffline, type PartitionImage } from '@millrace/metadata'
 
 /** Why a node is not ready, or what does not work on a node that is. */
 export interface HealthReason {
@@ -68,7 +68,8 @@ const COPYING_METADATA: HealthReason = {
 /**
  * Decides whether a node is ready. After each start a node is ready only when its replicas are in sync, so that an upgrade that waits for it
  * never takes away a second replica. Later a slow replica does not matter. Neither does an election of a controller: all nodes would be
- * taken out of service at once, although their partitions can be written and read.
+ * taken out of service at once, although their partitions can be written and read. For the same reason full disks matter only while another machine
+ * has room: clients must reach some node to lower retention.
  */
 export class Health {
   private readonly nodeId: number
@@ -83,9 +84,12 @@ export class Health {
     const outOfService = notServing(status)
     const missing = outOfService === null ? this.missingReplicas(image) : NONE_MISSING
     const disks = status.directories.flatMap(diskProblem)
-    const allFull = disks.length > 0 && disks.length === status.directories.length
+    const takesNoRecords = disks.length > 0 && disks.length === status.directories.length
+    const staysReachable = (): boolean =>
+      disks.some(({ reason }) => reason === 'disk-full') && !this.othersHaveRoom(image)
+    const isReplaced = takesNoRecords && !staysReachable()
     const blocks = ({ reason }: HealthReason): boolean =>
-      allFull || (reason === 'disk-offline' && missing.onOfflineDisks > 0)
+      isReplaced || (reason === 'disk-offline' && missing.onOfflineDisks > 0)
     const reasons = [
       ...(outOfService === null ? [] : [outOfService]),
       ...(missing.copied === 0 ? [] : [copyingRecords(missing.copied)]),
@@ -112,20 +116,29 @@ export class Health {
     }
   }
 
+  private othersHaveRoom({ brokers }: ClusterImage): boolean {
+    const machines = Map.groupBy(brokers, ([id, broker]) => machineOf(broker) ?? id)
+    return [...machines.values()].some((nodes) => nodes.every(([id, broker]) => id !== this.nodeId && hasRoom(broker)))
+  }
+
   /** The replicas that have not been in sync since the start of the node. */
   private missingReplicas(image: ClusterImage): MissingReplicas {
     if (this.hasCaughtUp) return NONE_MISSING
     const broker = image.brokers.get(this.nodeId)
     let copied = 0
     let onOfflineDisks = 0
-    for (const { leader, isr, addingReplicas, replicas, directories } of image.partitionsOf(this.nodeId)) {
+    let withoutRoom = 0
+    for (const partition of image.partitionsOf(this.nodeId)) {
+      const { leader, isr, addingReplicas, replicas, directories } = partition
       // Without a leader there is nothing to copy, and a replica that is being added replaces one that still exists.
       if (leader === -1 || isr.includes(this.nodeId) || addingReplicas.includes(this.nodeId)) continue
       const directory = directories[replicas.indexOf(this.nodeId)]
       if (broker !== undefined && directory !== undefined && isOffline(broker, directory)) onOfflineDisks++
+      // Waiting would not help: the partition takes no records, and this replica cannot copy any, until somebody makes room.
+      else if ([leader, this.nodeId].every((id) => isOnFullDisk(image, partition, id))) withoutRoom++
       else copied++
     }
-    this.hasCaughtUp = copied + onOfflineDisks === 0
+    this.hasCaughtUp = copied + onOfflineDisks + withoutRoom === 0
     return { copied, onOfflineDisks }
   }
 }
@@ -138,6 +151,20 @@ interface MissingReplicas {
 }
 
 const NONE_MISSING: MissingReplicas = { copied: 0, onOfflineDisks: 0 }
+
+/** The nodes of `--nodes` have one rack and one host. They share their disks, and are ready only together. */
+function machineOf({ rack, endpoints }: BrokerImage): string | null {
+  return typeof rack === 'string' ? `${rack} ${endpoints[0]?.host}` : null
+}
+
+function hasRoom({ fenced, shuttingDown, directories, fullDirectories }: BrokerImage): boolean {
+  return !fenced && !shuttingDown && directories.length > fullDirectories.length
+}
+
+function isOnFullDisk({ brokers }: ClusterImage, { replicas, directories }: PartitionImage, id: number): boolean {
+  const directory = directories[replicas.indexOf(id)]
+  return directory !== undefined && brokers.get(id)?.fullDirectories.includes(directory) === true
+}
 
 function copyingRecords(replicas: number): HealthReason {
   const message = `Since its start the node copies the records that it missed: ${replicas} of its replicas are not in sync yet.`

@@ -1,5 +1,5 @@
 import type { BrokerStatus } from '@millrace/broker'
-import type { ClusterImage, PartitionImage } from '@millrace/metadata'
+import type { BrokerImage, ClusterImage, PartitionImage } from '@millrace/metadata'
 import { describe, expect, it } from 'vitest'
 import { controllerWarnings, Health } from '../../src/http/health.ts'
 
@@ -41,7 +41,6 @@ describe('a node', () => {
     [{ controllerId: -1, isolation: 'certain' }, 'isolated'],
     [{ directories: [{ ...DIRECTORY, state: 'stalled' }] }, 'disk-stalled'],
     [{ phase: 'draining' }, 'stopping'],
-    [{ directories: [{ ...DIRECTORY, state: 'full' }] }, 'disk-full'],
   ] as const)('is not ready with %j: %s', (status, reason) => {
     expect(reasonsOf(status)).toEqual([reason])
   })
@@ -89,5 +88,42 @@ describe('a node', () => {
     expect(reasons([1, 2, 3], [2, 3])).toEqual(['disk-offline'])
     expect(health.readiness(status, image([1, 2, 3], [2, 3])).warnings).toEqual([])
     expect(reasons([1, 2, 3])).toEqual([])
+  })
+})
+
+describe('a node with full disks', () => {
+  const status = { ...RUNNING, directories: [{ ...DIRECTORY, state: 'full' as const }] }
+  const FULL = { fullDirectories: ['disk'] }
+
+  /** Node 1 is full. It has a replica that is in sync or not, whose leader is node 2. */
+  function cluster(others: readonly Partial<BrokerImage>[], isr = [2, 1]): ClusterImage {
+    const usual = { rack: null, directories: ['disk'], fullDirectories: [], offlineDirectories: [] }
+    const brokers = [FULL, ...others].map((one, at) => [at + 1, { ...usual, id: at + 1, ...one }] as const)
+    const partition = { leader: 2, isr, addingReplicas: [], replicas: [1, 2], directories: ['disk', 'disk'] }
+    return { partitionsOf: () => [partition], brokers: new Map(brokers) } as unknown as ClusterImage
+  }
+
+  const pod = { rack: 'machine-2', endpoints: [{ host: 'pod-1' }] } as unknown as Partial<BrokerImage>
+
+  it.each([
+    ['all others are full, too', [FULL, FULL]],
+    ['those with room are down or stop', [{ fenced: true }, { shuttingDown: true }]],
+    ['the only one with room is not ready because of its machine', [{ ...pod, ...FULL }, pod]],
+  ])('stays ready, so that retention can be lowered, if %s', (_, others) => {
+    expect(new Health(1).readiness(status, cluster(others))).toMatchObject({
+      ready: true,
+      warnings: [{ reason: 'disk-full' }],
+    })
+  })
+
+  it('holds a rolling restart up while another node has room', () => {
+    expect(reasonsOf(status, cluster([FULL, {}]))).toEqual(['disk-full'])
+    expect(reasonsOf(status, cluster([{}, {}], [2]))).toEqual(['catching-up', 'disk-full'])
+  })
+
+  it('waits after a start for a replica that is behind only when its leader has room', () => {
+    const health = new Health(1)
+    expect(health.readiness(status, cluster([FULL, FULL], [2])).ready).toBe(true)
+    expect(health.readiness(RUNNING, cluster([{}, {}], [2])).reasons).toMatchObject([{ reason: 'catching-up' }])
   })
 })
