@@ -1,7 +1,8 @@
 # Number of nodes. Each stores records and votes on the metadata, so it cannot change after the installation.
 nodes: 3
 
-# Processes in each pod, because one process uses one core: a number, or auto for as many as the pod has cores. It can grow, but not shrink.
+# Processes in each pod, because one process uses one core: a number, or auto for one for each core and each 512 MiB of the pod's limits.
+# It can grow, but not shrink.
 processes: 1
 
 image:
@@ -21,14 +22,24 @@ schemaRegistryPort: 0
 # logins, everybody who reaches the port can see the cluster, and nobody can change it there.
 consolePort: 8090
 
-# Encryption, logins and access rules. With the release "millrace" in the namespace "default":
-#   N=millrace-nodes.default.svc.cluster.local
-#   millrace security init secure --hosts millrace-0.$N,millrace-1.$N,millrace-2.$N
-#   kubectl create secret generic millrace-secure --from-file=secure/node-1.properties \
-#     --from-file=secure/node-2.properties --from-file=secure/node-3.properties
-# Clients connect to the addresses in secure/admin.properties: certificates have the names of the nodes, not that of the service.
+# Encryption, logins and access rules: a secret with the files node-N.properties of `millrace security init`. See docs/kubernetes.md.
 security:
   secret: ""        # such as millrace-secure
+
+# Clients outside the Kubernetes cluster. Each pod gets a service of its own. With security.secret, give the same addresses to
+# `millrace security init --external`, so that they are in the certificates. See docs/kubernetes.md.
+external:
+  type: ""          # NodePort or LoadBalancer
+  # For each pod the name or IPv4 address at which clients reach it: that of any Kubernetes node, or of its load balancer (port 9094).
+  hosts: []
+  # The node port of the first pod. The other pods have the next ones.
+  firstNodePort: 30094
+  # Annotations of the services. {host} stands for the host of the pod, as in external-dns.alpha.kubernetes.io/hostname: "{host}".
+  annotations: {}
+  # The networks that the load balancers let in, such as 10.0.0.0/8. Default: all.
+  sourceRanges: []
+  # Without security.secret, whoever reaches these addresses can read and change everything.
+  allowPlaintext: false
 
 storage:
   size: 20Gi
@@ -36,6 +47,7 @@ storage:
 
 clusterDomain: cluster.local
 
+# Caches, buffers and the console's queries are sized for the memory limit.
 resources:
   requests: { cpu: 500m, memory: 512Mi }
   limits: { memory: 2Gi }

@@ -23,3 +23,16 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- define "millrace.value" -}}
 {{- if kindIs "float64" . }}{{ if eq . (floor .) }}{{ int64 . }}{{ else }}{{ . }}{{ end }}{{ else }}{{ . }}{{ end }}
 {{- end }}
+
+{{/* The port of a pod outside the Kubernetes cluster. Takes a list of .Values.external and the number of the pod. */}}
+{{- define "millrace.externalPort" -}}
+{{- $external := first . -}}
+{{- if eq $external.type "NodePort" }}{{ add $external.firstNodePort (last .) }}{{ else }}9094{{ end }}
+{{- end }}
+
+{{/* The addresses of all pods outside the Kubernetes cluster, separated by commas. */}}
+{{- define "millrace.externalAddresses" -}}
+{{- range $at, $host := .Values.external.hosts }}
+{{- if $at }},{{ end }}{{ $host }}:{{ include "millrace.externalPort" (list $.Values.external $at) }}
+{{- end }}
+{{- end }}

@@ -56,15 +56,21 @@ spec:
           command: ["/bin/sh", "-c"]
           args:
             - >-
+              {{- if .Values.external.type }}
+              set -- {{ include "millrace.externalAddresses" . | replace "," " " }} && shift ${HOSTNAME##*-} &&
+              {{- end }}
               {{- if .Values.security.secret }}
               exec millrace server --config /etc/millrace/node-$((${HOSTNAME##*-} + 1)).properties
+              {{- if .Values.external.type }}
+              --override "advertised.listeners=CLIENTS://$HOSTNAME.$DOMAIN:9092,NODES://$HOSTNAME.$DOMAIN:9093,EXTERNAL://$1"
+              {{- end }}
               {{- range $key, $value := .Values.settings }}
               --override {{ printf "%s=%s" $key (include "millrace.value" $value) | replace "'" "'\\''" | squote }}
               {{- end }}
               {{- else }}
               exec millrace server --config /etc/millrace/server.properties
               --override node.id=$((${HOSTNAME##*-} + 1))
-              --override "advertised.listeners=PLAINTEXT://$HOSTNAME.$DOMAIN:9092,CONTROLLER://$HOSTNAME.$DOMAIN:9093"
+              --override "advertised.listeners=PLAINTEXT://$HOSTNAME.$DOMAIN:9092,CONTROLLER://$HOSTNAME.$DOMAIN:9093{{ if .Values.external.type }},EXTERNAL://$1{{ end }}"
               {{- end }}
               {{- with .Values.schemaRegistryPort }}
               --override schema.registry.listener=:{{ int . }}
@@ -81,6 +87,9 @@ spec:
             - { name: kafka, containerPort: 9092 }
             - { name: controller, containerPort: 9093 }
             - { name: http, containerPort: 8080 }
+            {{- if .Values.external.type }}
+            - { name: external, containerPort: 9094 }
+            {{- end }}
             {{- with .Values.schemaRegistryPort }}
             - { name: schemas, containerPort: {{ int . }} }
             {{- end }}
@@ -99,6 +108,7 @@ spec:
             timeoutSeconds: 10
             failureThreshold: 6
           # After a start the node is ready when its replicas are in sync. Only then the upgrade goes on with the next one.
+          # When the disks of all pods are full they stay ready, so that clients can lower retention.
           readinessProbe:
             httpGet: { path: /readyz, port: http, scheme: {{ $scheme }} }
             periodSeconds: 5

@@ -14,7 +14,12 @@ data:
   server.properties: |
     process.roles=broker,controller
     controller.quorum.voters={{ join "," $voters }}
+    {{- if .Values.external.type }}
+    listeners=PLAINTEXT://:9092,CONTROLLER://:9093,EXTERNAL://:9094
+    listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,EXTERNAL:PLAINTEXT
+    {{- else }}
     listeners=PLAINTEXT://:9092,CONTROLLER://:9093
+    {{- end }}
     controller.listener.names=CONTROLLER
     http.listener=:8080
     log.dirs=/var/lib/millrace/data

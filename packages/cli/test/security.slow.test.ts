@@ -137,6 +137,37 @@ describe('a cluster with logins', () => {
   })
 })
 
+describe('millrace security init --external', () => {
+  const made = join(folder, 'external')
+  const init = (...args: string[]) => run(['security', 'init', made, ...args])
+  const setting = (file: string, name: string): string | undefined =>
+    parseProperties(readFileSync(join(made, file), 'utf8')).find(({ key }) => key === name)?.value
+
+  it('adds addresses to a folder, keeps them in a renewal, and removes them', async () => {
+    await init('--hosts', 'a,b')
+    await init('--external', 'out.example:30094,10.0.0.7')
+    rmSync(join(made, 'node-2.properties'))
+    expect((await init()).stderr).not.toContain('Replaced')
+    expect(setting('node-2.properties', 'advertised.listeners')).toBe(
+      'CLIENTS://b:9092,EXTERNAL://10.0.0.7:9094,NODES://b:9093',
+    )
+    expect(setting('admin.properties', 'bootstrap.servers')).toBe('a:9092,b:9092')
+    expect(setting('admin-external.properties', 'bootstrap.servers')).toBe('out.example:30094,10.0.0.7:9094')
+    await init('--external', '')
+    expect(setting('node-2.properties', 'listeners')).toBe('CLIENTS://:9092,NODES://:9093')
+    expect(readdirSync(made)).not.toContain('admin-external.properties')
+  })
+
+  it.each([
+    [['--hosts', 'a,b', '--external', 'c'], 'is 1, not 2'],
+    [['--hosts', 'a,b', '--external', 'c,c:9094'], 'two nodes have the address c:9094'],
+    [['--hosts', 'a', '--external', 'c:70000'], 'is not an address'],
+    [['--external', 'c,d,e'], 'needs --hosts'],
+  ])('refuses %j', async (args, message) => {
+    expect((await run(['security', 'init', join(folder, 'refused'), ...args])).stderr).toContain(message)
+  })
+})
+
 describe('millrace security init', () => {
   const edit = (file: string, from: RegExp, to: string): void =>
     writeFileSync(file, readFileSync(file, 'utf8').replace(from, to))

@@ -2,15 +2,24 @@ import { type Authority, createAuthority, type KeyPair, loadAuthority } from '@m
 import { commandText, MillraceError, parseProperties, pemText } from '@millrace/base'
 import { parseJaas } from '@millrace/security'
 import { randomBytes } from 'node:crypto'
-import { chmodSync, existsSync, mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { chmodSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { basename, join, resolve } from 'node:path'
 import { UsageError } from '../failure.ts'
 import { print, printError, watchReader } from '../output.ts'
-import { HOST, type NodePlace, placesAt, placesHere, placesInContainers } from '../security/places.ts'
+import {
+  EXTERNAL,
+  HOST,
+  type NodePlace,
+  placesAt,
+  placesHere,
+  placesInContainers,
+  withExternal,
+} from '../security/places.ts'
 import {
   type Administrator,
   bootstrapOf,
   clientProperties,
+  externalBootstrapOf,
   nodeName,
   nodeProperties,
   PEERS,
@@ -23,6 +32,8 @@ interface Where {
   readonly nodes?: number
   readonly port?: number
   readonly hosts?: string
+  /** Empty for none. */
+  readonly external?: string
   readonly containers?: boolean
 }
 
@@ -38,6 +49,7 @@ const ALL = 0o644
 const AUTHORITY = 'authority.pem'
 const AUTHORITY_KEY = 'authority-key.pem'
 const ADMIN = 'admin.properties'
+const EXTERNAL_ADMIN = 'admin-external.properties'
 
 /**
  * Writes everything that a secured cluster needs into a folder. The same command, or one without options, in the same folder gives the nodes new certificates
@@ -55,15 +67,18 @@ export function initSecurity(folder: string, options: InitOptions): void {
   mkdirSync(path, { recursive: true, mode: 0o700 })
   if (where.containers === true) chmodSync(path, 0o700)
   const authority = authorityIn(path)
-  const isRenewal = known?.administrator.name === admin && known.bootstrap === bootstrapOf(places)
+  const [bootstrap, external] = [bootstrapOf(places), externalBootstrapOf(places)]
+  const isRenewal = known?.administrator.name === admin && known.bootstrap === bootstrap && known.external === external
   const password = known?.administrator.name === admin ? known.administrator.password : newPassword()
   const administrator = { name: admin, password }
   const mode = where.containers === true ? ALL : OWNER_ONLY
   // Without its key a certificate could not be used by the next attempt, if this one is cut off.
   write(join(path, AUTHORITY_KEY), authority.key)
   write(join(path, AUTHORITY), authority.certificate)
-  const forAdmin = clientProperties(places, authority.certificate, administrator)
+  const forAdmin = clientProperties(bootstrap, authority.certificate, administrator)
   // It names all nodes, so that the next attempt makes the rest of them, if this one is cut off.
+  const forExternal = clientProperties(external, authority.certificate, administrator)
+  if (known === null && external !== '') write(join(path, EXTERNAL_ADMIN), forExternal)
   if (known === null) write(join(path, ADMIN), forAdmin)
   const notes = places.map((place) => {
     const keys = authority.issue({ name: nodeName(place.id), hosts: place.hosts })
@@ -71,6 +86,8 @@ export function initSecurity(folder: string, options: InitOptions): void {
     return writeNode(path, { name: nodeName(place.id), keys, fresh, isRenewal, mode })
   })
   if (known !== null) notes.push(writeAdmin(join(path, ADMIN), forAdmin, isRenewal))
+  if (external === '') rmSync(join(path, EXTERNAL_ADMIN), { force: true })
+  else notes.push(writeAdmin(join(path, EXTERNAL_ADMIN), forExternal, isRenewal))
   print(nextSteps(folder, places, where))
   printError(notes.join(''))
 }
@@ -81,7 +98,7 @@ function writeAdmin(file: string, fresh: string, isRenewal: boolean): string {
   const next = present === null ? fresh : withAuthority(present, fresh)
   if (next !== present) write(file, next)
   return isRenewal && present === null
-    ? `${ADMIN} was missing. It has the password of the first start again, which may have been changed since.\n`
+    ? `${basename(file)} was missing. It has the password of the first start again, which may have been changed since.\n`
     : ''
 }
 
@@ -132,22 +149,34 @@ function freeName(path: string, name: string): string {
 }
 
 /** Where the nodes of the folder are, unless an option says where they are from now on. */
-function whereIn({ bootstrap, containers }: Known, options: Where): Where {
-  if (options.port !== undefined || options.hosts !== undefined || options.containers !== undefined) return {}
+function whereIn({ bootstrap, external, containers }: Known, options: Where): Where {
+  if (options.hosts !== undefined) return { external }
+  if (options.port !== undefined || options.containers !== undefined) return {}
   const addresses = bootstrap.split(',').map((address) => address.split(':'))
   if (containers) return { nodes: addresses.length, containers }
   const [[host, port] = []] = addresses
   if (host === '127.0.0.1') return { nodes: addresses.length, port: Number(port) }
-  return options.nodes === undefined ? { hosts: addresses.map(([name]) => name).join() } : {}
+  return options.nodes === undefined ? { hosts: addresses.map(([name]) => name).join(), external } : {}
 }
 
-function placesOf({ nodes = NODES, port, hosts, containers }: Where, path: string): readonly NodePlace[] {
+function placesOf(
+  { nodes = NODES, port, hosts, external = '', containers }: Where,
+  path: string,
+): readonly NodePlace[] {
+  if (external !== '' && hosts === undefined)
+    throw new UsageError('--external needs --hosts.', 'Name the hosts at which the nodes reach each other.')
   if (hosts !== undefined && containers === true)
     throw new UsageError('--hosts and --containers cannot be combined.', 'The containers have hosts of their own.')
   if (nodes < 1 || nodes > MOST_NODES)
     throw new UsageError(`--nodes: ${nodes} is not between 1 and ${MOST_NODES}`, 'Three nodes survive the loss of one.')
   if (containers === true) return placesInContainers(nodes)
-  return hosts === undefined ? placesHere(nodes, path, port) : placesAt(hosts.split(',').map((host) => host.trim()))
+  if (hosts === undefined) return placesHere(nodes, path, port)
+  const places = placesAt(listIn(hosts))
+  return external === '' ? places : withExternal(places, listIn(external))
+}
+
+function listIn(text: string): string[] {
+  return text.split(',').map((one) => one.trim())
 }
 
 function authorityIn(path: string): Authority {
@@ -166,6 +195,8 @@ interface Known {
   readonly administrator: Administrator
   /** The addresses of the nodes for clients. */
   readonly bootstrap: string
+  /** Those for clients in another network; empty if there are none. */
+  readonly external: string
   readonly containers: boolean
 }
 
@@ -173,7 +204,8 @@ interface Known {
 function knownIn(path: string): Known | null {
   if (!existsSync(path)) return null
   const admin = settingsIn(join(path, ADMIN))
-  const addresses = (admin?.get('bootstrap.servers') ?? '').split(',').filter((address) => address !== '')
+  const addresses = bootstrapIn(admin)
+  const external = bootstrapIn(settingsIn(join(path, EXTERNAL_ADMIN)))
   let jaas = admin?.get('sasl.jaas.config')
   let containers = false
   for (const name of readdirSync(path)) {
@@ -182,11 +214,19 @@ function knownIn(path: string): Known | null {
     if (node === null) continue
     const advertised = node.get('advertised.listeners') ?? ''
     addresses[Number(id) - 1] = addressForClients(advertised)
+    const outside = advertised.split(',').find((listener) => listener.startsWith(`${EXTERNAL}://`))
+    if (outside !== undefined) external[Number(id) - 1] = outside.slice(`${EXTERNAL}://`.length)
     containers ||= advertised.includes(`${HOST}://`)
     jaas ??= [...node].find(([key]) => key.endsWith('.sasl.jaas.config'))?.[1]
   }
   const administrator = administratorFrom(jaas)
-  return administrator === null ? null : { administrator, bootstrap: addresses.join(), containers }
+  return administrator === null
+    ? null
+    : { administrator, bootstrap: addresses.join(), external: external.join(), containers }
+}
+
+function bootstrapIn(client: ReadonlyMap<string, string> | null): string[] {
+  return (client?.get('bootstrap.servers') ?? '').split(',').filter((address) => address !== '')
 }
 
 function settingsIn(file: string): ReadonlyMap<string, string> | null {
@@ -202,7 +242,9 @@ function administratorFrom(jaas = ''): Administrator | null {
 }
 
 function addressForClients(advertised: string): string {
-  const clients = advertised.split(',').filter((listener) => !listener.startsWith(`${PEERS}://`))
+  const clients = advertised
+    .split(',')
+    .filter((listener) => ![PEERS, EXTERNAL].some((name) => listener.startsWith(`${name}://`)))
   return (clients.at(-1) ?? '').replace(/^.*:\/\//, '')
 }
 
@@ -210,7 +252,7 @@ function newPassword(): string {
   return randomBytes(24).toString('base64url')
 }
 
-function nextSteps(folder: string, places: readonly NodePlace[], { hosts, containers }: Where): string {
+function nextSteps(folder: string, places: readonly NodePlace[], { hosts, external = '', containers }: Where): string {
   const start =
     containers === true
       ? ['docker compose -f deploy/compose.secure.yaml up -d --wait']
@@ -224,6 +266,7 @@ function nextSteps(folder: string, places: readonly NodePlace[], { hosts, contai
     'Use the cluster:',
     `  export MILLRACE_COMMAND_CONFIG=${folder}/${ADMIN}`,
     '  millrace topic create orders',
+    ...(external === '' ? [] : [`From the other network, use ${folder}/${EXTERNAL_ADMIN}.`]),
     '',
   ].join('\n')
 }

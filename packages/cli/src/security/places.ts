@@ -17,6 +17,9 @@ const LOCAL = ['localhost', '127.0.0.1', '::1']
 const FIRST_PORT = 9092
 /** The listener of a container for clients on the machine that runs it. */
 export const HOST = 'HOST'
+/** The listener for clients in another network, such as outside of a Kubernetes cluster. */
+export const EXTERNAL = 'EXTERNAL'
+const EXTERNAL_PORT = 9094
 const IMAGE_DATA = '/var/lib/millrace/data'
 
 /** All nodes on this machine. */
@@ -48,6 +51,27 @@ export function placesAt(hosts: readonly string[]): readonly NodePlace[] {
     data: IMAGE_DATA,
     hosts: [host, ...LOCAL],
   }))
+}
+
+/** Gives each node a second listener, to which something forwards its address in `addresses`. */
+export function withExternal(places: readonly NodePlace[], addresses: readonly string[]): readonly NodePlace[] {
+  const fix = `Give HOST:PORT for each of the ${places.length} nodes, separated by commas. The default port is ${EXTERNAL_PORT}.`
+  if (addresses.length !== places.length)
+    throw new UsageError(`--external: the number of addresses is ${addresses.length}, not ${places.length}`, fix)
+  const taken = new Set<string>()
+  return places.map((place, at) => {
+    const [, host, port = EXTERNAL_PORT] = /^([\w.-]+)(?::([1-9]\d*))?$/.exec(addresses[at] ?? '') ?? []
+    if (host === undefined || Number(port) > 65_535)
+      throw new UsageError(`--external: "${addresses[at]}" is not an address`, fix)
+    const advertised = `${host}:${port}`
+    if (taken.has(advertised)) throw new UsageError(`--external: two nodes have the address ${advertised}`, fix)
+    taken.add(advertised)
+    return {
+      ...place,
+      clients: [...place.clients, { listener: EXTERNAL, bind: `:${EXTERNAL_PORT}`, advertised }],
+      hosts: [...new Set([...place.hosts, host])],
+    }
+  })
 }
 
 /** The containers of `deploy/compose.secure.yaml`. */

@@ -1,5 +1,5 @@
 import type { KeyPair } from '@millrace/certificates'
-import type { NodePlace } from './places.ts'
+import { EXTERNAL, type NodePlace } from './places.ts'
 
 /** The user who may do everything, from the first start on. */
 export interface Administrator {
@@ -97,10 +97,10 @@ function settingIn(text: string, key: string): string {
 }
 
 /** The file for a client. Kafka's own tools and Java clients can use it, too. */
-export function clientProperties(places: readonly NodePlace[], authority: string, user: Administrator): string {
+export function clientProperties(bootstrap: string, authority: string, user: Administrator): string {
   return lines([
     `# For --command-config of millrace and of Kafka's tools. Written by millrace security init.`,
-    `bootstrap.servers=${bootstrapOf(places)}`,
+    `bootstrap.servers=${bootstrap}`,
     'security.protocol=SASL_SSL',
     `sasl.mechanism=${MECHANISM}`,
     `sasl.jaas.config=${jaas(user)}`,
@@ -109,9 +109,16 @@ export function clientProperties(places: readonly NodePlace[], authority: string
   ])
 }
 
-/** The last listener of each node is the one for clients on this machine. */
+/** The last listener of each node in its own network is the one for clients on this machine. */
 export function bootstrapOf(places: readonly NodePlace[]): string {
-  return places.map(({ clients }) => clients.at(-1)?.advertised).join(',')
+  return places.map(({ clients }) => clients.findLast(({ listener }) => listener !== EXTERNAL)?.advertised).join(',')
+}
+
+/** The addresses for clients in another network; empty if there are none. */
+export function externalBootstrapOf(places: readonly NodePlace[]): string {
+  return places
+    .flatMap(({ clients }) => clients.find(({ listener }) => listener === EXTERNAL)?.advertised ?? [])
+    .join(',')
 }
 
 function jaas({ name, password }: Administrator): string {
