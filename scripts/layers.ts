@@ -164,9 +164,9 @@ function checkImports(name: string, allowed: readonly string[], path: string): v
     if (local !== null && local !== name && !allowed.includes(local))
       problems.push(`${where}: ${name} may not import ${local}`)
     const isModel = /^@millrace\/[^/]+\/model$/.test(specifier) && name === 'sim'
-    // Without the libraries of a node, which a worker for connectors does not need.
-    const isLogger = specifier === '@millrace/host/logger'
-    if (/^@millrace\/[^/]+\/./.test(specifier) && !isModel && !isLogger)
+    // Without the libraries of a node, which a worker for connectors, a console or a registry does not need.
+    const isLight = ['@millrace/host/logger', '@millrace/host/cgroup'].includes(specifier)
+    if (/^@millrace\/[^/]+\/./.test(specifier) && !isModel && !isLight)
       problems.push(`${where}: import the package itself, not its file ${specifier}`)
     if (specifier.startsWith('node:') && PURE.includes(name))
       problems.push(`${where}: ${name} is pure and may not import ${specifier}`)

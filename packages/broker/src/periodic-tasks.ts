@@ -1,4 +1,4 @@
-import { LIMITS, type Timer, type World, type Steps } from '@millrace/base'
+import { BUDGETS, LIMITS, type Steps, type Timer, type World } from '@millrace/base'
 import { brokerConfigValue, parseBoolean, parseWhole, type Properties } from '@millrace/settings'
 import { LeaderlessReport } from '@millrace/metadata'
 import type { CompactionSettings } from '@millrace/storage'
@@ -195,6 +195,8 @@ export class PeriodicTasks {
   }
 }
 
+const KEY_MAP = 'log.cleaner.dedupe.buffer.size'
+
 /** The settings `log.cleaner.*`; null if compaction is disabled. */
 function compactionSettings(properties: Properties): CompactionSettings | null {
   const valueOf = (name: string): string => brokerConfigValue(properties, name)
@@ -202,7 +204,7 @@ function compactionSettings(properties: Properties): CompactionSettings | null {
   return {
     // With a rate of 0 a compaction would never end.
     bytesPerSecond: Math.max(1, Number(valueOf('log.cleaner.io.max.bytes.per.second'))),
-    keyMapBytes: parseWhole(valueOf('log.cleaner.dedupe.buffer.size')),
+    keyMapBytes: properties.get(KEY_MAP) === undefined ? BUDGETS.compactionKeyBytes : parseWhole(valueOf(KEY_MAP)),
   }
 }
 

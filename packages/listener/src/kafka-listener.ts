@@ -1,4 +1,4 @@
-import { LIMITS, RateLimitedLog, retains } from '@millrace/base'
+import { BUDGETS, LIMITS, RateLimitedLog, retains } from '@millrace/base'
 import type { Address, ByteStream, Done, Listener, Timer, World } from '@millrace/base'
 import type { BrokerContext, BrokerListenerConfig } from '@millrace/broker'
 import { createAuthorizer } from '@millrace/security'
@@ -22,9 +22,8 @@ import type { AccessControl, Services, SharedServices } from './services.ts'
 import { EffectiveSettings } from './settings/effective-settings.ts'
 import { TimingWheel } from './timing-wheel.ts'
 
-const MIB = 1024 * 1024
-/** The request budget when `queued.max.request.bytes` is not set. It always holds two requests of the largest size. */
-const DEFAULT_REQUEST_BUDGET = 256 * MIB
+/** The default of `socket.request.max.bytes`. */
+const USUAL_MAX_REQUEST_BYTES = 100 * 1024 * 1024
 const MAINTENANCE_INTERVAL_US = 1_000_000
 /** A request that has waited for others this long is not part of a burst that ends by itself. */
 const LONG_WAIT_US = 2_000_000
@@ -263,7 +262,10 @@ function accessControl({ world, image, config }: BrokerContext): AccessControl {
 
 function requestBudgetOf({ config }: BrokerContext, settings: EffectiveSettings): number {
   const configured = Number(settings.broker('queued.max.request.bytes'))
-  return configured > 0 ? configured : Math.max(DEFAULT_REQUEST_BUDGET, 2 * config.maxRequestBytes)
+  if (configured > 0) return configured
+  // Whoever allows larger requests expects them, and gets room for two. A smaller budget serves them one at a time.
+  const { maxRequestBytes } = config
+  return Math.max(BUDGETS.requestBytes, maxRequestBytes > USUAL_MAX_REQUEST_BYTES ? 2 * maxRequestBytes : 0)
 }
 
 function limitsOf({ config }: BrokerContext): ConnectionLimits {

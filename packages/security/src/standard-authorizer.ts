@@ -1,4 +1,4 @@
-import { sameAddress } from '@millrace/base'
+import { BUDGETS, sameAddress } from '@millrace/base'
 import type { Acls } from './acl-table.ts'
 import { type Acl, EVERYBODY, Operation, ResourceType, WILDCARD } from './acls.ts'
 import type { Authorizer } from './authorizer.ts'
@@ -17,9 +17,8 @@ const DESCRIBES = bits(Operation.READ, Operation.WRITE, Operation.DELETE, Operat
 const DESCRIBES_CONFIGS = bits(Operation.ALTER_CONFIGS)
 /** The longest name whose decision is kept: that of a topic. A client can ask about longer ones, up to 32 KB. */
 const MAX_NAME = 249
-/** What the decisions of one caller may take, and those of all together. A decision about a topic takes about 200 bytes. */
+/** What the decisions of one caller may take. A decision about a topic takes about 200 bytes. */
 const MAX_CALLER_BYTES = 4 * 1024 * 1024
-const MAX_BYTES = 32 * 1024 * 1024
 /** What a kept decision takes beside its name, and a caller without decisions. */
 const DECISION_BYTES = 100
 const CALLER_BYTES = 1000
@@ -135,9 +134,9 @@ export class StandardAuthorizer implements Authorizer {
 
   /** Drops the oldest decisions of others. */
   private makeRoom(decisions: Decisions): void {
-    if (this.bytes <= MAX_BYTES) return
+    if (this.bytes <= BUDGETS.decisionBytes) return
     for (const [key, one] of this.shared) {
-      if (this.bytes <= MAX_BYTES) return
+      if (this.bytes <= BUDGETS.decisionBytes) return
       if (one !== decisions) this.drop(key, one)
     }
   }

@@ -152,7 +152,7 @@ const OWN: Readonly<Record<string, Declared>> = {
   'log.cleaner.dedupe.buffer.size': [
     long({ min: 1048577 }),
     '134217728',
-    'The maximum memory for the keys of a log during compaction. Each log directory compacts one log at a time.',
+    'The maximum memory for the keys of a log during compaction. Each log directory compacts one log at a time. Under a memory limit the default can be less.',
     'dynamic',
   ],
   'log.cleaner.enable': [boolean, 'true', 'Whether topics with cleanup.policy=compact are compacted.'],
@@ -220,7 +220,7 @@ const OWN: Readonly<Record<string, Declared>> = {
   'queued.max.request.bytes': [
     long(),
     '-1',
-    'The maximum memory for the requests of all clients of a listener. -1 means 256 MiB, or twice socket.request.max.bytes if that is more.',
+    'The maximum memory for the requests of all clients of a listener. -1 means 256 MiB, or twice socket.request.max.bytes if that is more. Under a memory limit it can mean less.',
   ],
   'replica.lag.time.max.ms': [
     long({ min: 1 }),

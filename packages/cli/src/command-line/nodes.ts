@@ -1,4 +1,5 @@
 import { type Command, Option } from 'commander'
+import { parseSize } from '../byte-sizes.ts'
 import { alias, whole, positive, collect, withCluster } from './options.ts'
 
 export function addServer(program: Command): void {
@@ -13,8 +14,9 @@ export function addServer(program: Command): void {
     )
     .option(
       '--nodes <count>',
-      'run several nodes with these settings, each in a process of its own; auto is one for each core',
+      'run several nodes with these settings, each in a process of its own; auto is one for each core that has 512 MiB',
     )
+    .option('--memory <size>', 'memory to size caches and buffers for (default: the limit of the container)', parseSize)
     .option('--pretty', 'write the log as text instead of JSON')
     .addOption(new Option('--temporary <folder>', 'for the nodes of millrace dev').hideHelp())
     .action(async (options) =>
@@ -171,6 +173,7 @@ export function addSecurity(program: Command): void {
       '--hosts <host,...>',
       'host of each node, as clients and other nodes reach it (default: all on this machine)',
     )
+    .option('--external <host:port,...>', 'with --hosts: a second address of each node, for clients in another network')
     .option('--containers', 'for the containers of deploy/compose.secure.yaml')
     .option('--admin <name>', 'name of the administrator (default: admin)')
     .addHelpText(

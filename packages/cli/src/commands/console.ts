@@ -8,6 +8,7 @@ import { type ClusterOptions, withClient } from '../connect.ts'
 import { loginEntrance } from '../console/login-entrance.ts'
 import { openConsole } from '../console/open-console.ts'
 import { failWith, UsageError } from '../failure.ts'
+import { fitInto, memoryLimit } from '../memory.ts'
 import { openRegistry } from '../schemas/registry-access.ts'
 import { addressIn, clusterIdOf, withListenerOption } from '../serving/beside-cluster.ts'
 import { secureServe } from '../serving/secure-serve.ts'
@@ -29,6 +30,7 @@ interface ServeConsoleOptions extends ClusterOptions {
 export async function serveConsole(options: ServeConsoleOptions): Promise<void> {
   const at = addressIn(options.listener, '127.0.0.1:8080')
   const log = processLogger({ pretty: options.json !== true })
+  fitInto(memoryLimit(), { consoles: 1 }, log)
   const serve = await secureServe(serverSettings(options.config), log)
   const schemas = await registryOf(options)
   const connectUrls = connectIn(options)

@@ -5,6 +5,7 @@ import { type Registry, type Serve, startRegistry, topicLog } from '@millrace/re
 import type { ConnectionSettings } from '../client-settings.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { failWith } from '../failure.ts'
+import { fitInto, memoryLimit } from '../memory.ts'
 import { ClusterAccess } from '../registry/cluster-access.ts'
 import { authorizerSettings } from '../registry/registry-settings.ts'
 import { secureServe } from '../serving/secure-serve.ts'
@@ -26,6 +27,7 @@ interface RegistryOptions extends ClusterOptions {
 export async function registry(options: RegistryOptions): Promise<void> {
   const at = addressIn(options.listener, '127.0.0.1:8081')
   const log = processLogger({ pretty: options.json !== true })
+  fitInto(memoryLimit(), { registries: 1 }, log)
   const settings = serverSettings(options.config)
   const serve = await secureServe(settings, log)
   let running: Registry | null = null

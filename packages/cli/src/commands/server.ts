@@ -1,14 +1,17 @@
-import { addressText, type Logger } from '@millrace/base'
+import { addressText, type Logger, type MemoryUsers } from '@millrace/base'
 import { lockFolder, productionWorld } from '@millrace/host'
-import { type Node, startNode } from '@millrace/server'
+import { type Node, type NodeConfig, startNode } from '@millrace/server'
 import { removeNodeFiles } from '../dev/node-files.ts'
 import { UsageError } from '../failure.ts'
+import { fitInto, memoryLimit } from '../memory.ts'
 import { invalidSettings, nodeSettings, type SettingsOptions } from '../node-settings.ts'
 import type { Answered, Question } from '../nodes/node-process.ts'
 import { onEndSignal } from '../signals.ts'
 
 interface ServerOptions extends SettingsOptions {
   readonly pretty?: boolean
+  /** In bytes. */
+  readonly memory?: number
   /** The folder of a `millrace dev` without --data. The node deletes its files there when the process that started it has ended. */
   readonly temporary?: string
 }
@@ -30,6 +33,7 @@ export async function server(options: ServerOptions): Promise<void> {
   if (ignoredVariables.length > 0)
     log.warn({ variables: ignoredVariables }, 'some environment variables look like settings and are ignored')
   for (const warning of warnings) log.warn({}, warning)
+  fitInto(memoryLimit(options.memory), memoryUsers(config), log)
   const started = performance.now()
   const orphaned = (): void => {
     if (options.temporary !== undefined) removeNodeFiles(options.temporary, config.nodeId)
@@ -48,6 +52,19 @@ export async function server(options: ServerOptions): Promise<void> {
     },
     'node ready',
   )
+}
+
+function memoryUsers({ broker, controller, logDirs, listeners, registry, console }: NodeConfig): MemoryUsers {
+  const consoles = Number(console !== null)
+  return {
+    brokers: Number(broker),
+    logDirectories: broker ? logDirs.length : 0,
+    listeners: listeners.length,
+    controllers: Number(controller),
+    // A console has a registry of its own.
+    registries: Number(registry !== null) + consoles,
+    consoles,
+  }
 }
 
 /** One of several nodes with the same file answers the process that runs them. */

@@ -1,7 +1,7 @@
-import { type Address, addressText, MillraceError } from '@millrace/base'
+import { type Address, addressText, MillraceError, USUAL_NODE_BYTES } from '@millrace/base'
+import { ownResources, type Resources } from '@millrace/host/cgroup'
 import { type NodeConfig, usesHttps } from '@millrace/server'
 import { readdirSync } from 'node:fs'
-import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 
 /** The ids of the nodes of one machine differ by this number, so the ids in the files of the machines must be smaller. */
@@ -87,12 +87,17 @@ function further(config: NodeConfig, at: number): readonly string[] {
 }
 
 /**
- * How many nodes `--nodes` means. `auto` is one for each core, but never fewer than have data here. Refuses a smaller number, because the records of
+ * How many nodes `--nodes` means. `auto` is one for each core as far as the memory goes, but never fewer than have data here. Refuses a smaller number, because the records of
  * the others would be missing.
  */
-export function nodeCount(wanted: string, { logDirs, nodeId }: NodeConfig): number {
+export function nodeCount(
+  wanted: string,
+  { logDirs, nodeId }: NodeConfig,
+  { cores, memoryBytes }: Resources = ownResources(),
+): number {
   const existing = existingNodes(logDirs, nodeId)
-  if (wanted === 'auto') return Math.min(MOST_NODES, Math.max(availableParallelism(), existing))
+  const fitting = Math.min(cores, Math.floor((memoryBytes ?? Infinity) / USUAL_NODE_BYTES))
+  if (wanted === 'auto') return Math.min(MOST_NODES, Math.max(fitting, existing))
   const count = Number(wanted)
   if (!Number.isInteger(count) || count < 1 || count > MOST_NODES)
     throw invalid(`--nodes: "${wanted}" is not allowed.`, `Use auto, or a number from 1 to ${MOST_NODES}.`)

@@ -41,6 +41,8 @@ export interface NodeAnswer extends Answer {
 
 /** How a process begins: the arguments of `millrace server` that all nodes share, and the log of the supervisor. */
 export interface Launch {
+  /** The options of Node itself. */
+  readonly ofNode: readonly string[]
   readonly args: readonly string[]
   readonly log: Logger
 }
@@ -69,7 +71,7 @@ export class NodeProcess {
     this.stopping = false
     const settings = overrides.flatMap((setting) => ['--override', setting])
     // The process has its own group, so that Ctrl-C reaches only the supervisor. When the IPC channel closes the node stops cleanly.
-    const child = spawn(process.execPath, [MAIN, 'server', ...this.launch.args, ...settings], {
+    const child = spawn(process.execPath, [...this.launch.ofNode, MAIN, 'server', ...this.launch.args, ...settings], {
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
       detached: true,
     })

@@ -1,6 +1,8 @@
 import { type Address, MillraceError, type World } from '@millrace/base'
 import { productionWorld } from '@millrace/host'
+import { ownResources } from '@millrace/host/cgroup'
 import { type HttpEndpoint, type NodeConfig, protectedEndpoint } from '@millrace/server'
+import { memoryArguments, memoryLimit, shareOf } from '../memory.ts'
 import { invalidSettings, nodeSettings, type SettingsOptions } from '../node-settings.ts'
 import { exitCodeOf, onEndSignal } from '../signals.ts'
 import { MachineHealth } from './machine-health.ts'
@@ -11,6 +13,8 @@ export interface ServerNodesOptions extends SettingsOptions {
   /** `auto`, or a number. */
   readonly nodes: string
   readonly pretty?: boolean
+  /** For all nodes together, in bytes. */
+  readonly memory?: number
 }
 
 /**
@@ -21,7 +25,8 @@ export async function serverNodes(options: ServerNodesOptions): Promise<void> {
   const config = configOf(options)
   const world = productionWorld({ logger: { pretty: options.pretty === true } })
   const { log } = world
-  const supervisor = new Supervisor(options, machineNodes(config, nodeCount(options.nodes, config)), world)
+  const count = nodeCount(options.nodes, config, { ...ownResources(), memoryBytes: memoryLimit(options.memory) })
+  const supervisor = new Supervisor(options, machineNodes(config, count), world)
   await supervisor.listen(config)
   onEndSignal(
     (signal) => {
@@ -57,12 +62,16 @@ class Supervisor {
     this.world = world
     const { log } = world
     const { config, override = [], pretty } = options
+    const { ofNode, ofServer } = memoryArguments(shareOf(memoryLimit(options.memory), nodes.length))
     const args = [
+      ...ofServer,
       ...(config === undefined ? [] : ['--config', config]),
       ...override.flatMap((setting) => ['--override', setting]),
       ...(pretty === true ? ['--pretty'] : []),
     ]
-    this.nodes = nodes.map((node) => new NodeProcess(node, { args, log }, (code) => void this.giveUp(node.id, code)))
+    this.nodes = nodes.map(
+      (node) => new NodeProcess(node, { ofNode, args, log }, (code) => void this.giveUp(node.id, code)),
+    )
     this.health = new MachineHealth(this.nodes)
   }
 

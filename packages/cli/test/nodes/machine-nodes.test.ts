@@ -121,6 +121,17 @@ describe('--nodes', () => {
       expect(() => nodeCount(wrong, config)).toThrow('not allowed')
   })
 
+  it.each([
+    [64, null, 64],
+    [64, 2048, 4],
+    [2, 2048, 2],
+    [64, 1000, 1],
+    [64, 300, 1],
+  ])('with auto, %i cores and %s MiB runs %i nodes', (cores, mib, count) => {
+    const memoryBytes = mib === null ? null : mib * 2 ** 20
+    expect(nodeCount('auto', read(...settings()), { cores, memoryBytes })).toBe(count)
+  })
+
   it('never leaves out a node that has data', () => {
     const folder = mkdtempSync(join(tmpdir(), 'millrace-nodes-'))
     folders.push(folder)
@@ -131,5 +142,6 @@ describe('--nodes', () => {
     expect(() => nodeCount('1', config)).toThrow('there are 2 nodes with data')
     expect(nodeCount('2', config)).toBe(2)
     expect(nodeCount('auto', config)).toBeGreaterThanOrEqual(2)
+    expect(nodeCount('auto', config, { cores: 1, memoryBytes: 2 ** 28 })).toBe(2)
   })
 })

@@ -1,3 +1,4 @@
+import { BUDGETS } from '@millrace/base'
 import { type BrokerContext, MetadataRefresh } from '@millrace/broker'
 import {
   AddRaftVoterApi,
@@ -81,7 +82,6 @@ const DESCRIBED: ReadonlyMap<number, Describe<never, never>> = new Map([
 const NOT_IN_METADATA: ReadonlySet<number> = new Set([AddRaftVoterApi.key, RemoveRaftVoterApi.key])
 /** Each takes up to a second. A controller is usually elected in a few. */
 const REFRESH_ATTEMPTS = 30
-const MOST_LATE_BYTES = 64 * 1024 * 1024
 
 type Sender = Pick<Exchange, 'connection' | 'clientId' | 'api'>
 
@@ -119,7 +119,7 @@ export class ChangeObserver {
     const { onAnswer, api, chargedBytes } = exchange
     exchange.onAnswer = null
     if (onAnswer === null || NOT_IN_METADATA.has(api.key)) return
-    if (this.lateBytes + chargedBytes > MOST_LATE_BYTES)
+    if (this.lateBytes + chargedBytes > BUDGETS.lateChangeBytes)
       return this.broker.world.log.warn(
         { request: api.name },
         'too many requests timed out to find out what they have changed',

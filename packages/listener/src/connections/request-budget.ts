@@ -1,3 +1,5 @@
+import { BUDGETS } from '@millrace/base'
+
 /** A connection, as the budget sees it. */
 export interface BudgetWaiter {
   /** Whether it is charged with requests that have started. */
@@ -14,9 +16,6 @@ export interface BudgetWaiter {
 
 /** For so many checks a request may exceed the budget while others wait. They are seconds, as long as most clients wait for a response. */
 const MOST_CHECKS = 30
-
-/** The least memory for requests that wait for others. */
-const WAITING_BYTES = 256 * 1024 * 1024
 
 const NOBODY: ReadonlySet<BudgetWaiter> = new Set()
 
@@ -51,7 +50,7 @@ export class RequestBudget {
 
   constructor(limit: number) {
     this.limit = limit
-    this.waitingLimit = Math.max(limit, WAITING_BYTES)
+    this.waitingLimit = Math.max(limit, BUDGETS.requestBytes)
   }
 
   get used(): number {

@@ -1,5 +1,6 @@
 // Runs in a process of its own, which is killed when a statement takes too long: nothing else ends SQLite in the middle of one, and a thread that
 // computes cannot be stopped.
+import { writeFileSync } from 'node:fs'
 import type { DatabaseSync, StatementSync } from 'node:sqlite'
 import { Worker } from 'node:worker_threads'
 import { unmarked } from '../comparing/marked-json.ts'
@@ -35,6 +36,7 @@ const MOST_WITHOUT_INDEX = 1_000
 export function serve(): void {
   const [, , mostMemoryBytes] = process.argv
   watch(Number(mostMemoryBytes))
+  beKilledFirst()
   const program = new Program()
   process.on('message', (ask: AnyAsk) => {
     let answer: Answer
@@ -58,8 +60,17 @@ function watch(mostMemoryBytes: number): void {
       const isFull = process.memoryUsage.rss() > most
       if (isFull) require('node:fs').writeSync(2, 'OUT OF MEMORY')
       if (isFull || process.ppid !== parent) process.kill(process.pid, 'SIGKILL')
-    }, 50)`
+    }, 10)`
   new Worker(code, { eval: true, workerData: { most: mostMemoryBytes, parent: process.ppid } }).unref()
+}
+
+/** A statement can fill a container between two checks. Linux should then kill this process, and not the node beside it. */
+function beKilledFirst(): void {
+  try {
+    writeFileSync('/proc/self/oom_score_adj', '1000', { flag: 'r+' })
+  } catch {
+    // Other systems have no such file.
+  }
 }
 
 class Program {

@@ -1,3 +1,5 @@
+import { BUDGETS } from '@millrace/base'
+
 /** What clients can make a registry keep in memory, and do for one request. Far above what programs use. */
 export interface Limits {
   /** Of all schemas together. */
@@ -13,9 +15,16 @@ export interface Limits {
   readonly recordBytes: number
 }
 
+/** What a version takes beside its text. */
+const VERSION_BYTES = 512
+
 export const DEFAULT_LIMITS: Limits = {
-  characters: 512 << 20,
-  versions: 1_000_000,
+  get characters() {
+    return BUDGETS.schemaCharacters
+  },
+  get versions() {
+    return Math.min(1_000_000, Math.floor(BUDGETS.schemaCharacters / VERSION_BYTES))
+  },
   versionsOfSubject: 10_000,
   comparedVersions: 1000,
   contexts: 10_000,

@@ -1,12 +1,10 @@
 import { hash } from 'node:crypto'
+import { BUDGETS } from '@millrace/base'
 import { InvalidSchema, LANGUAGES, type ParsedSchema, type ResolvedReference } from '../languages/language.ts'
 import { subjectOfReference } from './names.ts'
 import type { SchemaIndex } from './schema-index.ts'
 import { MOST_REFERENCES, type Reference, type StoredSchema, type Version } from './stored-schema.ts'
 import type { Work } from './work.ts'
-
-/** Of the texts whose parsed form is kept, with those of their references. */
-const MOST_CHARACTERS = 16 << 20
 
 /** Forms of a schema that are the same for schemas that mean the same. */
 export type Form = 'canonical' | 'normalized' | 'resolved'
@@ -39,7 +37,7 @@ export class ParsedSchemas {
     this.recent.set(schema, { parsed, characters })
     this.characters += characters
     for (const [oldest, { characters }] of this.recent) {
-      if (this.characters <= MOST_CHARACTERS) break
+      if (this.characters <= BUDGETS.parsedSchemaCharacters) break
       this.recent.delete(oldest)
       this.characters -= characters
     }

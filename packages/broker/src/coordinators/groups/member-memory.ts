@@ -1,7 +1,5 @@
-import type { Clock } from '@millrace/base'
+import { BUDGETS, type Clock } from '@millrace/base'
 
-/** What the clients of all groups may send about their members: far more than thousands of consumers need. */
-const MOST_BYTES = 256 * 1024 * 1024
 /** What is smaller is always taken, so that one client cannot keep others out. */
 const SMALL_BYTES = 16 * 1024
 const COUNT_INTERVAL_US = 1_000_000
@@ -29,7 +27,7 @@ export class MemberMemory {
       this.bytes = this.count()
       this.countedUs = nowUs
     }
-    if (this.bytes + bytes > MOST_BYTES) return false
+    if (this.bytes + bytes > BUDGETS.groupMemberBytes) return false
     this.bytes += bytes
     return true
   }

@@ -1,15 +1,17 @@
-import { MillraceError } from '@millrace/base'
+import { BUDGETS, MillraceError } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { estimateQuery, type QueryResult, type RecordDecoder, runQuery, type TopicSeen } from '@millrace/query'
 import { sizeText } from '../../text/numbers.ts'
 import { type Failure, problemIn } from '../failures.ts'
+import { Turns } from '../jobs/turns.ts'
 import type { Job } from '../jobs/visitor-jobs.ts'
 
 /** More rows would not be read on a page, and stay in the memory of the console. */
 const MOST_ROWS = 10_000
-const MOST_RESULT_BYTES = 5_000_000
 const MOST_MS = 120_000
-const MOST_MEMORY_BYTES = 500_000_000
+
+/** Each query has a process with a copy of its records. */
+const turns = new Turns(() => BUDGETS.parallelQueries)
 
 interface QueryJobOptions {
   readonly client: Client
@@ -27,6 +29,8 @@ export class QueryJob implements Job {
   result: QueryResult | null = null
   problem: Pick<Failure, 'message' | 'fix'> | null = null
   tookMs: number | null = null
+  /** Whether other queries have all the memory. */
+  isWaiting = true
   /** What has been read of each topic. */
   readonly seen = new Map<string, TopicSeen>()
   private readonly stopping = new AbortController()
@@ -48,28 +52,33 @@ export class QueryJob implements Job {
     this.stopping.abort(new MillraceError('REQUEST_REFUSED', 'The query was stopped.', { fix: 'Run it again.' }))
   }
 
-  private async run({ client, sql, decode, mostBytes, bytesOf }: QueryJobOptions): Promise<void> {
-    const { signal } = this.stopping
+  private async run(options: QueryJobOptions): Promise<void> {
     try {
-      const estimates = await estimateQuery(client, sql, { signal, bytesOf })
-      checkSize(
-        estimates.reduce((sum, { bytes }) => sum + (bytes ?? 0), 0),
-        mostBytes,
-      )
-      this.result = await runQuery(client, sql, {
-        decode,
-        mostBytes,
-        mostRows: MOST_ROWS,
-        mostResultBytes: MOST_RESULT_BYTES,
-        mostMs: MOST_MS,
-        mostMemoryBytes: MOST_MEMORY_BYTES,
-        signal,
-        onProgress: (seen) => void this.seen.set(seen.topic, seen),
-      })
+      this.result = await turns.run(this.stopping.signal, () => this.ask(options))
     } catch (error) {
       this.problem = problemIn(error)
     }
     this.tookMs = Date.now() - this.startedMs
+  }
+
+  private async ask({ client, sql, decode, mostBytes, bytesOf }: QueryJobOptions): Promise<QueryResult> {
+    const { signal } = this.stopping
+    this.isWaiting = false
+    const estimates = await estimateQuery(client, sql, { signal, bytesOf, mostMemoryBytes: BUDGETS.queryMemoryBytes })
+    checkSize(
+      estimates.reduce((sum, { bytes }) => sum + (bytes ?? 0), 0),
+      mostBytes,
+    )
+    return runQuery(client, sql, {
+      decode,
+      mostBytes,
+      mostRows: MOST_ROWS,
+      mostResultBytes: BUDGETS.resultBytes,
+      mostMs: MOST_MS,
+      mostMemoryBytes: BUDGETS.queryMemoryBytes,
+      signal,
+      onProgress: (seen) => void this.seen.set(seen.topic, seen),
+    })
   }
 }
 

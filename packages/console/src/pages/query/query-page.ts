@@ -1,9 +1,10 @@
-import { html, type Markup } from '@millrace/base'
+import { BUDGETS, html, type Markup } from '@millrace/base'
 import { estimateQuery, RecordDecoder } from '@millrace/query'
 import { randomUUID } from 'node:crypto'
 import { countOf, sizeText } from '../../text/numbers.ts'
 import { momentText } from '../../text/times.ts'
 import { isFailure } from '../failures.ts'
+import { Turns } from '../jobs/turns.ts'
 import { VisitorJobs } from '../jobs/visitor-jobs.ts'
 import {
   addressOf,
@@ -29,11 +30,16 @@ const RUNNING_MS = 500
 
 const queries = new VisitorJobs<QueryJob>({
   mostOfAVisitor: 10,
-  mostKept: 50,
+  get mostKept() {
+    return BUDGETS.keptResults
+  },
   mostRunning: 4,
   stoppedAfterMs: 15_000,
   keptMs: 600_000,
 })
+
+/** An estimate has a process, too, but a small one for a moment. It does not wait for queries. */
+const estimating = new Turns(() => BUDGETS.parallelQueries)
 
 /** Asks topics in SQL. Opening an address shows the statement and what it would read; only the button runs it. */
 export const queryPage: Page = { path: '/query', place: 'query', show: view }
@@ -111,7 +117,13 @@ function topicIn({ query, snapshot }: PageRequest, sql: string): string | null {
 async function estimateText(request: PageRequest, sql: string): Promise<Markup> {
   try {
     const { visitor, signal } = request
-    const estimates = await estimateQuery(visitor.client, sql, { signal, bytesOf: (topic) => bytesOf(request, topic) })
+    const estimates = await estimating.run(signal, () =>
+      estimateQuery(visitor.client, sql, {
+        signal,
+        bytesOf: (topic) => bytesOf(request, topic),
+        mostMemoryBytes: BUDGETS.queryMemoryBytes,
+      }),
+    )
     if (estimates.length === 0) return html`<p class="soft below">Reads no topic.</p>`
     const parts = estimates.map(({ topic, records, ofRecords, bytes }) => {
       const size = bytes === null ? '' : `, ${sizeText(bytes)}`

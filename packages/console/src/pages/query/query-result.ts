@@ -20,7 +20,7 @@ export function resultOf(job: QueryJob, query: PageRequest['query']): Markup {
   const { result, problem, isRunning } = job
   if (isRunning)
     return html`<p class="gap" role="status">
-      Running for ${durationText(Date.now() - job.startedMs)}, ${sizeText(job.readBytes)} read.
+      ${progressText(job)}
       <a class="link" href="${addressOf(['query'], { ...query, run: null })}">Leave it</a>
     </p>`
   if (problem !== null || result === null)
@@ -30,6 +30,13 @@ export function resultOf(job: QueryJob, query: PageRequest['query']): Markup {
     <div class="gap pic" tabindex="0" role="region" aria-label="Result">${tableOf(result, shown, job)}</div>
     ${result.rows.length > shown.length && footOf('query', query, { found: result.rows.length, shown: shown.length })}
     ${result.rows.length > 0 && downloads(query)}`
+}
+
+function progressText({ isWaiting, startedMs, readBytes }: QueryJob): string {
+  const time = durationText(Date.now() - startedMs)
+  return isWaiting
+    ? `Waiting for ${time}, because other queries use the memory of this console.`
+    : `Running for ${time}, ${sizeText(readBytes)} read.`
 }
 
 function tableOf({ columns, rows, isCut, seen }: QueryResult, shown: readonly QueryRow[], job: QueryJob): Markup {

@@ -1,0 +1,63 @@
+import { describe, expect, it } from 'vitest'
+import { BUDGETS, divideMemory, heapBudget, LIMITS, limitMemory, type MemoryUsers } from '../src/index.ts'
+
+const MIB = 2 ** 20
+const NODE = { brokers: 1, logDirectories: 1, listeners: 1, controllers: 1, registries: 2, consoles: 1 }
+
+/** What the current budgets allow all together. */
+function allowedBytes({ logDirectories, listeners, registries, consoles }: Required<MemoryUsers>): number {
+  const { tailCacheBytes, indexCacheBytes, journalBacklogBytes, fetchBuffers, fetchPieceBytes } = LIMITS
+  const ofConsole =
+    BUDGETS.parallelQueries * BUDGETS.queryMemoryBytes +
+    2 * BUDGETS.keptResults * BUDGETS.resultBytes +
+    2 * BUDGETS.parallelSearches * BUDGETS.readAheadBytes
+  return (
+    logDirectories * (tailCacheBytes + indexCacheBytes + journalBacklogBytes + BUDGETS.compactionKeyBytes) +
+    listeners * (2 * BUDGETS.requestBytes + LIMITS.responseBudgetBytes + BUDGETS.decisionBytes) +
+    registries * (BUDGETS.schemaCharacters + 16 * BUDGETS.parsedSchemaCharacters) +
+    consoles * ofConsole +
+    (fetchBuffers * fetchPieceBytes + 400 * LIMITS.fetchSessionPartitions) +
+    (BUDGETS.groupMemberBytes + BUDGETS.lateChangeBytes + LIMITS.raftTailBytes + LIMITS.metadataHistoryBytes)
+  )
+}
+
+describe('the budgets of a process', () => {
+  it('leave room for the process itself, whatever runs in it', () => {
+    for (const mib of [512, 700, 1024, 2048, 4096, 8192])
+      for (const count of [1, 2, 5])
+        for (const consoles of [0, 1]) {
+          const users = { ...NODE, logDirectories: count, listeners: count, consoles }
+          using _ = limitMemory(mib * MIB, users)
+          expect(allowedBytes(users)).toBeLessThan((mib - 128) * MIB * 0.8)
+        }
+  })
+
+  it('are the same with much memory as without a limit, and after a limit has ended', () => {
+    const before = { ...BUDGETS, ...LIMITS }
+    expect(before).toMatchObject({ requestBytes: 256 * MIB, parallelQueries: 4, queryMemoryBytes: 500e6 })
+    limitMemory(512 * MIB, NODE)[Symbol.dispose]()
+    expect({ ...BUDGETS, ...LIMITS }).toEqual(before)
+    using _ = limitMemory(16_384 * MIB, NODE)
+    expect({ ...BUDGETS, ...LIMITS }).toEqual(before)
+  })
+
+  it('let everything go on with far too little', () => {
+    using _ = limitMemory(MIB, NODE)
+    expect(Object.values(BUDGETS).filter((value) => !(Number.isInteger(value) && value > 0))).toEqual([])
+    // One place always stays for other people.
+    expect(BUDGETS.parallelSearches).toBe(2)
+  })
+
+  it('give a node without a console more for its clients, and keep its caches whole in 2 GiB', () => {
+    const [small, alone] = [NODE, { ...NODE, consoles: 0 }].map((users) => divideMemory(512 * MIB, users))
+    expect(alone?.responses).toBeGreaterThan(small?.responses as number)
+    expect(divideMemory(2048 * MIB, NODE).tailCache).toBe(LIMITS.tailCacheBytes)
+  })
+
+  it('let less garbage gather in a small heap', () => {
+    expect([512, 2048].map((mib) => heapBudget(mib * MIB))).toEqual([
+      { mostBytes: 256 * MIB, growingPercent: 51 },
+      { mostBytes: 1024 * MIB, growingPercent: 200 },
+    ])
+  })
+})

@@ -1,0 +1,53 @@
+import { heapBudget, LEAST_NODE_BYTES, limitMemory, type Logger, type MemoryUsers, sizeText } from '@millrace/base'
+import { ownResources } from '@millrace/host/cgroup'
+import { setFlagsFromString } from 'node:v8'
+
+const MIB = 2 ** 20
+/** What a process takes that only runs others. */
+const SUPERVISOR_BYTES = 64 * MIB
+
+/** The arguments with which a process for a node is started. */
+export interface MemoryArguments {
+  readonly ofNode: readonly string[]
+  readonly ofServer: readonly string[]
+}
+
+/** What this process and those that it starts may use together: `given`, or the limit of its control group. Null if there is none. */
+export function memoryLimit(given?: number): number | null {
+  return given ?? ownResources().memoryBytes
+}
+
+/** Fits the budgets of this process into a limit. Call it before its parts are created. Without a limit nothing changes. */
+export function fitInto(limitBytes: number | null, users: MemoryUsers, log?: Logger): void {
+  if (limitBytes === null) return
+  limitMemory(limitBytes, users)
+  // The size of the heap is fixed when a process starts.
+  if (!isGiven('heap-growing-percent'))
+    setFlagsFromString(`--heap-growing-percent=${heapBudget(limitBytes).growingPercent}`)
+  log?.info({ limitBytes }, 'caches and buffers are sized for the memory limit')
+  if (limitBytes >= LEAST_NODE_BYTES) return
+  log?.warn(
+    { limitBytes },
+    `${sizeText(limitBytes)} of memory are too little, so this process may be killed under load: give it at least ${LEAST_NODE_BYTES / MIB} MiB`,
+  )
+}
+
+/** What each of several processes with one limit may use. */
+export function shareOf(limitBytes: number | null, processes: number): number | null {
+  return limitBytes === null ? null : Math.max(MIB, Math.floor((limitBytes - SUPERVISOR_BYTES) / processes))
+}
+
+/** Tells a node its share. By itself it would take the whole limit of the control group for its own. */
+export function memoryArguments(shareBytes: number | null): MemoryArguments {
+  if (shareBytes === null) return { ofNode: [], ofServer: [] }
+  const heapMib = Math.floor(heapBudget(Math.max(shareBytes, LEAST_NODE_BYTES)).mostBytes / MIB)
+  return {
+    ofNode: isGiven('max-old-space-size') ? [] : [`--max-old-space-size=${heapMib}`],
+    ofServer: ['--memory', String(shareBytes)],
+  }
+}
+
+/** Whether the user has set an option of V8. */
+function isGiven(option: string): boolean {
+  return [process.env['NODE_OPTIONS'] ?? '', ...process.execArgv].join(' ').replaceAll('_', '-').includes(`--${option}`)
+}

@@ -1,0 +1,40 @@
+/** Lets a bounded number of tasks run at a time. The others wait in the order in which they came. */
+export class Turns {
+  private readonly most: () => number
+  private readonly waiting = new Set<() => void>()
+  private running = 0
+
+  constructor(most: () => number) {
+    this.most = most
+  }
+
+  /** Runs the task in its turn. Rejects with the reason of the signal if that is aborted before. */
+  async run<T>(signal: AbortSignal, task: () => Promise<T>): Promise<T> {
+    signal.throwIfAborted()
+    if (this.running < this.most()) this.running++
+    else await this.handedOver(signal)
+    try {
+      return await task()
+    } finally {
+      const [next] = this.waiting
+      if (next === undefined) this.running--
+      else next()
+    }
+  }
+
+  private handedOver(signal: AbortSignal): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const leave = (): void => {
+        this.waiting.delete(begin)
+        reject(signal.reason as Error)
+      }
+      const begin = (): void => {
+        this.waiting.delete(begin)
+        signal.removeEventListener('abort', leave)
+        resolve()
+      }
+      this.waiting.add(begin)
+      signal.addEventListener('abort', leave, { once: true })
+    })
+  }
+}

@@ -1,0 +1,103 @@
+// Node reports only the limits of the process's own control group, and not in every layout. Those of a pod or of a systemd slice are further up.
+import { readFileSync } from 'node:fs'
+import { availableParallelism, totalmem } from 'node:os'
+
+/** What the control groups of a process, and all groups above them, let it use. Null where they set no limit. */
+export interface CgroupLimits {
+  readonly memoryBytes: number | null
+  /** The quota of processor time in cores, such as 1.5. */
+  readonly cores: number | null
+}
+
+/** What a process may use of its machine. */
+export interface Resources {
+  /** Null if only the machine limits it. */
+  readonly memoryBytes: number | null
+  /** Whole cores, at least one. */
+  readonly cores: number
+}
+
+/** Returns the text of a file, which is empty if it cannot be read. */
+type Read = (path: string) => string
+
+/** What this process may use. Only Linux has control groups. */
+export function ownResources(): Resources {
+  const { memoryBytes, cores } = cgroupLimits(textOf)
+  return {
+    memoryBytes: memoryBytes !== null && memoryBytes < totalmem() ? memoryBytes : null,
+    cores: Math.max(1, Math.min(availableParallelism(), Math.floor(cores ?? Infinity))),
+  }
+}
+
+/** Reads the limits of versions 1 and 2. A machine can have both, each with some of the controllers. */
+export function cgroupLimits(read: Read): CgroupLimits {
+  const numbers = (path: string): number[] => read(path).trim().split(' ').map(Number)
+  const unified = foldersOf('', read)
+  const memory = [
+    // Above memory.high the kernel slows the process down until it stands still.
+    ...unified.flatMap((folder) => [...numbers(`${folder}/memory.max`), ...numbers(`${folder}/memory.high`)]),
+    // This one includes the groups above, which a container does not see.
+    ...foldersOf('memory', read).flatMap((folder) => [
+      Number(/^hierarchical_memory_limit (\d+)/m.exec(read(`${folder}/memory.stat`))?.[1]),
+      ...numbers(`${folder}/memory.limit_in_bytes`),
+    ]),
+  ]
+  const quotas = [
+    ...unified.map((folder) => numbers(`${folder}/cpu.max`)),
+    ...foldersOf('cpu', read).map((folder) =>
+      ['quota', 'period'].flatMap((of) => numbers(`${folder}/cpu.cfs_${of}_us`)),
+    ),
+  ]
+  return { memoryBytes: lowest(memory), cores: lowest(quotas.map(([quota = 0, period = 0]) => quota / period)) }
+}
+
+/** No limit is written as `max`, as -1, or as nearly 2^63. */
+function lowest(values: readonly number[]): number | null {
+  const limits = values.filter((value) => value > 0 && value < Number.MAX_SAFE_INTEGER)
+  return limits.length === 0 ? null : Math.min(...limits)
+}
+
+/** The folders of the process's group and of those above it, for a controller of version 1. The empty name stands for version 2. */
+function foldersOf(controller: string, read: Read): readonly string[] {
+  const group = read('/proc/self/cgroup')
+    .split('\n')
+    .map((line) => /^\d+:([^:]*):(.*)$/.exec(line))
+    .find((parts) => parts?.[1]?.split(',').includes(controller))?.[2]
+  if (group === undefined) return []
+  return mountsOf(controller, read).flatMap(({ root, at }) => {
+    // A container has its own group, and not the root of all groups, at the mount point.
+    const [above, names] = [namesIn(root), namesIn(group)]
+    if (names.includes('..') || above.some((name, depth) => name !== names[depth])) return []
+    const below = names.slice(above.length)
+    return [at, ...below.map((_, depth) => [at, ...below.slice(0, depth + 1)].join('/'))]
+  })
+}
+
+function mountsOf(controller: string, read: Read): readonly { readonly root: string; readonly at: string }[] {
+  return read('/proc/self/mountinfo')
+    .split('\n')
+    .flatMap((line) => {
+      const [mount = '', system = ''] = line.split(' - ')
+      const [, , , root = '', at = ''] = mount.split(' ').map(unescaped)
+      const [type, , options = ''] = system.split(' ')
+      const fits = controller === '' ? type === 'cgroup2' : type === 'cgroup' && options.split(',').includes(controller)
+      return fits ? [{ root, at }] : []
+    })
+}
+
+/** The list of mounts has blanks and backslashes as octal numbers. */
+function unescaped(field: string): string {
+  return field.replaceAll(/\\([0-7]{3})/g, (_, code: string) => String.fromCodePoint(Number.parseInt(code, 8)))
+}
+
+function namesIn(path: string): readonly string[] {
+  return path.split('/').filter((name) => name !== '')
+}
+
+function textOf(path: string): string {
+  try {
+    return readFileSync(path, 'utf8')
+  } catch {
+    return ''
+  }
+}
