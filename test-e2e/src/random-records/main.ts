@@ -102,6 +102,8 @@ async function compare(
       headers: Object.entries(headers).map(([key, content]) => ({ key, value: Buffer.from(content, 'hex') })),
     }))
   if (records.length === 0) return [0, 0, 0, 0]
+  const inHeaders = records.filter(({ headers }) => headers.length > 0).length
+  if (inHeaders > 0) say(`${topic}: ${inHeaders} records name their schema in a header.`)
   await cluster.client.admin.createTopic({ name: topic, partitions: 1 })
   await cluster.client.producer().sendAll(records)
   const shown = samples.map((sample) => exact(parseValue(sample.shown)))

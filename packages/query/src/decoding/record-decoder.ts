@@ -135,13 +135,6 @@ export class RecordDecoder {
     return { decoder: chosen ?? decoder, why: chosen === null ? why : 'It was chosen.', schemaId, ...textOf(found) }
   }
 
-  /** JSON, except that text has no quotation marks, and that null is no text. */
-  plainText(record: ConsumedRecord, part: RecordPart): Pick<DecodedPart, 'text' | 'error'> {
-    const found = this.read(record, part)
-    const { value, form, error } = found
-    return form !== 'bytes' && (value === null || typeof value === 'string') ? { text: value, error } : textOf(found)
-  }
-
   /** Decodes records as a whole. Where the registry cannot be asked, the error is in the parts that need it. */
   async decodeAll(records: readonly ConsumedRecord[]): Promise<readonly DecodedRecord[]> {
     await this.prepare(records)?.catch(() => {})

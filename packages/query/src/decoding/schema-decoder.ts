@@ -1,8 +1,8 @@
 import { isRetriable } from '@millrace/base'
 import type { ConsumedRecord, Format, FormatContext } from '@millrace/client'
 import {
-  PREFIX_BYTES,
   type RecordValue,
+  RegistryError,
   type SchemaKey,
   schemaKeyOf,
   type SchemaRegistry,
@@ -17,8 +17,10 @@ export type SchemaResult = {
   readonly type: SchemaType | null
 } & ({ readonly value: RecordValue; readonly error: null } | { readonly error: string })
 
-/** What the registry has said about a schema. */
-type Answer = { readonly type: SchemaType; readonly isOnlyForValues: boolean } | { readonly missing: string }
+/** What the registry has said about a schema. `isUnknown`: it has none of this name. */
+type Answer =
+  | { readonly type: SchemaType; readonly isOnlyForValues: boolean }
+  | { readonly missing: string; readonly isUnknown: boolean }
 
 /** Binary data can look as if each record named another schema. After so many that do not exist, the registry is not asked for further ones. */
 const MOST_MISSING = 200
@@ -74,7 +76,7 @@ export class SchemaDecoder {
           this.failure = message
           throw error
         }
-        this.answers.set(key, { missing: message })
+        this.answers.set(key, { missing: message, isUnknown: error instanceof RegistryError && error.status === 404 })
         this.missing++
       }
     }
@@ -95,18 +97,20 @@ export class SchemaDecoder {
     const context = this.contextOf(record)
     const key = schemaKeyOf(bytes, context)
     if (key === null) return type === null ? null : { schema: null, type, error: this.withoutSchema }
-    const answer = this.answers.get(key) ?? { missing: this.notAsked(key) }
-    const mayBeBinary = type === null && BINARY_LENGTHS.includes(bytes.length) && schemaIdIn(bytes) === key
+    const answer = this.answers.get(key) ?? this.notAsked(key)
+    const mayBeBinary = type === null && BINARY_LENGTHS.includes(bytes.length) && schemaKeyOf(bytes, { part }) === key
+    // Keys are often binary. A value is rather a damaged record, unless the registry has no such schema.
+    const isBinaryKey = mayBeBinary && part === 'key'
     if ('missing' in answer) {
-      const isOpen = this.failure !== null && this.missing < MOST_MISSING && !this.answers.has(key)
-      return mayBeBinary && !isOpen ? null : { schema: key, type, error: answer.missing }
+      const isBinary = answer.isUnknown ? mayBeBinary : isBinaryKey && this.format === null
+      return isBinary ? null : { schema: key, type, error: answer.missing }
     }
-    if (mayBeBinary && answer.isOnlyForValues) return null
+    if (isBinaryKey && answer.isOnlyForValues) return null
     try {
       const value = (this.format as Format<RecordValue>).decode(bytes, context)
       return { schema: key, type: answer.type, value, error: null }
     } catch (error) {
-      return mayBeBinary ? null : { schema: key, type: answer.type, error: (error as Error).message }
+      return isBinaryKey ? null : { schema: key, type: answer.type, error: (error as Error).message }
     }
   }
 
@@ -114,20 +118,15 @@ export class SchemaDecoder {
     return this.format === null ? 'no schema registry is given' : 'it was not written with a schema registry'
   }
 
-  private notAsked(key: SchemaKey): string {
-    if (this.format === null) return `it was written with schema ${key}, and no schema registry is given`
-    if (this.missing < MOST_MISSING) return this.failure ?? `schema ${key} is not loaded`
-    return `the registry was not asked for schema ${key}, because it does not have ${MOST_MISSING} others`
+  private notAsked(key: SchemaKey): Answer {
+    if (this.format === null)
+      return { missing: `it was written with schema ${key}, and no schema registry is given`, isUnknown: false }
+    if (this.missing < MOST_MISSING) return { missing: this.failure ?? `schema ${key} is not loaded`, isUnknown: false }
+    const missing = `the registry was not asked for schema ${key}, because it does not have ${MOST_MISSING} others`
+    return { missing, isUnknown: true }
   }
 
   private contextOf({ topic, headers }: ConsumedRecord): FormatContext {
     return { topic, part: this.options.part, headers }
   }
-}
-
-/** The id of a schema before a key or value; null if it has none. */
-export function schemaIdIn(bytes: Uint8Array): number | null {
-  if (bytes.length < PREFIX_BYTES || bytes[0] !== 0) return null
-  const id = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength).getUint32(1)
-  return id === 0 ? null : id
 }

@@ -85,7 +85,7 @@ describe('a condition', () => {
   })
 
   it('distinguishes deletions and what cannot be decoded', () => {
-    const value = Buffer.from('\0\0\0\0\x07coffee')
+    const value = Buffer.from('\0\0\0\0\x07tea')
     expect(matches('value is null', { value })).toBe(false)
     expect(matches('value is not null', { value })).toBe(false)
     expect(matches('error is not null', { value })).toBe(true)
