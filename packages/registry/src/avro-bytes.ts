@@ -31,7 +31,7 @@ export function withOptionalLength<T>(decode: Decoder<T>, type: Type): Decoder<T
     const isWhole = length === bytes.length - end
     if (isWhole && (length >= SURELY_LENGTH || digitsOf(bytes.subarray(PREFIX_BYTES)) > precision)) return decode(bytes)
     const value = bytes.subarray(PREFIX_BYTES)
-    return decode(Buffer.concat([bytes.subarray(0, PREFIX_BYTES), lengthOf(value.length), value]))
+    return decode(Buffer.concat([bytes.subarray(0, PREFIX_BYTES), writeLong(value.length), value]))
   }
 }
 
@@ -52,9 +52,12 @@ function lengthAt(bytes: Buffer, start: number): { readonly length: number; read
   return { length: -1, end: start }
 }
 
-function lengthOf(length: number): Buffer {
+/** A number or a length as Avro writes it. */
+export function writeLong(value: number | bigint): Buffer {
   const bytes: number[] = []
-  let rest = 2 * length
-  for (; rest > 0x7f; rest = Math.floor(rest / 128)) bytes.push((rest % 128) | 0x80)
-  return Buffer.from([...bytes, rest])
+  const long = BigInt(value)
+  let rest = BigInt.asUintN(64, (long << 1n) ^ (long >> 63n))
+  for (; rest > 0x7fn; rest >>= 7n) bytes.push(Number(rest & 0x7fn) | 0x80)
+  bytes.push(Number(rest))
+  return Buffer.from(bytes)
 }

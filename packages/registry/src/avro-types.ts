@@ -1,5 +1,10 @@
 import { decimal } from '@millrace/base'
+import { type KnownTypes, parseType, readAvro } from '@millrace/schema-model'
 import type * as Avsc from 'avsc'
+import { writeLong } from './avro-bytes.ts'
+import { AvroCompiler } from './avro-compiler.ts'
+import { resolvedReferences } from './references.ts'
+import type { Schema } from './schemas.ts'
 
 type Type = Avsc.Type
 type Registry = Record<string, Type>
@@ -10,6 +15,8 @@ export interface AvroTypes {
   newRegistry(): Registry
   /** Named types are added to `known`. */
   parse(schema: unknown, known: Registry): Type
+  /** The type of a schema with its references. */
+  compile(schema: Schema): Type
 }
 
 const DAY_MS = 86_400_000
@@ -17,9 +24,6 @@ const NUMBERS = new Set(['int', 'long', 'abstract:long', 'float', 'double'])
 
 /** Types for the logical types of Avro, by their names. */
 export type LogicalTypes = Readonly<Record<string, LogicalClass>>
-
-/** Marks the schema below a logical type whose numbers must be exact. */
-export const WHOLE = Symbol('whole')
 
 /**
  * Types of avsc whose longs and decimals are exact. With `dates`, dates and timestamps are `Date`, else numbers, or what other logical types make of them.
@@ -30,46 +34,29 @@ export function avroTypes(
   dates: boolean | LogicalTypes,
   primitives: ReadonlyMap<unknown, Type> = new Map(),
 ): AvroTypes {
-  const long = exactLong(avsc)
   const ofDates = typeof dates === 'object' ? dates : dates ? dateTypes(avsc) : {}
-  const logicalTypes = { decimal: decimalType(avsc), ...ofDates }
-  const isPlainLong = (schema: unknown): boolean => {
-    if (schema === 'long') return true
-    const { type, logicalType = '', [WHOLE]: exact } = schema as PlainType
-    return type === 'long' && (exact === true || !(logicalType in logicalTypes))
-  }
-  const typeHook = (schema: unknown, options: object): Type | undefined => {
-    if (isPlainLong(schema)) return long
-    if (Array.isArray(schema)) return unionOfNumbers(avsc, schema, options)
-    const { type = schema } = schema as { type?: unknown }
-    if (primitives.has(type)) return primitives.get(type)
-    if (type === schema) return undefined
-    if (type === 'array') return Object.create(new avsc.types.ArrayType(schema as Avsc.Schema, options), ARRAY) as Type
-    return type === 'map'
-      ? (Object.create(new avsc.types.MapType(schema as Avsc.Schema, options), MAP) as Type)
-      : undefined
-  }
+  const compiler = new AvroCompiler(avsc, {
+    primitives: new Map([['long', exactLong(avsc)], ...primitives]),
+    logicalTypes: { decimal: decimalType(avsc), ...ofDates },
+    array: ARRAY,
+    map: MAP,
+  })
+  const declared = new WeakMap<Registry, KnownTypes>()
   return {
     newRegistry: () => Object.create(null) as Registry,
     parse: (schema, registry) => {
-      const options = { registry, logicalTypes, omitRecordMethods: true, typeHook } as object
-      const type = avsc.Type.forSchema(schema as Avsc.Schema, options)
-      for (const known of [type, ...Object.values(registry)])
-        if (known instanceof avsc.types.RecordType) makePlain(known)
+      const known = declared.get(registry) ?? (new Map() as KnownTypes)
+      declared.set(registry, known)
+      const type = compiler.type(parseType(schema, known))
+      for (const [name, named] of known) registry[name] = compiler.type(named)
       return type
     },
+    compile: (schema) => {
+      // The name of a primitive type may stand without quotes.
+      const text = /^\w+$/.test(schema.text) ? `"${schema.text}"` : schema.text
+      return compiler.type(readAvro(text, resolvedReferences(schema)).type)
+    },
   }
-}
-
-interface PlainType {
-  readonly type?: unknown
-  readonly logicalType?: string
-  readonly [WHOLE]?: boolean
-}
-
-/** Records shall be equal to plain objects, also for `deepStrictEqual`. */
-function makePlain(type: Avsc.types.RecordType): void {
-  ;(type.recordConstructor as { prototype: object }).prototype = Object.prototype
 }
 
 /** The reader and writer inside of avsc. */
@@ -151,15 +138,6 @@ const MAP = {
   },
 }
 
-/** Two numeric branches cannot be told apart by the value, so that such a union is written as `{ long: 5 }`. */
-function unionOfNumbers(avsc: Library, branches: readonly unknown[], options: object): Type | undefined {
-  const numbers = branches.filter((branch) => {
-    const { type = branch, logicalType } = branch as { type?: unknown; logicalType?: string }
-    return typeof type === 'string' && NUMBERS.has(type) && logicalType === undefined
-  })
-  return numbers.length < 2 ? undefined : new avsc.types.WrappedUnionType(branches as Avsc.Schema, options)
-}
-
 interface LongType extends Type {
   _read(tap: Tap): number | bigint
   _write(tap: Tap, value: unknown): void
@@ -203,15 +181,6 @@ function readLong(bytes: Buffer): number | bigint {
   const long = (value >> 1n) ^ -(value & 1n)
   const number = Number(long)
   return Number.isSafeInteger(number) ? number : long
-}
-
-function writeLong(value: number | bigint): Buffer {
-  const bytes: number[] = []
-  const long = BigInt(value)
-  let rest = BigInt.asUintN(64, (long << 1n) ^ (long >> 63n))
-  for (; rest > 0x7fn; rest >>= 7n) bytes.push(Number(rest & 0x7fn) | 0x80)
-  bytes.push(Number(rest))
-  return Buffer.from(bytes)
 }
 
 export type LogicalClass = new (schema: Avsc.Schema, options?: object) => Avsc.types.LogicalType

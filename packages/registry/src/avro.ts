@@ -4,7 +4,7 @@ import { isBytes, withoutLength, withOptionalLength } from './avro-bytes.ts'
 import { type AvroTypes, avroTypes } from './avro-types.ts'
 import { reason, SchemaError } from './errors.ts'
 import type { Decoder, Encoder, SchemaLanguage } from './schema-format.ts'
-import { parseJson, type Schema } from './schemas.ts'
+import type { Schema } from './schemas.ts'
 import { PREFIX_BYTES, writePrefix } from './wire-format.ts'
 
 export interface AvroOptions {
@@ -41,17 +41,8 @@ export function avroLanguage<T>(types: AvroTypes, bytesWithLength: boolean): Sch
 }
 
 export function compileAvro(types: AvroTypes, schema: Schema): Type {
-  const known = types.newRegistry()
-  const add = ({ references }: Schema): void => {
-    for (const { name, schema } of references) {
-      if (known[name] !== undefined) continue
-      add(schema)
-      types.parse(parseJson(schema), known)
-    }
-  }
   try {
-    add(schema)
-    return types.parse(parseJson(schema), known)
+    return types.compile(schema)
   } catch (error) {
     throw new SchemaError(`the Avro schema cannot be used: ${reason(error)}`, 'Correct the schema.', error)
   }

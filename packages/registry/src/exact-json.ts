@@ -8,20 +8,6 @@ export function parseExactly(text: string, value: unknown = JSON.parse(text)): u
   return LONG_NUMBER.test(text) ? JSON.parse(text, exactInteger) : value
 }
 
-/** Parses an Avro schema. Only the defaults of longs become bigints: other numbers may have as many digits, and are numbers for avsc. */
-export function parseAvro(text: string): unknown {
-  if (!LONG_NUMBER.test(text)) return JSON.parse(text)
-  return JSON.parse(text, function (this: { readonly type?: unknown }, key, value: unknown, context?: object) {
-    return key === 'default' && isLong(this.type) ? exactInteger(key, value, context) : value
-  })
-}
-
-/** The default of a union belongs to its first type. */
-function isLong(type: unknown): boolean {
-  const first: unknown = Array.isArray(type) ? type[0] : type
-  return first === 'long' || (first as { readonly type?: unknown } | undefined)?.type === 'long'
-}
-
 function exactInteger(_key: string, value: unknown, context?: { readonly source?: string }): unknown {
   const source = context?.source ?? ''
   return typeof value === 'number' && !Number.isSafeInteger(value) && /^-?\d+$/.test(source) ? BigInt(source) : value

@@ -15,7 +15,8 @@ const FLAG = /"exclusive(?:Min|Max)imum"\s*:\s*(?:true|false)/
 /** Recognises the draft of a schema, also where it does not name it. Drafts 6 and 7 are read in the same way. */
 export function knownDraft(schema: unknown): KnownDraft {
   if (typeof schema !== 'object' || schema === null) return { schema: schema as AnySchemaObject, draft: '7' }
-  const { $schema, ...content } = schema as AnySchemaObject
+  // With `$async`, ajv's check would return a promise, which counts as true.
+  const { $schema, $async: _, ...content } = schema as AnySchemaObject
   const name = typeof $schema === 'string' ? $schema : ''
   if (name.includes('2020-12')) return { schema: content, draft: '2020' }
   if (name.includes('2019-09')) return { schema: content, draft: '2019' }

@@ -21,7 +21,9 @@ export async function loadJsonSchema<T>(): Promise<SchemaLanguage<T>> {
   const compile = (schema: Schema): ValidateFunction => {
     const { schema: main, draft } = knownDraft(parseJson(schema))
     const Dialect = draft === '2020' ? Ajv2020 : draft === '2019' ? Ajv2019 : Ajv
-    const ajv: Ajv = new Dialect({ strict: false, logger: false })
+    const ajv: Ajv = new Dialect({ strict: false, logger: false, validateSchema: false, code: { regExp } })
+    // Since draft 6 it is a word without a meaning, which ajv would refuse.
+    ajv.removeKeyword('id')
     useExactMultiples(ajv)
     if (draft === '4') {
       // .NET uses further names with draft 4 for values of its own form, such as "duration" for 01:30:00, and writes dates without a time zone.
@@ -32,8 +34,11 @@ export async function loadJsonSchema<T>(): Promise<SchemaLanguage<T>> {
       addReferences(ajv, schema, main.$id)
       return ajv.compile(main)
     } catch (error) {
+      // Only the schema of schemas tells the place. Much that it refuses does no harm, so it is not asked before.
+      const [first] = ajv.validateSchema(main) === false ? (ajv.errors ?? []) : []
+      const place = first === undefined ? '' : ` (${first.instancePath} ${first.message})`
       throw new SchemaError(
-        `the JSON schema cannot be used: ${reason(error)}`,
+        `the JSON schema cannot be used: ${reason(error)}${place}`,
         'Correct the schema, and give the schema of each `$ref` in `references`. Drafts before 4 are not supported.',
         error,
       )
@@ -42,18 +47,40 @@ export async function loadJsonSchema<T>(): Promise<SchemaLanguage<T>> {
   return {
     recordName: (schema) => (parseJson(schema) as { title?: string }).title ?? null,
     encoder: (schema, id) => encoder(compile(schema), id),
-    decoder: (writer, reader) => decoder(compile(reader ?? writer)),
+    decoder: (writer, reader) => {
+      try {
+        return decoder(compile(reader ?? writer))
+      } catch (error) {
+        if (reader !== null) throw error
+        // Registries accept schemas against which nothing can be checked. Their records are JSON nevertheless.
+        return decoder(null)
+      }
+    },
   }
 }
+
+/** Patterns are written for many languages, most of which allow escapes such as `\_` that JavaScript refuses with the flag `u`. */
+function regExp(pattern: string, flags: string): RegExp {
+  try {
+    return new RegExp(pattern, flags)
+  } catch {
+    return new RegExp(pattern)
+  }
+}
+regExp.code = 'regExp'
 
 /** The name of a reference is what stands in `$ref`, which is relative to the `$id` of the schema around it. */
 function addReferences(ajv: Ajv, { references }: Schema, base: string | undefined): void {
   for (const { name, schema } of references) {
     const uri = URL.parse(name, base)?.href ?? name
-    if (ajv.schemas[uri] !== undefined) continue
-    const { $id: _, ...content } = knownDraft(parseJson(schema)).schema
-    ajv.addSchema(content, uri)
-    addReferences(ajv, schema, uri)
+    const { $id, ...content } = knownDraft(parseJson(schema)).schema
+    // It can also be named by its own `$id`.
+    for (const one of typeof $id === 'string' ? [uri, URL.parse($id, uri)?.href ?? $id] : [uri]) {
+      const key = one.replace(/#.*/, '')
+      if (key === '' || ajv.schemas[key] !== undefined || ajv.refs[key] !== undefined) continue
+      ajv.addSchema({ ...content }, key)
+      addReferences(ajv, schema, key)
+    }
   }
 }
 
@@ -69,11 +96,11 @@ function encoder<T>(validate: ValidateFunction, id: number): Encoder<T> {
   }
 }
 
-function decoder<T>(validate: ValidateFunction): Decoder<T> {
+function decoder<T>(validate: ValidateFunction | null): Decoder<T> {
   return (bytes) => {
     const text = bytes.toString('utf8', PREFIX_BYTES)
     const value: unknown = JSON.parse(text)
-    if (!validate(value)) throw misfit('the record does not fit the', validate)
+    if (validate !== null && !validate(value)) throw misfit('the record does not fit the', validate)
     return parseExactly(text, value) as T
   }
 }

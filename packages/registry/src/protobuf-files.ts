@@ -1,20 +1,18 @@
-import { createRequire } from 'node:module'
-import type { IDescriptorProto, IFileDescriptorProto } from 'protobufjs/ext/descriptor.js'
+import { messagePlaces, readProtobuf } from '@millrace/schema-model'
 import type * as Protobuf from 'protobufjs'
 import { reason, SchemaError } from './errors.ts'
+import { ProtobufCompiler } from './protobuf-compiler.ts'
+import { resolvedReferences } from './references.ts'
 import type { Schema } from './schemas.ts'
 
 export type Library = Omit<typeof Protobuf, 'default'>
 
-/** Loads the library with its extension for descriptors. A bundler finds the extension only if an import names it. */
-export async function loadLibrary(): Promise<Library> {
-  const [{ default: protobuf }] = await Promise.all([import('protobufjs'), import('protobufjs/ext/descriptor.js')])
-  return protobuf
-}
-
-/** A message as it stands in its file: the wire format counts them. */
+/** A message as it stands in its file. A record names it by its index, which some producers count from `least` to `most` instead. */
 interface Declaration {
   readonly name: string
+  readonly index: number
+  readonly least: number
+  readonly most: number
   readonly nested: readonly Declaration[]
 }
 
@@ -31,24 +29,16 @@ export interface ParseOptions {
   readonly keepCase?: boolean
 }
 
-/** Files that clients take for granted in every registry, besides those that protobufjs has. */
-const STANDARD_FILES: Readonly<Record<string, string>> = {
-  'confluent/meta.proto':
-    'package confluent; message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; }',
-  'confluent/type/decimal.proto':
-    'package confluent.type; message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }',
-  'google/type/date.proto': 'package google.type; message Date { int32 year = 1; int32 month = 2; int32 day = 3; }',
-  'google/type/timeofday.proto':
-    'package google.type; message TimeOfDay { int32 hours = 1; int32 minutes = 2; int32 seconds = 3; int32 nanos = 4; }',
-}
-
-/** Parses a schema. Google's well-known types need no reference. */
-export function parseFile(protobuf: Library, schema: Schema, options: ParseOptions = {}): ProtobufFile {
+/** Parses a schema, which is text or a compiled file in Base64. The standard files of Google and Confluent need no reference. */
+export function parseFile(protobuf: Library, schema: Schema, { keepCase = false }: ParseOptions = {}): ProtobufFile {
   try {
-    const root = new protobuf.Root()
-    const file = new Files(protobuf, root, options).add(schema)
-    root.resolveAll()
-    return file
+    const parsed = readProtobuf(schema.text.trim(), resolvedReferences(schema), () => descriptorOf(protobuf))
+    const { file } = parsed
+    return {
+      root: new ProtobufCompiler(protobuf, parsed, { keepCase }).compile(),
+      prefix: file.package === '' ? '' : `${file.package}.`,
+      messages: messagePlaces(file),
+    }
   } catch (error) {
     throw new SchemaError(
       `the Protobuf schema cannot be used: ${reason(error)}`,
@@ -58,94 +48,13 @@ export function parseFile(protobuf: Library, schema: Schema, options: ParseOptio
   }
 }
 
-/** The files that one schema needs, each added once. */
-class Files {
-  private readonly added = new Set<string>()
-  private readonly protobuf: Library
-  private readonly root: Protobuf.Root
-  private readonly options: ParseOptions
+let descriptor: Protobuf.Type | undefined
 
-  constructor(protobuf: Library, root: Protobuf.Root, options: ParseOptions) {
-    this.protobuf = protobuf
-    this.root = root
-    this.options = options
-  }
-
-  add({ text, references }: Schema): ProtobufFile {
-    const { protobuf, root, options } = this
-    for (const { name, schema } of references) if (this.isNew(name)) this.add(schema)
-    const content = isText(text) ? addText(protobuf, root, text, options) : addDescriptor(protobuf, root, text, options)
-    for (const file of content.imports ?? []) this.addStandard(file)
-    return { root, prefix: content.package ? `${content.package}.` : '', messages: content.messages }
-  }
-
-  private addStandard(file: string): void {
-    const known = this.protobuf.common.get(file)
-    const text = STANDARD_FILES[file]
-    if ((known === null && text === undefined) || !this.isNew(file)) return
-    if (known !== null) this.root.addJSON(known.nested ?? {})
-    else this.protobuf.parse(`syntax = "proto3"; ${text}`, this.root, this.options)
-  }
-
-  private isNew(file: string): boolean {
-    if (this.added.has(file)) return false
-    this.added.add(file)
-    return true
-  }
-}
-
-interface Content {
-  readonly package?: string | undefined
-  readonly imports?: readonly string[] | undefined
-  readonly messages: readonly Declaration[]
-}
-
-function isText(schema: string): boolean {
-  return /[^\w+/=\s]/.test(schema)
-}
-
-function addText(protobuf: Library, root: Protobuf.Root, text: string, options: ParseOptions): Content {
-  // Files of one package share a namespace in `root`, so that the positions are taken from the file alone.
-  const alone = protobuf.parse(text, new protobuf.Root(), options)
-  const declarations = ({ nestedArray }: Protobuf.NamespaceBase): Declaration[] =>
-    nestedArray
-      .filter((nested) => nested instanceof protobuf.Type)
-      .map((type) => ({ name: type.name, nested: declarations(type) }))
-  const space = alone.package === undefined ? alone.root : alone.root.lookup(alone.package)
-  const messages = declarations(space as Protobuf.Namespace)
-  protobuf.parse(text, root, options)
-  return { package: alone.package, imports: alone.imports, messages }
-}
-
-/** Some clients register the compiled form, a `FileDescriptorProto` in Base64. */
-function addDescriptor(protobuf: Library, root: Protobuf.Root, base64: string, { keepCase }: ParseOptions): Content {
-  // Callers of `parseFile` may have loaded the library without the extension.
-  const { descriptor } = protobuf as { readonly descriptor?: unknown }
-  const { FileDescriptorProto } = (descriptor ?? createRequire(import.meta.url)('protobufjs/ext/descriptor.js')) as {
-    FileDescriptorProto: Protobuf.Type
-  }
-  const file = FileDescriptorProto.decode(Buffer.from(base64, 'base64')) as unknown as IFileDescriptorProto
-  const messages = file.messageType ?? []
-  const edition = file.syntax === 'proto3' ? 'proto3' : 'proto2'
-  const space = file.package ? root.define(file.package) : root
-  for (const message of messages) {
-    nameFields(protobuf, message, keepCase === true)
-    space.add(protobuf.Type.fromDescriptor(message, edition))
-  }
-  for (const type of file.enumType ?? []) space.add(protobuf.Enum.fromDescriptor(type, edition))
-  return { package: file.package || undefined, imports: file.dependency ?? [], messages: messages.map(declaration) }
-}
-
-/** Fields are called as in text. */
-function nameFields(protobuf: Library, message: IDescriptorProto, keepCase: boolean): void {
-  for (const field of message.field ?? [])
-    if (keepCase) field.jsonName = field.name ?? ''
-    else if (!field.jsonName) field.jsonName = protobuf.util.camelCase(field.name ?? '')
-  for (const nested of message.nestedType ?? []) nameFields(protobuf, nested, keepCase)
-}
-
-function declaration({ name, nestedType }: IDescriptorProto): Declaration {
-  return { name: name ?? '', nested: (nestedType ?? []).map(declaration) }
+/** The message of compiled files. */
+function descriptorOf(protobuf: Library): Protobuf.Type {
+  const name = 'google.protobuf.FileDescriptorProto'
+  const text = `import "google/protobuf/descriptor.proto"; message M { optional ${name} file = 1; }`
+  return (descriptor ??= parseFile(protobuf, { type: 'PROTOBUF', text, references: [] }).root.lookupType(name))
 }
 
 /** The name without the package, such as `Order.Item`; null if the file has no such message. */
@@ -153,7 +62,7 @@ export function messageAt({ messages }: ProtobufFile, indexes: readonly number[]
   const path: string[] = []
   let level = messages
   for (const index of indexes) {
-    const message = level[index]
+    const message = level.find((one) => one.index === index)
     if (message === undefined) return null
     path.push(message.name)
     level = message.nested
@@ -166,10 +75,62 @@ export function indexesOf({ messages }: ProtobufFile, path: string): readonly nu
   const indexes: number[] = []
   let level = messages
   for (const name of path.split('.')) {
-    const index = level.findIndex((message) => message.name === name)
-    if (index < 0) return null
-    indexes.push(index)
-    level = level[index]?.nested ?? []
+    const message = level.find((one) => one.name === name)
+    if (message === undefined) return null
+    indexes.push(message.index)
+    level = message.nested
   }
   return indexes
+}
+
+/** Gets the message indexes of a record and the bytes after them, and returns the name of its message without the package. Throws `SchemaError`. */
+export type MessageFinder = (indexes: readonly number[], bytes: Uint8Array) => string
+
+/**
+ * Producers count nested messages in two ways: with the hidden messages of maps and groups, as compiled files have them, or without. So the indexes mean the
+ * message of `messageAt` unless the bytes contradict it, and then the only other one that they can mean and that the bytes fit.
+ */
+export function messageFinder(protobuf: Library, file: ProtobufFile): MessageFinder {
+  const known = new Map<string, { readonly usual: string | null; readonly others: readonly string[] }>()
+  const fits = (path: string, bytes: Uint8Array): boolean =>
+    hasOnlyKnownFields(protobuf, file.root.lookupType(file.prefix + path), bytes)
+  return (indexes, bytes) => {
+    const key = indexes.join()
+    let meant = known.get(key)
+    if (meant === undefined) {
+      const usual = messageAt(file, indexes)
+      meant = { usual, others: possibleAt(file.messages, indexes).filter((path) => path !== usual) }
+      if (usual !== null) known.set(key, meant)
+    }
+    const { usual, others } = meant
+    if (usual !== null && (others.length === 0 || fits(usual, bytes))) return usual
+    const fitting = others.filter((path) => fits(path, bytes))
+    if (fitting.length > 1)
+      throw new SchemaError(
+        `the message at [${key}] can be ${fitting.join(' or ')}, because producers count maps and groups in different ways`,
+        'Let the producer register its compiled schema, or declare these messages at the top of the file.',
+      )
+    const path = fitting[0] ?? usual
+    if (path === null)
+      throw new SchemaError(`the schema of the record has no message at [${key}]`, 'Check its producer.')
+    return path
+  }
+}
+
+function possibleAt(level: readonly Declaration[], [index = 0, ...inside]: readonly number[]): readonly string[] {
+  return level
+    .filter((one) => index === one.index || (index >= one.least && index <= one.most))
+    .flatMap(({ name, nested }) =>
+      inside.length === 0 ? [name] : possibleAt(nested, inside).map((path) => `${name}.${path}`),
+    )
+}
+
+/** A field of another wire type counts as unknown. */
+function hasOnlyKnownFields(protobuf: Library, type: Protobuf.Type, bytes: Uint8Array): boolean {
+  try {
+    const reader = Object.assign(protobuf.Reader.create(bytes), { discardUnknown: false })
+    return !Object.hasOwn(type.decode(reader), '$unknowns')
+  } catch {
+    return false
+  }
 }

@@ -1,7 +1,7 @@
 import type { Type } from 'protobufjs'
 import { reason, SchemaError } from './errors.ts'
 import { Misfit } from './misfit.ts'
-import { indexesOf, type Library, loadLibrary, messageAt, parseFile, type ProtobufFile } from './protobuf-files.ts'
+import { indexesOf, type Library, messageAt, messageFinder, parseFile, type ProtobufFile } from './protobuf-files.ts'
 import type { Mapping } from './protobuf-parts.ts'
 import { MessageMappings, programForm, type ProtobufForm } from './protobuf-values.ts'
 import type { Decoder, Encoder, SchemaLanguage } from './schema-format.ts'
@@ -18,7 +18,7 @@ export async function loadProtobuf<T>(
   { message, dates = true }: ProtobufOptions,
   form: ProtobufForm = programForm({ dates }),
 ): Promise<SchemaLanguage<T>> {
-  const protobuf = await loadLibrary()
+  const { default: protobuf } = await import('protobufjs')
   return {
     recordName: (schema) => {
       const file = parseFile(protobuf, schema)
@@ -80,19 +80,21 @@ function decoder<T>(
 ): Decoder<T> {
   const mappings = new MessageMappings(protobuf, form)
   const expected = message === undefined ? null : chosenMessage(read, message)
+  const find = messageFinder(protobuf, written)
   // Most records of a schema have the same message.
   const known = new Map<string, { readonly type: Type; readonly mapping: Mapping }>()
   return (bytes) => {
     const { indexes, end } = readMessageIndexes(bytes)
-    const key = indexes.join()
-    let target = known.get(key)
+    const content = bytes.subarray(end)
+    const path = find(indexes, content)
+    let target = known.get(path)
     if (target === undefined) {
-      const type = read.root.lookupType(read.prefix + pathOfRecord(written, indexes, read, expected))
+      const type = read.root.lookupType(read.prefix + checkedPath(path, written, read, expected))
       target = { type, mapping: mappings.of(type) }
-      known.set(key, target)
+      known.set(path, target)
     }
     try {
-      return target.mapping.read(target.type.decode(bytes.subarray(end))) as T
+      return target.mapping.read(target.type.decode(content)) as T
     } catch (error) {
       throw new SchemaError(
         `the bytes are no ${target.type.fullName.slice(1)}: ${reason(error)}`,
@@ -104,15 +106,7 @@ function decoder<T>(
 }
 
 /** The bytes of a message can be read as any other one, with senseless results. So the record's message must be the expected one. */
-function pathOfRecord(
-  written: ProtobufFile,
-  indexes: readonly number[],
-  read: ProtobufFile,
-  expected: string | null,
-): string {
-  const path = messageAt(written, indexes)
-  if (path === null)
-    throw new SchemaError(`the schema of the record has no message at [${indexes.join()}]`, 'Check its producer.')
+function checkedPath(path: string, written: ProtobufFile, read: ProtobufFile, expected: string | null): string {
   if (path === (expected ?? path) && indexesOf(read, path) !== null) return path
   throw new SchemaError(
     `the record is a ${written.prefix}${path}, not a ${read.prefix}${expected ?? chosenMessage(read, undefined)}`,

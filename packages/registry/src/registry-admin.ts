@@ -1,3 +1,6 @@
+import { loadAvro } from './avro.ts'
+import { loadJsonSchema } from './json-schema.ts'
+import { parseFile } from './protobuf-files.ts'
 import { RegistryError } from './errors.ts'
 import type { RegistryHttp } from './registry-http.ts'
 import type { NewSchema, Pin, Schema, Schemas, SchemaReference, SchemaType, Stored } from './schemas.ts'
@@ -97,6 +100,17 @@ export class RegistryAdmin {
   /** The schema that a record names by its id or GUID, with the schemas that it uses. It is read once. */
   schemaWithId(id: number | string): Promise<Schema> {
     return this.schemas.withId(id)
+  }
+
+  /**
+   * Throws `SchemaError` with the reason if the formats cannot use a schema. Registries accept some that no program can, such as a .proto file with an unknown
+   * type. Nothing is registered.
+   */
+  async checkUsable(given: SchemaToRegister): Promise<void> {
+    const schema = await this.schemas.resolve(typed(given))
+    if (schema.type === 'PROTOBUF') return void parseFile((await import('protobufjs')).default, schema)
+    const language = await (schema.type === 'AVRO' ? loadAvro({}) : loadJsonSchema())
+    language.encoder(schema, 0)
   }
 
   /** The subjects and versions that have the schema with this id. */

@@ -1,5 +1,4 @@
 import { SchemaError } from './errors.ts'
-import { parseAvro } from './exact-json.ts'
 import { Loaded } from './loaded.ts'
 import type { RegistryHttp } from './registry-http.ts'
 import type { SchemaKey } from './wire-format.ts'
@@ -141,13 +140,11 @@ function textOf(schema: string | object): string {
   return typeof schema === 'string' ? schema.replace(/^\uFEFF/, '') : JSON.stringify(schema)
 }
 
-/** The JSON of an Avro or JSON schema. */
-export function parseJson({ text, type }: Schema): unknown {
+/** The JSON of a JSON schema. */
+export function parseJson({ text }: Schema): unknown {
   try {
-    return type === 'AVRO' ? parseAvro(text) : JSON.parse(text)
+    return JSON.parse(text)
   } catch (error) {
-    // The name of a primitive Avro type may stand without quotes.
-    if (type === 'AVRO' && /^\w+$/.test(text)) return text
-    throw new SchemaError(`the ${type} schema is not JSON: ${(error as Error).message}`, 'Correct the schema.', error)
+    throw new SchemaError(`the JSON schema is not JSON: ${(error as Error).message}`, 'Correct the schema.', error)
   }
 }

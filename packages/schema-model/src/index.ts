@@ -10,10 +10,12 @@ export type { ResolvedReference } from './limits.ts'
 export { compiledMeta, META_NAMES, withPlainMeta } from './protobuf/confluent-meta.ts'
 export type { ReservedInEnum } from './protobuf/from-descriptor.ts'
 export { entryName } from './protobuf/maps.ts'
+export { messagePlaces, plainComment, withoutIndexes } from './protobuf/message-indexes.ts'
 export { parseProto } from './protobuf/parse.ts'
 export { readProtobuf } from './protobuf/read.ts'
 export { join, ProtoSchema } from './protobuf/schema.ts'
 export type { Declared } from './protobuf/schema.ts'
+export { standardFile } from './protobuf/standard-files.ts'
 export { camelCase, fieldsOf, isScalar, LAST_FIELD, LAST_VALUE, mapTypes, optionOf } from './protobuf/syntax.ts'
 export type {
   Enum,

@@ -68,11 +68,11 @@ export function parseExactJson(text: string): unknown {
   return /\d{16}/.test(text) ? parseJson(text, exactInteger) : parseJson(text)
 }
 
-/** The value of an integer that kept its digits; other values as they are. */
+/** The value of a number that kept its digits, a bigint for an integer; other values as they are. */
 export function integerOf(value: unknown): unknown {
-  return typeof value === 'object' && value !== null && isExact(value)
-    ? BigInt((value as { readonly rawJSON: string }).rawJSON)
-    : value
+  if (typeof value !== 'object' || value === null || !isExact(value)) return value
+  const { rawJSON: digits } = value as { readonly rawJSON: string }
+  return /^-?\d+$/.test(digits) ? BigInt(digits) : Number(digits)
 }
 
 /** Integers that a number would round keep all digits. */

@@ -4,7 +4,7 @@ import { print, printJson } from '../output.ts'
 import { type GivenOptions, givenSchemas, toRegister } from '../schemas/given-schemas.ts'
 import { withRegistry } from '../schemas/registry-access.ts'
 import type { FolderSchema } from '../schemas/schema-folder.ts'
-import { compareUnregistered, usesUnregistered } from '../schemas/unregistered.ts'
+import { compareUnregistered, usesUnregistered, withUnregistered } from '../schemas/unregistered.ts'
 import { eachSchema } from './schema.ts'
 
 /** What a registry says about a part of a schema. */
@@ -42,6 +42,7 @@ export async function checkSchemas(first: string, files: readonly string[], opti
           : (version) => judgedByRegistry(admin, { subject, schema, version })
         const all = same === null ? await versionsOf(admin, subject) : []
         const { versions, conflicts } = same === null ? await compared(all, level, judge) : NOTHING
+        await admin.checkUsable(withUnregistered(one, folder, known))
         const compatible = conflicts.length === 0
         if (!compatible) commandProcess().exitCode = 1
         if (options.json === true) return printJson({ subject, file: path, compatible, level, versions, conflicts })

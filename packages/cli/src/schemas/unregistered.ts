@@ -1,5 +1,12 @@
-import { type CompatibilityLevel, type Schema, SchemaError, type SchemaRegistry } from '@millrace/registry'
+import {
+  type CompatibilityLevel,
+  type Schema,
+  SchemaError,
+  type SchemaRegistry,
+  type SchemaToRegister,
+} from '@millrace/registry'
 import type { Incompatibility, ParsedSchema, ResolvedReference } from '@millrace/registry-server'
+import { toRegister } from './given-schemas.ts'
 import type { FolderSchema } from './schema-folder.ts'
 
 /** The schemas of a folder by their subjects. */
@@ -12,6 +19,23 @@ export function usesUnregistered(
   known: ReadonlyMap<string, number>,
 ): boolean {
   return references.some(({ subject = '' }) => folder.has(subject) && !known.has(subject))
+}
+
+/** The schema with the texts of those references. */
+export function withUnregistered(
+  schema: FolderSchema,
+  folder: Folder,
+  known: ReadonlyMap<string, number>,
+): SchemaToRegister {
+  const { references = [], ...rest } = toRegister(schema, known)
+  const filled = references.map((reference) => {
+    const used = reference.version === undefined ? folder.get(reference.subject ?? '') : undefined
+    // With `--reference` a schema may use an earlier version of its own subject.
+    if (used === undefined || used.subject === schema.subject) return reference
+    const { schema: text, references: inner = [] } = withUnregistered(used, folder, known)
+    return { ...reference, schema: text, references: inner }
+  })
+  return { ...rest, references: filled }
 }
 
 /** Compares such a schema with a version as our own registry does. */

@@ -3,6 +3,8 @@ import {
   framed,
   indexesOf,
   messageAt,
+  type MessageFinder,
+  messageFinder,
   parseProtobuf,
   PREFIX_BYTES,
   type ProtobufFile,
@@ -69,9 +71,10 @@ interface Decoder extends Reader {
   readonly type: Protobuf.Type
 }
 
-/** A registered file, with what is known of its messages by their indexes. */
+/** A registered file, with what is known of its messages by their names. */
 interface ReadFile {
   readonly file: ProtobufFile
+  readonly find: MessageFinder
   readonly decoders: Map<string, Decoder>
 }
 
@@ -100,22 +103,22 @@ export class ProtobufConverter implements Converter {
   async decode(_topic: string, bytes: Uint8Array | null, headers: readonly RecordHeader[] = []): Promise<Data> {
     if (bytes === null) return NOTHING
     const { key: id, bytes: buffer } = framed(bytes, { part: this.ids.part, headers })
-    const file = this.files.get(id) ?? { file: await this.file(id), decoders: new Map<string, Decoder>() }
+    const file = this.files.get(id) ?? (await this.file(id))
     this.files.set(id, file)
     const { indexes, end } = readMessageIndexes(buffer)
-    const key = indexes.join()
-    const decoder = file.decoders.get(key) ?? this.decoder(file.file, indexes)
-    file.decoders.set(key, decoder)
+    const path = file.find(indexes, buffer.subarray(end))
+    const decoder = file.decoders.get(path) ?? this.decoder(file.file, path)
+    file.decoders.set(path, decoder)
     return { schema: decoder.schema, value: decoder.read(decoder.type.decode(buffer.subarray(end))) }
   }
 
-  private async file(id: SchemaKey): Promise<ProtobufFile> {
-    return parsed(await library(), await this.ids.registry.admin.schemaWithId(id))
+  private async file(id: SchemaKey): Promise<ReadFile> {
+    const protobuf = await library()
+    const file = parsed(protobuf, await this.ids.registry.admin.schemaWithId(id))
+    return { file, find: messageFinder(protobuf, file), decoders: new Map() }
   }
 
-  private decoder(file: ProtobufFile, indexes: readonly number[]): Decoder {
-    const path = messageAt(file, indexes)
-    if (path === null) throw new DataError(`the schema of the record has no message at [${indexes.join()}]`)
+  private decoder(file: ProtobufFile, path: string): Decoder {
     const type = file.root.lookupType(file.prefix + path)
     return { type, ...rootReader(type, this.readRules()) }
   }

@@ -1,3 +1,4 @@
+import { withoutIndexes } from '@millrace/schema-model'
 import { hash } from 'node:crypto'
 import { type Contract, partsOfContract, VERSION_PROPERTY, withVersion } from './contract.ts'
 import { type Draft, formOfDraft, type ReadSchema } from './draft.ts'
@@ -43,6 +44,8 @@ function isNamedBy(contract: Contract | null, { version, schema }: Version): boo
 function* meansTheSame(schema: StoredSchema, read: ReadSchema, search: Search): Work<boolean> {
   const { draft, schemas, normalize } = search
   if (sameReferences(read.references, schema.references, draft.context)) {
+    // Earlier versions stored compiled files without the indexes of their messages.
+    if (schema.schemaType === 'PROTOBUF' && schema.schema === withoutIndexes(read.parsed.canonical)) return true
     // Another registry may have written it in another way.
     if ((yield* formOfDraft(read, 'canonical')) === (yield* schemas.formOf(schema, 'canonical'))) return true
     // Karapace stores JSON schemas with the members of objects sorted by name.

@@ -1,14 +1,6 @@
 import type * as Avsc from 'avsc'
 import { isUtf8 } from 'node:buffer'
-import {
-  type AvroTypes,
-  avroTypes,
-  decimalType,
-  type Library,
-  type LogicalClass,
-  type Tap,
-  WHOLE,
-} from '../avro-types.ts'
+import { type AvroTypes, avroTypes, decimalType, type Library, type LogicalClass, type Tap } from '../avro-types.ts'
 import { Decimal } from '../values/decimal.ts'
 import { Instant } from '../values/instant.ts'
 import { shortestFloat } from '../values/numbers.ts'
@@ -95,9 +87,6 @@ function timeTypes(avsc: Library): Record<string, LogicalClass> {
 
 function timeType(avsc: Library, form: TimeForm): LogicalClass {
   return class extends avsc.types.LogicalType {
-    constructor(schema: Avsc.Schema, options?: object) {
-      super({ ...(schema as object), [WHOLE]: true } as unknown as Avsc.Schema, options)
-    }
     protected override _fromValue(value: unknown): unknown {
       return isWhole(value) ? (form.value(BigInt(value)) ?? value) : value
     }

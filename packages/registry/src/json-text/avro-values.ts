@@ -47,7 +47,8 @@ function recordValue(type: Types.RecordType, json: unknown): object {
     const hint = near === null ? '' : `; did you mean ${near}?`
     throw new Misfit(`has no field ${unknown}${hint}`)
   }
-  const value: Record<string, unknown> = {}
+  // A field may be named `__proto__`.
+  const value = Object.create(null) as Record<string, unknown>
   for (const field of type.fields) {
     if (Object.hasOwn(json, field.name)) value[field.name] = valueAt(field.type, json[field.name], field.name)
     else if (field.defaultValue() === undefined) throw new Misfit(`lacks the field ${field.name}`)

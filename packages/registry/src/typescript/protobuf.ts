@@ -1,5 +1,5 @@
 import type { Enum, Field, Type } from 'protobufjs'
-import { type Library, loadLibrary, parseFile } from '../protobuf-files.ts'
+import { type Library, parseFile } from '../protobuf-files.ts'
 import type { Schema } from '../schemas.ts'
 import {
   arrayType,
@@ -28,7 +28,7 @@ function scalarType(type: string): TypeText {
 
 /** The types of the messages. A record has one that no other message uses. */
 export async function describeProtobuf(schema: Schema): Promise<Description> {
-  const protobuf = await loadLibrary()
+  const { default: protobuf } = await import('protobufjs')
   const file = parseFile(protobuf, schema)
   const messages = file.messages.map(({ name }) => file.root.lookupType(file.prefix + name))
   const declarations = new Map<string, Declaration>()

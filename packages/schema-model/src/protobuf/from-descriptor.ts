@@ -8,6 +8,7 @@ import type {
 } from 'protobufjs/ext/descriptor.js'
 import { checkNesting } from '../limits.ts'
 import { writtenMeta } from './confluent-meta.ts'
+import { withIndexes } from './message-indexes.ts'
 import {
   camelCase,
   type Enum,
@@ -90,7 +91,7 @@ class Reader {
   }
 
   private message(message: IDescriptorProto, depth: number): Message {
-    const types = this.types(message.nestedType, message.enumType, depth + 1)
+    const types = withIndexes(this.types(message.nestedType, message.enumType, depth + 1))
     const byName = new Map(types.map((type) => [type.name, type]))
     const groups = new Set<Message | Enum>()
     const read = (field: IFieldDescriptorProto): Field => {

@@ -1,3 +1,4 @@
+import { withIndexes, withNeededIndexes } from './message-indexes.ts'
 import { camelCase, type Enum, type Field, type Message, optionOf, type ProtoFile } from './syntax.ts'
 
 /**
@@ -14,16 +15,19 @@ function typeWithMaps(type: Message | Enum): Message | Enum {
 
 function messageWithMaps(message: Message): Message {
   const entries = new Map(message.types.map((type) => [type.name, type]))
-  const ofMaps = new Set<Message | Enum>()
-  const fields = message.fields.map((field) => {
+  const ofMaps = new Set<string>()
+  const withMap = (field: Field): Field => {
     if (field.group !== null) return { ...field, group: messageWithMaps(field.group) }
     const entry = entries.get(entryName(field))
     if (entry?.kind !== 'message' || !isMapOf(entry, field)) return field
-    ofMaps.add(entry)
+    ofMaps.add(entry.name)
     const [key, value] = entry.fields.toSorted((a, b) => a.number - b.number)
     return { ...field, label: null, type: `map<${key?.type ?? ''}, ${value?.type ?? ''}>` }
-  })
-  return { ...message, fields, types: message.types.filter((type) => !ofMaps.has(type)).map(typeWithMaps) }
+  }
+  const fields = message.fields.map(withMap)
+  const oneofs = message.oneofs.map((oneof) => ({ ...oneof, fields: oneof.fields.map(withMap) }))
+  const types = ofMaps.size === 0 ? message.types : withIndexes(message.types).filter(({ name }) => !ofMaps.has(name))
+  return withNeededIndexes({ ...message, fields, oneofs, types: types.map(typeWithMaps) })
 }
 
 function isMapOf({ name, options }: Message, { label, type }: Field): boolean {

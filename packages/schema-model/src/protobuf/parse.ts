@@ -106,7 +106,7 @@ class Parser {
     if (first === 'message') message.types.push(this.message(comment))
     else if (first === 'enum') message.types.push(this.enumeration(comment))
     else if (first === 'extend') message.extensions.push(this.extension(comment))
-    else if (first === 'oneof') message.oneofs.push(this.oneof(comment))
+    else if (first === 'oneof') message.oneofs.push({ ...this.oneof(comment), after: message.fields.length })
     else if (first === 'option') message.options.push(parseOptionStatement(tokens))
     else if (first === 'reserved') message.reserved.push(this.ranges())
     else if (first === 'extensions') message.ranges.push(this.ranges())

@@ -1,5 +1,5 @@
 import { checkNameLength } from '../limits.ts'
-import type { Enum, Message, ProtoFile } from './syntax.ts'
+import { type Enum, type Extension, fieldsOf, type Message, type ProtoFile } from './syntax.ts'
 
 /** A message or an enum with the place where it was found. */
 export interface Declared {
@@ -10,14 +10,26 @@ export interface Declared {
   readonly name: string
   /** Whether it comes from another file. */
   readonly isImported: boolean
+  readonly file: ProtoFile
   readonly schema: ProtoSchema
 }
+
+/** An `extend`, and the package or message in which it stands. */
+export interface DeclaredExtension {
+  readonly extension: Extension
+  readonly scope: string
+}
+
+/** Each level of a package is searched for each name, so only the outer ones are. */
+const MOST_PACKAGE_LEVELS = 12
 
 /** A file and what it imports. */
 export class ProtoSchema {
   readonly file: ProtoFile
   private readonly declared = new Map<string, Declared>()
-  /** The packages and messages that have types. */
+  /** By the full name of their first field, because one file may be imported under two paths. */
+  private readonly extended = new Map<string, DeclaredExtension>()
+  /** The packages and messages that have types, or packages with types. */
   private readonly withTypes = new Set<string>()
   private readonly scopes = new Map<string, readonly string[]>()
 
@@ -57,6 +69,14 @@ export class ProtoSchema {
     for (const declared of this.declared.values()) if (!declared.isImported) yield declared
   }
 
+  all(): Iterable<Declared> {
+    return this.declared.values()
+  }
+
+  get extensions(): Iterable<DeclaredExtension> {
+    return this.extended.values()
+  }
+
   named(name: string): Declared | null {
     return this.declared.get(join(this.file.package, name)) ?? null
   }
@@ -68,12 +88,23 @@ export class ProtoSchema {
       checkNameLength(fullName)
       this.declared.delete(fullName)
       this.withTypes.add(around === '' ? file.package : join(file.package, around))
-      this.declared.set(fullName, { type, fullName, name, isImported, schema: this })
+      this.declared.set(fullName, { type, fullName, name, isImported, file, schema: this })
       if (type.kind === 'enum') return
-      for (const inner of type.types) add(inner, name)
-      for (const { group } of type.fields) if (group !== null) add(group, name)
+      addContent(type, name)
+      for (const { group } of fieldsOf(type)) if (group !== null) add(group, name)
     }
-    for (const type of file.types) add(type, '')
+    const addContent = ({ types, extensions }: Message | ProtoFile, around: string): void => {
+      for (const type of types) add(type, around)
+      const scope = around === '' ? file.package : join(file.package, around)
+      for (const extension of extensions) {
+        this.extended.set(join(scope, extension.fields[0]?.name ?? ''), { extension, scope })
+        for (const { group } of extension.fields) if (group !== null) add(group, around)
+      }
+    }
+    addContent(file, '')
+    // In the package `com.shop.orders`, `common.Money` means `com.shop.common.Money`.
+    const levels = file.package.split('.', MOST_PACKAGE_LEVELS)
+    for (let count = 1; count <= levels.length; count++) this.withTypes.add(levels.slice(0, count).join('.'))
   }
 }
 

@@ -48,6 +48,8 @@ export interface Field extends Declared {
 }
 
 export interface Oneof extends Declared {
+  /** How many other fields of the message stand before it, where the text tells that. */
+  readonly after?: number
   readonly fields: readonly Field[]
 }
 

@@ -1,0 +1,80 @@
+// What the registry accepts, the formats of the client decode, and values go round. A schema that cannot be used is refused with its reason.
+import type { Draw } from '@millrace/base'
+import type { Format, FormatContext } from '@millrace/client'
+import { type SchemaRegistry, schemaRegistry } from '@millrace/registry'
+import { expect, test } from 'vitest'
+import { eachDrawn } from '../languages/drawn.ts'
+import { TestRegistry } from '../rest/registry.ts'
+import { drawnAvro } from './drawn-avro.ts'
+import { drawnJson } from './drawn-json.ts'
+import { drawnProtobuf } from './drawn-protobuf.ts'
+import type { DrawnSchema } from './drawn-schema.ts'
+
+const PLACE: FormatContext = { topic: 'orders', part: 'value' }
+const FORMATS = { AVRO: 'avro', PROTOBUF: 'protobuf', JSON: 'json' } as const
+
+async function decode<T>(format: Format<T>, bytes: Uint8Array, context = PLACE): Promise<T> {
+  await format.prepareDecode?.(bytes, context)
+  return format.decode(bytes, context)
+}
+
+async function encode<T>(format: Format<T>, value: T): Promise<Uint8Array> {
+  await format.prepareEncode?.(value, PLACE)
+  return format.encode(value, PLACE)
+}
+
+/** Objects as their entries, because a field may be named `constructor` or `__proto__`. */
+function plain(value: unknown): unknown {
+  if (typeof value !== 'object' || value === null || value instanceof Date) return value
+  if (value instanceof Uint8Array) return Buffer.from(value)
+  return Array.isArray(value) ? value.map(plain) : new Map(Object.entries(value).map(([key, one]) => [key, plain(one)]))
+}
+
+async function register(server: TestRegistry, { admin }: SchemaRegistry, drawn: DrawnSchema, subject: string) {
+  const { type, references } = drawn
+  let id = await admin.register(`${subject}-text`, { type, schema: drawn.schema, references })
+  if (drawn.isCompiled === true) {
+    const { schema } = (await server.call(`GET /schemas/ids/${id}?format=serialized`)) as { schema: string }
+    id = await admin.register(`${subject}-compiled`, { type, schema, references })
+  }
+  const { guid } = (await server.call(`GET /schemas/ids/${id}`)) as { guid: string }
+  return { id, guid: guid.replaceAll('-', '') }
+}
+
+async function check(server: TestRegistry, drawn: DrawnSchema, subject: string): Promise<void> {
+  const { type, schema, references, fault, records } = drawn
+  const registry = schemaRegistry({ url: server.url })
+  const format = (options: object = {}): Format<unknown> => registry[FORMATS[type] as 'avro']<unknown>(options)
+  const { id, guid } = await register(server, registry, drawn, subject)
+  const [reader, withSchema, asText] = [format(), format({ schema, references }), registry.jsonText()]
+  for (const { value, bytes, indexes = Buffer.alloc(0), message } of records) {
+    const expected = plain(value)
+    const record = Buffer.concat([Buffer.from(id.toString(16).padStart(10, '0'), 'hex'), indexes, bytes])
+    expect(plain(await decode(reader, record))).toEqual(expected)
+    const headers = [{ key: '__value_schema_id', value: Buffer.concat([Buffer.from(`01${guid}`, 'hex'), indexes]) }]
+    expect(plain(await decode(reader, bytes, { ...PLACE, headers }))).toEqual(expected)
+    const text = await decode(asText, record)
+    if (fault !== null) continue
+    expect(plain(await decode(withSchema, record))).toEqual(expected)
+    const options = { id, ...(message !== undefined && { message }) }
+    expect(plain(await decode(reader, await encode(format(options), value)))).toEqual(expected)
+    expect(await decode(asText, await encode(registry.jsonText(options), text))).toBe(text)
+  }
+  const usable = registry.admin.checkUsable({ type, schema, references })
+  await (fault === null ? usable : expect(usable).rejects.toThrow(fault))
+}
+
+test.each([
+  ['Avro', drawnAvro],
+  ['Protobuf', drawnProtobuf],
+  ['JSON Schema', drawnJson],
+])('%s: what the registry accepts is decoded, and values go round', async (name, drawSchema) => {
+  await using server = await TestRegistry.start()
+  let count = 0
+  await eachDrawn(`readers of ${name}`, 40, async (draw: Draw) => {
+    const drawn = drawSchema(draw)
+    await check(server, drawn, `schema${count++}`).catch((error: Error) => {
+      throw new Error(`${error.message}\n${drawn.schema}`, { cause: error })
+    })
+  })
+})

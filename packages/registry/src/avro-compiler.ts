@@ -1,0 +1,114 @@
+import {
+  type AvroType,
+  type EnumType,
+  type FixedType,
+  fullName,
+  integerOf,
+  type RecordType,
+} from '@millrace/schema-model'
+import type { Schema, Type } from 'avsc'
+import { RecordField, recordMethods } from './avro-records.ts'
+import type { Library, LogicalTypes } from './avro-types.ts'
+import { unionOf } from './avro-unions.ts'
+
+/** What differs between the forms in which values are read. */
+export interface AvroParts {
+  /** Replace those of avsc. */
+  readonly primitives: ReadonlyMap<unknown, Type>
+  readonly logicalTypes: LogicalTypes
+  /** The methods that replace those of avsc's arrays and maps. */
+  readonly array: PropertyDescriptorMap
+  readonly map: PropertyDescriptorMap
+}
+
+/** Makes types of avsc from parsed schemas. avsc's own parser is not used: it has stricter rules than registries. */
+export class AvroCompiler {
+  private readonly avsc: Library
+  private readonly parts: AvroParts
+  private readonly compiled = new WeakMap<AvroType, Type>()
+
+  constructor(avsc: Library, parts: AvroParts) {
+    this.avsc = avsc
+    this.parts = parts
+  }
+
+  type(type: AvroType): Type {
+    const compiled = this.compiled.get(type) ?? this.withLogicalType(type, this.plain(type))
+    this.compiled.set(type, compiled)
+    return compiled
+  }
+
+  private plain(type: AvroType): Type {
+    const { avsc, parts } = this
+    const { ArrayType, MapType, EnumType, FixedType } = avsc.types
+    if ('fields' in type) return this.record(type)
+    if (type.type === 'union')
+      return unionOf(
+        avsc,
+        type,
+        type.branches.map((branch) => this.type(branch)),
+      )
+    if (type.type === 'array')
+      return Object.create(
+        new ArrayType({ items: this.type(type.items) } as unknown as Schema, {}),
+        parts.array,
+      ) as Type
+    if (type.type === 'map')
+      return Object.create(new MapType({ values: this.type(type.values) } as unknown as Schema, {}), parts.map) as Type
+    if (type.type === 'fixed') return named(FixedType.prototype, type, { size: type.size })
+    if (type.type !== 'enum') return parts.primitives.get(type.type) ?? avsc.Type.forSchema(type.type)
+    const { symbols } = type
+    const _indices: unknown = Object.setPrototypeOf(Object.fromEntries(symbols.map((one, at) => [one, at])), null)
+    return named(EnumType.prototype, type, { symbols, _indices, default: type.default ?? undefined })
+  }
+
+  private record(type: RecordType): Type {
+    const record = named(this.avsc.types.RecordType.prototype, type, { _isError: type.type === 'error' })
+    // Records may contain themselves.
+    this.compiled.set(type, record)
+    const fields = type.fields.map((field) => new RecordField(field, this.type(field.type)))
+    return Object.assign(record, recordMethods(record, fields))
+  }
+
+  /** As Avro specifies, a logical type that is unknown or does not fit its type is ignored. */
+  private withLogicalType(type: AvroType, plain: Type): Type {
+    if (type.type === 'union') return plain
+    const { logicalType: name, scale = 0, precision } = type.extras
+    const { logicalTypes } = this.parts
+    const Logical = typeof name === 'string' && Object.hasOwn(logicalTypes, name) ? logicalTypes[name] : undefined
+    if (Logical === undefined) return plain
+    const digits = { scale: wholeOf(scale), precision: wholeOf(precision) }
+    if (name === 'decimal' && (!/^(?:bytes|fixed)$/.test(type.type) || digits.scale === undefined)) return plain
+    if (/^(?:date|time|local-time)/.test(name as string) && !/^(?:int|long|float|double)$/.test(type.type)) return plain
+    return new Logical({ ...type.extras, ...digits, type: type.type } as unknown as Schema, { typeHook: () => plain })
+  }
+}
+
+/** Some programs write the digits of a decimal as text. */
+function wholeOf(json: unknown): number | undefined {
+  const value = integerOf(json)
+  return ['number', 'string'].includes(typeof value) && /^-?\d+$/.test(String(value)) ? Number(value) : undefined
+}
+
+function named(prototype: object, type: RecordType | EnumType | FixedType, content: object): Type {
+  const name = fullName(type)
+  /** The value in a union whose values have the names of their branches. */
+  class Branch {
+    [name: string]: unknown
+    constructor(value: unknown) {
+      if (name !== '__proto__') this[name] = value
+      else Object.defineProperty(this, name, { value, enumerable: true })
+    }
+    unwrap(): unknown {
+      return this[name]
+    }
+  }
+  return Object.assign(Object.create(prototype) as Type, content, {
+    name,
+    aliases: type.aliases.map(fullName),
+    doc: type.doc ?? undefined,
+    _hash: {},
+    _branchConstructor: Branch,
+    _createBranchConstructor: () => Branch,
+  })
+}

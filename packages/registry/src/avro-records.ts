@@ -1,0 +1,163 @@
+// The methods of avsc's records. Its own put names into code unquoted and check every default first, so they refuse schemas that registries accept.
+import type { AvroField } from '@millrace/schema-model'
+import type { Type } from 'avsc'
+import { defaultBytes } from './avro-defaults.ts'
+
+type Fields = Readonly<Record<string, unknown>>
+type ErrorHook = (value: unknown, type: unknown) => void
+
+/** A type with the methods that avsc calls. */
+export interface InnerType extends Type {
+  _check(value: unknown, flags?: number, hook?: ErrorHook, path?: string[]): boolean
+  _copy(value: unknown): unknown
+  _write(tap: object, value: unknown): void
+}
+
+/** A field as avsc's records have it. Its default is looked at only when it is needed, which it is not to read a record with its own schema. */
+export class RecordField {
+  readonly name: string
+  readonly type: InnerType
+  readonly aliases: readonly string[]
+  readonly doc: string | undefined
+  readonly order: string
+  readonly _order: number
+  private readonly field: AvroField
+  private known: Buffer | null | undefined
+
+  constructor(field: AvroField, type: Type) {
+    this.field = field
+    this.name = field.name
+    this.type = type as InnerType
+    this.aliases = field.aliases
+    this.doc = field.doc ?? undefined
+    this.order = field.order
+    this._order = ['descending', 'ignore', 'ascending'].indexOf(field.order) - 1
+  }
+
+  private get bytes(): Buffer | null {
+    if (this.known === undefined) this.known = defaultBytes(this.field)
+    return this.known
+  }
+
+  /** Undefined without a default that fits the type. */
+  defaultValue(): unknown {
+    return this.bytes === null ? undefined : this.type.fromBuffer(this.bytes)
+  }
+
+  writeDefault(tap: { writeFixed(bytes: Buffer, length: number): void }): void {
+    if (this.bytes === null) throw new Error(`the field ${this.name} is missing`)
+    tap.writeFixed(this.bytes, this.bytes.length)
+  }
+
+  isValidIn(record: Fields, check: (value: unknown) => boolean): boolean {
+    const value = isInherited(this.name) && !Object.hasOwn(record, this.name) ? undefined : record[this.name]
+    return (value === undefined && this.bytes !== null) || check(value)
+  }
+}
+
+/** What makes an object with the prototype of avsc's records one with these fields. Its values are plain objects. */
+export function recordMethods(record: Type, fields: readonly RecordField[]): object {
+  const parts = { t: fields.map(({ type }) => type), f: fields }
+  const each = (line: (at: number, name: string) => string): string =>
+    fields.map(({ name }, at) => line(at, name)).join('\n')
+  const written = (at: number, name: string): string =>
+    `const v${at} = ${property(name)}; if (v${at} === undefined) f${at}.writeDefault(tap); else t${at}._write(tap, v${at});`
+  return {
+    fields,
+    _fieldsByName: Object.setPrototypeOf(Object.fromEntries(fields.map((field) => [field.name, field])), null),
+    recordConstructor: function (...values: readonly unknown[]): Fields {
+      return Object.fromEntries(fields.map(({ name }, at) => [name, values[at]]))
+    },
+    _read: compiled(parts, `return { ${each((at, name) => `${key(name)}: t${at}._read(tap),`)} }`),
+    _skip: compiled(
+      parts,
+      each((at) => `t${at}._skip(tap);`),
+    ),
+    _write: compiled(parts, `if (typeof value !== 'object') throw new Error('a record is no object');${each(written)}`),
+    _check: checker(record, fields),
+    _update: (resolver: { _read: unknown }, writer: Type, options: ResolverOptions): void => {
+      if (/^(?:record|error)$/.test(writer.typeName)) resolver._read = resolved(record, writer, options)
+    },
+  }
+}
+
+function checker(record: Type, fields: readonly RecordField[]): InnerType['_check'] {
+  return (value, flags, hook, path) => {
+    const isRecord = typeof value === 'object' && value !== null
+    if (!isRecord || (flags === 1 && Object.keys(value).some((name) => fields.every((one) => one.name !== name)))) {
+      hook?.(value, record)
+      return false
+    }
+    const fits = (field: RecordField): boolean => {
+      path?.push(field.name)
+      const isValid = field.isValidIn(value as Fields, (part) => field.type._check(part, flags, hook, path))
+      path?.pop()
+      return isValid
+    }
+    // The hook is told about every field that does not fit.
+    return hook === undefined ? fields.every(fits) : fields.map(fits).every(Boolean)
+  }
+}
+
+interface ResolverOptions {
+  readonly ignoreNamespaces?: boolean
+}
+
+/** Reads the records of the writer as those of the reader. */
+function resolved(reader: Type, writer: Type, options: ResolverOptions): unknown {
+  const compared = (name = ''): string =>
+    options.ignoreNamespaces === true ? name.slice(name.lastIndexOf('.') + 1) : name
+  if (![reader.name, ...(reader.aliases ?? [])].map(compared).includes(compared(writer.name)))
+    throw new Error(`no alias found for ${writer.name}`)
+  const written = new Map(fieldsOf(writer).map((field) => [field.name, field]))
+  const targets = fieldsOf(reader).map((field, at) => {
+    const source = [field.name, ...field.aliases].map((name) => written.get(name)).find((one) => one !== undefined)
+    if (source === undefined && field.defaultValue() === undefined)
+      throw new Error(`no matching field for default-less ${writer.name}.${field.name}`)
+    return { field, at, source }
+  })
+  const bySource = Map.groupBy(targets, ({ source }) => source)
+  const steps = fieldsOf(writer).map((source, index) => {
+    const readers = bySource.get(source) ?? []
+    // Through an alias two fields may have the same source.
+    const lines = readers.map(
+      ({ at }, n) => `const v${at} = r${at}.${n + 1 < readers.length ? '_peek' : '_read'}(tap);`,
+    )
+    return readers.length === 0 ? `w${index}._skip(tap);` : lines.join('\n')
+  })
+  const values = targets.map(
+    ({ field, at, source }) => `${key(field.name)}: ${source === undefined ? `r${at}.defaultValue()` : `v${at}`}`,
+  )
+  const r = targets.map(({ field, source }) =>
+    source === undefined ? field : field.type.createResolver(source.type, options),
+  )
+  return compiled({ r, w: fieldsOf(writer).map(({ type }) => type) }, `${steps.join('\n')} return { ${values.join()} }`)
+}
+
+function fieldsOf(record: Type): readonly RecordField[] {
+  return (record as Type & { readonly fields: readonly RecordField[] }).fields
+}
+
+/** A function of `tap` and `value`, which is several times faster than a loop over the fields. Its body has the elements of the list `t` as `t0`, `t1`, …. */
+function compiled(lists: Readonly<Record<string, readonly unknown[]>>, body: string): unknown {
+  const constants = Object.entries(lists).map(
+    ([name, list]) => `const [${list.map((_, at) => name + at).join()}] = lists.${name};`,
+  )
+  // oxlint-disable-next-line typescript/no-implied-eval -- names get into the code only through `key` and `property`
+  const make = new Function('lists', `${constants.join('\n')} return (tap, value) => { ${body} }`)
+  return (make as (lists: object) => unknown)(lists)
+}
+
+function key(name: string): string {
+  return name === '__proto__' ? '["__proto__"]' : JSON.stringify(name)
+}
+
+function property(name: string): string {
+  const quoted = JSON.stringify(name)
+  return isInherited(name) ? `Object.hasOwn(value, ${quoted}) ? value[${quoted}] : undefined` : `value[${quoted}]`
+}
+
+/** Every object has something under a name such as `constructor`. */
+function isInherited(name: string): boolean {
+  return name in Object.prototype
+}

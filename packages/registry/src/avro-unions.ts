@@ -1,0 +1,63 @@
+import type { UnionType } from '@millrace/schema-model'
+import type { Type } from 'avsc'
+import { isDeepStrictEqual } from 'node:util'
+import type { InnerType } from './avro-records.ts'
+import type { Library } from './avro-types.ts'
+
+/** avsc finds the branch of a value by its kind. Other types are a kind of their own. */
+const KINDS: Readonly<Record<string, string>> = {
+  int: 'number',
+  float: 'number',
+  double: 'number',
+  bytes: 'buffer',
+  fixed: 'buffer',
+  enum: 'string',
+  map: 'object',
+  error: 'object',
+  record: 'object',
+}
+
+/** A union of avsc with these branches. Where two of them have values of one kind, each value has the name of its branch, as in `{ long: 5 }`. */
+export function unionOf(avsc: Library, { branches }: UnionType, types: readonly Type[]): Type {
+  const indexed = types.map((type, index) => ({ type: type as InnerType, index }))
+  // Only these types themselves can tell whether a value is theirs.
+  const dynamic = indexed.filter(({ type }) => /^(?:abstract|logical):/.test(type.typeName))
+  const kinds = indexed
+    .filter((branch) => !dynamic.includes(branch))
+    .map(({ type: { typeName }, index }) => [KINDS[typeName] ?? typeName, index] as const)
+  const numbers = branches.filter(
+    (branch) =>
+      branch.type !== 'union' && /^(?:int|long|float|double)$/.test(branch.type) && !('logicalType' in branch.extras),
+  )
+  const isWrapped = numbers.length > 1 || new Map(kinds).size < kinds.length
+  const { prototype } = isWrapped ? avsc.types.WrappedUnionType : avsc.types.UnwrappedUnionType
+  const { _update } = prototype as unknown as { _update(this: object, ...parts: readonly unknown[]): void }
+  return Object.assign(Object.create(prototype) as Type, {
+    types,
+    _hash: {},
+    _branchIndices: Object.setPrototypeOf(
+      Object.fromEntries(indexed.map(({ type, index }) => [type.branchName, index])),
+      null,
+    ) as object,
+    _bucketIndices: Object.fromEntries(kinds),
+    _dynamicBranches: dynamic.length === 0 ? null : dynamic,
+    _getBranchIndex(value: unknown, ofKind: number | undefined): number | undefined {
+      let found = ofKind
+      for (const { type, index } of dynamic)
+        if (type._check(value) && (found === undefined || isBetter(type, types[found] as InnerType, value)))
+          found = index
+      return found
+    },
+    /** avsc takes the first branch that can read the writer's type, which would turn bytes into text. So the same type comes first. */
+    _update(resolver: object, writer: Type, options: object): void {
+      const isSame = (type: Type): number => Number(type.branchName === writer.branchName)
+      _update.call({ types: types.toSorted((a, b) => isSame(b) - isSame(a)) }, resolver, writer, options)
+    },
+  })
+}
+
+/** A `Date` fits both a date and a timestamp. A branch that gives the value back unchanged is the better one. */
+function isBetter(type: InnerType, other: InnerType, value: unknown): boolean {
+  const keeps = (one: InnerType): boolean => isDeepStrictEqual(one._copy(value), value)
+  return !other._check(value) || (!keeps(other) && keeps(type))
+}

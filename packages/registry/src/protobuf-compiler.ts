@@ -1,0 +1,210 @@
+import {
+  compiledMeta,
+  type Declared,
+  type Field,
+  isScalar,
+  join,
+  LAST_FIELD,
+  mapTypes,
+  type Message,
+  type Option,
+  optionOf,
+  plainComment,
+  type ProtoSchema,
+  standardFile,
+} from '@millrace/schema-model'
+import type * as Protobuf from 'protobufjs'
+import type { Library } from './protobuf-files.ts'
+
+type Options = Record<string, unknown>
+type Compiled = Protobuf.Type | Protobuf.Enum
+
+const ANY = 'google.protobuf.Any'
+
+/**
+ * Makes types of protobufjs from a parsed file: its own types, and the imported ones that they use. Services and custom options say nothing about the bytes of
+ * a record, so what only they use need not be known.
+ */
+export class ProtobufCompiler {
+  private readonly protobuf: Library
+  private readonly schema: ProtoSchema
+  private readonly keepCase: boolean
+  private readonly root: Protobuf.Root
+  /** In the order in which they were first used. */
+  private readonly types = new Map<Declared, Compiled>()
+
+  constructor(protobuf: Library, schema: ProtoSchema, { keepCase }: { readonly keepCase: boolean }) {
+    this.protobuf = protobuf
+    this.schema = schema
+    this.keepCase = keepCase
+    this.root = new protobuf.Root()
+  }
+
+  compile(): Protobuf.Root {
+    const { schema } = this
+    const extensions = Map.groupBy(schema.extensions, ({ extension, scope }) => schema.resolve(extension.name, scope))
+    for (const declared of schema.own()) this.declare(declared)
+    // The map grows meanwhile by the types that the fields use.
+    for (const [declared, type] of this.types) {
+      if (declared.type.kind === 'enum') continue
+      this.addFields(type as Protobuf.Type, declared.type, declared)
+      for (const { extension, scope } of extensions.get(declared) ?? [])
+        for (const field of extension.fields) (type as Protobuf.Type).add(this.extension(field, scope))
+      // It may contain any message.
+      if (declared.fullName === ANY) for (const other of schema.all()) if (!isOptions(other)) this.declare(other)
+    }
+    this.root.resolveAll()
+    return this.root
+  }
+
+  /** The type without its fields. */
+  private declare(declared: Declared): Compiled {
+    const known = this.types.get(declared)
+    if (known !== undefined) return known
+    const { protobuf } = this
+    const { type, file, name, fullName } = declared
+    const outer = name.includes('.') ? this.schema.resolve(`.${fullName.slice(0, -type.name.length - 1)}`, '') : null
+    const options = {
+      features: featuresOf([...(outer === null ? file.options : []), ...type.options]),
+      ...(optionOf(type.options, 'map_entry') === 'true' && { map_entry: true }),
+    }
+    const compiled =
+      type.kind === 'enum'
+        ? new protobuf.Enum(type.name, Object.fromEntries(type.values.map((one) => [one.name, one.number])), options)
+        : new protobuf.Type(checked(type.name), options)
+    compiled.comment = docOf(type)
+    Object.assign(compiled, outer === null && { _edition: file.edition ?? file.syntax ?? 'proto2' })
+    const space =
+      outer !== null ? this.declare(outer) : file.package === '' ? this.root : this.root.define(file.package)
+    ;(space as Protobuf.Namespace).add(compiled)
+    this.types.set(declared, compiled)
+    return compiled
+  }
+
+  private addFields(type: Protobuf.Type, message: Message, declared: Declared): void {
+    const nameOf = this.names(message, declared)
+    const before = Map.groupBy(message.oneofs, ({ after = message.fields.length }) => after)
+    const inOneofs = (at: number): readonly Field[] => before.get(at)?.flatMap(({ fields }) => fields) ?? []
+    const inOrder = [
+      ...message.fields.flatMap((field, at) => [...inOneofs(at), field]),
+      ...inOneofs(message.fields.length),
+    ]
+    for (const field of inOrder) type.add(this.field(field, nameOf(field), declared.fullName))
+    const optional = message.fields.filter(({ label }) => label === 'optional' && declared.file.syntax === 'proto3')
+    for (const field of optional) type.fields[nameOf(field)]?.setOption('proto3_optional', true)
+    const oneofs = [
+      ...optional.map((field) => [`_${nameOf(field)}`, [field]] as const),
+      ...message.oneofs.map(({ name, fields }) => [this.cased(name), fields] as const),
+    ]
+    for (const [wanted, fields] of oneofs) {
+      let name = wanted
+      while (type.get(name) !== null) name += '_'
+      type.add(new this.protobuf.OneOf(name, fields.map(nameOf)))
+    }
+  }
+
+  /** The names of fields in values. Where two would be the same, such as those of `a_b` and `aB`, they remain as declared. */
+  private names(message: Message, { file, fullName }: Declared): (field: Field) => string {
+    const { camelCase } = this.protobuf.util
+    // These two are as in the types that protobufjs brings along.
+    if (fullName === 'google.protobuf.Value') return ({ name }) => camelCase(name)
+    if (file === standardFile('google/protobuf/any.proto')) return ({ name }) => name
+    const wanted = ({ name, group }: Field): string =>
+      group === null ? this.cased(name) : name.charAt(0).toLowerCase() + name.slice(1)
+    const fields = Map.groupBy(
+      [message, ...message.oneofs].flatMap(({ fields }) => fields),
+      wanted,
+    )
+    const types = new Set(message.types.map(({ name }) => name))
+    return (field) =>
+      fields.get(wanted(field))?.length === 1 && !types.has(wanted(field)) ? wanted(field) : field.name
+  }
+
+  private cased(name: string): string {
+    return this.keepCase ? name : this.protobuf.util.camelCase(name)
+  }
+
+  /** A field that `extend` adds has its full name, such as `.shop.note`. */
+  private extension(field: Field, scope: string): Protobuf.Field {
+    const compiled = this.field(field, `.${join(scope, this.cased(field.name))}`, scope)
+    compiled.setOption('features.field_presence', 'EXPLICIT')
+    return Object.assign(compiled, { protoName: compiled.name, jsonName: compiled.name })
+  }
+
+  private field(field: Field, name: string, scope: string): Protobuf.Field {
+    const { protobuf } = this
+    const place = `the field ${join(scope, field.name)}`
+    if (field.number < 1 || field.number > LAST_FIELD)
+      throw new Error(`${place} has the number ${field.number}, but numbers are from 1 to ${LAST_FIELD}`)
+    const [key, value = field.type] = mapTypes(field.type) ?? []
+    const type = isScalar(value) ? value : this.typeName(value, scope, place)
+    const compiled =
+      key === undefined
+        ? new protobuf.Field(checked(name), field.number, type, field.label ?? 'optional', undefined, optionsOf(field))
+        : new protobuf.MapField(checked(name), field.number, key, type, optionsOf(field))
+    const jsonName = optionOf(field.options, 'json_name')
+    const params = Object.entries(compiledMeta(field.options)['field_meta']?.params ?? {})
+    if (params.length > 0)
+      compiled.setParsedOption('(confluent.field_meta)', { params: params.map(([key, value]) => ({ key, value })) }, '')
+    return Object.assign(
+      compiled as Protobuf.Field,
+      { comment: docOf(field), protoName: field.group === null ? field.name : name },
+      jsonName !== null && { jsonName },
+    )
+  }
+
+  /** Registries also accept a type without its package, so that is enough where only one type has the name. */
+  private typeName(name: string, scope: string, place: string): string {
+    const exact = this.schema.resolve(name, scope)
+    const [found, other] =
+      exact === null ? [...this.schema.all()].filter(({ fullName }) => fullName.endsWith(`.${name}`)) : [exact]
+    if (found === undefined || other !== undefined) throw new Error(`${place} has the unknown type ${name}`)
+    this.declare(found)
+    return `.${found.fullName}`
+  }
+}
+
+/** The messages of descriptor.proto, which custom options extend. Two files may well use the same number there. */
+function isOptions({ file }: Declared): boolean {
+  return file.package === 'google.protobuf' && file.syntax !== 'proto3'
+}
+
+/** protobufjs leaves out what has this name. */
+function checked(name: string): string {
+  if (name === '__proto__') throw new Error('nothing may be named __proto__')
+  return name
+}
+
+function docOf({ comment }: { readonly comment: string }): string | null {
+  return plainComment(comment).replaceAll(/^\/ ?/gm, '') || null
+}
+
+/** The options of a field that change how it is written or read. */
+function optionsOf({ type, options, group }: Field): Options {
+  const packed = optionOf(options, 'packed')
+  const value = optionOf(options, 'default')
+  return {
+    features: { ...featuresOf(options), ...(group !== null && { message_encoding: 'DELIMITED' }) },
+    ...(packed !== null && { packed: packed === 'true' }),
+    ...(value !== null && { default: defaultOf(type, value) }),
+  }
+}
+
+/** `features.field_presence = IMPLICIT`, or several of them as `features = { … }`. */
+function featuresOf(options: readonly Option[]): Options {
+  const all = options.flatMap(({ name, value }): readonly Option[] => {
+    if (name === 'features' && value.kind === 'message') return value.members
+    return name.startsWith('features.') ? [{ name: name.slice('features.'.length), value }] : []
+  })
+  return Object.fromEntries(all.flatMap(({ name, value }) => (value.kind === 'word' ? [[name, value.text]] : [])))
+}
+
+function defaultOf(type: string, text: string): unknown {
+  if (type === 'string' || !isScalar(type)) return text
+  if (type === 'bytes') return Buffer.from(text, 'latin1')
+  if (type === 'bool') return text === 'true'
+  const [, sign = '', digits] = /^(-?)(0[xX][\da-fA-F]+|0[0-7]*|[1-9]\d*)$/.exec(text) ?? []
+  if (digits === undefined) return type.endsWith('64') ? 0 : Number(text.replace(/inf$/, 'Infinity'))
+  const decimal = sign + String(BigInt(/^0\d/.test(digits) ? `0o${digits}` : digits))
+  return type.endsWith('64') ? decimal : Number(decimal)
+}

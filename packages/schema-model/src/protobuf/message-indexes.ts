@@ -1,0 +1,79 @@
+// A record names its message by its index in the file, and a nested one by an index on each level. In a compiled file each map and group is a nested message,
+// too, whose position the text does not tell. So the text of a compiled file notes the index of a message in a comment wherever counting would give another.
+import { type Enum, fieldsOf, mapTypes, type Message, type ProtoFile } from './syntax.ts'
+
+const NOTE = /^Message index: (\d+)$/m
+const NOTE_IN_TEXT = /^ *\/\/ Message index: \d+\n/gm
+
+/** Where a message stands. Producers that count maps and groups in another way give it an index from `least` to `most`. */
+export interface MessagePlace {
+  readonly name: string
+  readonly index: number
+  readonly least: number
+  readonly most: number
+  readonly nested: readonly MessagePlace[]
+}
+
+/** The messages of a file. */
+export function messagePlaces({ types }: ProtoFile): readonly MessagePlace[] {
+  return messagesOf(types).map((message, index) => placeOf(message, { index, least: index, most: index }))
+}
+
+/** Without notes the groups are first, as in the text that registries return, and maps do not count. */
+function placeOf(message: Message, place: Pick<MessagePlace, 'index' | 'least' | 'most'>): MessagePlace {
+  const groups = groupsOf(message)
+  const hidden = groups.length + fieldsOf(message).filter(({ type }) => mapTypes(type) !== null).length
+  const declared = messagesOf(message.types)
+  const noted = declared.map((one, at) => notedIndex(one) ?? groups.length + at)
+  // Somebody may have added a message to a text with notes.
+  const indexes = new Set(noted).size === noted.length ? noted : declared.map((_, at) => groups.length + at)
+  const taken = new Set(indexes)
+  const free = Array.from({ length: groups.length + declared.length }, (_, at) => at).filter((at) => !taken.has(at))
+  const nested = [
+    ...groups.map((one, at) => placeOf(one, { index: free[at] ?? at, least: 0, most: hidden + declared.length - 1 })),
+    ...declared.map((one, at) => placeOf(one, { index: indexes[at] ?? at, least: at, most: at + hidden })),
+  ]
+  return { name: message.name, ...place, nested }
+}
+
+/** The types, each message with a note of its position among them unless it has one. */
+export function withIndexes(types: readonly (Message | Enum)[]): readonly (Message | Enum)[] {
+  let index = -1
+  return types.map((type) => {
+    if (type.kind === 'enum') return type
+    index++
+    return notedIndex(type) === null ? { ...type, comment: `${type.comment}\nMessage index: ${index}`.trim() } : type
+  })
+}
+
+/** The message without the notes that counting makes needless. */
+export function withNeededIndexes(message: Message): Message {
+  let index = groupsOf(message).length
+  const types = message.types.map((type) =>
+    type.kind === 'message' && notedIndex(type) === index++ ? { ...type, comment: plainComment(type.comment) } : type,
+  )
+  return { ...message, types }
+}
+
+/** A comment without the note. */
+export function plainComment(comment: string): string {
+  return comment.replace(NOTE, '').trim()
+}
+
+/** The text of a file as registries have stored it that wrote no notes. */
+export function withoutIndexes(text: string): string {
+  return text.replaceAll(NOTE_IN_TEXT, '')
+}
+
+function notedIndex({ comment }: Message): number | null {
+  const index = NOTE.exec(comment)?.[1]
+  return index === undefined ? null : Number(index)
+}
+
+function messagesOf(types: readonly (Message | Enum)[]): readonly Message[] {
+  return types.filter((type) => type.kind === 'message')
+}
+
+function groupsOf({ oneofs, fields }: Message): readonly Message[] {
+  return [...oneofs.flatMap((oneof) => oneof.fields), ...fields].flatMap(({ group }) => group ?? [])
+}
