@@ -117,6 +117,15 @@ describe('schema register, list and show', () => {
 })
 
 describe('schema check', () => {
+  it.each([
+    ['order.json', { properties: { name: { type: 'string', maxLength: '80' } } }, '/properties/name/maxLength must be'],
+    ['order.proto', 'syntax = "proto3"; message Order { Money total = 1; }', 'Order.total has the unknown type Money'],
+  ])('refuses %s, which the registry accepts and no format can use', async (name, content, reason) => {
+    const ended = await schema('check', 'unusable-value', join(files({ [name]: content }), name))
+    expect(ended).toMatchObject({ code: 1, stdout: '' })
+    expect(ended.stderr).toContain(reason)
+  })
+
   const check = async (name: string, next: string | object, ...more: string[]): Promise<Ended> => {
     const path = join(files({ 'next.avsc': next }), 'next.avsc')
     const ended = await schema('check', name, path, ...more)

@@ -183,3 +183,21 @@ test('the type of the values follows from a literal schema', () => {
   })
   expectTypeOf(json.decode).returns.toExtend<{ id: number; note?: string }>()
 })
+
+test('a default belongs to the first branch that it fits, and one that fits nothing is none', async () => {
+  await using server = await FakeRegistry.start()
+  const registry = schemaRegistry({ url: server.url })
+  const loose = [
+    { name: 'note', type: ['string', 'null'], default: null },
+    { name: 'constructor', type: ['null', { type: 'array', items: 'double' }], default: [1, 'NaN'] },
+  ]
+  const defaults = { id: 1, note: null, constructor: [1, Number.NaN] }
+  const old = await encode(registry.avro<object>({ schema: record(id) }), { id: 1 })
+  expect(await decode(registry.avro<object>({ schema: record(id, ...loose) }), old)).toEqual(defaults)
+  const schema = record(id, ...loose, { name: 'city', type: 'string', default: null })
+  const format = registry.avro<object>({ schema })
+  const context = { topic: 'loose', part: 'value' } as const
+  expect(await decode(format, await encode(format, { id: 1, city: '' }, context))).toEqual({ ...defaults, city: '' })
+  await expect(encode(format, { id: 1 }, context)).rejects.toThrow('city must be string, not undefined')
+  await expect(decode(format, old)).rejects.toThrow('no matching field for default-less shop.Order.city')
+})

@@ -101,3 +101,31 @@ test('the types that Kafka Connect writes need no references', async () => {
   }
   expect(await decode(format, await encode(format, value))).toEqual(value)
 })
+
+test('indexes that count maps are recognised by the bytes, and are an error where these fit several messages', async () => {
+  await using server = await FakeRegistry.start()
+  const schema = `syntax = "proto3"; message Cart { map<string, string> a = 1; map<string, string> b = 2;
+    message Note { string text = 1; } message Label { string name = 1; } message Count { int32 n = 1; } }`
+  const format = schemaRegistry({ url: server.url }).protobuf<object>({ schema })
+  const prefix = (await encode(format, {})).subarray(0, 5)
+  const read = (hex: string): Promise<object> => decode(format, Buffer.concat([prefix, Buffer.from(hex, 'hex')]))
+  expect(await read('0400040807')).toStrictEqual({ n: 7 })
+  expect(await read('0400080807')).toStrictEqual({ n: 7 })
+  expect(await read('0400060a0161')).toStrictEqual({ name: 'a' })
+  await expect(read('0400040a0161')).rejects.toThrow('can be Cart.Note or Cart.Label')
+  await expect(read('04000a0807')).rejects.toThrow('has no message at [0,5]')
+})
+
+test('the features of an edition, extensions, and fields whose names differ only in their notation', async () => {
+  await using server = await FakeRegistry.start()
+  const schema = `edition = "2023"; package shop; option features.field_presence = IMPLICIT;
+    message M {
+      int32 a_b = 1; int32 aB = 2 [features.field_presence = EXPLICIT];
+      M inner = 3 [features.message_encoding = DELIMITED]; extensions 9;
+    }
+    extend M { bool is_gift = 9; }`
+  const format = schemaRegistry({ url: server.url }).protobuf<object>({ schema })
+  const bytes = Buffer.from(await encode(format, { a_b: 0, aB: 0, inner: {}, '.shop.isGift': false }))
+  expect(bytes.toString('hex', 6)).toBe('10001b1c4800')
+  expect(await decode(format, bytes)).toStrictEqual({ a_b: 0, aB: 0, inner: { a_b: 0 }, '.shop.isGift': false })
+})

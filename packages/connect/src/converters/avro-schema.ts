@@ -217,7 +217,7 @@ function schemaOfType(avro: AvroType, known: Map<string, Schema>, space: string)
   if (typeof type !== 'string') return schemaOfAvro(type, known, space)
   const name = ownName(avro)
   const full = fullName(name ?? NAMELESS, avro.namespace ?? space)
-  if (type === 'record') return recordSchema(avro, full, known)
+  if (type === 'record' || type === 'error') return recordSchema(avro, full, known)
   if (type === 'array') return listSchema(schemaOfAvro(items as AvroSchema, known, space))
   if (type === 'map')
     return { type: 'map', keys: { type: 'string' }, values: schemaOfAvro(values as AvroSchema, known, space) }
@@ -229,9 +229,10 @@ function schemaOfType(avro: AvroType, known: Map<string, Schema>, space: string)
     known.set(full, schema)
     return schema
   }
-  if (logicalType === 'decimal')
+  // A logical type that does not fit its type is ignored.
+  if (logicalType === 'decimal' && type === 'bytes')
     return { type: 'bytes', name: DECIMAL, version: 1, parameters: { scale: String(scale) } }
-  const logical = Object.keys(LOGICAL).find((one) => LOGICAL[one] === logicalType)
+  const logical = Object.keys(LOGICAL).find((one) => LOGICAL[one] === logicalType && /^(?:int|long)$/.test(type))
   return { ...namedSchema(type, known, space), ...(logical !== undefined && { name: logical, version: 1 }) }
 }
 
@@ -252,15 +253,22 @@ function recordSchema(avro: AvroType, full: string, known: Map<string, Schema>):
     ...(!isFreeName(name, NAMELESS) && { name }),
     fields: fields.map(({ name: field, type, default: given }): Field => {
       const own = schemaOfAvro(type, known, space)
-      return {
-        name: field,
-        schema:
-          given === undefined || given === null ? own : Object.freeze({ ...own, default: defaultValue(own, given) }),
-      }
+      return { name: field, schema: withDefault(own, given) }
     }),
   }
   known.set(full, schema)
   return schema
+}
+
+/** Registries do not check defaults. One that does not fit its type counts as none. */
+function withDefault(schema: Schema, json: unknown): Schema {
+  if (json === undefined || json === null) return schema
+  try {
+    return Object.freeze({ ...schema, default: defaultValue(schema, json) })
+  } catch (error) {
+    if (error instanceof DataError) return schema
+    throw error
+  }
 }
 
 function defaultValue(schema: Schema, json: unknown): unknown {

@@ -1,6 +1,6 @@
 // What the registry accepts, the formats of the client decode, and values go round. A schema that cannot be used is refused with its reason.
 import type { Draw } from '@millrace/base'
-import type { Format, FormatContext } from '@millrace/client'
+import type { Format } from '@millrace/client'
 import { type SchemaRegistry, schemaRegistry } from '@millrace/registry'
 import { expect, test } from 'vitest'
 import { eachDrawn } from '../languages/drawn.ts'
@@ -9,19 +9,9 @@ import { drawnAvro } from './drawn-avro.ts'
 import { drawnJson } from './drawn-json.ts'
 import { drawnProtobuf } from './drawn-protobuf.ts'
 import type { DrawnSchema } from './drawn-schema.ts'
+import { decode, encode, PLACE, withId } from './records.ts'
 
-const PLACE: FormatContext = { topic: 'orders', part: 'value' }
 const FORMATS = { AVRO: 'avro', PROTOBUF: 'protobuf', JSON: 'json' } as const
-
-async function decode<T>(format: Format<T>, bytes: Uint8Array, context = PLACE): Promise<T> {
-  await format.prepareDecode?.(bytes, context)
-  return format.decode(bytes, context)
-}
-
-async function encode<T>(format: Format<T>, value: T): Promise<Uint8Array> {
-  await format.prepareEncode?.(value, PLACE)
-  return format.encode(value, PLACE)
-}
 
 /** Objects as their entries, because a field may be named `constructor` or `__proto__`. */
 function plain(value: unknown): unknown {
@@ -49,7 +39,7 @@ async function check(server: TestRegistry, drawn: DrawnSchema, subject: string):
   const [reader, withSchema, asText] = [format(), format({ schema, references }), registry.jsonText()]
   for (const { value, bytes, indexes = Buffer.alloc(0), message } of records) {
     const expected = plain(value)
-    const record = Buffer.concat([Buffer.from(id.toString(16).padStart(10, '0'), 'hex'), indexes, bytes])
+    const record = withId(id, Buffer.concat([indexes, bytes]).toString('hex'))
     expect(plain(await decode(reader, record))).toEqual(expected)
     const headers = [{ key: '__value_schema_id', value: Buffer.concat([Buffer.from(`01${guid}`, 'hex'), indexes]) }]
     expect(plain(await decode(reader, bytes, { ...PLACE, headers }))).toEqual(expected)
@@ -60,8 +50,8 @@ async function check(server: TestRegistry, drawn: DrawnSchema, subject: string):
     expect(plain(await decode(reader, await encode(format(options), value)))).toEqual(expected)
     expect(await decode(asText, await encode(registry.jsonText(options), text))).toBe(text)
   }
-  const usable = registry.admin.checkUsable({ type, schema, references })
-  await (fault === null ? usable : expect(usable).rejects.toThrow(fault))
+  const refusal = await registry.admin.checkUsable({ type, schema, references }).then(() => 'usable', String)
+  expect(refusal).toContain(fault ?? 'usable')
 }
 
 test.each([
@@ -77,4 +67,5 @@ test.each([
       throw new Error(`${error.message}\n${drawn.schema}`, { cause: error })
     })
   })
+  expect(count).toBeGreaterThan(0)
 })

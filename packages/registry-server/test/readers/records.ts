@@ -1,0 +1,20 @@
+import type { Format, FormatContext } from '@millrace/client'
+
+export const PLACE: FormatContext = { topic: 'orders', part: 'value' }
+
+/** Decodes as a consumer does. */
+export async function decode<T>(format: Format<T>, bytes: Uint8Array, context = PLACE): Promise<T> {
+  await format.prepareDecode?.(bytes, context)
+  return format.decode(bytes, context)
+}
+
+/** Encodes as a producer does. */
+export async function encode<T>(format: Format<T>, value: T): Promise<Uint8Array> {
+  await format.prepareEncode?.(value, PLACE)
+  return format.encode(value, PLACE)
+}
+
+/** A record of another producer. */
+export function withId(id: number | string, hex: string): Buffer {
+  return Buffer.from(id.toString(16).padStart(10, '0') + hex, 'hex')
+}
