@@ -11,6 +11,7 @@ import {
   text,
   TimeoutError,
 } from '../../src/index.ts'
+import { RecordEncoder } from '../../src/records/encoder.ts'
 import { recordsOf } from '../fake-answers.ts'
 import { FakeCluster } from '../fake-cluster.ts'
 import { within } from '../promises.ts'
@@ -170,4 +171,14 @@ describe('the compression of a producer', () => {
       'compression "lz4" has no levels',
     )
   })
+})
+
+it('drops a header that describes other bytes than those of the format', () => {
+  const encoder = new RecordEncoder<Data, string>({
+    value: { ...text, describedBy: { key: 'of key', value: 'of value' } },
+  })
+  const sent = { topic: TOPIC, value: 'a', headers: { 'of key': '1', 'of value': '2' } }
+  const list = Object.entries(sent.headers).map(([key, value]) => ({ key, value }))
+  expect(encoder.encode(sent)).toHaveProperty('headers', { 'of key': '1' })
+  expect(encoder.encode({ ...sent, headers: list })).toHaveProperty('headers', [{ key: 'of key', value: '1' }])
 })

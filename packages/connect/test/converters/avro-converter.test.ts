@@ -37,6 +37,18 @@ afterAll(() => server.close())
 const cases = GOLDEN.values.filter(({ name, with: whole }) => whole !== null && !/no schema|^default|-0/.test(name))
 
 describe('AvroConverter', () => {
+  it('reads a record whose header names a schema with defaults and logical types that do not fit', async () => {
+    const converter = avroConverter(validConfig(AVRO_CONFIG, { 'schema.registry.url': url }), 'value')
+    const fields = [
+      { name: 'größe', type: ['null', 'int'], default: 'null' },
+      { name: 'day', type: { type: 'string', logicalType: 'date' } },
+    ]
+    const id = registered.push(JSON.stringify({ type: 'record', name: 'Value', namespace: 'db-1', fields }))
+    const headers = [{ key: '__value_schema_id', value: Buffer.from(id.toString(16).padStart(10, '0'), 'hex') }]
+    const { value } = await converter.decode('t', Buffer.from('020e0261', 'hex'), headers)
+    expect(value).toStrictEqual({ größe: 7, day: 'a' })
+  })
+
   it.each(cases)('reads what it has written: $name', async ({ with: whole }) => {
     const converter = avroConverter(validConfig(AVRO_CONFIG, { 'schema.registry.url': url }), 'value')
     const data = json.decode('t', Buffer.from(whole ?? ''))

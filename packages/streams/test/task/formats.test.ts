@@ -112,3 +112,16 @@ it('stores what schemas have and JSON has not', () => {
     }),
   )
 })
+
+it('gives formats the headers, and does not pass on one that describes the bytes that were read', () => {
+  const value: Format<string> = {
+    describedBy: { key: 'key-schema', value: 'schema' },
+    encode: text.encode,
+    decode: (_, { headers = [] }) => headers.map(({ key }) => key).join(),
+  }
+  const app = streams('headers')
+  app.stream('in', { value }).to('out', { value: text })
+  const driver = testDriver(app)
+  driver.topic('in').send({ value: '', headers: ['schema', 'trace'].map((key) => ({ key, value: null })) })
+  expect(driver.topic('out').read()).toMatchObject([{ value: 'schema,trace', headers: [{ key: 'trace' }] }])
+})
