@@ -43,7 +43,7 @@ export class ProtobufCompiler {
   compile(): Protobuf.Root {
     const { schema } = this
     const extensions = Map.groupBy(schema.extensions, ({ extension, scope }) => schema.resolve(extension.name, scope))
-    for (const declared of schema.own()) this.declare(declared)
+    for (const declared of schema.own()) this.typeOf(declared)
     // The map grows meanwhile by the types that the fields use.
     for (const [declared, type] of this.types) {
       if (declared.type.kind === 'enum') continue
@@ -51,14 +51,14 @@ export class ProtobufCompiler {
       for (const { extension, scope } of extensions.get(declared) ?? [])
         for (const field of extension.fields) (type as Protobuf.Type).add(this.extension(field, scope))
       // It may contain any message.
-      if (declared.fullName === ANY) for (const other of schema.all()) if (!isOptions(other)) this.declare(other)
+      if (declared.fullName === ANY) for (const other of schema.all()) if (!isOptions(other)) this.typeOf(other)
     }
     this.root.resolveAll()
     return this.root
   }
 
   /** The type without its fields. */
-  private declare(declared: Declared): Compiled {
+  private typeOf(declared: Declared): Compiled {
     const known = this.types.get(declared)
     if (known !== undefined) return known
     const { protobuf } = this
@@ -75,7 +75,7 @@ export class ProtobufCompiler {
     compiled.comment = docOf(type)
     Object.assign(compiled, outer === null && { _edition: file.edition ?? file.syntax ?? 'proto2' })
     const space =
-      outer !== null ? this.declare(outer) : file.package === '' ? this.root : this.root.define(file.package)
+      outer !== null ? this.typeOf(outer) : file.package === '' ? this.root : this.root.define(file.package)
     ;(space as Protobuf.Namespace).add(compiled)
     this.types.set(declared, compiled)
     return compiled
@@ -159,7 +159,7 @@ export class ProtobufCompiler {
     const [found, other] =
       exact === null ? [...this.schema.all()].filter(({ fullName }) => fullName.endsWith(`.${name}`)) : [exact]
     if (found === undefined || other !== undefined) throw new Error(`${place} has the unknown type ${name}`)
-    this.declare(found)
+    this.typeOf(found)
     return `.${found.fullName}`
   }
 }

@@ -120,7 +120,7 @@ it('gives formats the headers, and does not pass on one that describes the bytes
     decode: (_, { headers = [] }) => headers.map(({ key }) => key).join(),
   }
   const app = streams('headers')
-  app.stream('in', { value }).to('out', { value: text })
+  app.stream('in', { value }).to('out', text)
   const driver = testDriver(app)
   driver.topic('in').send({ value: '', headers: ['schema', 'trace'].map((key) => ({ key, value: null })) })
   expect(driver.topic('out').read()).toMatchObject([{ value: 'schema,trace', headers: [{ key: 'trace' }] }])
