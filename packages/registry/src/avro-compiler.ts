@@ -7,7 +7,7 @@ import {
   type RecordType,
 } from '@millrace/schema-model'
 import type { Schema, Type } from 'avsc'
-import { RecordField, recordMethods } from './avro-records.ts'
+import { type InnerType, RecordField, recordMethods } from './avro-records.ts'
 import type { Library, LogicalTypes } from './avro-types.ts'
 import { unionOf } from './avro-unions.ts'
 
@@ -40,7 +40,7 @@ export class AvroCompiler {
 
   private plain(type: AvroType): Type {
     const { avsc, parts } = this
-    const { ArrayType, MapType, EnumType, FixedType } = avsc.types
+    const { ArrayType, MapType, FixedType } = avsc.types
     if ('fields' in type) return this.record(type)
     if (type.type === 'union')
       return unionOf(
@@ -56,10 +56,25 @@ export class AvroCompiler {
     if (type.type === 'map')
       return Object.create(new MapType({ values: this.type(type.values) } as unknown as Schema, {}), parts.map) as Type
     if (type.type === 'fixed') return named(FixedType.prototype, type, { size: type.size })
-    if (type.type !== 'enum') return parts.primitives.get(type.type) ?? avsc.Type.forSchema(type.type)
+    if (type.type === 'enum') return this.enumeration(type)
+    return parts.primitives.get(type.type) ?? avsc.Type.forSchema(type.type)
+  }
+
+  private enumeration(type: EnumType): Type {
     const { symbols } = type
-    const _indices: unknown = Object.setPrototypeOf(Object.fromEntries(symbols.map((one, at) => [one, at])), null)
-    return named(EnumType.prototype, type, { symbols, _indices, default: type.default ?? undefined })
+    const _indices = Object.setPrototypeOf(Object.fromEntries(symbols.map((one, at) => [one, at])), null) as object
+    const enumeration = named(this.avsc.types.EnumType.prototype, type, {
+      symbols,
+      _indices,
+      default: type.default ?? undefined,
+    })
+    // avsc would turn any value into text first, which fails for an object with a field `toString`.
+    const _check: InnerType['_check'] = (value, _flags, hook) => {
+      const isSymbol = typeof value === 'string' && value in _indices
+      if (!isSymbol) hook?.(value, enumeration)
+      return isSymbol
+    }
+    return Object.assign(enumeration, { _check })
   }
 
   private record(type: RecordType): Type {

@@ -7,6 +7,7 @@ import {
   LAST_FIELD,
   mapTypes,
   type Message,
+  numbersOf,
   type Option,
   optionOf,
   plainComment,
@@ -74,8 +75,7 @@ export class ProtobufCompiler {
         : new protobuf.Type(checked(type.name), options)
     compiled.comment = docOf(type)
     Object.assign(compiled, outer === null && { _edition: file.edition ?? file.syntax ?? 'proto2' })
-    const space =
-      outer !== null ? this.typeOf(outer) : file.package === '' ? this.root : this.root.define(file.package)
+    const space = outer !== null ? this.typeOf(outer) : file.package === '' ? this.root : this.root.define(file.package)
     ;(space as Protobuf.Namespace).add(compiled)
     this.types.set(declared, compiled)
     return compiled
@@ -83,13 +83,15 @@ export class ProtobufCompiler {
 
   private addFields(type: Protobuf.Type, message: Message, declared: Declared): void {
     const nameOf = this.names(message, declared)
-    const before = Map.groupBy(message.oneofs, ({ after = message.fields.length }) => after)
+    const before = Map.groupBy(message.oneofs, ({ after }) => after)
     const inOneofs = (at: number): readonly Field[] => before.get(at)?.flatMap(({ fields }) => fields) ?? []
     const inOrder = [
       ...message.fields.flatMap((field, at) => [...inOneofs(at), field]),
       ...inOneofs(message.fields.length),
     ]
     for (const field of inOrder) type.add(this.field(field, nameOf(field), declared.fullName))
+    // After the fields, because protobufjs would refuse one with a reserved number.
+    type.reserved = numbersOf(message.reserved, LAST_FIELD).map(({ start, end }) => [start, end])
     const optional = message.fields.filter(({ label }) => label === 'optional' && declared.file.syntax === 'proto3')
     for (const field of optional) type.fields[nameOf(field)]?.setOption('proto3_optional', true)
     const oneofs = [

@@ -16,7 +16,16 @@ export { readProtobuf } from './protobuf/read.ts'
 export { join, ProtoSchema } from './protobuf/schema.ts'
 export type { Declared } from './protobuf/schema.ts'
 export { standardFile } from './protobuf/standard-files.ts'
-export { camelCase, fieldsOf, isScalar, LAST_FIELD, LAST_VALUE, mapTypes, optionOf } from './protobuf/syntax.ts'
+export {
+  camelCase,
+  fieldsOf,
+  isScalar,
+  LAST_FIELD,
+  LAST_VALUE,
+  mapTypes,
+  numbersOf,
+  optionOf,
+} from './protobuf/syntax.ts'
 export type {
   Enum,
   Extension,

@@ -101,14 +101,22 @@ class Reader {
       groups.add(group)
       return this.field(field, group)
     }
-    const inOneofs = Map.groupBy(message.field ?? [], ({ oneofIndex, proto3Optional }) =>
-      proto3Optional === true ? null : (oneofIndex ?? null),
-    )
+    const inOneofs = new Map<number | null, IFieldDescriptorProto[]>()
+    const after = new Map<number | null, number>()
+    for (const field of message.field ?? []) {
+      const index = field.proto3Optional === true ? null : (field.oneofIndex ?? null)
+      if (!inOneofs.has(index)) {
+        after.set(index, inOneofs.get(null)?.length ?? 0)
+        inOneofs.set(index, [])
+      }
+      inOneofs.get(index)?.push(field)
+    }
     const oneofs = (message.oneofDecl ?? []).map(({ name, options }, index) => ({
       name: name ?? '',
       comment: '',
       options: optionsOf(options),
       fields: (inOneofs.get(index) ?? []).map(read),
+      after: after.get(index) ?? 0,
     }))
     return {
       kind: 'message',

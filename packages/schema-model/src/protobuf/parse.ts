@@ -147,7 +147,7 @@ class Parser {
     return `map<${key}, ${value}>`
   }
 
-  private oneof(comment: string): Oneof {
+  private oneof(comment: string): Omit<Oneof, 'after'> {
     const name = this.tokens.name('the name of the oneof')
     const options: Option[] = []
     const fields: Field[] = []

@@ -48,8 +48,8 @@ export interface Field extends Declared {
 }
 
 export interface Oneof extends Declared {
-  /** How many other fields of the message stand before it, where the text tells that. */
-  readonly after?: number
+  /** How many other fields of the message stand before it. */
+  readonly after: number
   readonly fields: readonly Field[]
 }
 
@@ -116,6 +116,19 @@ export function fieldsOf({ fields, oneofs }: Message): readonly Field[] {
 export function mapTypes(type: string): readonly [key: string, value: string] | null {
   const [, key, value] = /^map<(\w+), (.+)>$/.exec(type) ?? []
   return key === undefined || value === undefined ? null : [key, value]
+}
+
+/** The ranges of `reserved` or `extensions`, each with its last number. `last` is what `max` means. */
+export function numbersOf(
+  statements: readonly string[],
+  last: number,
+): { readonly start: number; readonly end: number }[] {
+  return statements.flatMap((statement) =>
+    Array.from(statement.matchAll(/(?:^|, )(-?\d+)(?: to (-?\d+|max))?(?=,|$)/g), ([, start, end = start]) => ({
+      start: Number(start),
+      end: end === 'max' ? last : Number(end),
+    })),
+  )
 }
 
 /** The name of a field in JSON. */

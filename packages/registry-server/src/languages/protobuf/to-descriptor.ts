@@ -11,6 +11,7 @@ import {
   LAST_VALUE,
   mapTypes,
   type Message,
+  numbersOf,
   optionOf,
   type ProtoFile,
   type ProtoSchema,
@@ -214,15 +215,6 @@ function enumeration(type: Enum): IEnumDescriptorProto & ReservedInEnum {
 interface Range {
   readonly start: number
   readonly end: number
-}
-
-function numbersOf(statements: readonly string[], last: number): Range[] {
-  return statements.flatMap((statement) =>
-    Array.from(statement.matchAll(/(?:^|, )(-?\d+)(?: to (-?\d+|max))?(?=,|$)/g), ([, start, end = start]) => ({
-      start: Number(start),
-      end: end === 'max' ? last : Number(end),
-    })),
-  )
 }
 
 /** In compiled files, the end of a range of field numbers is the first number after it. */
