@@ -57,24 +57,15 @@ export class AvroCompiler {
       return Object.create(new MapType({ values: this.type(type.values) } as unknown as Schema, {}), parts.map) as Type
     if (type.type === 'fixed') return named(FixedType.prototype, type, { size: type.size })
     if (type.type === 'enum') return this.enumeration(type)
-    return parts.primitives.get(type.type) ?? avsc.Type.forSchema(type.type)
+    const primitive = parts.primitives.get(type.type) ?? avsc.Type.forSchema(type.type)
+    return type.type === 'int' ? onlyFor('number', primitive) : primitive
   }
 
   private enumeration(type: EnumType): Type {
     const { symbols } = type
     const _indices = Object.setPrototypeOf(Object.fromEntries(symbols.map((one, at) => [one, at])), null) as object
-    const enumeration = named(this.avsc.types.EnumType.prototype, type, {
-      symbols,
-      _indices,
-      default: type.default ?? undefined,
-    })
-    // avsc would turn any value into text first, which fails for an object with a field `toString`.
-    const _check: InnerType['_check'] = (value, _flags, hook) => {
-      const isSymbol = typeof value === 'string' && value in _indices
-      if (!isSymbol) hook?.(value, enumeration)
-      return isSymbol
-    }
-    return Object.assign(enumeration, { _check })
+    const content = { symbols, _indices, default: type.default ?? undefined }
+    return onlyFor('string', named(this.avsc.types.EnumType.prototype, type, content))
   }
 
   private record(type: RecordType): Type {
@@ -97,6 +88,16 @@ export class AvroCompiler {
     if (/^(?:date|time|local-time)/.test(name as string) && !/^(?:int|long|float|double)$/.test(type.type)) return plain
     return new Logical({ ...type.extras, ...digits, type: type.type } as unknown as Schema, { typeHook: () => plain })
   }
+}
+
+/** avsc converts a value to check it as an int or a symbol, which throws for a bigint and for a record with a field `toString`. */
+function onlyFor(kind: 'number' | 'string', type: Type): Type {
+  const check: InnerType['_check'] = (value, flags, hook, path) => {
+    if (typeof value === kind) return (type as InnerType)._check(value, flags, hook, path)
+    hook?.(value, type)
+    return false
+  }
+  return Object.create(type, { _check: { value: check } }) as Type
 }
 
 /** Some programs write the digits of a decimal as text. */
