@@ -67,8 +67,8 @@ const REQUIREMENTS: readonly Requirement[] = [
   {
     name: 'Python',
     suites: ['processes', 'connectors'],
-    isMet: () => succeeds('python3', '-c', 'import ensurepip, venv'),
-    fix: 'install python3 and python3-venv',
+    isMet: () => succeeds('python3', '-c', 'import ensurepip, pip, venv'),
+    fix: 'install python3, python3-pip and python3-venv',
   },
   { name: 'Maven', suites: ['processes', 'connectors'], isMet: () => onPath('mvn'), fix: 'install Maven and Java 17' },
   { name: 'Go', suites: ['processes'], isMet: () => onPath('go'), fix: 'install Go' },

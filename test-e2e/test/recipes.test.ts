@@ -38,20 +38,24 @@ async function run(recipe: string, program: string, ...args: string[]): Promise<
   return output
 }
 
-it.skipIf(!has('python3', '-c', 'import ensurepip, venv'))(
-  'the recipe for pytest passes',
-  { timeout: TIMEOUT_MS },
-  async () => {
-    const python = join(folder, 'python/venv/bin/python')
-    await run('python', 'python3', '-m', 'venv', 'venv')
-    await run('python', python, '-m', 'pip', 'install', '--no-compile', '-r', 'requirements.txt')
-    expect(await run('python', python, '-m', 'pytest', 'test_orders.py')).toContain('1 passed')
-  },
-)
+it.skipIf(!has('python3', '-m', 'pip', '-V'))('the recipe for pytest passes', { timeout: TIMEOUT_MS }, async () => {
+  await run('python', 'python3', '-m', 'pip', 'install', '--no-compile', '--target', '.', '-r', 'requirements.txt')
+  // Without the plugins that this machine may have.
+  const output = await run('python', 'python3', '-m', 'pytest', '--disable-plugin-autoload', 'test_orders.py')
+  expect(output).toContain('1 passed')
+})
 
 it.skipIf(!has('go', 'version'))('the recipe for go test passes', { timeout: TIMEOUT_MS }, async () => {
-  // Without optimisations and vet the first build takes half the time.
-  const output = await run('go', 'go', 'test', '-v', '-count=1', '-vet=off', '-gcflags=all=-N -l -dwarf=false')
+  // The first build of the client is faster without optimisations and vet.
+  const output = await run(
+    'go',
+    'go',
+    'test',
+    '-v',
+    '-count=1',
+    '-vet=off',
+    '-gcflags=github.com/...=-N -l -dwarf=false',
+  )
   expect(output).toContain('--- PASS: TestAnOrderArrives')
 })
 
