@@ -39,7 +39,9 @@ const SESSION_PARTITION_BYTES = 400
 /** A parsed schema takes about this much for each character of its text. */
 const PARSED_CHARACTER_BYTES = 16
 const QUERY = { count: 4, bytes: 500e6, leastBytes: 250e6 }
-const RESULT = { count: 100, bytes: 5e6, leastBytes: 1e6 }
+/** The size of a query's process includes Node's program, which it shares with the console. */
+const SHARED_PROGRAM_BYTES = 40e6
+const RESULT = { count: 100, bytes: 5e6, leastBytes: 2.5e6 }
 /** Searches, queries and pages. */
 const READER = { count: 16, bytes: 32 * MIB, leastBytes: 2 * MIB }
 const PAGE_BYTES = 8e6
@@ -162,7 +164,7 @@ export function heapBudget(limitBytes: number): HeapBudget {
 
 function budgetsOf(pools: MemoryPools): Budgets {
   const queries = split(pools.queries, QUERY, 1)
-  const results = split(pools.results, RESULT, 8)
+  const results = split(pools.results, RESULT, 12)
   const readers = split(pools.readers, READER, 4)
   return {
     requestBytes: Math.floor(pools.requests / 2),
@@ -173,7 +175,7 @@ function budgetsOf(pools: MemoryPools): Budgets {
     schemaCharacters: pools.schemas,
     parsedSchemaCharacters: Math.floor(pools.parsedSchemas / PARSED_CHARACTER_BYTES),
     parallelQueries: queries.count,
-    queryMemoryBytes: queries.bytes,
+    queryMemoryBytes: Math.min(QUERY.bytes, queries.bytes + SHARED_PROGRAM_BYTES),
     parallelSearches: Math.floor(readers.count / 2),
     keptResults: Math.floor(results.count / 2),
     resultBytes: results.bytes,

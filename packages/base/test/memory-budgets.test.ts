@@ -2,13 +2,14 @@ import { describe, expect, it } from 'vitest'
 import { BUDGETS, divideMemory, heapBudget, LIMITS, limitMemory, type MemoryUsers } from '../src/index.ts'
 
 const MIB = 2 ** 20
+const SHARED_PROGRAM_BYTES = 40e6
 const NODE = { brokers: 1, logDirectories: 1, listeners: 1, controllers: 1, registries: 2, consoles: 1 }
 
 /** What the current budgets allow all together. */
 function allowedBytes({ logDirectories, listeners, registries, consoles }: Required<MemoryUsers>): number {
   const { tailCacheBytes, indexCacheBytes, journalBacklogBytes, fetchBuffers, fetchPieceBytes } = LIMITS
   const ofConsole =
-    BUDGETS.parallelQueries * BUDGETS.queryMemoryBytes +
+    BUDGETS.parallelQueries * (BUDGETS.queryMemoryBytes - SHARED_PROGRAM_BYTES) +
     2 * BUDGETS.keptResults * BUDGETS.resultBytes +
     2 * BUDGETS.parallelSearches * BUDGETS.readAheadBytes
   return (

@@ -37,6 +37,11 @@ export function shareOf(limitBytes: number | null, processes: number): number | 
   return limitBytes === null ? null : Math.max(MIB, Math.floor((limitBytes - SUPERVISOR_BYTES) / processes))
 }
 
+/** What each process of `millrace dev` may use. One node runs inside of the command; several run beside it and its console. */
+export function devShare(nodes: number): number | null {
+  return nodes === 1 ? memoryLimit() : shareOf(memoryLimit(), nodes + 1)
+}
+
 /** Tells a node its share. By itself it would take the whole limit of the control group for its own. */
 export function memoryArguments(shareBytes: number | null): MemoryArguments {
   if (shareBytes === null) return { ofNode: [], ofServer: [] }

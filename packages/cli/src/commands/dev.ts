@@ -8,6 +8,7 @@ import { MOST_NODES, nodesWithData, untilNodesEnded } from '../dev/node-files.ts
 import { withConsole } from '../dev/own-console.ts'
 import { registryAt } from '../dev/own-registry.ts'
 import { UsageError } from '../failure.ts'
+import { devShare, fitInto } from '../memory.ts'
 import { note, print, printError } from '../output.ts'
 import { exitCodeOf, onEndSignal } from '../signals.ts'
 import { WaitingLine } from '../waiting-line.ts'
@@ -77,6 +78,9 @@ function checkMissingNodes({ data, nodes }: DevOptions): void {
 /** The server code is loaded only here, after the first message, because this can take a second. */
 async function start(options: DevOptions, { nodes, local }: DevNodes, worker: DevWorker | null): Promise<DevCluster> {
   const ports = await withVariables(nodes)
+  const inside = Number(options.nodes === 1)
+  const node = { brokers: inside, controllers: inside, logDirectories: inside, listeners: inside, registries: inside }
+  fitInto(devShare(options.nodes), { ...node, consoles: Number(options.console !== false) })
   const running =
     options.nodes === 1
       ? await (await import('../dev/in-process.ts')).startInProcess(options, ports[0] as NodePorts)

@@ -8,6 +8,7 @@ import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type DevCluster, type DevOptions, type NodePorts, properties } from './cluster.ts'
 import { nodeFiles } from './node-files.ts'
+import { devShare, memoryArguments } from '../memory.ts'
 import { printError } from '../output.ts'
 
 /** Starts a process `millrace server` for each node. Its properties file is next to its data. */
@@ -80,13 +81,18 @@ function startProcess(
   writeFileSync(files.properties, properties(id, ports, files.data))
   const main = fileURLToPath(new URL('../main.js', import.meta.url))
   const options = [...(verbose ? ['--pretty'] : []), ...(persistent ? [] : ['--temporary', folder])]
+  const { ofNode, ofServer } = memoryArguments(devShare(ports.length))
   // The node has its own process group, so that Ctrl-C reaches only this process. The IPC channel shows the node when this process has ended.
-  const child = spawn(process.execPath, [main, 'server', '--config', files.properties, ...options], {
-    stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
-    detached: true,
-    // Variables for another node, such as KAFKA_LISTENERS, must not change this cluster.
-    env: Object.fromEntries(Object.entries(process.env).filter(([name]) => settingOf(name) === null)),
-  })
+  const child = spawn(
+    process.execPath,
+    [...ofNode, main, 'server', '--config', files.properties, ...options, ...ofServer],
+    {
+      stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
+      detached: true,
+      // Variables for another node, such as KAFKA_LISTENERS, must not change this cluster.
+      env: Object.fromEntries(Object.entries(process.env).filter(([name]) => settingOf(name) === null)),
+    },
+  )
   const log = createWriteStream(files.log, { flags: keepsLog ? 'a' : 'w' })
   for (const stream of [child.stdout, child.stderr]) stream?.pipe(verbose ? process.stderr : log, { end: false })
   return child

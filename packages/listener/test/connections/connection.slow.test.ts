@@ -1,4 +1,4 @@
-import { BrokenInvariant, type ByteStream, ErrorCode, ZERO_UUID } from '@millrace/base'
+import { BrokenInvariant, type ByteStream, ErrorCode, ZERO_UUID, limitMemory } from '@millrace/base'
 import { ApiVersionsApi, FetchApi, ListGroupsApi, ListOffsetsApi, MetadataApi, ProduceApi } from '@millrace/protocol'
 import type { FetchResponse, ProduceResponse } from '@millrace/protocol'
 import { describe, expect, test } from 'vitest'
@@ -358,6 +358,14 @@ describe('the request budget', () => {
     expect(hogs.filter(({ end }) => end.closedByServer).length).toBeGreaterThan(5)
     for (const hog of hogs) hog.end.deliver()
     expect(good.ask(ApiVersionsApi, 3, ASK_VERSIONS).errorCode).toBe(ErrorCode.NONE)
+  })
+
+  test('follows the memory limit, unless it is set', () => {
+    using _ = limitMemory(512 * 2 ** 20, { brokers: 1, listeners: 1, consoles: 1 })
+    const limitOf = (properties: Record<string, string>): number =>
+      (harness({ properties }).listener as ServingListener).requestBudget.limit
+    expect(limitOf({})).toBeLessThan(32 * 2 ** 20)
+    expect(limitOf({ 'queued.max.request.bytes': '400000000' })).toBe(400_000_000)
   })
 
   test('serves requests that are larger than the whole budget, one after another', () => {
