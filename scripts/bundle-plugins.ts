@@ -53,7 +53,8 @@ function lazyPackage(specifier) {
     } catch (cause) {
       if (!String(cause?.message).includes("'" + specifier + "'")) throw cause
       const fix = 'A bundle does not contain it: run "npm install ' + specifier + '" where the program runs.'
-      throw new Error("The package " + specifier + " is not installed. " + fix, { cause })
+      const error = new Error("The package " + specifier + " is not installed. " + fix, { cause })
+      throw Object.assign(error, { code: "MODULE_NOT_FOUND" })
     }
   }
   return (pick) =>

@@ -110,9 +110,9 @@ export class BatchReader {
       else if (!this.filter.drops(batch)) this.readRecords(batch, records)
     } catch (error) {
       const { topic, partition } = this.range
-      throw new ProtocolError(
-        `topic ${topic} partition ${partition}: the batch at offset ${baseOffset(batch, 0)} is corrupt: ${(error as Error).message}`,
-        DAMAGED,
+      throw unreadable(
+        `topic ${topic} partition ${partition}: the batch at offset ${baseOffset(batch, 0)}`,
+        error as Error,
       )
     }
     this.at += batch.length
@@ -174,4 +174,12 @@ class AbortedFilter {
     while (this.pending[0] !== undefined && this.pending[0].firstOffset < end)
       this.dropping.add((this.pending.shift() as { producerId: number }).producerId)
   }
+}
+
+/** A bundled program may lack the package of a codec, which says nothing about the batch. */
+function unreadable(batch: string, { message, cause }: Error): ProtocolError {
+  const missing = cause as NodeJS.ErrnoException | undefined
+  return missing?.code === 'MODULE_NOT_FOUND'
+    ? new ProtocolError(`${batch} cannot be decompressed: ${missing.message}`, 'Install the package.')
+    : new ProtocolError(`${batch} is corrupt: ${message}`, DAMAGED)
 }

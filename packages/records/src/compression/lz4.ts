@@ -58,7 +58,7 @@ export function inflateLz4(bytes: Uint8Array, limit: number): Uint8Array {
   try {
     return decompressFrameSync(asBuffer(bytes))
   } catch (error) {
-    throw corrupt(`the frame cannot be decompressed: ${(error as Error).message}`, error)
+    throw corrupt('the frame cannot be decompressed', error)
   }
 }
 
