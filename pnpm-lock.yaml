@@ -1249,6 +1249,9 @@ importers:
       '@millrace/records':
         specifier: workspace:*
         version: link:../packages/records
+      '@millrace/registry':
+        specifier: workspace:*
+        version: link:../packages/registry
       '@millrace/rpc':
         specifier: workspace:*
         version: link:../packages/rpc
