@@ -36,6 +36,23 @@ test('a retention that Kafka calls a default is copied, because it may come from
   })
 })
 
+test('the defaults for compaction and timestamps are copied, those for compaction only to compacted topics', () => {
+  const defaults = {
+    'min.compaction.lag.ms': '604800000',
+    'max.compaction.lag.ms': '864000000',
+    'delete.retention.ms': '2592000000',
+    'message.timestamp.type': 'LogAppendTime',
+  }
+  const changes = (policy: string): object => {
+    const entries = Object.entries({ ...defaults, 'cleanup.policy': policy }).map(([name, value]) => {
+      return { name, value, source: 'default' as const, readOnly: false, documentation: null }
+    })
+    return settingChanges(entries, entries)
+  }
+  expect(changes('compact,delete')).toEqual({ ...defaults, 'cleanup.policy': 'compact,delete' })
+  expect(changes('delete')).toEqual({ 'message.timestamp.type': 'LogAppendTime', 'cleanup.policy': 'delete' })
+})
+
 test('topics of a source with tiered storage are copied without it', () => {
   const entry = { name: 'remote.storage.enable', readOnly: false, documentation: null }
   const wanted = [{ ...entry, value: 'true', source: 'topic' as const }]

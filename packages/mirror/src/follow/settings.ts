@@ -5,7 +5,21 @@ import { type Clusters, outcomes } from '../clusters.ts'
 /** Settings of the copy itself, and those that name brokers while replicas move. Each cluster has its own. */
 const OWN = /^mirror\.|\.replication\.throttled\.replicas$/
 /** What decides which records stay and which are accepted. After the promotion the brokers here would else delete what those of the source have kept. */
-const KEEPING: ReadonlySet<string> = new Set(['cleanup.policy', 'retention.ms', 'retention.bytes', 'max.message.bytes'])
+const KEEPING: ReadonlySet<string> = new Set([
+  'cleanup.policy',
+  'retention.ms',
+  'retention.bytes',
+  'max.message.bytes',
+  'message.timestamp.type',
+  'message.timestamp.before.max.ms',
+  'message.timestamp.after.max.ms',
+])
+/** The same for compacted topics only. */
+const COMPACTING: ReadonlySet<string> = new Set([
+  'min.compaction.lag.ms',
+  'max.compaction.lag.ms',
+  'delete.retention.ms',
+])
 /** Topics in one request. */
 const AT_ONCE = 500
 
@@ -92,9 +106,12 @@ export function isAccepted(name: string, value: string): boolean {
  * Others that brokers give it may differ between clusters.
  */
 export function settingsOf(entries: readonly ConfigEntry[]): ReadonlyMap<string, string> {
+  const isCompacted = entries.some(
+    ({ name, value }) => name === 'cleanup.policy' && value?.includes('compact') === true,
+  )
   return new Map(
     entries.flatMap((one) => {
-      const isSet = isOfTopic(one) || KEEPING.has(one.name)
+      const isSet = isOfTopic(one) || KEEPING.has(one.name) || (isCompacted && COMPACTING.has(one.name))
       return isSet && one.value !== null ? [[one.name, one.value] as const] : []
     }),
   )
