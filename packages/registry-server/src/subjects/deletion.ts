@@ -2,6 +2,7 @@ import type { Decision, NewRecord } from '../topic/registry-log.ts'
 import { DEFAULT_CONTEXT, GLOBAL_CONTEXT, parseSubject } from './names.ts'
 import { highestIdsRecord, schemaRecord } from './records.ts'
 import { refusals } from './refusal.ts'
+import type { SchemaIndex } from './schema-index.ts'
 import { checkWritable, settingDeletion } from './settings.ts'
 import type { RegistryState } from './state.ts'
 import type { Version } from './stored-schema.ts'
@@ -28,7 +29,7 @@ export function deleteSubject(
   if (!permanent && live.length === 0) throw refusals.subjectDeleted(subject)
   checkWritable(state, subject)
   const versions = permanent ? all : live
-  checkReferences(state, versions)
+  checkUnreferenced(state.schemas, versions, permanent ? 'all' : 'live')
   const answer = versions.map(({ version }) => version)
   if (permanent) return { records: permanentDeletion(state, versions), answer }
   // Also of those that were deleted before, because compaction keeps only the last of these records.
@@ -47,7 +48,7 @@ export function deleteVersion(state: RegistryState, request: VersionDeletion): D
   if (permanent && !version.deleted) throw refusals.versionNotDeleted(subject, version.version)
   if (!permanent && version.deleted) throw refusals.versionDeleted(subject, version.version)
   checkWritable(state, subject)
-  checkReferences(state, [version])
+  checkUnreferenced(state.schemas, [version], permanent ? 'all' : 'live')
   const records = permanent ? permanentDeletion(state, [version]) : [schemaRecord({ ...version, deleted: true })]
   return { records, answer: version.version }
 }
@@ -74,17 +75,15 @@ export function contextsOf({ namedContexts, schemas, configs, modes }: RegistryS
   return [...all].sort()
 }
 
-function checkReferences({ schemas }: RegistryState, versions: readonly Version[]): void {
+/** Throws if other versions refer to these. Records of a soft deleted schema are still read, so what it refers to must stay, though it may be soft deleted, too. */
+export function checkUnreferenced(schemas: SchemaIndex, versions: readonly Version[], by: 'live' | 'all'): void {
   for (const { subject, version } of versions) {
-    const referrers = schemas
+    const ids = schemas
       .referrersOf(subject, version)
-      .filter((referrer) => !referrer.deleted && !versions.includes(referrer))
-    if (referrers.length > 0)
-      throw refusals.referenced(
-        subject,
-        version,
-        referrers.map(({ schema }) => schema.id),
-      )
+      .filter((referrer) => (by === 'all' || !referrer.deleted) && !versions.includes(referrer))
+      .map(({ schema }) => schema.id)
+    if (ids.length > 0)
+      throw refusals.referenced({ subject, version }, ids, by === 'all' ? 'permanently first' : 'first')
   }
 }
 

@@ -10,22 +10,38 @@ import type { Work } from './work.ts'
 export interface Search {
   readonly draft: Draft
   readonly schemas: ParsedSchemas
-  /** Null finds the schema whatever metadata and rules it has. */
-  readonly contract: Contract | null
   /** Also finds schemas that mean the same, such as a .proto file with its options in another order. */
   readonly normalize: boolean
 }
 
+/**
+ * The version that a client means: the latest one with its schema and this contract, or else with those parts of a contract that the client has sent. Most clients
+ * know nothing of metadata and rules that others have added since.
+ */
+export function* knownVersion(versions: readonly Version[], contract: Contract, search: Search): Work<Version | null> {
+  const { given } = search.draft
+  const [full, sent] = [idsOf(contract), idsOf(given)]
+  const named = versions.filter(
+    (version) => version.schema.schemaType === given.schemaType && isNamedBy(contract, version),
+  )
+  const isExact = ({ schema }: Version): boolean => PARTS.every((part) => knownIdsOf(schema)[part] === full[part])
+  const hasSent = ({ schema }: Version): boolean =>
+    PARTS.every((part) => given[part] === null || [full[part], sent[part]].includes(knownIdsOf(schema)[part]))
+  const exact = yield* matching(named.filter(isExact), search)
+  return (
+    exact ??
+    (yield* matching(
+      named.filter((version) => !isExact(version) && hasSent(version)),
+      search,
+    ))
+  )
+}
+
 /** The latest of these versions that has the schema of the draft. */
-export function* matching(versions: readonly Version[], search: Search): Work<Version | null> {
-  const { draft, contract } = search
+function* matching(versions: readonly Version[], search: Search): Work<Version | null> {
+  const { draft } = search
   const read = yield* draft.read()
-  const wanted = contract === null ? null : contractId(contract)
-  const candidates = versions
-    .filter(({ schema }) => schema.schemaType === draft.given.schemaType)
-    .filter((version) => isNamedBy(contract, version))
-    .filter(({ schema }) => wanted === null || knownContractId(schema) === wanted)
-    .toReversed()
+  const candidates = versions.toReversed()
   const isSame = ({ schema }: Version): boolean =>
     schema.schema === read.parsed.canonical && sameReferences(read.references, schema.references, draft.context)
   // First without reading them, which is enough for most requests.
@@ -36,8 +52,8 @@ export function* matching(versions: readonly Version[], search: Search): Work<Ve
 }
 
 /** Metadata may name the version that the client expects. A number that no version has asks for a new one. */
-function isNamedBy(contract: Contract | null, { version, schema }: Version): boolean {
-  const wanted = contract?.metadata?.properties?.[VERSION_PROPERTY]
+function isNamedBy(contract: Contract, { version, schema }: Version): boolean {
+  const wanted = contract.metadata?.properties?.[VERSION_PROPERTY]
   return wanted === undefined || wanted === (schema.metadata?.properties?.[VERSION_PROPERTY] ?? String(version))
 }
 
@@ -58,21 +74,28 @@ function* meansTheSame(schema: StoredSchema, read: ReadSchema, search: Search): 
   return resolved !== null && resolved === (yield* schemas.formOf(schema, 'resolved'))
 }
 
-const contractIds = new WeakMap<StoredSchema, string>()
+const PARTS = ['metadata', 'ruleSet'] as const
 
-function knownContractId(schema: StoredSchema): string {
-  let id = contractIds.get(schema)
-  if (id === undefined) contractIds.set(schema, (id = contractId(schema)))
-  return id
+type ContractIds = Readonly<Record<keyof Contract, string>>
+
+const contractIds = new WeakMap<StoredSchema, ContractIds>()
+
+function knownIdsOf(schema: StoredSchema): ContractIds {
+  let ids = contractIds.get(schema)
+  if (ids === undefined) contractIds.set(schema, (ids = idsOf(schema)))
+  return ids
 }
 
-/** The same for the same metadata and rules, except for the version that they name. */
-function contractId({ metadata, ruleSet }: Contract): string {
+/** The same for the same metadata, except for the version that they name, and for the same rules. */
+function idsOf({ metadata, ruleSet }: Contract): ContractIds {
   const unnumbered = withVersion(metadata, null)
   const { tags, properties, sensitive } = unnumbered ?? {}
   const isEmpty = [tags, properties, sensitive].every((part) => Object.keys(part ?? {}).length === 0)
-  const parts = partsOfContract({ metadata: isEmpty ? null : unnumbered, ruleSet })
-  return hash('sha256', JSON.stringify(parts), 'base64')
+  const idOf = (part: Contract): string => hash('sha256', JSON.stringify(partsOfContract(part)), 'base64')
+  return {
+    metadata: isEmpty ? '' : idOf({ metadata: unnumbered, ruleSet: null }),
+    ruleSet: ruleSet === null ? '' : idOf({ metadata: null, ruleSet }),
+  }
 }
 
 function sameReferences(some: readonly Reference[], others: readonly Reference[], context: string): boolean {

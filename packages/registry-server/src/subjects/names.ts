@@ -56,6 +56,8 @@ export function checkSubject(subject: string): void {
 export function checkSettingsSubject(subject: string): void {
   if (subject.length > MOST_CHARACTERS) throw invalid(subject, `it has more than ${MOST_CHARACTERS} characters`)
   if (/\p{Cc}/u.test(subject)) throw invalid(subject, 'it has control characters')
+  // Its records would be read as those of another subject.
+  if (plainSubject(subject) !== subject) throw invalid(subject, 'it has more than one context')
 }
 
 function invalid(subject: string, problem: string): RegistryRefusal {

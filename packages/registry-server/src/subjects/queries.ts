@@ -1,6 +1,6 @@
 import type { Metadata } from './contract.ts'
 import type { Draft } from './draft.ts'
-import { matching } from './matching.ts'
+import { knownVersion } from './matching.ts'
 import { DEFAULT_CONTEXT, parseSubject, subjectFilter, writeSubject } from './names.ts'
 import type { ParsedSchemas } from './parsed-schemas.ts'
 import { refusals } from './refusal.ts'
@@ -108,13 +108,8 @@ export function* lookUp(state: RegistryState, schemas: ParsedSchemas, request: L
   const versions = listed(state, subject, request)
   if (versions.length === 0) throw refusals.noSubject(subject)
   if (draft.isEmpty) throw refusals.noSchema()
-  const { metadata, ruleSet } = draft.given
   const normalize = request.normalize || configFor(state, subject).normalize === true
-  const search = { draft, schemas, normalize }
-  const exact = yield* matching(versions, { ...search, contract: { metadata, ruleSet } })
-  // Most clients know nothing of metadata and rules that others have added.
-  const isPlain = metadata === null && ruleSet === null
-  const found = exact ?? (isPlain ? yield* matching(versions, { ...search, contract: null }) : null)
+  const found = yield* knownVersion(versions, draft.given, { draft, schemas, normalize })
   if (found === null) throw refusals.noSchema()
   return found
 }

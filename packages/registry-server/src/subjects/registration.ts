@@ -1,14 +1,16 @@
 import type { Decision, NewRecord } from '../topic/registry-log.ts'
 import { type Comparison, incompatibilities, reservationProblems, versionsToCompare } from './compatibility.ts'
 import { type Contract, mergeMetadata, mergeRuleSets, withVersion } from './contract.ts'
+import { checkUnreferenced } from './deletion.ts'
 import type { Draft, ReadSchema } from './draft.ts'
 import type { Limits } from './limits.ts'
-import { matching } from './matching.ts'
+import { knownVersion } from './matching.ts'
 import { checkSubject, parseSubject } from './names.ts'
 import type { ParsedSchemas } from './parsed-schemas.ts'
 import { contextRecords, highestIdsRecord, schemaRecord } from './records.ts'
 import { refusals } from './refusal.ts'
 import { configFor, type FullConfig, modeFor, placeOf } from './settings.ts'
+import type { SchemaIndex } from './schema-index.ts'
 import type { RegistryState } from './state.ts'
 import {
   HIGHEST_ID,
@@ -39,16 +41,18 @@ export interface Place {
 export function* register(place: Place, request: Registration): Work<Decision<NewVersion>> {
   const { state } = place
   const { subject, draft, id } = request
-  checkSubject(subject)
   const config = configFor(state, subject)
   const live = state.schemas.live(subject)
   const read = yield* draft.read()
-  const contract = contractOf(draft.given, config, live.at(-1))
-  // An import keeps the very text, because the other registry has it.
+  // An import keeps the very text, metadata and rules, because the other registry has them under this id.
+  const { metadata, ruleSet } = draft.given
+  const contract = id === null ? contractOf(draft.given, config, live.at(-1)) : { metadata, ruleSet }
   const normalize = id === null && (request.normalize || config.normalize === true)
-  const found = yield* matching(live, { draft, schemas: place.schemas, contract, normalize })
-  // Before the mode, so that producers which register at their start also work while the registry is read-only.
-  if (found !== null && isWhatIsAsked(found, request)) return { records: [], answer: found }
+  const asked = live.filter((version) => isWhatIsAsked(version, request))
+  const found = yield* knownVersion(asked, contract, { draft, schemas: place.schemas, normalize })
+  // Before all checks: producers register at each start, whatever has happened to the subject or its mode since.
+  if (found !== null) return { records: [], answer: found }
+  checkSubject(subject)
   checkMode(state, request)
   if (id === null) yield* checkCompatible(place, request)
   const content = contentOf(read, { draft, contract, normalize })
@@ -118,18 +122,19 @@ function decided(place: Place, request: Registration, given: SchemaContent): Dec
   const { schemas } = place.state
   const { subject } = request
   const { context } = parseSubject(subject)
-  const version = versionFor(schemas.latestNumber(subject), request)
+  const version = versionFor(schemas, request)
   const content = { ...given, metadata: withVersion(given.metadata, version) }
   const schema = storedSchema(context, idFor(place.state, context, { id: request.id, content }), content)
   const answer = { subject, version, deleted: false, schema }
   const replaced = schemas.version(subject, version)
+  if (replaced !== null && replaced.schema.identity !== schema.identity) checkUnreferenced(schemas, [replaced], 'all')
   const record = schemaRecord(answer)
   checkRoom(place, request, record)
   const ids = replaced === null ? [] : [highestIdsRecord(schemas)]
   return { records: [...contextRecords(place.state, context), record, ...ids], answer }
 }
 
-/** In a context the same content always has the same id. */
+/** In a context the same content has the same id, and an id has the same content until all its versions are deleted permanently. */
 function idFor(
   { schemas }: RegistryState,
   context: string,
@@ -139,17 +144,19 @@ function idFor(
   const id = chosen ?? schemas.sameAs(context, identity)?.id ?? schemas.highestId(context) + 1
   if (id > HIGHEST_ID) throw refusals.notPermitted(`Context '${context}' has no ids left.`)
   const known = schemas.byIdIn(context, id)
-  // What was deleted makes room for the schemas of another registry.
-  const isFree = known === null || known.identity === identity || schemas.usesOf(known).every(({ deleted }) => deleted)
-  if (isFree) return id
-  throw refusals.notPermitted(`The id ${id} of context '${context}' has another schema already.`)
+  if (known === null || known.identity === identity) return id
+  throw refusals.notPermitted(
+    `The id ${id} of context '${context}' has another schema already. Import into another context, or delete all versions with this id permanently first.`,
+  )
 }
 
-function versionFor(latest: number, { id, version }: Registration): number {
-  if (version === null) return latest + 1
-  if (id === null && version !== latest + 1)
-    throw refusals.invalidSchema(`The next version of the subject is ${latest + 1}, not ${version}.`)
-  return version
+function versionFor(schemas: SchemaIndex, { subject, id, version }: Registration): number {
+  let next = schemas.latestNumber(subject) + 1
+  // A topic of another registry or an earlier release can have references to versions that are gone. Another schema must not take their place.
+  while (schemas.referrersOf(subject, next).length > 0) next++
+  if (id === null && version !== null && version !== next)
+    throw refusals.invalidSchema(`The next version of the subject is ${next}, not ${version}.`)
+  return version ?? next
 }
 
 function checkRoom({ state, limits }: Place, { subject }: Registration, { value }: NewRecord): void {

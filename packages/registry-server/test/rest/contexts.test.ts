@@ -87,3 +87,13 @@ test('settings of a context hold for its subjects, and those of .__GLOBAL for al
   expect(await registry.register(':.__GLOBAL:a', record('A', 'x'))).toBe('422 42208')
   expect(await registry.call('GET /contexts')).toStrictEqual(['.', '.test'])
 })
+
+test('a name with the default context twice is refused, also as an alias, because it would replace versions', async () => {
+  await using registry = await TestRegistry.start()
+  expect(await registry.register('a', record('A', 'x'))).toBe(1)
+  expect(await registry.register(':.::.:a', '"int"')).toBe('422 42208')
+  expect(await registry.call('PUT /config/:.::.:a', { compatibility: 'NONE' })).toBe('422 42208')
+  await registry.call('PUT /config/b', { alias: ':.::.:a' })
+  expect(await registry.register('b', '"int"')).toBe('422 42208')
+  expect(await registry.call('GET /subjects/a/versions/1')).toMatchObject({ id: 1 })
+})

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { record, TestRegistry } from './registry.ts'
 
 test('a subject is deleted in two steps, and then begins anew', async () => {
@@ -58,30 +58,68 @@ test('what was deleted for good can be imported again with its id', async () => 
   expect(await registry.register('b', record('C', 'x'), { id: 30 })).toBe('422 42205')
 })
 
-test('an import can give the id of a deleted schema to another one', async () => {
+test('an import gets the id of another schema only when that is deleted permanently', async () => {
   await using registry = await TestRegistry.start()
   expect(await registry.register('a', record('A', 'x'))).toBe(1)
   await registry.call('DELETE /subjects/a')
   await registry.call('PUT /mode', { mode: 'IMPORT' })
+  expect(await registry.register('b', record('B', 'x'), { id: 1 })).toBe('422 42205')
+  expect(await registry.register('a', record('B', 'x'), { id: 1, version: 1 })).toBe('422 42205')
+  expect(await registry.call('GET /schemas/ids/1')).toMatchObject({ schema: expect.stringContaining('"A"') })
+  await registry.call('DELETE /subjects/a?permanent=true')
   expect(await registry.register('b', record('B', 'x'), { id: 1 })).toBe(1)
-  expect(await registry.call('GET /schemas/ids/1')).toMatchObject({ schema: expect.stringContaining('"B"') })
-  await registry.call('PUT /mode', { mode: 'READWRITE' })
-  expect(await registry.register('a', record('A', 'x'))).toBe(2)
 })
 
-test('a schema that refers to a version which was replaced is compared with what is there now', async () => {
-  await using registry = await TestRegistry.start()
+describe('a type that a schema uses', () => {
   const references = [{ name: 'A', subject: 'a', version: 1 }]
   const user = { type: 'record', name: 'B', fields: [{ name: 'a', type: 'A' }] }
   const enumeration = (...symbols: readonly string[]): object => ({ type: 'enum', name: 'A', symbols })
-  await registry.register('a', enumeration('x'))
-  await registry.register('b', user, { references })
-  const check = { schema: JSON.stringify({ ...user, fields: [{ name: 'a', type: enumeration('x') }] }) }
-  const path = 'POST /compatibility/subjects/b/versions/latest'
-  expect(await registry.call(path, check)).toStrictEqual({ is_compatible: true })
-  await registry.call('PUT /mode/a?force=true', { mode: 'IMPORT' })
-  expect(await registry.register('a', enumeration('x', 'y'), { id: 9, version: 1 })).toBe(9)
-  expect(await registry.call(path, check)).toStrictEqual({ is_compatible: false })
+
+  async function started(): Promise<TestRegistry> {
+    const registry = await TestRegistry.start()
+    await registry.register('a', enumeration('x'))
+    await registry.register('b', user, { references })
+    return registry
+  }
+
+  /** Writes version 1 of the type as another registry may, which does not ask who uses it. */
+  async function overwrite({ topic }: TestRegistry, value: object | null): Promise<void> {
+    const ignore = (): void => undefined
+    const log = await topic.open(ignore, ignore, ignore)
+    const key = { keytype: 'SCHEMA', subject: 'a', version: 1, magic: 1 } as const
+    await log.write(() => ({ records: [{ key, value }], answer: null }))
+    await log.close()
+  }
+
+  test('is neither replaced nor deleted permanently before that schema is', async () => {
+    await using registry = await started()
+    const before = await registry.call('GET /schemas/ids/2/schema?format=resolved')
+    await registry.call('DELETE /subjects/b')
+    await registry.call('DELETE /subjects/a')
+    expect(await registry.call('DELETE /subjects/a?permanent=true')).toBe('422 42206')
+    expect(await registry.call('DELETE /subjects/a/versions/1?permanent=true')).toBe('422 42206')
+    await registry.call('PUT /mode/a', { mode: 'IMPORT' })
+    expect(await registry.register('a', enumeration('y'), { id: 9, version: 1 })).toBe('422 42206')
+    expect(await registry.call('GET /schemas/ids/2/schema?format=resolved')).toStrictEqual(before)
+    await registry.call('DELETE /subjects/b?permanent=true')
+    expect(await registry.call('DELETE /subjects/a?permanent=true')).toStrictEqual([1])
+  })
+
+  test('keeps its number free if another registry has deleted it', async () => {
+    await using registry = await started()
+    await overwrite(registry, null)
+    await registry.register('a', enumeration('y'))
+    expect(await registry.call('GET /subjects/a/versions')).toStrictEqual([2])
+  })
+
+  test('is compared as it is now if another registry has replaced it', async () => {
+    await using registry = await started()
+    const check = { schema: JSON.stringify({ ...user, fields: [{ name: 'a', type: enumeration('x') }] }) }
+    const path = 'POST /compatibility/subjects/b/versions/latest'
+    expect(await registry.call(path, check)).toStrictEqual({ is_compatible: true })
+    await overwrite(registry, { subject: 'a', version: 1, id: 9, schema: JSON.stringify(enumeration('x', 'y')) })
+    expect(await registry.call(path, check)).toStrictEqual({ is_compatible: false })
+  })
 })
 
 test('a version that others refer to stays, unless they go with it', async () => {

@@ -135,6 +135,36 @@ test('metadata and rules are kept, and belong to the id, because clients act on 
   expect(await registry.register('a', record('A', 'x'), { metadata: { tags: { x: 'PII' } } })).toBe('422 42201')
 })
 
+test.each([
+  ['nothing', {}],
+  ['metadata', { metadata: { properties: { team: 'a' } } }],
+])('a producer that sends %s beside its schema gets its id, whatever was added since', async (_, sent) => {
+  await using registry = await TestRegistry.start()
+  const order = (type: string): object => ({ type: 'record', name: 'Order', fields: [{ name: 'id', type }] })
+  const later = { metadata: { properties: { team: 'b' } }, ruleSet: { domainRules: [{ name: 'x', type: 'CEL' }] } }
+  expect(await registry.register('a', order('int'), sent)).toBe(1)
+  expect(await registry.register('a', order('long'), later)).toBe(2)
+  expect(await registry.register('a', order('int'), sent)).toBe(1)
+  await registry.call('PUT /config/a', { overrideMetadata: { sensitive: ['id'] } })
+  await registry.call('PUT /mode', { mode: 'READONLY' })
+  expect(await registry.register('a', order('int'), sent)).toBe(1)
+  expect(await registry.call('POST /subjects/a', { schema: JSON.stringify(order('int')), ...sent })).toMatchObject({
+    id: 1,
+  })
+  expect(await registry.call('GET /subjects/a/versions')).toStrictEqual([1, 2])
+})
+
+test('an import adds no metadata to a schema, and can be repeated', async () => {
+  await using registry = await TestRegistry.start()
+  await registry.call('PUT /mode', { mode: 'IMPORT' })
+  for (let round = 0; round < 2; round++) {
+    expect(await registry.register('a', record('A', 'x'), { id: 5, metadata: { sensitive: ['x'] } })).toBe(5)
+    expect(await registry.register('a', record('A', 'y'), { id: 6 })).toBe(6)
+  }
+  expect(await registry.call('GET /schemas/ids/6')).not.toHaveProperty('metadata')
+  expect(await registry.call('GET /subjects/a/versions')).toStrictEqual([1, 2])
+})
+
 test('metadata may name the version that a client wants', async () => {
   await using registry = await TestRegistry.start()
   const named = (version: string) => ({ metadata: { properties: { 'confluent:version': version } } })

@@ -18,12 +18,14 @@ function requests(draw: Draw): readonly Sent[] {
   ])
   const schema = { schema: JSON.stringify(record(draw.pick(['A', 'B']), ...draw.subset(['x', 'y', 'z'], 50))) }
   const place = { id: draw.between(1, 9), version: draw.between(1, 4) }
-  const references = draw.chance(20) ? { references: [{ name: 'R', subject: draw.pick(['a', 'b']), version: -1 }] } : {}
+  const references = draw.chance(40) ? { references: [{ name: 'R', subject: draw.pick(['a', 'b']), version: -1 }] } : {}
   const mode = (name: string): Sent => [`PUT /mode/${subject}?force=true`, { mode: name }]
   const register = (further: object): Sent => [`POST /subjects/${subject}/versions`, { ...schema, ...further }]
   return draw.pick<readonly Sent[]>([
     [register(references)],
     [register({})],
+    [register({ metadata: { properties: { owner: draw.pick(['ada', 'bob']) } } })],
+    [[`POST /subjects/:.::.:${subject}/versions`, schema]],
     [mode('IMPORT'), register(place), mode('READWRITE')],
     [[`DELETE ${deleted}`]],
     [[`DELETE ${deleted}`], [`DELETE ${deleted}?permanent=true`]],
@@ -69,6 +71,48 @@ test('a registry that reads the topic again knows the same, also after compactio
       if (draw.chance(50)) topic.compact()
       await using other = await TestRegistry.start(topic)
       expect(await told(other)).toStrictEqual(await told(registry))
+    }
+  })
+})
+
+interface Listed {
+  readonly subject: string
+  readonly version: number
+  readonly id: number
+  readonly schema: string
+  readonly deleted?: boolean
+  readonly references?: readonly { readonly subject: string; readonly version: number }[]
+}
+
+/** What each id of the default context means: its text, and those that it refers to. */
+function meaningsOf(all: readonly Listed[]): ReadonlyMap<number, string> {
+  const meaning = (one: Listed | undefined): unknown => [
+    one?.schema,
+    one?.references?.map((to) => meaning(all.find((it) => it.subject === to.subject && it.version === to.version))),
+  ]
+  return new Map(all.map((one) => [one.id, JSON.stringify(meaning(one))]))
+}
+
+test('an id keeps its meaning until it is deleted permanently, and a known schema is always found', async () => {
+  await eachDrawn('meanings', 6, async (draw) => {
+    await using registry = await TestRegistry.start()
+    const listed = async (): Promise<readonly Listed[]> =>
+      (await registry.call('GET /schemas?deleted=true')) as Listed[]
+    let before: ReadonlyMap<number, string> = new Map()
+    for (let count = 0; count < 60; count++) {
+      const sent = requests(draw)
+      for (const request of sent) await registry.call(...request)
+      const all = await listed()
+      const now = meaningsOf(all)
+      const mayRemove = sent.some(([request]) => /permanent=true|^PUT \/mode/.test(request))
+      for (const [id, meaning] of before) if (now.has(id) || !mayRemove) expect(now.get(id), `id ${id}`).toBe(meaning)
+      for (const one of all) expect(meaningsOf([...all, one]).get(one.id), `id ${one.id}`).toBe(now.get(one.id))
+      before = now
+      const live = all.filter(({ deleted }) => deleted !== true)
+      if (live.length === 0) continue
+      const { subject, schema, references } = draw.pick(live)
+      expect(await registry.register(subject, schema, { references })).toBeTypeOf('number')
+      expect(await listed()).toStrictEqual(all)
     }
   })
 })
