@@ -167,6 +167,20 @@ describe('schema check', () => {
     expect((await check('parcels', wrong)).stdout).toMatch(/its level is NONE/)
   })
 
+  it('warns of another scale of a decimal, which registries take', async () => {
+    const payment = (scale: number): object =>
+      record('Payment', { name: 'amount', type: { type: 'bytes', logicalType: 'decimal', precision: 10, scale } })
+    await schema('register', files({ 'payments.avsc': payment(2) }))
+    const { code, stdout } = await check('payments', payment(4))
+    expect(code).toBe(0)
+    expect(stdout).toMatch(
+      /\nWarning, compared with version 1: \/amount: a decimal has scale 4 in the new schema and 2 in the old/,
+    )
+    expect(jsonLines(await check('payments', payment(4), '--json'))).toMatchObject([
+      { compatible: true, warnings: [{ version: 1, type: 'DECIMAL_SCALE_CHANGED', path: '/amount' }] },
+    ])
+  })
+
   it('compares with all versions if the level is transitive', async () => {
     await level('trips', 'NONE')
     const at = files({ '1.avsc': record('Trip', ID), '2.avsc': record('Trip', ID, NOTE) })

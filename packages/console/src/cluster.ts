@@ -7,7 +7,7 @@ export interface ConsoleCluster {
   readonly client: Client
   /** The HTTP endpoints of Millrace's nodes; null for clusters that have none. */
   readonly nodes: NodeEndpoints | null
-  /** Has the schemas with which records were written, if there is a registry. People see the subjects of topics that they may see. */
+  /** Has the schemas with which records were written, if there is a registry. People see the subjects that the rules for topics allow them. */
   readonly schemas?: SchemaRegistry | null
   readonly entrance: Entrance
   /** What pages call the cluster. Default: its id. */

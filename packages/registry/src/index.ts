@@ -15,6 +15,7 @@ export type {
   DeleteOptions,
   RegisteredSchema,
   SchemaToRegister,
+  SchemaWarning,
 } from './registry-admin.ts'
 export type { ConnectionOptions, RegistryAuth } from './registry-http.ts'
 export type { SchemaFormatOptions, SubjectNameStrategy } from './schema-format.ts'

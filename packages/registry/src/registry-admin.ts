@@ -35,6 +35,14 @@ export interface CompatibilityOptions {
   readonly version?: number | 'latest'
 }
 
+/** What a compatible change can break all the same, such as another scale of a decimal. */
+export interface SchemaWarning {
+  /** Such as `DECIMAL_SCALE_CHANGED`. */
+  readonly type: string
+  readonly path: string
+  readonly description: string
+}
+
 export interface DeleteOptions {
   /** Also removes the schema itself, so that its records cannot be read any more. It must be deleted without this option before. */
   readonly permanent?: boolean
@@ -134,16 +142,20 @@ export class RegistryAdmin {
 
   /**
    * Whether the schema is compatible with the latest one of the subject, or with another version; the first one of a subject always is.
-   * `problems` says why not, in the words of the registry.
+   * `problems` says why not, in the words of the registry. Millrace's registry adds `warnings` if a compatible change can still do harm.
    */
   async checkCompatibility(
     subject: string,
     schema: SchemaToRegister,
     { version = 'latest' }: CompatibilityOptions = {},
-  ): Promise<{ readonly compatible: boolean; readonly problems: readonly string[] }> {
+  ): Promise<{
+    readonly compatible: boolean
+    readonly problems: readonly string[]
+    readonly warnings?: readonly SchemaWarning[]
+  }> {
     const body = await this.schemas.request(typed(schema), false)
     const answer = await this.http
-      .request<{ is_compatible: boolean; messages?: string[] }>(
+      .request<{ is_compatible: boolean; messages?: string[]; warnings?: SchemaWarning[] }>(
         `cannot check the schema of ${subject}`,
         'POST',
         `/compatibility${path(subject)}/versions/${version}?verbose=true`,
@@ -154,7 +166,8 @@ export class RegistryAdmin {
         if (error instanceof RegistryError && NO_VERSION.has(error.code)) return { is_compatible: true, messages: [] }
         throw error
       })
-    return { compatible: answer.is_compatible, problems: answer.messages ?? [] }
+    const warnings = 'warnings' in answer ? { warnings: answer.warnings } : {}
+    return { compatible: answer.is_compatible, problems: answer.messages ?? [], ...warnings }
   }
 
   /** The level of a subject, or the one of all subjects that have none. */

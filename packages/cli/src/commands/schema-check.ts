@@ -41,27 +41,37 @@ export async function checkSchemas(first: string, files: readonly string[], opti
           ? (version) => compareUnregistered(admin, { schema: one, folder, version, level })
           : (version) => judgedByRegistry(admin, { subject, schema, version })
         const all = same === null ? await versionsOf(admin, subject) : []
-        const { versions, conflicts } = same === null ? await compared(all, level, judge) : NOTHING
+        const { versions, conflicts, warnings } = same === null ? await compared(all, level, judge) : NOTHING
         await admin.checkUsable(withUnregistered(one, folder, known))
         const compatible = conflicts.length === 0
         if (!compatible) commandProcess().exitCode = 1
-        if (options.json === true) return printJson({ subject, file: path, compatible, level, versions, conflicts })
+        if (options.json === true)
+          return printJson({ subject, file: path, compatible, level, versions, conflicts, warnings })
         if (!compatible) return print(refusal(one, level, conflicts))
         const why = same === null ? agreement(level, versions) : `it is version ${same.version} already`
         print(`${path} can be registered for ${subject}: ${why}.\n`)
+        for (const warning of warnings)
+          print(`Warning, compared with version ${warning.version}: ${problemText(warning)}\n`)
       })
   })
 }
 
 /** Says what is wrong between the schema and a version. Without a version it only reads the schema, and throws if it cannot be used. */
-type Judge = (version: number | null) => Promise<readonly Problem[]>
+type Judge = (version: number | null) => Promise<Verdict>
+
+interface Verdict {
+  readonly problems: readonly Problem[]
+  /** What the change can break although the registry takes it. */
+  readonly warnings: readonly Problem[]
+}
 
 interface Comparison {
   readonly versions: readonly number[]
   readonly conflicts: readonly Conflict[]
+  readonly warnings: readonly (Problem & { readonly version: number })[]
 }
 
-const NOTHING: Comparison = { versions: [], conflicts: [] }
+const NOTHING: Comparison = { versions: [], conflicts: [], warnings: [] }
 
 /** Compares a schema with the versions that the level names: the latest, or all of them. */
 async function compared(all: readonly number[], level: CompatibilityLevel, judge: Judge): Promise<Comparison> {
@@ -69,11 +79,13 @@ async function compared(all: readonly number[], level: CompatibilityLevel, judge
   const versions = level === 'NONE' ? [] : level.endsWith('_TRANSITIVE') ? latest : latest.slice(0, 1)
   if (versions.length === 0) await judge(null)
   const conflicts: Conflict[] = []
+  const warnings: Comparison['warnings'][number][] = []
   for (const version of versions) {
-    const problems = await judge(version)
+    const { problems, warnings: found } = await judge(version)
+    warnings.push(...found.map((warning) => ({ version, ...warning })))
     if (problems.length > 0) conflicts.push({ version, affected: affectedBy(level, version, problems), problems })
   }
-  return { versions, conflicts }
+  return { versions, conflicts, warnings }
 }
 
 interface Draft {
@@ -82,14 +94,16 @@ interface Draft {
   readonly version: number | null
 }
 
-async function judgedByRegistry(
-  admin: SchemaRegistry['admin'],
-  { subject, schema, version }: Draft,
-): Promise<readonly Problem[]> {
-  const { compatible, problems } = await admin.checkCompatibility(subject, schema, { version: version ?? 'latest' })
-  if (compatible || version === null) return []
+async function judgedByRegistry(admin: SchemaRegistry['admin'], { subject, schema, version }: Draft): Promise<Verdict> {
+  const {
+    compatible,
+    problems,
+    warnings = [],
+  } = await admin.checkCompatibility(subject, schema, { version: version ?? 'latest' })
+  if (compatible || version === null) return { problems: [], warnings }
   const found = problems.flatMap((text) => problemIn(text) ?? [])
-  return found.length > 0 ? found : [{ type: null, path: null, description: 'The registry gives no reason.' }]
+  const unexplained = { type: null, path: null, description: 'The registry gives no reason.' }
+  return { problems: found.length > 0 ? found : [unexplained], warnings }
 }
 
 async function versionsOf(admin: SchemaRegistry['admin'], subject: string): Promise<readonly number[]> {
@@ -136,10 +150,12 @@ function agreement(level: CompatibilityLevel, versions: readonly number[]): stri
 function refusal({ subject, path }: FolderSchema, level: CompatibilityLevel, conflicts: readonly Conflict[]): string {
   const parts = conflicts.flatMap(({ version, affected, problems }) => [
     `Version ${version}: ${affected}`,
-    ...problems.map((problem) => {
-      const place = problem.path === null || problem.description.includes(problem.path) ? '' : `${problem.path}: `
-      return `  ${place}${problem.description}${problem.type === null ? '' : ` (${problem.type})`}`
-    }),
+    ...problems.map((problem) => `  ${problemText(problem)}`),
   ])
   return `${path} cannot be registered for ${subject}, whose level is ${level}.\n${parts.join('\n')}\n`
+}
+
+function problemText({ type, path, description }: Problem): string {
+  const place = path === null || description.includes(path) ? '' : `${path}: `
+  return `${place}${description}${type === null ? '' : ` (${type})`}`
 }

@@ -5,7 +5,7 @@ import {
   type SchemaRegistry,
   type SchemaToRegister,
 } from '@millrace/registry'
-import type { Incompatibility, ParsedSchema, ResolvedReference } from '@millrace/registry-server'
+import type { Incompatibility, ResolvedReference } from '@millrace/registry-server'
 import { toRegister } from './given-schemas.ts'
 import type { FolderSchema } from './schema-folder.ts'
 
@@ -53,23 +53,27 @@ export async function compareUnregistered(
     readonly version: number | null
     readonly level: CompatibilityLevel
   },
-): Promise<readonly Incompatibility[]> {
+): Promise<Readonly<Record<'problems' | 'warnings', readonly Incompatibility[]>>> {
   const { byAge, InvalidSchema, LANGUAGES } = await import('@millrace/registry-server')
   const stored = version === null ? null : await admin.schemaWithId((await admin.schema(schema.subject, version)).id)
-  const problems = (reader: ParsedSchema, writer: ParsedSchema, isReaderNew: boolean): Incompatibility[] =>
-    reader.problems(writer).map((one) => ({ ...one, description: byAge(one.description, isReaderNew) }))
   try {
     const next = LANGUAGES[schema.type].parse(schema.schema, referencesInFolder(schema, folder))
-    if (stored === null) return []
-    if (stored.type !== schema.type)
-      return [
-        { type: 'TYPE_MISMATCH', path: '/', description: `version ${version} is ${stored.type}, not ${schema.type}` },
-      ]
+    if (stored === null) return { problems: [], warnings: [] }
+    if (stored.type !== schema.type) {
+      const description = `version ${version} is ${stored.type}, not ${schema.type}`
+      return { problems: [{ type: 'TYPE_MISMATCH', path: '/', description }], warnings: [] }
+    }
     const old = LANGUAGES[stored.type].parse(stored.text, resolved(stored))
-    return [
-      ...(/^(?:BACKWARD|FULL)/.test(level) ? problems(next, old, true) : []),
-      ...(/^(?:FORWARD|FULL)/.test(level) ? problems(old, next, false) : []),
+    const directions = [
+      ...(/^(?:BACKWARD|FULL)/.test(level) ? [{ reader: next, writer: old }] : []),
+      ...(/^(?:FORWARD|FULL)/.test(level) ? [{ reader: old, writer: next }] : []),
     ]
+    const found = (about: 'problems' | 'warnings'): readonly Incompatibility[] =>
+      directions.flatMap(({ reader, writer }) =>
+        reader[about](writer).map((one) => ({ ...one, description: byAge(one.description, reader === next) })),
+      )
+    const problems = found('problems')
+    return { problems, warnings: problems.length === 0 ? found('warnings') : [] }
   } catch (error) {
     if (error instanceof InvalidSchema) throw new SchemaError(error.message, 'Correct the schema.', error)
     throw error

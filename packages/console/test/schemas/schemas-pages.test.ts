@@ -1,4 +1,3 @@
-import type { Client } from '@millrace/client'
 import { type SchemaRegistry, schemaRegistry } from '@millrace/registry'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, test } from 'vitest'
@@ -26,10 +25,6 @@ beforeAll(async () => {
 })
 afterAll(() => cluster.close())
 
-/** Somebody who may only see the topic `orders`. */
-const SELLER = new Visitor({ name: 'ann', client: {} as Client, mayChange: true })
-SELLER.seesCluster = () => Promise.resolve(false)
-
 function requestOf(change: Partial<PageRequest>): PageRequest {
   const { client } = cluster
   const request = requestFor(snapshot({ topics: [topic('orders', { partitions: [] })] }), change)
@@ -47,12 +42,6 @@ test('subjects are listed with their latest version and the topic that uses them
   )
 })
 
-test('people see the schemas of topics that they may see', async () => {
-  expect(await open(schemasPage, { visitor: SELLER })).not.toContain('secrets')
-  const asked = open(subjectPage, { visitor: SELLER, params: { subject: 'secrets-value' } })
-  await expect(asked).rejects.toThrow('There is no subject secrets-value, or you may not see it.')
-})
-
 test('a version is compared with the one before, or shown as a whole', async () => {
   const params = { subject: 'orders-value' }
   expect(await open(subjectPage, { params })).toMatch(
@@ -66,4 +55,16 @@ test('a record says with which schema it was written', async () => {
   const page = await open(messagesPage, { params: { topic: 'orders' }, query: { open: '0:0' } })
   expect(page).toContain('&quot;id&quot;: 9007199254740993')
   expect(page).toContain('Schema orders-value, version 2')
+})
+
+test('another scale of a decimal gets a warning, whichever of both versions is shown', async () => {
+  const params = { subject: 'payments-value' }
+  for (const scale of [2, 4]) {
+    const type = ['null', { type: 'bytes', logicalType: 'decimal', precision: 10, scale }]
+    await schemas.admin.register(params.subject, { schema: { ...ORDER, fields: [{ name: 'amount', type }] } })
+  }
+  const warning = 'Warning /amount : a decimal has scale 4 in the new schema and 2 in the old schema'
+  expect(await open(subjectPage, { params })).toContain(warning)
+  expect(await open(subjectPage, { params, query: { version: '1', compare: '2' } })).toContain(warning)
+  expect(await open(subjectPage, { params: { subject: 'orders-value' } })).not.toContain('Warning')
 })

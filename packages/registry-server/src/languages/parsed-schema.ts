@@ -24,6 +24,11 @@ export interface ParsedSchema {
    */
   problems(writer: ParsedSchema): readonly Incompatibility[]
   /**
+   * What can go wrong although there are no `problems`, because these follow Confluent's registry where it is lax: a decimal with another scale, for example.
+   * Throws as `problems` does.
+   */
+  warnings(writer: ParsedSchema): readonly Incompatibility[]
+  /**
    * The schema in another form, for `format=`: `resolved`, `serialized`, `ignore_extensions`; null if this language doesn't have it. Throws `InvalidSchema`
    * if the types of its references make it too large.
    */

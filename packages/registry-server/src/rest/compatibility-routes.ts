@@ -1,5 +1,6 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify'
-import { incompatibilities } from '../subjects/compatibility.ts'
+import type { Incompatibility } from '../languages/language.ts'
+import { compareWith, incompatibilities } from '../subjects/compatibility.ts'
 import type { Draft } from '../subjects/draft.ts'
 import { refusals } from '../subjects/refusal.ts'
 import { problemsOfNext } from '../subjects/registration.ts'
@@ -22,9 +23,10 @@ export function addCompatibilityRoutes(server: FastifyInstance, requests: Reques
     const parameters = new Parameters(request)
     const { version } = parameters
     const draft = draftOf(requests, request)
-    const work = (): Work<readonly string[]> =>
-      problemsWith(requests, draft, { subject: subjectFor(request, parameters, draft), version })
-    return answerOf(parameters, await requests.latestWork(request, work))
+    const work = (): Work<Verdict> =>
+      verdictOn(requests, draft, { subject: subjectFor(request, parameters, draft), version })
+    const { messages, warnings } = await requests.latestWork(request, work)
+    return { ...answerOf(parameters, messages), ...(parameters.flag('verbose') && warnings.length > 0 && { warnings }) }
   })
 }
 
@@ -38,15 +40,25 @@ function answerOf(parameters: Parameters, messages: readonly string[]): object {
   return { is_compatible: messages.length === 0, ...(parameters.flag('verbose') && { messages }) }
 }
 
-function problemsWith(
+interface Verdict {
+  readonly messages: readonly string[]
+  /** Of a compatible schema. Confluent's registry has none. */
+  readonly warnings: readonly Incompatibility[]
+}
+
+function* verdictOn(
   { state, schemas, limits }: Requests,
   draft: Draft,
   { subject, version }: { readonly subject: string; readonly version: number | 'latest' },
-): Work<readonly string[]> {
+): Work<Verdict> {
   const live = state.schemas.live(subject)
   const against = version === 'latest' ? live.slice(-1) : live.filter((known) => known.version === version)
   // Everything is compatible with a subject that has no version yet.
   if (against.length === 0 && version !== 'latest') throw refusals.noVersion(version)
   const { metadata } = draft.given
-  return incompatibilities(against, { draft, metadata, config: configFor(state, subject), schemas, limits })
+  const comparison = { draft, metadata, config: configFor(state, subject), schemas, limits }
+  const messages = yield* incompatibilities(against, comparison)
+  const [other] = against
+  const isCompatible = other !== undefined && messages.length === 0
+  return { messages, warnings: isCompatible ? yield* compareWith(other, 'warnings', comparison) : [] }
 }

@@ -1,6 +1,7 @@
+import type { Incompatibility } from '../languages/language.ts'
 import type { Level } from './config.ts'
 import type { Metadata } from './contract.ts'
-import { type Draft, problemsBetween, type ReadSchema } from './draft.ts'
+import { type Draft, problemsBetween, type Question } from './draft.ts'
 import type { Limits } from './limits.ts'
 import type { ParsedSchemas } from './parsed-schemas.ts'
 import { refusals } from './refusal.ts'
@@ -30,35 +31,45 @@ export function versionsToCompare(live: readonly Version[], { metadata, config }
 export function* incompatibilities(versions: readonly Version[], comparison: Comparison): Work<readonly string[]> {
   const { draft, config, limits } = comparison
   const { compatibilityLevel: level } = config
-  const read = yield* draft.read()
+  yield* draft.read()
   if (level === 'NONE') return []
   if (versions.length > limits.comparedVersions)
     throw refusals.notPermitted(
       `The schema would have to be compared with ${versions.length} versions, but at most ${limits.comparedVersions} are allowed. Delete old versions, or use a level without TRANSITIVE.`,
     )
   for (const version of versions) {
-    const messages = yield* messagesAbout(version, read, comparison)
+    const messages = yield* messagesAbout(version, comparison)
     if (messages.length > 0)
       return [...messages, `{oldSchemaVersion: ${version.version}}`, `{compatibility: '${level}'}`]
   }
   return []
 }
 
-function* messagesAbout(
-  { schema, version }: Version,
-  read: ReadSchema,
-  { draft, schemas, config }: Comparison,
-): Work<readonly string[]> {
-  const { schemaType } = draft.given
+function* messagesAbout(other: Version, comparison: Comparison): Work<readonly string[]> {
+  const { schema, version } = other
+  const { schemaType } = comparison.draft.given
   if (schema.schemaType !== schemaType)
     return [`{errorType:'TYPE_MISMATCH', description:'version ${version} is ${schema.schemaType}, not ${schemaType}'}`]
-  const messages: string[] = []
+  const found = yield* compareWith(other, 'problems', comparison)
+  return found.map(
+    ({ type, path, description }) => `{errorType:'${type}', description:'${description}', path:'${path}'}`,
+  )
+}
+
+/** Compares in the directions that the level names. The version must be of the same language. */
+export function* compareWith(
+  { schema }: Version,
+  about: Question['about'],
+  { draft, schemas, config }: Comparison,
+): Work<readonly Incompatibility[]> {
+  const read = yield* draft.read()
+  const found: Incompatibility[] = []
   for (const isReader of [true, false]) {
     if (!reads(config.compatibilityLevel, isReader ? 'BACKWARD' : 'FORWARD')) continue
-    for (const { type, path, description } of yield* problemsBetween(read, schema, { schemas, isReader }))
-      messages.push(`{errorType:'${type}', description:'${byAge(description, isReader)}', path:'${path}'}`)
+    for (const one of yield* problemsBetween(read, schema, { schemas, isReader, about }))
+      found.push({ ...one, description: byAge(one.description, isReader) })
   }
-  return messages
+  return found
 }
 
 /** The description of an incompatibility for a user who registers a schema, and knows a new and an old one, but no reader and writer. */

@@ -101,17 +101,24 @@ export function* formOfDraft(read: ReadSchema, form: Form): Work<string | null> 
   return hash
 }
 
-/** Why programs with one of the two schemas can't read what was written with the other. `isReader` says whether that is the new one. */
+export interface Question {
+  readonly schemas: ParsedSchemas
+  /** Whether the new schema reads. */
+  readonly isReader: boolean
+  readonly about: 'problems' | 'warnings'
+}
+
+/** Why programs with one of the two schemas can't read what was written with the other. */
 export function* problemsBetween(
   read: ReadSchema,
   other: StoredSchema,
-  place: { readonly schemas: ParsedSchemas; readonly isReader: boolean },
+  question: Question,
 ): Work<readonly Incompatibility[]> {
-  const key = `${place.isReader} ${other.identity}`
+  const key = `${question.about} ${question.isReader} ${other.identity}`
   const known = read.problems.get(key)
   if (known !== undefined) return known
   yield
-  const found = compared(read.parsed, other, place)
+  const found = compared(read.parsed, other, question)
   read.problems.set(key, found)
   return found
 }
@@ -119,11 +126,11 @@ export function* problemsBetween(
 function compared(
   parsed: ParsedSchema,
   other: StoredSchema,
-  { schemas, isReader }: { readonly schemas: ParsedSchemas; readonly isReader: boolean },
+  { schemas, isReader, about }: Question,
 ): readonly Incompatibility[] {
   try {
     const stored = schemas.read(other)
-    return isReader ? parsed.problems(stored) : stored.problems(parsed)
+    return isReader ? parsed[about](stored) : stored[about](parsed)
   } catch (error) {
     if (error instanceof InvalidSchema) return [{ type: 'NOT_COMPARABLE', path: '/', description: error.message }]
     throw error

@@ -151,3 +151,31 @@ describe('a reader', () => {
     ).toContain('/fields/1/type/fields/0/type/1')
   })
 })
+
+describe('a change of a logical type is compatible, as in Confluent’s registry', () => {
+  const decimal = (precision: number, scale?: number): object => ({
+    type: 'bytes',
+    logicalType: 'decimal',
+    precision,
+    scale,
+  })
+  const long = (logicalType: string): object => ({ type: 'long', logicalType })
+
+  test.each([
+    [decimal(10, 2), decimal(10, 4), ['DECIMAL_SCALE_CHANGED /a']],
+    [decimal(10), ['null', decimal(10, 4)], ['DECIMAL_SCALE_CHANGED /a']],
+    [
+      { type: 'array', items: decimal(10, 2) },
+      { type: 'array', items: decimal(9, 2) },
+      ['DECIMAL_PRECISION_NARROWED /a'],
+    ],
+    [long('timestamp-millis'), long('timestamp-micros'), ['LOGICAL_TYPE_CHANGED /a']],
+    [decimal(10, 2), 'string', ['LOGICAL_TYPE_CHANGED /a']],
+    [decimal(10), decimal(12, 0), []],
+    ['long', long('timestamp-millis'), []],
+  ])('from %j to %j with the warnings %j', (before, now, expected) => {
+    const [writer, reader] = [parse(record({ name: 'a', type: before })), parse(record({ name: 'a', type: now }))]
+    expect(reader.problems(writer)).toEqual([])
+    expect(reader.warnings(writer).map(({ type, path }) => `${type} ${path}`)).toEqual(expected)
+  })
+})

@@ -12,6 +12,10 @@ const NUMBER = { type: 'number' }
 const open = (properties: object, others = {}): object => ({ type: 'object', properties, ...others })
 const closed = (properties: object, others = {}): object => open(properties, { additionalProperties: false, ...others })
 
+const event = (kind: string): object => open({ kind: { const: kind } }, { required: ['kind'] })
+const PLACED = open({ id: TEXT, item: TEXT }, { required: ['id', 'item'] })
+const ADDRESS = { allOf: [open({ street: TEXT }), open({ city: TEXT })] }
+
 describe('the text of a schema', () => {
   test('loses only white space', () => {
     const given = '{ "b" : "a \\u00e9\\/",\n "1": [1.0, 12345678901234567890 ] }'
@@ -74,6 +78,16 @@ describe('a reader', () => {
     [open({ a: TEXT }, { required: ['a'] }), open({ a: TEXT }, { required: ['b'] })],
     [{ $ref: '#/definitions/a', definitions: { a: TEXT } }, TEXT],
     [{ $ref: 'https://example.com/a.json' }, TEXT],
+    [ADDRESS, { anyOf: [{ type: 'null' }, ADDRESS] }],
+    [ADDRESS, { oneOf: [{ type: 'null' }, ADDRESS] }],
+    [{ oneOf: [PLACED, open({})] }, { anyOf: [{ type: 'null' }, { oneOf: [PLACED, open({})] }] }],
+    [{ oneOf: [PLACED, open({})] }, { oneOf: [PLACED, open({}), TEXT] }],
+    [{ oneOf: [event('a'), event('b')] }, { oneOf: [event('c'), event('a'), event('b')] }],
+    [{ oneOf: [closed({ a: TEXT })] }, { oneOf: [closed({ a: TEXT }), PLACED] }],
+    [
+      closed({}, { patternProperties: { '^s_': TEXT } }),
+      closed({}, { patternProperties: { '^s_': TEXT, '^n_': NUMBER } }),
+    ],
   ])('of %j may have %j', (writer, reader) => {
     expect(problems(writer, reader)).toEqual([])
   })
@@ -88,6 +102,14 @@ describe('a reader', () => {
     [{ anyOf: [NUMBER, TEXT] }, { anyOf: [TEXT] }, ['SUM_TYPE_NARROWED #/']],
     [{ allOf: [TEXT] }, { allOf: [TEXT, { minLength: 1 }] }, ['PRODUCT_TYPE_EXTENDED #/']],
     [{ anyOf: [NUMBER, TEXT] }, { oneOf: [NUMBER, TEXT] }, ['COMBINED_TYPE_CHANGED #/']],
+    [{ oneOf: [PLACED] }, { oneOf: [PLACED, open({ id: TEXT }, { required: ['id'] })] }, ['ONE_OF_OVERLAPS #/oneOf/1']],
+    [{ type: 'integer' }, { oneOf: [{ type: 'integer' }, NUMBER] }, ['ONE_OF_OVERLAPS #/oneOf/1']],
+    [open({}), open({ a: { title: 'A' } }, { required: ['a'] }), ['REQUIRED_ATTRIBUTE_ADDED #/required/a']],
+    [
+      closed({ x: NUMBER }),
+      closed({ x: NUMBER }, { patternProperties: { x: TEXT } }),
+      ['TYPE_CHANGED #/patternProperties/x'],
+    ],
     [open({}), open({ a: TEXT }), ['PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL #/properties/a']],
     [open({ a: TEXT }), open({ a: TEXT }, { required: ['a'] }), ['REQUIRED_ATTRIBUTE_ADDED #/required/a']],
     [
@@ -112,6 +134,24 @@ describe('a reader', () => {
     ],
   ])("of %j can't have %j", (writer, reader, expected) => {
     expect(problems(writer, reader)).toEqual(expected)
+  })
+
+  test.each([
+    [
+      open({ a: TEXT }),
+      open({ a: { ...TEXT, default: '' } }, { required: ['a'] }),
+      'REQUIRED_ATTRIBUTE_ADDED #/required/a',
+    ],
+    [open({}), open({}, { required: ['a'] }), 'REQUIRED_ATTRIBUTE_ADDED #/required/a'],
+    [open({ a: TEXT }), open({ a: { ...TEXT, format: 'date' } }), 'CONDITION_CHANGED #/properties/a/format'],
+    [{ if: TEXT, else: NUMBER }, { if: TEXT, else: false }, 'CONDITION_CHANGED #/if'],
+    [{ $ref: 'https://example.com/a.json' }, { $ref: 'https://example.com/b.json' }, 'CONDITION_CHANGED #/$ref'],
+    [{ minLength: 1 }, TEXT, 'TYPE_CHANGED #/'],
+  ])('of %j may have %j as in Confluent’s registry, but gets a warning', (before, now, warning) => {
+    const [writer, reader] = [jsonSchema.parse(JSON.stringify(before), []), jsonSchema.parse(JSON.stringify(now), [])]
+    expect(reader.problems(writer)).toEqual([])
+    expect(reader.warnings(writer).map(({ type, path }) => `${type} ${path}`)).toContain(warning)
+    expect(reader.warnings(reader)).toEqual([])
   })
 
   test('distinguishes integers that are too large for a number', () => {

@@ -105,7 +105,8 @@ test('an id keeps its meaning until it is deleted permanently, and a known schem
       const all = await listed()
       const now = meaningsOf(all)
       const mayRemove = sent.some(([request]) => /permanent=true|^PUT \/mode/.test(request))
-      for (const [id, meaning] of before) if (now.has(id) || !mayRemove) expect(now.get(id), `id ${id}`).toBe(meaning)
+      const kept = [...before].filter(([id]) => now.has(id) || !mayRemove)
+      expect(kept.map(([id]) => [id, now.get(id)])).toStrictEqual(kept)
       for (const one of all) expect(meaningsOf([...all, one]).get(one.id), `id ${one.id}`).toBe(now.get(one.id))
       before = now
       const live = all.filter(({ deleted }) => deleted !== true)

@@ -1,10 +1,11 @@
 import { html, type Markup, type MarkupPart } from '@millrace/base'
-import { type RegisteredSchema, RegistryError, type SchemaRegistry } from '@millrace/registry'
+import { type RegisteredSchema, RegistryError, type SchemaRegistry, type SchemaWarning } from '@millrace/registry'
 import { addressOf, type Page, type PageRequest, type PageView, Refusal } from '../page.ts'
 import { type Line, lineDifferences } from './line-differences.ts'
 import { schemaText } from './schema-text.ts'
 import { TYPE_NAMES } from './schemas-page.ts'
-import { maySeeSubject, registryOf, topicOfSubject } from './subjects.ts'
+import { maySeeSubject } from './subject-rights.ts'
+import { registryOf, topicOfSubject } from './subjects.ts'
 
 const MOST_VERSIONS = 100
 
@@ -19,7 +20,7 @@ async function view(request: PageRequest): Promise<PageView> {
     throw new Refusal(
       404,
       `There is no subject ${subject}, or you may not see it.`,
-      'People see the schemas of topics that they may see.',
+      'People see the schemas of topics that they may describe.',
     )
   const versions = await versionsOf(registry, subject)
   const version = chosen(versions, query['version']) ?? (versions[0] as number)
@@ -29,6 +30,7 @@ async function view(request: PageRequest): Promise<PageView> {
     other === null ? null : registry.admin.schema(subject, other),
     levelOf(registry, subject),
   ])
+  const warnings = compared === null ? [] : await warningsBetween(registry, [schema, compared])
   const topic = topicOfSubject(subject, snapshot)
   return {
     title: `${subject} · Schemas`,
@@ -42,10 +44,13 @@ async function view(request: PageRequest): Promise<PageView> {
         html`<p>Used by the records of topic <a href="${addressOf(['topics', topic])}">${topic}</a></p>`
       }
       <div class="with thin gap">
-        <div>${compared === null ? wholeText(schema) : differences(compared, schema)} ${referencesOf(schema)}</div>
+        <div>
+          ${warningsPart(warnings)} ${compared === null ? wholeText(schema) : differences(compared, schema)}
+          ${referencesOf(schema)}
+        </div>
         ${versionsPane(subject, versions, { version, other })}
       </div>`,
-    data: { ...schema, versions, topic, compatibility: level },
+    data: { ...schema, versions, topic, compatibility: level, warnings },
   }
 }
 
@@ -73,6 +78,23 @@ function before(versions: readonly number[], version: number): number | null {
 /** Null if the registry does not tell. */
 function levelOf({ admin }: SchemaRegistry, subject: string): Promise<string | null> {
   return admin.compatibility(subject).catch(() => null)
+}
+
+/** What the later version can break although it counts as compatible. Only Millrace's registry tells it. */
+async function warningsBetween(
+  { admin }: SchemaRegistry,
+  [one, other]: readonly [RegisteredSchema, RegisteredSchema],
+): Promise<readonly SchemaWarning[]> {
+  const [{ version }, { subject, type, schema, references }] = one.version < other.version ? [one, other] : [other, one]
+  // The versions can be shown without it.
+  const verdict = await admin.checkCompatibility(subject, { type, schema, references }, { version }).catch(() => null)
+  return verdict?.warnings ?? []
+}
+
+function warningsPart(warnings: readonly SchemaWarning[]): MarkupPart {
+  return warnings.map(
+    ({ path, description }) => html`<p><span class="warn is">Warning</span> <code>${path}</code>: ${description}.</p>`,
+  )
 }
 
 function wholeText(schema: RegisteredSchema): Markup {

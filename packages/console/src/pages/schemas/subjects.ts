@@ -1,6 +1,7 @@
 import type { ClusterSnapshot } from '@millrace/findings'
 import type { SchemaRegistry, SchemaType } from '@millrace/registry'
 import { type PageRequest, Refusal } from '../page.ts'
+import { visibleSubjects } from './subject-rights.ts'
 
 /** The latest version of a subject. */
 export interface SubjectState {
@@ -33,20 +34,16 @@ export function registryOf({ cluster }: PageRequest): SchemaRegistry {
   )
 }
 
-/** All subjects that the person may see: those of visible topics, and the others for people who may see the cluster. */
+/** All subjects that the person may see. */
 export async function subjectsOf(request: PageRequest): Promise<readonly SubjectState[]> {
-  const registry = registryOf(request)
-  const [all, seesAll] = await Promise.all([latestOf(registry, request.nowMs), request.visitor.seesCluster()])
+  const all = await latestOf(registryOf(request), request.nowMs)
+  const visible = await visibleSubjects(
+    all.map(({ name }) => name),
+    request,
+  )
   return all
+    .filter(({ name }) => visible.has(name))
     .map((subject) => ({ ...subject, topic: topicOfSubject(subject.name, request.snapshot) }))
-    .filter(({ topic }) => seesAll || topic !== null)
-}
-
-export async function maySeeSubject(
-  subject: string,
-  { visitor, snapshot }: Pick<PageRequest, 'visitor' | 'snapshot'>,
-): Promise<boolean> {
-  return topicOfSubject(subject, snapshot) !== null || visitor.seesCluster()
 }
 
 /** Of a large registry this takes seconds. So people see the list as it was while it is read again. */

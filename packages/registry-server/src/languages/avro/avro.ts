@@ -1,6 +1,7 @@
 import { type AvroType, fullName, isNamed, readAvro, writeType } from '@millrace/schema-model'
 import type { Incompatibility, Language, ParsedSchema, ResolvedReference } from '../parsed-schema.ts'
 import { avroProblems } from './compatibility.ts'
+import { avroWarnings } from './warnings.ts'
 
 class AvroSchema implements ParsedSchema {
   readonly canonical: string
@@ -27,6 +28,10 @@ class AvroSchema implements ParsedSchema {
 
   problems(writer: ParsedSchema): readonly Incompatibility[] {
     return avroProblems(this.type, (writer as AvroSchema).type)
+  }
+
+  warnings(writer: ParsedSchema): readonly Incompatibility[] {
+    return avroWarnings(this.type, (writer as AvroSchema).type)
   }
 
   formatted(format: string): string | null {

@@ -22,20 +22,20 @@ const PROMOTIONS: Readonly<Partial<Record<AvroType['type'], readonly AvroType['t
 
 /** Why values of the type `writer` can't be read as `reader`, by the rules for schema resolution. */
 export function avroProblems(reader: AvroType, writer: AvroType): Problems {
+  return resolution().problems(reader, writer, '')
+}
+
+export function resolution(): Comparison<AvroType> {
   const types: Comparison<AvroType> = new Comparison((reader, writer, path) =>
     compareTypes(types, reader, writer, path),
   )
-  return types.problems(reader, writer, '')
+  return types
 }
 
 function compareTypes(types: Comparison<AvroType>, reader: AvroType, writer: AvroType, path: string): Problems {
   if (writer.type === 'union') return compareBranches(types, reader, writer, path)
   if (reader.type === 'union') {
-    types.lookUp(reader.branches.length)
-    const reads = (branch: AvroType): boolean => types.problems(branch, writer, path).length === 0
-    // Unions of all events of a topic can have hundreds of branches, which are not all compared with each other.
-    const same = reader.branches.find((branch) => described(branch) === described(writer))
-    if ((same !== undefined && reads(same)) || reader.branches.some(reads)) return NONE
+    if (branchFor(types, reader, writer, path) !== undefined) return NONE
     return [problem('MISSING_UNION_BRANCH', path, `the reader's union has no branch for ${described(writer)}`)]
   }
   if (isRecord(reader) && isRecord(writer)) return compareRecords(types, reader, writer, path)
@@ -47,6 +47,20 @@ function compareTypes(types: Comparison<AvroType>, reader: AvroType, writer: Avr
     return types.problems(reader.values, writer.values, `${path}/values`)
   if (reader.type === writer.type || PROMOTIONS[writer.type]?.includes(reader.type) === true) return NONE
   return [problem('TYPE_MISMATCH', path, `${described(writer)} can't be read as ${described(reader)}`)]
+}
+
+/** The branch of the reader's union that reads this type. */
+export function branchFor(
+  types: Comparison<AvroType>,
+  reader: UnionType,
+  writer: AvroType,
+  path: string,
+): AvroType | undefined {
+  types.lookUp(reader.branches.length)
+  const reads = (branch: AvroType): boolean => types.problems(branch, writer, path).length === 0
+  // Unions of all events of a topic can have hundreds of branches, which are not all compared with each other.
+  const same = reader.branches.find((branch) => described(branch) === described(writer))
+  return same !== undefined && reads(same) ? same : reader.branches.find(reads)
 }
 
 /** Any branch may have been written, so that the reader must know all of them. */
@@ -62,16 +76,24 @@ function isRecord(type: AvroType): type is RecordType {
 }
 
 function compareRecords(types: Comparison<AvroType>, reader: RecordType, writer: RecordType, path: string): Problems {
-  const written = new Map(writer.fields.map((field) => [field.name, field]))
+  const sources = sourcesOf(reader, writer)
   types.step(reader.fields.length + writer.fields.length)
   const found = reader.fields.map((field, index) => {
     const at = `${path}/fields/${index}`
-    const source = [field.name, ...field.aliases].map((name) => written.get(name)).find((one) => one !== undefined)
+    const source = sources[index]
     return source === undefined
       ? missingField(field, reader, at)
       : types.problems(field.type, source.type, `${at}/type`)
   })
   return joined(compareNames(reader, writer, path), ...found)
+}
+
+/** For each field of the reader the writer's field that it is read from. */
+export function sourcesOf(reader: RecordType, writer: RecordType): readonly (Field | undefined)[] {
+  const written = new Map(writer.fields.map((field) => [field.name, field]))
+  return reader.fields.map(({ name, aliases }) =>
+    [name, ...aliases].map((one) => written.get(one)).find((one) => one !== undefined),
+  )
 }
 
 function missingField(field: Field, record: RecordType, path: string): Problems {
@@ -112,6 +134,6 @@ function described(type: AvroType): string {
   return isNamed(type) ? `${type.type} ${fullName(type)}` : type.type
 }
 
-function problem(type: string, path: string, description: string): Incompatibility {
+export function problem(type: string, path: string, description: string): Incompatibility {
   return { type, path: path === '' ? '/' : path, description }
 }

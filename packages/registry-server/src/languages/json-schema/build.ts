@@ -35,7 +35,19 @@ const SIGNS = {
   ],
   array: [...OF_ARRAYS, 'items', 'additionalItems', 'prefixItems', 'uniqueItems'],
 }
+const TYPES = [...Object.keys(SIGNS), 'boolean', 'null']
 const COMBINATIONS = ['allOf', 'anyOf', 'oneOf'] as const
+
+/** Keywords that Confluent's registry does not compare, with those of them that have schemas, and the others that belong to them. */
+const UNCOMPARED = {
+  if: { schemas: ['if', 'then', 'else'], values: [] },
+  contains: { schemas: ['contains'], values: ['minContains', 'maxContains'] },
+  propertyNames: { schemas: ['propertyNames'], values: [] },
+  format: { schemas: [], values: ['format'] },
+} as const
+
+/** Who reads a schema. Confluent's registry overlooks some of what a validator demands, and takes a schema without `type` for one with it. */
+export type Reading = 'registry' | 'validator'
 
 /**
  * Turns JSON into parts. It refuses only what it can't understand. Unknown keywords are ignored, and so are limits and patterns whose value has the wrong type,
@@ -43,10 +55,12 @@ const COMBINATIONS = ['allOf', 'anyOf', 'oneOf'] as const
  */
 export class PartBuilder {
   private readonly documents: Documents
+  private readonly isExact: boolean
   private readonly built = new Map<object, Part>()
 
-  constructor(documents: Documents) {
+  constructor(documents: Documents, reading: Reading) {
     this.documents = documents
+    this.isExact = reading === 'validator'
   }
 
   part(place: Place): Part {
@@ -72,6 +86,7 @@ export class PartBuilder {
       ...this.typed(schema, inside),
       ...this.enumerations(schema),
       ...this.combined(schema, inside),
+      ...this.conditions(schema, inside),
     ]
     return parts.length > 1 ? { kind: 'allOf', parts } : (parts[0] ?? ANYTHING)
   }
@@ -80,14 +95,16 @@ export class PartBuilder {
     const reference = schema['$ref'] ?? schema['$dynamicRef']
     if (typeof reference !== 'string') return []
     const found = this.documents.find(reference, place)
-    return [found === null ? { kind: 'elsewhere' } : { kind: 'reference', target: () => this.part(found) }]
+    if (found !== null) return [{ kind: 'reference', target: () => this.part(found) }]
+    return [this.isExact ? condition('$ref', absolute(reference, place.base)) : { kind: 'elsewhere' }]
   }
 
   private typed(schema: Json, place: Place): readonly Part[] {
     const { type } = schema
     if (type === undefined) {
       const signs = Object.entries(SIGNS).filter(([, keywords]) => keywords.some((keyword) => keyword in schema))
-      return signs.map(([type]) => this.ofType(type, schema, place))
+      if (!this.isExact || signs.length === 0) return signs.map(([type]) => this.ofType(type, schema, place))
+      return [{ kind: 'anyOf', parts: TYPES.map((one) => this.ofType(one, schema, place)) }]
     }
     if (!Array.isArray(type)) return [this.ofType(type, schema, place)]
     return [{ kind: 'anyOf', parts: type.map((one) => this.ofType(one, schema, place)) }]
@@ -131,8 +148,24 @@ export class PartBuilder {
       parts: list(schema, kind).map((one) => this.part({ ...place, schema: one })),
     }))
     if ('not' in schema) parts.push({ kind: 'not', part: this.part({ ...place, schema: schema['not'] }) })
-    if ('if' in schema) parts.push({ kind: 'condition' })
     return parts
+  }
+
+  private conditions(schema: Json, place: Place): readonly Part[] {
+    if (!this.isExact) return 'if' in schema ? [condition('if', null)] : []
+    const uncompared = Object.entries(UNCOMPARED)
+      .filter(([keyword]) => keyword in schema)
+      .map(([keyword, { schemas, values }]) => {
+        const parts = schemas.map((one) => this.optional(schema[one], place))
+        return condition(
+          keyword,
+          values.map((one) => schema[one] ?? null),
+          parts,
+        )
+      })
+    // What these demand depends on all other keywords.
+    const open = UNEVALUATED.filter((keyword) => keyword in schema && unevaluated(schema, keyword) === undefined)
+    return [...uncompared, ...open.map((keyword) => condition(keyword, schema))]
   }
 
   private objects(schema: Json, place: Place): Objects {
@@ -147,7 +180,8 @@ export class PartBuilder {
       limits: limitsOf(schema, OF_OBJECTS),
       properties: this.named(schema, 'properties', place),
       required: new Set(required),
-      defaulted: new Set(required.filter(hasDefault)),
+      defaulted: new Set(this.isExact ? [] : required.filter(hasDefault)),
+      requiresUndescribed: this.isExact,
       patterns: this.named(schema, 'patternProperties', place),
       others: this.optional(schema['additionalProperties'] ?? unevaluated(schema, 'unevaluatedProperties'), place),
       ...this.dependencies(schema, place),
@@ -169,7 +203,10 @@ export class PartBuilder {
 
   /** Draft 2020-12 calls the first elements `prefixItems` and the others `items`, which were `items` and `additionalItems`. */
   private arrays(schema: Json, place: Place): Arrays {
-    const { items, prefixItems, additionalItems = unevaluated(schema, 'unevaluatedItems') } = schema
+    const { items, prefixItems } = schema
+    // Validators ignore it without a list of items.
+    const additional = this.isExact && !Array.isArray(items) ? undefined : schema['additionalItems']
+    const additionalItems = additional === undefined ? unevaluated(schema, 'unevaluatedItems') : additional
     const first = Array.isArray(prefixItems) ? prefixItems : Array.isArray(items) ? items : []
     const isOld = Array.isArray(items) || items === undefined
     return {
@@ -191,6 +228,12 @@ export class PartBuilder {
     return new Map(entries.map(([name, one]) => [name, this.part({ ...place, schema: one })]))
   }
 }
+
+function condition(keyword: string, value: unknown, schemas: readonly Part[] = []): Part {
+  return { kind: 'condition', keyword, text: sortedJson(value), schemas }
+}
+
+const UNEVALUATED = ['unevaluatedProperties', 'unevaluatedItems']
 
 /** Keywords whose schemas can describe further parts of the same value. */
 const BESIDE = ['$ref', '$dynamicRef', ...COMBINATIONS, 'not', 'if', 'dependentSchemas', 'dependencies', 'contains']

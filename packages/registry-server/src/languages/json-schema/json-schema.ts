@@ -1,6 +1,6 @@
 import { compactJson, parseExactJson, sortedJson } from '@millrace/schema-model'
 import type { Incompatibility, Language, ParsedSchema, ResolvedReference } from '../parsed-schema.ts'
-import { checkReferences, PartBuilder } from './build.ts'
+import { checkReferences, PartBuilder, type Reading } from './build.ts'
 import { jsonProblems } from './compatibility.ts'
 import { Documents } from './documents.ts'
 import type { Part } from './parts.ts'
@@ -9,6 +9,7 @@ class JsonSchema implements ParsedSchema {
   readonly canonical: string
   readonly name: string | null
   readonly fields: readonly string[]
+  private readonly documents: Documents
   private readonly part: Part
 
   constructor(text: string, references: readonly ResolvedReference[]) {
@@ -17,8 +18,8 @@ class JsonSchema implements ParsedSchema {
     const { title, properties } = (schema ?? {}) as { readonly title?: unknown; readonly properties?: unknown }
     this.name = typeof title === 'string' ? title : null
     this.fields = typeof properties === 'object' ? Object.keys(properties ?? {}) : []
-    const documents = new Documents(schema, references)
-    this.part = new PartBuilder(documents).part(documents.root)
+    this.documents = new Documents(schema, references)
+    this.part = this.readBy('registry')
     checkReferences(this.part)
   }
 
@@ -28,6 +29,14 @@ class JsonSchema implements ParsedSchema {
 
   problems(writer: ParsedSchema): readonly Incompatibility[] {
     return jsonProblems(this.part, (writer as JsonSchema).part)
+  }
+
+  warnings(writer: ParsedSchema): readonly Incompatibility[] {
+    return jsonProblems(this.readBy('validator'), (writer as JsonSchema).readBy('validator'))
+  }
+
+  private readBy(reading: Reading): Part {
+    return new PartBuilder(this.documents, reading).part(this.documents.root)
   }
 
   formatted(): string | null {

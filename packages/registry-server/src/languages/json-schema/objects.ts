@@ -4,51 +4,44 @@ import { joined, NONE, type Problems } from '../comparison.ts'
 import { modelOf, preposition } from './arrays.ts'
 import { compare, type Parts, problem } from './compare.ts'
 import { compareLimits } from './limits.ts'
-import { type Objects, type Part, resolved } from './parts.ts'
+import { ANYTHING, type Objects, type Part, resolved } from './parts.ts'
 
 export function compareObjects(parts: Parts, reader: Objects, writer: Objects, path: string): Problems {
   parts.step(reader.properties.size + writer.properties.size)
+  parts.lookUp(reader.required.size)
   const found = [compareLimits(reader.limits, writer.limits, path)]
   for (const [name, now] of reader.properties) {
     const at = `${path}/properties/${name}`
     const before = writer.properties.get(name)
-    if (before === undefined) found.push(addedProperty(parts, reader, writer, name, at))
-    else found.push(compare(parts, now, before, at), compareRequired(reader, writer, name, `${path}/required/${name}`))
+    found.push(before === undefined ? addedProperty(parts, reader, writer, name, at) : compare(parts, now, before, at))
   }
   for (const name of writer.properties.keys())
-    if (!reader.properties.has(name)) {
-      // Parts of an `allOf` may demand what another part describes. As in the original, what neither schema describes does not count.
-      found.push(compareRequired(reader, writer, name, `${path}/required/${name}`))
+    if (!reader.properties.has(name))
       found.push(removedProperty(parts, reader, writer, name, `${path}/properties/${name}`))
-    }
+  for (const name of reader.required) found.push(compareRequired(parts, reader, writer, name, path))
   found.push(comparePatterns(parts, reader, writer, `${path}/patternProperties`))
   found.push(compareOthers(parts, reader, writer, path), compareDependencies(parts, reader, writer, path))
   return joined(...found)
 }
 
-function compareRequired(reader: Objects, writer: Objects, name: string, path: string): Problems {
-  if (!reader.required.has(name) || writer.required.has(name) || reader.defaulted.has(name)) return NONE
-  return [
-    problem(
-      'REQUIRED_ATTRIBUTE_ADDED',
-      path,
-      `the reader demands the property ${name}, which the writer may leave out`,
-    ),
-  ]
+function compareRequired(parts: Parts, reader: Objects, writer: Objects, name: string, path: string): Problems {
+  if (writer.required.has(name) || reader.defaulted.has(name)) return NONE
+  const isNew = !writer.properties.has(name)
+  if (isNew && !reader.properties.has(name) && !reader.requiresUndescribed) return NONE
+  const what = `the reader demands the property ${name}, which the writer ${isNew ? 'does not know' : 'may leave out'}`
+  return isNew && modelOf(othersFor(parts, writer, name)) !== 'OPEN'
+    ? [problem('REQUIRED_PROPERTY_ADDED_TO_UNOPEN_CONTENT_MODEL', `${path}/properties/${name}`, what)]
+    : [problem('REQUIRED_ATTRIBUTE_ADDED', `${path}/required/${name}`, what)]
 }
 
 function addedProperty(parts: Parts, reader: Objects, writer: Objects, name: string, path: string): Problems {
-  const others = othersFor(parts, writer, name)
+  const [others = ANYTHING] = schemasOf(parts, writer, name)
   const model = modelOf(others)
   const found = compare(parts, reader.properties.get(name) ?? others, others, path)
   const problems = [model === 'PARTIALLY_OPEN' ? found : NONE]
   if (found.length > 0) {
     const what = `the reader describes the property ${name}, which may be anything else for the writer`
     problems.push([problem(`PROPERTY_ADDED_${preposition(true, model)}${model}_CONTENT_MODEL`, path, what)])
-  }
-  if (model !== 'OPEN' && reader.required.has(name) && !reader.defaulted.has(name)) {
-    const what = `the reader demands the property ${name}, which the writer does not know`
-    problems.push([problem('REQUIRED_PROPERTY_ADDED_TO_UNOPEN_CONTENT_MODEL', path, what)])
   }
   return joined(...problems)
 }
@@ -66,8 +59,16 @@ function removedProperty(parts: Parts, reader: Objects, writer: Objects, name: s
 
 /** What a schema says about a property that it does not name. */
 function othersFor(parts: Parts, { patterns, others }: Objects, name: string): Part {
-  for (const [pattern, part] of patterns) if (matches(parts, pattern, name)) return part
+  for (const [pattern, part] of patterns) if (matches(parts, pattern, name) === true) return part
   return others
+}
+
+/** The schemas that the value of a property surely fits. */
+export function schemasOf(parts: Parts, { properties, patterns, others }: Objects, name: string): readonly Part[] {
+  const own = properties.get(name)
+  if (own !== undefined) return [own]
+  const verdicts = Array.from(patterns.keys(), (pattern) => matches(parts, pattern, name))
+  return verdicts.every((one) => one === false) ? [others] : [...patterns.values()].filter((_, at) => verdicts[at])
 }
 
 /** The highest length of a pattern in characters, and its highest `patternCost`. */
@@ -75,16 +76,16 @@ const MOST_PATTERN = 2000
 /** For each unit of a pattern's cost. */
 const STEPS_TO_COMPILE = 5
 
-/** Patterns come from any client, so they are matched in linear time. Those that are too large, or that RE2 does not support, match nothing. */
-function matches(parts: Parts, pattern: string, name: string): boolean {
-  if (pattern.length > MOST_PATTERN) return false
+/** Patterns come from any client, so they are matched in linear time. Null for those that are too large, or that RE2 does not support. */
+function matches(parts: Parts, pattern: string, name: string): boolean | null {
+  if (pattern.length > MOST_PATTERN) return null
   const cost = Math.max(pattern.length, patternCost(pattern))
-  if (cost > MOST_PATTERN) return false
+  if (cost > MOST_PATTERN) return null
   parts.step(STEPS_TO_COMPILE * cost + name.length)
   try {
     return RE2JS.compile(pattern).matcher(name).find()
   } catch {
-    return false
+    return null
   }
 }
 
@@ -93,10 +94,27 @@ function comparePatterns(parts: Parts, reader: Objects, writer: Objects, path: s
   const patterns = new Set([...reader.patterns.keys(), ...writer.patterns.keys()])
   const found = Array.from(patterns, (pattern) => {
     const now = reader.patterns.get(pattern) ?? reader.others
-    const before = writer.patterns.get(pattern) ?? writer.others
-    return compare(parts, now, before, `${path}/${pattern}`)
+    const same = writer.patterns.get(pattern)
+    const before = same === undefined ? [writer.others, ...describedWithin(parts, writer, pattern)] : [same]
+    return joined(...before.map((part) => compare(parts, now, part, `${path}/${pattern}`)))
   })
   return joined(...found)
+}
+
+/** The schemas of the properties and other patterns to which a new pattern may apply, too. */
+function describedWithin(parts: Parts, { properties, patterns }: Objects, pattern: string): readonly Part[] {
+  parts.step(patterns.size)
+  const named = [...properties].filter(([name]) => matches(parts, pattern, name) !== false)
+  const others = [...patterns].filter(([other]) => !haveNoCommonText(pattern, other))
+  return [...named, ...others].map(([, part]) => part)
+}
+
+/** Whether surely no text matches both patterns, because they demand different beginnings. */
+export function haveNoCommonText(some: string, other: string): boolean {
+  const beginning = (pattern: string): string =>
+    pattern.includes('|') ? '' : (/^\^((?:[\w:/@-](?![?*{]))*)/.exec(pattern.slice(0, MOST_PATTERN))?.[1] ?? '')
+  const [a, b] = [beginning(some), beginning(other)]
+  return !a.startsWith(b) && !b.startsWith(a)
 }
 
 function compareOthers(parts: Parts, reader: Objects, writer: Objects, path: string): Problems {

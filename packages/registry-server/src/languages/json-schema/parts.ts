@@ -51,8 +51,10 @@ export interface Objects {
   readonly limits: Limits
   readonly properties: ReadonlyMap<string, Part>
   readonly required: ReadonlySet<string>
-  /** The required properties that have a default. */
+  /** The required properties that a writer may leave out: for Confluent's registry those with a default. */
   readonly defaulted: ReadonlySet<string>
+  /** Whether a required property counts that neither schema describes. For Confluent's registry it does not. */
+  readonly requiresUndescribed: boolean
   readonly patterns: ReadonlyMap<string, Part>
   /** What all other properties must be. */
   readonly others: Part
@@ -91,9 +93,12 @@ export interface Combination {
   readonly parts: readonly Part[]
 }
 
-/** `if`, `then` and `else`. As in Confluent's registry, changes inside of them are not compared. */
-interface Condition {
+/** A keyword such as `if` or `format`, of which it is only known that it demands the same if its text and its schemas are the same. */
+export interface Condition {
   readonly kind: 'condition'
+  readonly keyword: string
+  readonly text: string
+  readonly schemas: readonly Part[]
 }
 
 export interface Reference {
@@ -105,6 +110,30 @@ export interface Reference {
 /** A reference to a schema that the registry does not have, such as one on the web. */
 interface Elsewhere {
   readonly kind: 'elsewhere'
+}
+
+/** For messages. */
+export const NAMES: Readonly<Record<Part['kind'], string>> = {
+  anything: 'any value',
+  nothing: 'no value at all',
+  text: 'a string',
+  numbers: 'a number',
+  boolean: 'a boolean',
+  null: 'null',
+  objects: 'an object',
+  arrays: 'an array',
+  enumeration: 'one of certain values',
+  not: 'anything but certain values',
+  allOf: 'a combination of schemas',
+  anyOf: 'one of several schemas',
+  oneOf: 'one of several schemas',
+  condition: 'what depends on a condition',
+  reference: 'a reference',
+  elsewhere: 'a schema from elsewhere',
+}
+
+export function isCombination(part: Part): part is Combination {
+  return part.kind === 'allOf' || part.kind === 'anyOf' || part.kind === 'oneOf'
 }
 
 export const ANYTHING: Part = { kind: 'anything' }

@@ -37,6 +37,10 @@ class ProtobufSchema implements ParsedSchema {
     return protobufProblems(this.schema, (writer as ProtobufSchema).schema)
   }
 
+  warnings(): readonly Incompatibility[] {
+    return []
+  }
+
   formatted(format: string): string | null {
     if (format === 'ignore_extensions') return writeProto(withoutExtensions(this.schema.file))
     return format === 'serialized' ? serialized(this.schema) : null

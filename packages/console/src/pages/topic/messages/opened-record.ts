@@ -1,6 +1,6 @@
 import { type DecodedPart, type DecodedRecord, readPage, type RecordDecoder, type RecordPart } from '@millrace/query'
 import { addressOf, type PageRequest } from '../../page.ts'
-import { maySeeSubject } from '../../schemas/subjects.ts'
+import { maySeeSubject } from '../../schemas/subject-rights.ts'
 
 /** The record that an address opens, or the next one if there is none at its offset. */
 export interface OpenedRecord {
@@ -44,7 +44,7 @@ async function placeOf(request: PageRequest, usual: string, part: DecodedPart | 
   // The record can be shown without the name.
   const all = await schemas.admin.versionsWithId(id).catch(() => [])
   const place = all.find(({ subject }) => subject === usual) ?? all[0]
-  if (place === undefined || !(await maySeeSubject(place.subject, request)))
+  if (place === undefined || !(await maySeeSubject(place.subject, request).catch(() => false)))
     return { name: `schema ${id}`, address: null }
   const { subject, version } = place
   return { name: `${subject}, version ${version}`, address: addressOf(['schemas', subject], { version }) }

@@ -1,0 +1,52 @@
+import type { AvroType } from '@millrace/schema-model'
+import { Comparison, joined, NONE, type Problems } from '../comparison.ts'
+import { branchFor, problem, resolution, sourcesOf } from './compatibility.ts'
+
+/** Where the reader takes the same bytes for another value than the writer meant. Confluent's registry does not compare logical types. */
+export function avroWarnings(reader: AvroType, writer: AvroType): Problems {
+  const types = resolution()
+  const pairs: Comparison<AvroType> = new Comparison((reader, writer, path) => {
+    if (writer.type === 'union') return joined(...writer.branches.map((branch) => pairs.problems(reader, branch, path)))
+    if (reader.type === 'union') {
+      const branch = branchFor(types, reader, writer, path)
+      return branch === undefined ? NONE : pairs.problems(branch, writer, path)
+    }
+    if ('fields' in reader && 'fields' in writer) {
+      const sources = sourcesOf(reader, writer)
+      const found = reader.fields.map(({ name, type }, at) =>
+        pairs.problems(type, sources[at]?.type ?? type, `${path}/${name}`),
+      )
+      return joined(...found)
+    }
+    if (reader.type === 'array' && writer.type === 'array') return pairs.problems(reader.items, writer.items, path)
+    if (reader.type === 'map' && writer.type === 'map') return pairs.problems(reader.values, writer.values, path)
+    return compareMeanings(reader.extras, writer.extras, path)
+  })
+  return pairs.problems(reader, writer, '')
+}
+
+type Extras = Readonly<Record<string, unknown>>
+
+function compareMeanings(reader: Extras, writer: Extras, path: string): Problems {
+  const [now, before] = [reader['logicalType'], writer['logicalType']]
+  if (now === 'decimal' && before === 'decimal') return compareDecimals(reader, writer, path)
+  // A number stays the same if it gets or loses a unit, but the bytes of a decimal mean nothing else.
+  const isHarmless = (now === undefined || before === undefined) && now !== 'decimal' && before !== 'decimal'
+  if (now === before || isHarmless) return NONE
+  const named = (type: unknown): string => (typeof type === 'string' ? type : 'no logical type')
+  const what = `the reader has ${named(now)} where the writer has ${named(before)}, and values are not converted`
+  return [problem('LOGICAL_TYPE_CHANGED', path, what)]
+}
+
+function compareDecimals(reader: Extras, writer: Extras, path: string): Problems {
+  const both = (name: string): readonly [number, number] => [Number(reader[name] ?? 0), Number(writer[name] ?? 0)]
+  const [scale, oldScale] = both('scale')
+  if (!Object.is(scale, oldScale)) {
+    const what = `a decimal has scale ${scale} in the reader and ${oldScale} in the writer, so a program that takes the scale from its own schema reads values that are wrong by a factor of 1e${Math.abs(scale - oldScale)}`
+    return [problem('DECIMAL_SCALE_CHANGED', path, what)]
+  }
+  const [precision, oldPrecision] = both('precision')
+  if (!(precision < oldPrecision)) return NONE
+  const what = `a decimal has ${precision} digits in the reader and ${oldPrecision} in the writer, so large values do not fit`
+  return [problem('DECIMAL_PRECISION_NARROWED', path, what)]
+}
