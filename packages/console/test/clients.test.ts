@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { viewOf } from '../src/pages/clients/clients-page.ts'
 import { setQuota } from '../src/pages/clients/quota-panel.ts'
-import { type Traffic, TrafficMeter, trafficOf } from '../src/pages/clients/traffic.ts'
+import { knownTrafficOf, startCounting, type Traffic, TrafficMeter, trafficOf } from '../src/pages/clients/traffic.ts'
 import { requestFor, textOf } from './pages.ts'
 import { snapshot } from './snapshot.ts'
 
@@ -85,6 +85,26 @@ it('does not let a page wait for nodes that answer slowly, and shows their count
   )
   slow.resolve(metrics({ written: 9, requests: 1 }))
   expect(await meter.read([1])).toMatchObject({ clients: [{ written: 9 }] })
+})
+
+it('begins to count before anybody looks', async () => {
+  const closing = new AbortController()
+  const get = (): Promise<string> => Promise.resolve(metrics({ written: 9, requests: 1 }))
+  const cluster = { ...requestFor(snapshot()).cluster, nodes: { get } }
+  void startCounting(cluster, { snapshot: snapshot() }, closing.signal)
+  await expect.poll(() => knownTrafficOf(cluster)?.clients).toMatchObject([{ clientId: 'web-tracker' }])
+  closing.abort()
+})
+
+it('takes its second reading soon, however long the first one took', async () => {
+  let nowMs = 0
+  const get = (): Promise<string> => {
+    nowMs += 2_000
+    return Promise.resolve(metrics({}))
+  }
+  const meter = new TrafficMeter({ get }, () => nowMs)
+  await meter.read([1])
+  expect((await meter.read([1])).spanMs).toBe(2_000)
 })
 
 it('does not take nodes without endpoints for nodes without clients', async () => {

@@ -9,6 +9,8 @@ import { getText, type HttpEndpoint, httpEndpoints } from '../http-endpoints.ts'
 
 /** How long a node may have another endpoint before the console notices. */
 const VALID_MS = 30_000
+/** The same for a node whose endpoint is not known. */
+const MISSING_MS = 1_000
 
 export interface ConsolePlace extends Address {
   /** The console closes it. */
@@ -60,6 +62,9 @@ class ClusterEndpoints implements NodeEndpoints {
 
   async get(node: number, path: string): Promise<string> {
     const endpoint = (await this.endpoints()).find((one) => one.node === node)
+    // It may have been starting when the endpoints were looked up.
+    if (endpoint === undefined || endpoint.failure !== undefined)
+      this.foundUntilMs = Math.min(this.foundUntilMs, performance.now() + MISSING_MS)
     if (endpoint === undefined) throw new MillraceError('UNREACHABLE', `Node ${node} is not a broker that runs.`)
     return getText(endpoint, path)
   }

@@ -4,6 +4,7 @@ import type { ClusterView, Finding } from '@millrace/findings'
 import type { ConsoleCluster } from '../cluster.ts'
 import { ConnectWatch } from '../connect/connect-watch.ts'
 import { Topologies } from '../connect/topologies.ts'
+import { startCounting } from '../pages/clients/traffic.ts'
 import { Sessions } from '../visitors/sessions.ts'
 import { createConsoleServer } from './console-server.ts'
 
@@ -40,7 +41,7 @@ export interface Console {
   close(): Promise<void>
 }
 
-/** Starts a console. It answers at once, and reads the cluster when the first person looks. */
+/** Starts a console. It answers at once, and begins to read the cluster. */
 export async function startConsole(options: ConsoleOptions): Promise<Console> {
   const { cluster, watch, log, host, port, serve, connectUrls: urls = [] } = options
   const { client } = cluster
@@ -57,7 +58,9 @@ export async function startConsole(options: ConsoleOptions): Promise<Console> {
     log,
   })
   let bound: Served | null = null
+  const closing = new AbortController()
   const close = async (): Promise<void> => {
+    closing.abort()
     watch.stop()
     connect.stop()
     await bound?.close()
@@ -71,6 +74,7 @@ export async function startConsole(options: ConsoleOptions): Promise<Console> {
     const url = bound?.url ?? (await server.listen({ host, port }))
     watch.start()
     connect.start()
+    void startCounting(cluster, watch, closing.signal)
     return { url, close }
   } catch (error) {
     await close()

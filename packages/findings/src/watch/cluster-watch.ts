@@ -17,6 +17,9 @@ const MINUTE_MS = 60_000
 const SEEN_MS = 2 * MINUTE_MS
 /** A call to a cluster that does not answer ends after this time. */
 const CALL_MS = 10_000
+/** Rates need two readings, so the first refreshes are closer together, until all rates are known. */
+const FIRST_EVERY_MS = 2_000
+const FIRST_REFRESHES = 5
 
 export interface ClusterWatchOptions {
   /** Needs the rights to describe the cluster, its topics, groups and settings. What it may not see is a gap. The watch does not close it. */
@@ -98,23 +101,26 @@ export class ClusterWatch implements ClusterView {
   }
 
   /** Spares a large cluster: the pause has at least a second for each thousand partitions, and ten if nobody looks. */
-  private pauseMs(tookMs: number): number {
+  private pauseMs(tookMs: number, everyMs: number): number {
     let sizeMs = 0
     for (const { metadata } of this.topics.tracks.values()) sizeMs += metadata.partitions.length
     if (!this.isSeen) return Math.max(MINUTE_MS, 10 * sizeMs)
-    return Math.max(this.everyMs - tookMs, Math.min(Math.max(tookMs, sizeMs), MINUTE_MS))
+    return Math.max(everyMs - tookMs, Math.min(Math.max(tookMs, sizeMs), MINUTE_MS))
   }
 
   private async run(signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
+    for (let refreshes = 1; !signal.aborted; refreshes++) {
+      const hadSnapshot = this.snapshot !== null
       const begunMs = this.world.now()
       await this.refresh(signal).then(
         () => (this.problem = null),
         (error: Error) => this.failed(error, signal),
       )
       const tookMs = this.world.now() - begunMs
-      const pauseMs = this.pauseMs(tookMs)
-      if (!signal.aborted) await this.sleep(this.problem === null ? pauseMs : this.everyMs)
+      const hurries = refreshes <= FIRST_REFRESHES && (!hadSnapshot || this.traffic.lacksRates)
+      if (hurries) this.traffic.soon()
+      const everyMs = hurries ? Math.min(this.everyMs, FIRST_EVERY_MS) : this.everyMs
+      if (!signal.aborted) await this.sleep(this.problem === null ? this.pauseMs(tookMs, everyMs) : everyMs)
     }
   }
 

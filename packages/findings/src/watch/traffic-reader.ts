@@ -34,6 +34,8 @@ const ESTIMATED = 'They are estimated from the number of records and the sizes o
 export class TrafficReader {
   /** Certificates of nodes that end soon. */
   ending: readonly Finding[] = []
+  /** Whether a broker that runs has not been read twice in a row. */
+  lacksRates = false
   private readonly nodes: NodeEndpoints | null
   private readonly chore = new Chore(0)
   /** The nodes whose counts are added up. */
@@ -55,6 +57,12 @@ export class TrafficReader {
       return
     }
     await this.chore.ifDue(world, () => this.read(reading, tracks, nodes))
+    this.lacksRates = tracks.running.some((id) => tracks.brokers.get(id)?.writtenPerSecond === null)
+  }
+
+  /** Reads at the next refresh, however long the last reading took. */
+  soon(): void {
+    this.chore.soon()
   }
 
   private async read({ gaps, slices, world }: Reading, tracks: Tracks, nodes: NodeEndpoints): Promise<void> {

@@ -10,7 +10,7 @@ import { quotaPanel, typedEntity } from './quota-panel.ts'
 import { entityText, quotaText } from './quotas.ts'
 import { type ClientTraffic, type Traffic, trafficOf } from './traffic.ts'
 
-const FIRST_RATES_MS = 6_000
+const FIRST_RATES_MS = 2_500
 const NO_TRAFFIC =
   'Kafka’s protocol does not tell it. Nodes of Millrace count it, and tell it at their HTTP endpoint (http.listener).'
 

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { samplesOf } from '@millrace/findings'
+import { type ClusterView, samplesOf } from '@millrace/findings'
 import type { ConsoleCluster, NodeEndpoints } from '../../cluster.ts'
 
 const PREFIX = 'millrace_traffic_client'
@@ -9,6 +9,11 @@ const SPAN_MS = 600_000
 const KEPT_MS = SPAN_MS / 10
 /** Between two readings. Several people who look at once cause no more. */
 const PAUSE_MS = 5_000
+/** Between the first two, without which there are no rates. */
+const FIRST_PAUSE_MS = 2_000
+/** A console that has started tries so often to get them. */
+const FIRST_TRIES = 30
+const TRY_MS = 1_000
 /** A page does not wait longer for nodes that have much to tell. The next look shows it. */
 const PATIENCE_MS = 400
 /** Reading takes at most one part in so many of the time. */
@@ -60,6 +65,25 @@ export async function trafficOf(cluster: ConsoleCluster, nodes: readonly number[
   return meter.read(nodes)
 }
 
+/** What `trafficOf` has found so far, for a page that cannot wait. */
+export function knownTrafficOf(cluster: ConsoleCluster): Traffic | null {
+  return meters.get(cluster)?.traffic() ?? null
+}
+
+/** Reads the counts of a console that has started, until the first person who looks would see rates. Never rejects. */
+export async function startCounting(
+  cluster: ConsoleCluster,
+  watch: Pick<ClusterView, 'snapshot'>,
+  signal: AbortSignal,
+): Promise<void> {
+  for (let tries = 0; tries < FIRST_TRIES && !signal.aborted; tries++) {
+    const running = watch.snapshot?.brokers.filter(({ isRunning }) => isRunning).map(({ id }) => id) ?? []
+    const traffic = running.length === 0 ? undefined : await trafficOf(cluster, running).catch(() => undefined)
+    if (traffic === null || (traffic !== undefined && traffic.spanMs > 0 && traffic.silent.length === 0)) return
+    await sleep(TRY_MS, undefined, { ref: false })
+  }
+}
+
 /** Compares what the nodes have counted with what they had counted before. */
 export class TrafficMeter {
   private readonly endpoints: NodeEndpoints
@@ -95,7 +119,7 @@ export class TrafficMeter {
     await Promise.all(Array.from({ length: AT_ONCE }, ask))
     if (!this.needsLast()) this.readings.pop()
     this.readings.push({ atMs, nodes: found, silent })
-    this.dueMs = atMs + Math.max(PAUSE_MS, REST * (this.nowMs() - atMs))
+    this.dueMs = atMs + (this.readings.length === 1 ? FIRST_PAUSE_MS : Math.max(PAUSE_MS, REST * (this.nowMs() - atMs)))
     while ((this.readings[1]?.atMs ?? Infinity) <= atMs - SPAN_MS) this.readings.shift()
   }
 
@@ -106,7 +130,7 @@ export class TrafficMeter {
     return last.atMs - before.atMs >= KEPT_MS || [...last.nodes.keys()].some((node) => !before.nodes.has(node))
   }
 
-  private traffic(): Traffic {
+  traffic(): Traffic {
     const [first, last] = [this.readings[0], this.readings.at(-1)]
     if (first === undefined || last === undefined) return { spanMs: 0, clients: [], silent: [] }
     const sums = new Map<string, ClientTraffic>()

@@ -1,12 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { html, type Markup } from '@millrace/base'
+import type { BrokerState, ClusterSnapshot } from '@millrace/findings'
 import type { Mark } from '../../charts/line-chart.ts'
 import { speedText } from '../../text/numbers.ts'
 import { durationText } from '../../text/times.ts'
 import { readChanges, type ReadChanges } from '../changes/change-reading.ts'
 import { changesTable } from '../changes/changes-page.ts'
 import { clientName } from '../clients/clients-page.ts'
-import { type ClientTraffic, type Traffic, trafficOf } from '../clients/traffic.ts'
+import { type ClientTraffic, knownTrafficOf, type Traffic, trafficOf } from '../clients/traffic.ts'
 import type { PageRequest } from '../page.ts'
 
 const ROWS = 5
@@ -29,7 +30,16 @@ export async function readNewest({ visitor, cluster, snapshot, signal }: PageReq
       ? ('unknown' as const)
       : soon(trafficOf(cluster, running).then((traffic) => traffic ?? ('unknown' as const))),
   ])
-  return { changes, traffic }
+  return { changes, traffic: traffic ?? knownTrafficOf(cluster) }
+}
+
+/** Whether something is missing that will be known in a moment. */
+export function isIncomplete({ changes, traffic }: Newest, { brokers }: ClusterSnapshot): boolean {
+  if (changes === null || traffic === null) return true
+  if (traffic === 'unknown') return false
+  const answers = ({ id, isRunning }: BrokerState): boolean =>
+    isRunning && !traffic.silent.some(({ node }) => node === id)
+  return traffic.spanMs === 0 || brokers.some((broker) => answers(broker) && broker.writtenPerSecond === null)
 }
 
 /** Null if it takes too long or fails. Its own page says why. */

@@ -7,10 +7,11 @@ import type { Page, PageRequest, PageView } from '../page.ts'
 import { diskChart, throughput } from './charts.ts'
 import { fixText, linked, remedyOf, whenText } from './finding-line.ts'
 import { groupsBehind, groupsPart } from './groups-behind.ts'
-import { changesPart, clientsPart, markOf, type Newest, readNewest } from './newest.ts'
+import { changesPart, clientsPart, isIncomplete, markOf, type Newest, readNewest } from './newest.ts'
 
 const MOST_FINDINGS = 6
 const MOST_BROKERS = 5
+const INCOMPLETE_MS = 2_000
 
 /** The state of the cluster: the worst fact first, and the way to its remedy. */
 export const overviewPage: Page = {
@@ -50,6 +51,7 @@ export function viewOf(newest: Newest, request: PageRequest): PageView {
       ...newest,
       groupsBehind: groupsBehind(request).slice(0, 100),
     },
+    ...(isIncomplete(newest, snapshot) && { refreshMs: INCOMPLETE_MS }),
   }
 }
 
