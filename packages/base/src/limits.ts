@@ -144,6 +144,14 @@ export const LIMIT_TABLE = {
   offsetExpiryChanges: limit(1000, 1),
   /** The committed offsets whose lag is computed in one turn. They take much less than a millisecond. */
   lagOffsetsPerTurn: limit(500, 1),
+  /** The reads from disk with which one survey of lag looks for the records behind committed offsets. */
+  lagSearchReads: limit(1000, 1),
+  /** What each of them takes at most, except for the first batch. */
+  lagSearchBytes: limit(256 * KIB, 1),
+  /** The committed offsets for which the first record is remembered. */
+  lagSearches: limit(100_000, 1),
+  /** After this time such a record is looked for again, because compaction may have removed it. */
+  lagSearchAgainUs: limit(600 * SECOND_US, SECOND_US),
 
   // The controller and Raft.
   /** The memory for the newest Raft entries. */

@@ -1,16 +1,24 @@
 import { field, proto, repeated, string, type TypeOf, uint32, uint64 } from './proto-message.ts'
 
-export const AskedPartition = proto('AskedPartition', { topicId: field(1, string), partition: field(2, uint32) })
+export const AskedPartition = proto('AskedPartition', {
+  topicId: field(1, string),
+  partition: field(2, uint32),
+  offsets: repeated(3, uint64),
+})
 
 /** Broker → leader, on its own connection (`Hello.purpose` is `offsets`): asks where the logs of these partitions begin and end. */
 export const OffsetsQuestion = proto('OffsetsQuestion', { partitions: repeated(1, AskedPartition) })
 export type OffsetsQuestion = TypeOf<typeof OffsetsQuestion>
+
+/** From one offset up to the other the log has no record for consumers. */
+export const Skip = proto('Skip', { from: field(1, uint64), to: field(2, uint64) })
 
 export const LogBounds = proto('LogBounds', {
   topicId: field(1, string),
   partition: field(2, uint32),
   logStart: field(3, uint64),
   highWatermark: field(4, uint64),
+  skips: repeated(5, Skip),
 })
 
 /** Leader → broker: the partitions that it leads and whose high watermark it knows. */

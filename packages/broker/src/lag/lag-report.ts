@@ -20,6 +20,18 @@ export interface Retention {
 export interface LogFacts {
   readonly history: LogHistory | null
   readonly retention: Retention
+  /** The first offset from this one on that has a record for consumers, as far as that is known. */
+  readonly firstRecord: (offset: number) => number
+}
+
+/** The offset of the next record that a group reads, and whether records before it were deleted unread. */
+export function positionOf(
+  offset: number,
+  logStart: number,
+  firstRecord: LogFacts['firstRecord'],
+): { readonly next: number; readonly hasLost: boolean } {
+  const next = firstRecord(offset)
+  return next < logStart ? { next: firstRecord(logStart), hasLost: true } : { next, hasLost: false }
 }
 
 interface Sources {
@@ -74,12 +86,14 @@ function partitionLag({ commit, facts, status, member, nowMs }: CommitFacts): Pa
   const { logStart, logEnd } = last
   // Clients commit -1 for a partition in which they have no position.
   if (offset < 0) return { ...known, ...nothing, logStart, logEnd }
-  const lag = Math.max(0, logEnd - Math.max(offset, logStart))
-  const seconds = lag === 0 ? 0 : facts.history.lagSeconds(offset)
+  const { next, hasLost } = positionOf(offset, logStart, facts.firstRecord)
+  const lag = Math.max(0, logEnd - next)
+  const seconds = lag === 0 ? 0 : facts.history.lagSeconds(next)
   // The record has become older since the survey.
   const lagSeconds = seconds === null || lag === 0 ? seconds : seconds + Math.max(0, nowMs - last.nowMs) / 1000
-  const secondsToRetention =
-    offset < logStart ? 0 : secondsUntilDeletion(facts.history, facts.retention, { offset, lag, lagSeconds })
+  const secondsToRetention = hasLost
+    ? 0
+    : secondsUntilDeletion(facts.history, facts.retention, { offset: next, lag, lagSeconds })
   return { ...known, logStart, logEnd, lag, lagSeconds, secondsToRetention }
 }
 

@@ -3,12 +3,15 @@ import { brokerConfigValue, parseWhole } from '@millrace/settings'
 import type { CommittedOffset, GroupView, Rebalance } from '@millrace/groups'
 import type { TopicImage } from '@millrace/metadata'
 import type { Hello } from '@millrace/rpc'
+import type { LogSlice } from '@millrace/storage'
 import { SteadyTime } from '../coordinators/runtime/steady-time.ts'
 import type { BrokerConfig } from '../types.ts'
 import { brokerProperties, topicSettings } from '../replicas/topic-settings.ts'
-import { type LogFacts, reportOf, type Retention } from './lag-report.ts'
+import { FirstRecords } from './first-records.ts'
+import { LogReads } from './log-reads.ts'
+import { type LogFacts, positionOf, reportOf, type Retention } from './lag-report.ts'
 import { acceptQuestions, type OffsetStreamsParts } from './offset-streams.ts'
-import { RecordTimes } from './record-times.ts'
+import { timeWithin } from './record-times.ts'
 import type { GroupLag, GroupLags } from './types.ts'
 import { Slices } from './slices.ts'
 import { Survey } from './survey.ts'
@@ -17,6 +20,8 @@ import { type WatchedLog, WatchedLogs } from './watched-logs.ts'
 
 /** A larger difference means that the wall clock was set. */
 const MOST_CLOCK_ERROR_MS = 60_000
+/** The times of records that one survey reads from the logs. */
+const MOST_TIMES = 100
 
 export interface LagServiceParts extends OffsetStreamsParts {
   readonly world: World
@@ -36,7 +41,8 @@ export class LagService implements GroupLags {
   private readonly intervalMs: number
   private readonly survey: Survey
   private readonly slices: Slices
-  private readonly times: RecordTimes
+  private readonly times: LogReads
+  private readonly firstRecords: FirstRecords
   private readonly groups = new Map<string, WatchedGroup>()
   private logs = new WatchedLogs()
   private time: SteadyTime
@@ -47,12 +53,14 @@ export class LagService implements GroupLags {
     this.parts = parts
     this.intervalMs = parseWhole(brokerConfigValue(parts.config.properties, 'group.lag.interval.ms'))
     this.slices = new Slices(parts.world.timers)
-    this.times = new RecordTimes(parts.world.log)
+    this.times = new LogReads(parts.world.log)
+    this.firstRecords = new FirstRecords(parts.world, Math.max(60_000, 3 * this.intervalMs))
     this.time = new SteadyTime(parts.world.clock)
-    this.survey = new Survey(parts, ({ topicId, partition }, { logStart, highWatermark }) => {
+    this.survey = new Survey(parts, ({ topicId, partition }, { logStart, highWatermark, skips }) => {
       const topic = parts.membership.image.topics.get(topicId)
       const log = topic === undefined ? null : this.logs.find(topic, partition)
       log?.history.addMeasurement({ logStart, logEnd: highWatermark, nowMs: this.nowMs })
+      if (log !== null && skips !== undefined) log.skips = new Map(skips.map(({ from, to }) => [from, to]))
     })
   }
 
@@ -66,11 +74,13 @@ export class LagService implements GroupLags {
     this.slices.end()
     this.survey.end()
     this.times.end()
+    this.firstRecords.end()
   }
 
   /** Another broker opens a stream to ask about logs that this one leads. */
   accept(hello: Hello, stream: PeerStream): Accepted | Refusal {
-    return acceptQuestions(this.parts, hello, stream)
+    const { world, membership, replicas } = this.parts
+    return acceptQuestions({ world, membership, replicas, firstRecords: this.firstRecords }, hello, stream)
   }
 
   rebalanced(rebalance: Rebalance): void {
@@ -96,14 +106,19 @@ export class LagService implements GroupLags {
       const retention = retentions.get(name) ?? this.retentionOf(name)
       retentions.set(name, retention)
       const log = this.logs.find(topic, partition)
-      if (log !== null) this.survey.lookUpHere(log)
-      return { history: log?.history ?? null, retention }
+      return { history: log?.history ?? null, retention, firstRecord: this.lookAt(log) }
     }
     return reportOf(group, {
       watched: this.groups.get(group.groupId) ?? null,
       nowMs: this.nowMs,
       facts,
     })
+  }
+
+  /** Measures a log now if this broker has it. Returns how to find its records: there, or in the last answer of its leader. */
+  private lookAt(log: WatchedLog | null): LogFacts['firstRecord'] {
+    const replica = log === null ? null : this.survey.lookUpHere(log)
+    return (offset) => (replica === null ? (log?.skips.get(offset) ?? offset) : this.firstRecords.from(replica, offset))
   }
 
   /** Null if the partition doesn't exist. */
@@ -126,7 +141,8 @@ export class LagService implements GroupLags {
     if (!this.parts.membership.serving()) return this.start()
     this.surveys++
     this.followClock()
-    this.times.begin()
+    this.times.begin(MOST_TIMES)
+    this.firstRecords.begin()
     this.slices.run(this.collect(), LIMITS.lagOffsetsPerTurn, () => this.survey.ask(() => this.compare()))
   }
 
@@ -146,10 +162,10 @@ export class LagService implements GroupLags {
   private *collect(): Iterator<number> {
     for (const group of this.parts.groups.views()) {
       yield 1
-      for (const { topic: name, partition } of group.offsets()) {
-        const topic = this.topicOf(name, partition)
-        if (topic !== null && this.logs.mark(topic, partition, this.surveys))
-          this.survey.lookUp({ topicId: topic.id, partition })
+      for (const commit of group.offsets()) {
+        const topic = this.topicOf(commit.topic, commit.partition)
+        const log = topic === null ? null : this.logs.mark(topic, commit, this.surveys)
+        if (log !== null) this.survey.lookUp(log)
         yield 1
       }
     }
@@ -175,17 +191,25 @@ export class LagService implements GroupLags {
     const { topic, partition, offset } = commit
     const found = this.topicOf(topic, partition)
     const log = found === null ? null : this.logs.find(found, partition)
-    const logEnd = offset < 0 ? null : (log?.history.last?.logEnd ?? null)
-    watched.addCommit(commit, { id: found?.id ?? null, logEnd, nowMs: this.nowMs })
-    if (log === null || logEnd === null || offset >= logEnd) return
-    if (log.history.needsTimestamp(offset, 2 * this.intervalMs)) this.readTimestamp(log, offset)
+    const firstRecord = this.lookAt(log)
+    const last = offset < 0 ? null : (log?.history.last ?? null)
+    const id = found?.id ?? null
+    if (log === null || last === null) return watched.addCommit(commit, { id, logEnd: null, nowMs: this.nowMs })
+    const { next } = positionOf(offset, last.logStart, firstRecord)
+    // For its status the log is shorter by the offsets that the group has nothing to read at.
+    watched.addCommit(commit, { id, logEnd: last.logEnd - (next - offset), nowMs: this.nowMs })
+    if (next < last.logEnd && log.history.needsTimestamp(next, 2 * this.intervalMs)) this.readTimestamp(log, next)
   }
 
   /** Reads the time of a record, if this broker has it. */
   private readTimestamp({ topicId, partition, history }: WatchedLog, offset: number): void {
     const replica = this.parts.replicas.local(topicId, partition)
     if (replica === null || offset >= replica.machine.highWatermark || offset < replica.log.logStart) return
-    this.times.want({ replica, offset, found: (atMs) => history.addTimestamp(offset, atMs) })
+    const arrived = (slice: LogSlice): void => {
+      const atMs = timeWithin(slice, offset)
+      if (atMs >= 0) history.addTimestamp(offset, atMs)
+    }
+    this.times.want({ replica, offset, maxBytes: 1, arrived })
   }
 
   private finish(): void {

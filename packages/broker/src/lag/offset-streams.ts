@@ -4,6 +4,7 @@ import { peerAddressOf } from '../controller-link/listener-names.ts'
 import type { Membership } from '../controller-link/membership.ts'
 import { RoutedStream } from '../relay/routed-stream.ts'
 import type { ReplicaSlots } from '../replicas/replica-slots.ts'
+import type { FirstRecords } from './first-records.ts'
 import { boundsOfLeader, type LogBounds } from './log-bounds.ts'
 
 /** A leader that doesn't answer in time is asked again by the next survey. */
@@ -20,7 +21,19 @@ export interface OffsetStreamsParts {
   readonly replicas: ReplicaSlots
 }
 
-export type BoundsFound = (id: PartitionId, bounds: LogBounds) => void
+/** A partition with the offsets that groups have committed for it. */
+export interface AskedPartition extends PartitionId {
+  readonly offsets: readonly number[]
+}
+
+/** From one offset up to the other the log has no record for consumers. */
+export interface Skip {
+  readonly from: number
+  readonly to: number
+}
+
+/** Only another broker tells `skips`, and one of an earlier version has none. */
+export type BoundsFound = (id: PartitionId, bounds: LogBounds & { readonly skips?: readonly Skip[] }) => void
 
 /**
  * Asks another broker for the bounds of partitions that it leads, over a stream for this one question. Calls `found` for each answer, then
@@ -29,7 +42,7 @@ export type BoundsFound = (id: PartitionId, bounds: LogBounds) => void
 export function askLeader(
   { world, membership }: OffsetStreamsParts,
   leaderId: number,
-  partitions: readonly PartitionId[],
+  partitions: readonly AskedPartition[],
   { found, done }: { readonly found: BoundsFound; readonly done: () => void },
 ): () => void {
   const { timers, log } = world
@@ -75,8 +88,12 @@ export function askLeader(
   return () => end('given up')
 }
 
+interface AnswerParts extends OffsetStreamsParts {
+  readonly firstRecords: FirstRecords
+}
+
 /** The other side: answers for those of the partitions that this broker leads. */
-export function acceptQuestions(parts: OffsetStreamsParts, hello: Hello, stream: PeerStream): Accepted | Refusal {
+export function acceptQuestions(parts: AnswerParts, hello: Hello, stream: PeerStream): Accepted | Refusal {
   const own = parts.membership.replicationHello()
   if (own === null) return { refused: 'this broker is not registered yet' }
   if (hello.clusterId !== own.clusterId) return { refused: `another cluster: ${hello.clusterId}` }
@@ -100,9 +117,17 @@ export function acceptQuestions(parts: OffsetStreamsParts, hello: Hello, stream:
   return { hello: Hello.encode({ ...own, purpose: 'offsets' }), handler }
 }
 
-function answersTo({ replicas }: OffsetStreamsParts, { partitions }: OffsetsQuestion): (PartitionId & LogBounds)[] {
-  return partitions.flatMap(({ topicId, partition }) => {
-    const bounds = boundsOfLeader(replicas.local(topicId, partition))
-    return bounds === null ? [] : [{ topicId, partition, ...bounds }]
+function answersTo(
+  { replicas, firstRecords }: AnswerParts,
+  { partitions }: OffsetsQuestion,
+): OffsetsAnswer['partitions'] {
+  return partitions.flatMap(({ topicId, partition, offsets }) => {
+    const replica = replicas.local(topicId, partition)
+    const bounds = boundsOfLeader(replica)
+    if (replica === null || bounds === null) return []
+    // A group whose offset was deleted goes on at the start of the log.
+    const starts = offsets.some((offset) => offset < bounds.logStart) ? [...offsets, bounds.logStart] : offsets
+    const skips = starts.map((from) => ({ from, to: firstRecords.from(replica, from) }))
+    return [{ topicId, partition, ...bounds, skips: skips.filter(({ from, to }) => to > from) }]
   })
 }

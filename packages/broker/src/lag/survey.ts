@@ -1,8 +1,22 @@
+import type { BrokerReplica } from '../replicas/replica.ts'
 import { boundsOfFollower, boundsOfLeader } from './log-bounds.ts'
-import { askLeader, type BoundsFound, type OffsetStreamsParts, type PartitionId } from './offset-streams.ts'
+import {
+  type AskedPartition,
+  askLeader,
+  type BoundsFound,
+  type OffsetStreamsParts,
+  type PartitionId,
+} from './offset-streams.ts'
 
 /** How many partitions one question may have. */
 const MOST_PARTITIONS = 10_000
+/** And how many offsets for each. The highest are those of groups that may have read everything. */
+const MOST_OFFSETS = 100
+
+/** `offsets` is complete when the leaders are asked. */
+interface Surveyed extends PartitionId {
+  readonly offsets: ReadonlySet<number>
+}
 
 export interface SurveyParts extends OffsetStreamsParts {
   readonly config: { readonly nodeId: number }
@@ -15,7 +29,7 @@ export interface SurveyParts extends OffsetStreamsParts {
 export class Survey {
   private readonly parts: SurveyParts
   private readonly found: BoundsFound
-  private readonly remote = new Map<number, PartitionId[]>()
+  private readonly remote = new Map<number, Surveyed[]>()
   private cancels: (() => void)[] = []
 
   constructor(parts: SurveyParts, found: BoundsFound) {
@@ -23,20 +37,20 @@ export class Survey {
     this.found = found
   }
 
-  /** Reports the bounds if this broker knows them, and returns whether it does. */
-  lookUpHere({ topicId, partition }: PartitionId): boolean {
+  /** Reports the bounds if this broker knows them, and returns its replica then. */
+  lookUpHere({ topicId, partition }: PartitionId): BrokerReplica | null {
     const { nodeId } = this.parts.config
     const replica = this.parts.replicas.local(topicId, partition)
     const bounds = boundsOfLeader(replica) ?? boundsOfFollower(replica, nodeId)
     if (bounds !== null) this.found({ topicId, partition }, bounds)
-    return bounds !== null
+    return bounds === null ? null : replica
   }
 
   /** Reports the bounds now, or after `ask` if only the leader knows them. */
-  lookUp(id: PartitionId): void {
+  lookUp(id: Surveyed): void {
     const { parts, remote } = this
     const leader = parts.membership.image.topics.get(id.topicId)?.partitions[id.partition]?.leader ?? -1
-    if (leader === -1 || this.lookUpHere(id) || leader === parts.config.nodeId) return
+    if (leader === -1 || this.lookUpHere(id) !== null || leader === parts.config.nodeId) return
     const asked = remote.get(leader) ?? []
     if (asked.length < MOST_PARTITIONS) asked.push(id)
     remote.set(leader, asked)
@@ -53,7 +67,7 @@ export class Survey {
       done()
     }
     this.cancels = [...this.remote].map(([leader, partitions]) =>
-      askLeader(this.parts, leader, partitions, { found, done: answered }),
+      askLeader(this.parts, leader, partitions.map(questionFor), { found, done: answered }),
     )
     this.remote.clear()
   }
@@ -62,4 +76,8 @@ export class Survey {
     for (const cancel of this.cancels) cancel()
     this.cancels = []
   }
+}
+
+function questionFor({ topicId, partition, offsets }: Surveyed): AskedPartition {
+  return { topicId, partition, offsets: [...offsets].sort((a, b) => b - a).slice(0, MOST_OFFSETS) }
 }

@@ -9,7 +9,7 @@ export interface PartitionLag {
   readonly commitMs: number
   readonly logStart: number | null
   readonly logEnd: number | null
-  /** The number of unread records. */
+  /** The number of offsets from the first unread record on; 0 if there is none. */
   readonly lag: number | null
   /** The age of the first unread record; 0 if there is none. */
   readonly lagSeconds: number | null

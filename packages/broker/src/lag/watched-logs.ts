@@ -1,4 +1,4 @@
-import { LogHistory } from '@millrace/groups'
+import { type CommittedOffset, LogHistory } from '@millrace/groups'
 import type { TopicImage } from '@millrace/metadata'
 import type { PartitionId } from './offset-streams.ts'
 
@@ -7,7 +7,13 @@ export interface WatchedLog extends PartitionId {
   readonly history: LogHistory
   /** The last survey that needed the log. */
   survey: number
+  /** What groups had committed at that survey. */
+  readonly offsets: Set<number>
+  /** For offsets without a record the next one that may have one, as the leader has told. */
+  skips: ReadonlyMap<number, number>
 }
+
+const NO_SKIPS: ReadonlyMap<number, number> = new Map()
 
 /** The logs that groups read. A topic that was deleted and created again is a different one. */
 export class WatchedLogs {
@@ -18,18 +24,20 @@ export class WatchedLogs {
     return topic?.id === id ? (topic.partitions.get(partition) ?? null) : null
   }
 
-  /** Marks a log as needed by a survey. Returns false if it was marked before. */
-  mark({ id, name }: TopicImage, partition: number, survey: number): boolean {
+  /** Marks a log as needed by a survey, for a group at this offset. Returns it, unless it was marked before. */
+  mark({ id, name }: TopicImage, { partition, offset }: CommittedOffset, survey: number): WatchedLog | null {
     let topic = this.topics.get(name)
     if (topic?.id !== id) this.topics.set(name, (topic = { id, partitions: new Map() }))
-    const log = topic.partitions.get(partition)
+    let log = topic.partitions.get(partition)
     if (log === undefined) {
-      topic.partitions.set(partition, { topicId: id, partition, history: new LogHistory(), survey })
-      return true
+      log = { topicId: id, partition, history: new LogHistory(), survey: -1, offsets: new Set(), skips: NO_SKIPS }
+      topic.partitions.set(partition, log)
     }
     const isNew = log.survey !== survey
     log.survey = survey
-    return isNew
+    if (isNew) log.offsets.clear()
+    if (offset >= 0) log.offsets.add(offset)
+    return isNew ? log : null
   }
 
   /** Forgets the logs that the survey did not need. */

@@ -219,12 +219,12 @@ describe('requests for offsets', () => {
     await cluster.broker(1).produce('t', values(3))
     const topicId = cluster.controller.partition('t', 0).topicId
     const partitions = [
-      { topicId, partition: 0 },
-      { topicId, partition: 7 },
-      { topicId: 'AAAAAAAAAAAAAAAAAAAABA', partition: 0 },
+      { topicId, partition: 0, offsets: [0, 3, 99] },
+      { topicId, partition: 7, offsets: [] },
+      { topicId: 'AAAAAAAAAAAAAAAAAAAABA', partition: 0, offsets: [] },
     ]
     expect(await answer(cluster, {}, OffsetsQuestion.encode({ partitions }))).toEqual({
-      partitions: [{ topicId, partition: 0, logStart: 0, highWatermark: 3 }],
+      partitions: [{ topicId, partition: 0, logStart: 0, highWatermark: 3, skips: [] }],
     })
   })
 

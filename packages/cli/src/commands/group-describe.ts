@@ -79,10 +79,20 @@ async function offsetRows({ admin }: Client, group: GroupDescription): Promise<r
   const places = [...held, ...free]
   // Read after the committed offsets, so that the lag cannot become negative when a consumer commits in between.
   const ends = await admin.partitionOffsets(places, 'latest')
-  return places.map((place, at) => {
-    const own = committed.get(key(place)) ?? null
-    const logEnd = ends[at] ?? null
-    return { ...place, committed: own, logEnd, lag: own === null || logEnd === null ? null : logEnd - own.offset }
+  const rows = places.map((place, at) => ({
+    ...place,
+    committed: committed.get(key(place)) ?? null,
+    logEnd: ends[at] ?? null,
+  }))
+  const behind = rows.flatMap(({ committed: own, logEnd }) => (own !== null && own.offset < (logEnd ?? 0) ? [own] : []))
+  const firsts = await admin.firstRecords(behind)
+  const nexts = new Map(behind.map((own, at) => [own, firsts[at]?.offset ?? own.offset]))
+  return rows.map((row) => {
+    const { committed: own, logEnd } = row
+    if (own === null || logEnd === null) return { ...row, lag: null }
+    const next = nexts.get(own)
+    // As in Kafka's tool, an offset beyond the end has a negative lag.
+    return { ...row, lag: next === undefined ? logEnd - own.offset : Math.max(0, logEnd - next) }
   })
 }
 

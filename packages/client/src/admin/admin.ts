@@ -10,6 +10,7 @@ import { type ClusterDescription, describeCluster, type DescribeClusterOptions, 
 import { AdminCalls, type CallOptions } from './calls.ts'
 import { alterConfigs, ConfigAdmin, type ConfigEntry, describeConfigs } from './configs.ts'
 import { FeatureAdmin } from './features.ts'
+import { type FirstRecord, firstRecords } from './first-records.ts'
 import { GroupAdmin } from './groups.ts'
 import { LogDirAdmin } from './log-dirs.ts'
 import { all, only } from './outcomes.ts'
@@ -254,6 +255,18 @@ export class Admin {
   ): Promise<readonly (number | null)[]> {
     check('admin.partitionOffsets', ADMIN.partitionOffsets, { partitions, at, options })
     return this.calls.run(options, (call) => partitionOffsets(call, partitions, at))
+  }
+
+  /**
+   * Where a consumer of committed records gets its first one if it begins at these offsets, in their order. Offsets also count markers of transactions, and records that
+   * were aborted, compacted or deleted. The call reads a few megabytes at most, and needs the right to read the topics.
+   */
+  async firstRecords(
+    places: readonly (TopicPartition & { readonly offset: number })[],
+    options: CallOptions = {},
+  ): Promise<readonly FirstRecord[]> {
+    check('admin.firstRecords', ADMIN.firstRecords, { places, options })
+    return this.calls.run(options, (call) => firstRecords(call, places))
   }
 
   /** The first record at or after a time (milliseconds since 1970) in each partition of a topic; null if there is none. */

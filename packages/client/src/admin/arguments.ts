@@ -2,7 +2,7 @@
 import { argument } from '@millrace/base'
 import type { NewOffset, OffsetCopy } from '../cluster/committed-offsets.ts'
 import { abortSignal } from '../options.ts'
-import { PARTITION } from '../records/topic-partition.ts'
+import { PARTITION, type TopicPartition } from '../records/topic-partition.ts'
 import type { DescribeClusterOptions } from './brokers.ts'
 import type { CallOptions } from './calls.ts'
 import type { OffsetReset } from './group-lag.ts'
@@ -128,6 +128,17 @@ export const ADMIN = {
   waitForBrokers: argumentsOf({ count: numberFrom(0), options }),
   offsets: argumentsOf({ ...topicPartition, options }),
   partitionOffsets: argumentsOf({ partitions, at: offsetPlace, options }),
+  firstRecords: argumentsOf({
+    places: listOf(
+      objectOf<TopicPartition & { readonly offset: number }>(
+        '{ topic, partition, offset }',
+        { ...topicPartition, offset: whole },
+        { open: true },
+      ),
+      'a list of { topic, partition, offset }',
+    ),
+    options,
+  }),
   offsetsAt: argumentsOf({ topic: text, timestamp: wholeFrom(0), options }),
   deleteRecords: argumentsOf({ ...topicPartition, before: whole, options }),
   deleteRecordsOf: argumentsOf({ deletions, options }),

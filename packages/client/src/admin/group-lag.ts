@@ -2,6 +2,7 @@ import type { CommittedOffset, NewOffset } from '../cluster/committed-offsets.ts
 import { LATEST, listOffsetsWhereLed, startOffsets } from '../cluster/list-offsets.ts'
 import { nameOf, sorted, type TopicPartition } from '../records/topic-partition.ts'
 import { type AdminCall, offsetRules } from './calls.ts'
+import { firstRecords } from './first-records.ts'
 import type { GroupDescription, GroupMember } from './group-descriptions.ts'
 
 /** The position of a group in a partition. */
@@ -10,7 +11,7 @@ export interface PartitionLag extends TopicPartition {
   readonly offset: number | null
   /** The offset after the last record; null if the partition was deleted or has no leader. */
   readonly end: number | null
-  /** The records between `offset` and `end`; null if one of them is. */
+  /** The offsets from the first unread record up to `end`: 0 if only markers of transactions or aborted records follow. Null if `offset` or `end` is. */
   readonly lag: number | null
   /** The member that reads the partition now; null if there is none. */
   readonly member: GroupMember | null
@@ -45,12 +46,23 @@ export async function lagOf(
   )
   const queries = sorted([...places.values()]).map(({ topic, partition }) => ({ topic, partition, timestamp: LATEST }))
   const ends = await listOffsetsWhereLed(call.cluster, queries, offsetRules(call))
-  const partitions = queries.map(({ topic, partition }, at) => {
-    const name = nameOf({ topic, partition })
-    const offset = offsets.get(name) ?? null
-    const end = ends[at]?.offset ?? null
-    const lag = offset === null || end === null ? null : Math.max(0, end - offset)
-    return { topic, partition, offset, end, lag, member: readers.get(name) ?? null }
+  const known = queries.map(({ topic, partition }, at) => {
+    return {
+      topic,
+      partition,
+      offset: offsets.get(nameOf({ topic, partition })) ?? null,
+      end: ends[at]?.offset ?? null,
+    }
+  })
+  const behind = known.flatMap(({ offset, end, ...place }) =>
+    offset !== null && offset < (end ?? 0) ? [{ ...place, offset }] : [],
+  )
+  const firsts = await firstRecords(call, behind)
+  const nexts = new Map(behind.map((place, at) => [nameOf(place), firsts[at]?.offset]))
+  const partitions = known.map((one) => {
+    const { offset, end } = one
+    const lag = offset === null || end === null ? null : Math.max(0, end - (nexts.get(nameOf(one)) ?? offset))
+    return { ...one, lag, member: readers.get(nameOf(one)) ?? null }
   })
   return { total: partitions.reduce((sum, { lag }) => sum + (lag ?? 0), 0), partitions }
 }

@@ -1,4 +1,4 @@
-import type { CommittedOffset, GroupListing } from '@millrace/client'
+import type { CommittedOffset, FirstRecord, GroupListing } from '@millrace/client'
 import type { JudgedGroup, Position, Timeouts } from '../judge/groups.ts'
 import type { GroupState } from '../snapshot.ts'
 import { Samples } from './samples.ts'
@@ -8,13 +8,19 @@ const MINUTE_MS = 60_000
 const TREND_MS = 5 * MINUTE_MS
 /** What a transaction leaves at the end of a partition. */
 const MOST_MARKERS = 5
+/** Compaction may remove the record that a group would read next. */
+const LOOK_AGAIN_MS = 10 * MINUTE_MS
 
 export interface Place extends Position {
   /** Of the topic, which may be created again under its name. */
   readonly topicId: string
   readonly end: number
-  /** Whether there is a record for the group, and not only the markers of transactions, which nobody reads. Null if this was not looked up. */
-  hasRecords: boolean | null
+  /** `offset` is behind it if markers of transactions or aborted records follow, which nobody reads. */
+  readonly committed: number
+  /** Whether the group had committed the same at the refresh before. */
+  readonly hasStayed: boolean
+  /** When it is worth looking whether there is a record at `offset`; 0 if that was never done. */
+  readonly lookAtMs: number
 }
 
 /** What the coordinator tells of a group beside its offsets. */
@@ -30,7 +36,7 @@ export class GroupTrack {
   timeouts: Timeouts | null = null
   readonly unreadSamples = new Samples(MINUTE_MS)
   readonly behindSamples = new Samples(MINUTE_MS)
-  private places: ReadonlyMap<string, Place> | null = null
+  private places: Map<string, Place> | null = null
   /** What was known last. Since when a group stands still must not be forgotten when its offsets cannot be read once. */
   private lastPlaces: ReadonlyMap<string, Place> = new Map()
   private unread: number | null = null
@@ -56,10 +62,20 @@ export class GroupTrack {
   }
 
   /** The partitions in which the group may have read everything, although its offset is not the end. */
-  get doubtful(): readonly Place[] {
+  doubtful(atMs: number): readonly Place[] {
     return [...(this.places?.values() ?? [])].filter(
-      ({ unread, hasRecords }) => unread > 0 && unread <= MOST_MARKERS && hasRecords === null,
+      ({ unread, hasStayed, lookAtMs }) => unread > 0 && (unread <= MOST_MARKERS || hasStayed) && lookAtMs <= atMs,
     )
+  }
+
+  /** Takes over where the first record of such a partition is. */
+  foundAt(place: Place, { offset, isFinal }: FirstRecord, atMs: number): void {
+    const unread = Math.max(0, Math.min(place.unread, place.end - offset))
+    const stillSinceMs = unread === 0 ? null : place.stillSinceMs
+    const lookAtMs = isFinal ? atMs + LOOK_AGAIN_MS : atMs
+    this.places?.set(keyOf(place), { ...place, offset, unread, stillSinceMs, lookAtMs })
+    this.unread = (this.unread ?? 0) - place.unread + unread
+    this.unreadSamples.add(atMs, this.unread)
   }
 
   rosterAt(roster: GroupRoster, atMs: number): void {
@@ -75,7 +91,7 @@ export class GroupTrack {
     for (const offset of offsets ?? []) {
       const track = topics.get(offset.topic)
       const place = track === undefined ? null : this.placeOf(offset, track, atMs)
-      if (place !== null) places.set(`${offset.topic}/${offset.partition}`, place)
+      if (place !== null) places.set(keyOf(place), place)
     }
     this.places = offsets === null ? null : places
     this.lastPlaces = this.places ?? this.lastPlaces
@@ -125,18 +141,19 @@ export class GroupTrack {
   }
 
   private placeOf(committed: CommittedOffset, track: TopicTrack, atMs: number): Place | null {
-    const { topic, partition, offset } = committed
+    const { topic, partition } = committed
     const end = track.ends[partition] ?? null
     if (end === null) return null
     const { topicId } = track.metadata
-    const last = this.lastPlaces.get(`${topic}/${partition}`)
-    const before = last?.topicId === topicId && last.offset === offset ? last : null
-    const isSame = before?.hasRecords === true || before?.end === end
-    const hasRecords = isSame ? (before?.hasRecords ?? null) : null
+    const last = this.lastPlaces.get(keyOf(committed))
+    // A log that has become shorter may have other records now.
+    const before = last?.topicId === topicId && last.committed === committed.offset && last.end <= end ? last : null
+    const offset = before?.offset ?? committed.offset
     // The offsets were read after the ends, and records before the start were deleted.
-    const unread = hasRecords === false ? 0 : Math.max(0, end - Math.max(offset, track.starts[partition] ?? 0))
+    const unread = Math.max(0, end - Math.max(offset, track.starts[partition] ?? 0))
     const stillSinceMs = unread === 0 ? null : (before?.stillSinceMs ?? atMs)
-    return { topic, topicId, partition, offset, end, unread, stillSinceMs, hasRecords }
+    const search = { committed: committed.offset, hasStayed: before !== null, lookAtMs: before?.lookAtMs ?? 0 }
+    return { topic, topicId, partition, offset, end, unread, stillSinceMs, ...search }
   }
 
   private behindAt(topics: ReadonlyMap<string, TopicTrack>, atMs: number): number {
@@ -155,6 +172,10 @@ export class GroupTrack {
     this.growth = before === null ? null : unread - before.unread
     this.before = { atMs, unread }
   }
+}
+
+function keyOf({ topic, partition }: Pick<Position, 'topic' | 'partition'>): string {
+  return `${topic}/${partition}`
 }
 
 const TYPES = ['classic', 'consumer', 'share', 'streams'] as const

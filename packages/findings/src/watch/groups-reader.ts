@@ -1,4 +1,4 @@
-import type { GroupListing } from '@millrace/client'
+import type { FirstRecord, GroupListing } from '@millrace/client'
 import { GroupTrack, type Place } from './group-track.ts'
 import type { Mark } from './offset-trail.ts'
 import { chunksOf, Chore, partly, type Reading, sentence } from './reading.ts'
@@ -11,10 +11,7 @@ const GROUPS = 50
 const AGES_MS = [10_080, 4_320, 1_440, 720, 360, 180, 60, 20, 5, 1].map((minutes) => minutes * MINUTE_MS)
 const MOST_AGES = 1_000
 /** In one refresh. */
-const MOST_LOOKS = 20
-/** A single record is enough. */
-const LOOK_BYTES = 1_024
-const LOOK_MS = 5_000
+const MOST_LOOKS = 500
 
 /** The types of groups whose members this client can ask for. An empty one is of a broker that does not report it. */
 const DESCRIBED: ReadonlySet<string> = new Set(['', 'classic', 'consumer'])
@@ -91,7 +88,7 @@ export class GroupsReader {
       }
     }
     gaps.set('Offsets of some groups', refusal)
-    await this.lookForRecords(reading)
+    await gaps.around('First unread records of groups', () => this.lookForRecords(reading))
     await gaps.around('Ages of old records', () => this.readAges(reading, topics))
     for (const track of tracks) {
       track.ageAt(topics, world.wallMs())
@@ -100,14 +97,18 @@ export class GroupsReader {
   }
 
   /** Behind the offset of a group that has read everything there can be markers of transactions. Only reading tells them from records. */
-  private async lookForRecords(reading: Reading): Promise<void> {
-    let looks = 0
+  private async lookForRecords({ admin, limits, slices, world }: Reading): Promise<void> {
+    const doubtful: { readonly track: GroupTrack; readonly place: Place }[] = []
     for (const track of this.tracks.values()) {
-      for (const place of track.doubtful)
-        // Who may not read the topic takes them for records.
-        if (looks++ < MOST_LOOKS) place.hasRecords = await hasRecords(reading, place).catch(() => true)
-      await reading.slices.pause()
+      for (const place of track.doubtful(world.wallMs())) doubtful.push({ track, place })
+      await slices.pause()
     }
+    const asked = doubtful.sort((a, b) => a.place.lookAtMs - b.place.lookAtMs).slice(0, MOST_LOOKS)
+    const found = await admin.firstRecords(
+      asked.map(({ place }) => place),
+      limits,
+    )
+    for (const [at, { track, place }] of asked.entries()) track.foundAt(place, found[at] as FirstRecord, world.wallMs())
   }
 
   /** The trails of the partitions begin with this watch. For groups that were behind before, the brokers tell where the log was at some earlier times. */
@@ -137,21 +138,5 @@ export class GroupsReader {
         .get(topic)
         ?.trail(partition)
         .addOlder(marks[at] ?? [])
-  }
-}
-
-async function hasRecords({ client, limits }: Reading, { topic, partition, offset }: Place): Promise<boolean> {
-  const consumer = client.consumer({
-    assign: [{ topic, partition, from: { offset } }],
-    until: 'end',
-    maxPartitionBytes: LOOK_BYTES,
-    giveUpAfterMs: LOOK_MS,
-    ...(limits.signal === undefined ? {} : { signal: limits.signal }),
-  })
-  try {
-    for await (const _record of consumer) return true
-    return false
-  } finally {
-    consumer.close()
   }
 }

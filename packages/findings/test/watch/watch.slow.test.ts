@@ -90,11 +90,18 @@ describe('a watch', () => {
       await transaction.send({ topic: 't', value: 'v' })
     })
     await admin.groups.alterOffsets('g', [{ topic: 't', partition: 0, offset: 1 }])
-    expect((await admin.groups.lag('g')).total).toBe(1)
+    expect((await admin.groups.lag('g')).total).toBe(0)
     const watch = watching(cluster)
     await expect.poll(() => watch.snapshot?.groups.get('g')).toMatchObject({ unread: 0, behindMs: 0, because: null })
+    const aborted = producer.transaction(async (transaction) => {
+      for (let count = 0; count < 9; count++) await transaction.send({ topic: 't', value: 'v' })
+      throw new Error('aborted')
+    })
+    await expect(aborted).rejects.toThrow('aborted')
+    await expect.poll(() => watch.snapshot?.topics.get('t')?.partitions[0]?.endOffset).toBe(12)
+    await expect.poll(() => watch.snapshot?.groups.get('g')?.unread).toBe(0)
     await cluster.send('t', records(1))
-    await expect.poll(() => watch.snapshot?.groups.get('g')?.unread).toBe(2)
+    await expect.poll(() => watch.snapshot?.groups.get('g')?.unread).toBe(1)
   })
 
   it('says which broker to start, and keeps its last snapshot while none answers', async () => {
