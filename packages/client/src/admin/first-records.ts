@@ -18,13 +18,16 @@ const MOST_BYTES = 1024 * 1024
 export interface FirstRecord {
   /** It gets none before this offset. */
   readonly offset: number
-  /** False if a later call may come further: the log ends here, a transaction is open, or there was too much to read. */
-  readonly isFinal: boolean
+  /**
+   * `found`: it gets one there. `open`: a later call may come further, because the log ends here, a transaction is open, or there was too much to read. `denied`: this
+   * client may not read the topic.
+   */
+  readonly state: 'found' | 'open' | 'denied'
 }
 
 interface Search extends TopicPartition {
   next: number
-  isFinal: boolean
+  state: FirstRecord['state']
   /** Nothing more can be found out in this call. */
   isOver: boolean
 }
@@ -43,13 +46,13 @@ export async function firstRecords(
     const start = starts.get(nameOf({ topic, partition })) ?? null
     const next = Math.max(offset, start ?? 0)
     const key = `${nameOf({ topic, partition })}/${next}`
-    const search = searches.get(key) ?? { topic, partition, next, isFinal: false, isOver: start === null }
+    const search: Search = searches.get(key) ?? { topic, partition, next, state: 'open', isOver: start === null }
     searches.set(key, search)
     return search
   })
   const byLeader = Map.groupBy(searches.values(), ({ topic, partition }) => call.cluster.leader(topic, partition))
   await Promise.all(Array.from(byLeader, ([leader, some]) => searchAt(call, leader, some)))
-  return asked.map(({ next, isFinal }) => ({ offset: next, isFinal }))
+  return asked.map(({ next, state }) => ({ offset: next, state }))
 }
 
 async function searchAt(call: AdminCall, leader: number, searches: readonly Search[]): Promise<void> {
@@ -88,8 +91,7 @@ type Fetched = FetchResponse['responses'][number]['partitions'][number]
 
 function advance(search: Search, data: Fetched | undefined): void {
   if (data?.errorCode !== ErrorCode.NONE) {
-    // Whoever may not read the topic takes every offset for a record.
-    search.isFinal = data?.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED
+    if (data?.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED) search.state = 'denied'
     search.isOver = true
     return
   }
@@ -98,15 +100,15 @@ function advance(search: Search, data: Fetched | undefined): void {
   const bytes = records?.subarray(0, extentOf(records).bytes) ?? new Uint8Array()
   const reader = new BatchReader(bytes, { topic, partition, from, below, aborted: abortedTransactions ?? [] })
   try {
-    while (!reader.done && !search.isFinal) {
+    while (!reader.done && search.state === 'open') {
       const [first] = reader.read()
       search.next = first?.offset ?? reader.next
-      search.isFinal = first !== undefined
+      if (first !== undefined) search.state = 'found'
     }
   } catch (error) {
     // A consumer stops at a damaged batch, too.
     if (!(error instanceof ProtocolError)) throw error
-    search.isFinal = true
+    search.state = 'found'
   }
-  search.isOver = search.isFinal || search.next >= below
+  search.isOver = search.state === 'found' || search.next >= below
 }

@@ -45,7 +45,7 @@ export class ClusterWatch implements ClusterView {
   private readonly everyMs: number
   private readonly cluster = new BrokersReader()
   private readonly topics = new TopicsReader()
-  private readonly groups = new GroupsReader()
+  private readonly groups: GroupsReader
   private readonly traffic: TrafficReader
   private readonly gaps = new Gaps()
   private readonly memory = new FindingMemory()
@@ -60,6 +60,7 @@ export class ClusterWatch implements ClusterView {
     this.client = client
     this.world = world
     this.everyMs = everyMs
+    this.groups = new GroupsReader(nodes)
     this.traffic = new TrafficReader(nodes)
     this.written = new Samples(10_000)
     this.read = new Samples(10_000)

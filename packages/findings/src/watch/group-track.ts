@@ -8,8 +8,8 @@ const MINUTE_MS = 60_000
 const TREND_MS = 5 * MINUTE_MS
 /** What a transaction leaves at the end of a partition. */
 const MOST_MARKERS = 5
-/** Compaction may remove the record that a group would read next. */
-const LOOK_AGAIN_MS = 10 * MINUTE_MS
+/** Compaction may remove a record that was found. */
+const LOOK_AGAIN_MS = { open: 0, denied: MINUTE_MS, found: 10 * MINUTE_MS }
 
 export interface Place extends Position {
   /** Of the topic, which may be created again under its name. */
@@ -69,10 +69,10 @@ export class GroupTrack {
   }
 
   /** Takes over where the first record of such a partition is. */
-  foundAt(place: Place, { offset, isFinal }: FirstRecord, atMs: number): void {
+  foundAt(place: Place, { offset, state }: FirstRecord, atMs: number): void {
     const unread = Math.max(0, Math.min(place.unread, place.end - offset))
     const stillSinceMs = unread === 0 ? null : place.stillSinceMs
-    const lookAtMs = isFinal ? atMs + LOOK_AGAIN_MS : atMs
+    const lookAtMs = atMs + LOOK_AGAIN_MS[state]
     this.places?.set(keyOf(place), { ...place, offset, unread, stillSinceMs, lookAtMs })
     this.unread = (this.unread ?? 0) - place.unread + unread
     this.unreadSamples.add(atMs, this.unread)

@@ -1,8 +1,10 @@
-import type { FirstRecord, GroupListing } from '@millrace/client'
-import { GroupTrack, type Place } from './group-track.ts'
+import type { GroupListing } from '@millrace/client'
+import { findFirstRecords } from './first-records.ts'
+import { GroupTrack } from './group-track.ts'
 import type { Mark } from './offset-trail.ts'
 import { chunksOf, Chore, partly, type Reading, sentence } from './reading.ts'
 import type { TopicTrack } from './topic-track.ts'
+import type { NodeEndpoints } from './traffic-reader.ts'
 
 const MINUTE_MS = 60_000
 /** So many are read in a few milliseconds. */
@@ -10,8 +12,6 @@ const GROUPS = 50
 /** Where the brokers' time index is asked for the ages of records that are older than the watch. */
 const AGES_MS = [10_080, 4_320, 1_440, 720, 360, 180, 60, 20, 5, 1].map((minutes) => minutes * MINUTE_MS)
 const MOST_AGES = 1_000
-/** In one refresh. */
-const MOST_LOOKS = 500
 
 /** The types of groups whose members this client can ask for. An empty one is of a broker that does not report it. */
 const DESCRIBED: ReadonlySet<string> = new Set(['', 'classic', 'consumer'])
@@ -22,6 +22,11 @@ type Topics = ReadonlyMap<string, TopicTrack>
 export class GroupsReader {
   tracks: ReadonlyMap<string, GroupTrack> = new Map()
   private readonly rosters = new Chore(MINUTE_MS)
+  private readonly nodes: NodeEndpoints | null
+
+  constructor(nodes: NodeEndpoints | null) {
+    this.nodes = nodes
+  }
 
   async refresh(reading: Reading, topics: Topics): Promise<void> {
     const listed = await reading.gaps.around('Groups', () => reading.admin.groups.list(reading.limits))
@@ -88,27 +93,12 @@ export class GroupsReader {
       }
     }
     gaps.set('Offsets of some groups', refusal)
-    await gaps.around('First unread records of groups', () => this.lookForRecords(reading))
+    await gaps.around('First unread records of groups', () => findFirstRecords(reading, tracks, this.nodes))
     await gaps.around('Ages of old records', () => this.readAges(reading, topics))
     for (const track of tracks) {
       track.ageAt(topics, world.wallMs())
       await slices.pause()
     }
-  }
-
-  /** Behind the offset of a group that has read everything there can be markers of transactions. Only reading tells them from records. */
-  private async lookForRecords({ admin, limits, slices, world }: Reading): Promise<void> {
-    const doubtful: { readonly track: GroupTrack; readonly place: Place }[] = []
-    for (const track of this.tracks.values()) {
-      for (const place of track.doubtful(world.wallMs())) doubtful.push({ track, place })
-      await slices.pause()
-    }
-    const asked = doubtful.sort((a, b) => a.place.lookAtMs - b.place.lookAtMs).slice(0, MOST_LOOKS)
-    const found = await admin.firstRecords(
-      asked.map(({ place }) => place),
-      limits,
-    )
-    for (const [at, { track, place }] of asked.entries()) track.foundAt(place, found[at] as FirstRecord, world.wallMs())
   }
 
   /** The trails of the partitions begin with this watch. For groups that were behind before, the brokers tell where the log was at some earlier times. */

@@ -1,3 +1,4 @@
+import { createClient } from '@millrace/client'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterEach, describe, expect, it } from 'vitest'
 import { endingOf } from '../../src/doctor/certificates.ts'
@@ -11,7 +12,7 @@ afterEach(() => {
   for (const watch of watches.splice(0)) watch.stop()
 })
 
-function watching({ client }: TestCluster, nodes: NodeEndpoints | null = null): ClusterWatch {
+function watching({ client }: Pick<TestCluster, 'client'>, nodes: NodeEndpoints | null = null): ClusterWatch {
   const watch = new ClusterWatch({ client, nodes, world: FAST })
   watches.push(watch)
   watch.start()
@@ -101,6 +102,30 @@ describe('a watch', () => {
     await expect.poll(() => watch.snapshot?.topics.get('t')?.partitions[0]?.endOffset).toBe(12)
     await expect.poll(() => watch.snapshot?.groups.get('g')?.unread).toBe(0)
     await cluster.send('t', records(1))
+    await expect.poll(() => watch.snapshot?.groups.get('g')?.unread).toBe(1)
+  })
+
+  it('asks the coordinator what is unread if it may not read the topic', async () => {
+    await using cluster = await createTestCluster({
+      nodes: 1,
+      users: { ada: 'a', eve: 'e' },
+      topics: { t: { partitions: 1 } },
+      properties: {
+        'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+        'allow.everyone.if.no.acl.found': 'true',
+        'super.users': 'User:ada',
+      },
+    })
+    const { admin } = cluster.client
+    await admin.acls.create([
+      { principal: 'User:eve', resourceType: 'topic', resourceName: 't', operation: 'describe' },
+    ])
+    await cluster.send('t', records(3))
+    await admin.groups.alterOffsets('g', [{ topic: 't', partition: 0, offset: 0 }])
+    const sasl = { mechanism: 'PLAIN', username: 'eve', password: 'e' } as const
+    await using client = createClient({ bootstrap: cluster.bootstrap, tls: { ca: cluster.authority ?? '' }, sasl })
+    const told = JSON.stringify({ partitions: [{ topic: 't', partition: 0, offset: 0, logEnd: 3, lag: 1 }] })
+    const watch = watching({ client }, { get: (_, path) => Promise.resolve(path === '/groups/g' ? told : '') })
     await expect.poll(() => watch.snapshot?.groups.get('g')?.unread).toBe(1)
   })
 

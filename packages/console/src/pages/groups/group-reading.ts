@@ -50,15 +50,13 @@ export async function readGroup(
     ask('/rebalances') as Promise<NodeRebalances | null>,
   ])
   if (lag === null) return null
-  const ages = new Map(
-    lags?.partitions.map(({ topic, partition, lagSeconds }) => [`${topic}:${partition}`, lagSeconds]),
-  )
+  const told = new Map(lags?.partitions.map((one) => [placeText(one), one]))
   return {
     name,
     state,
     coordinator,
     members,
-    partitions: lag.partitions.map((one) => ({ ...one, behindMs: ageOf(one, ages.get(placeText(one))) })),
+    partitions: lag.partitions.map((one) => withTold(one, told.get(placeText(one)))),
     rebalances: history === null ? null : history.rebalances.map(rebalanceOf).toReversed(),
   }
 }
@@ -72,6 +70,9 @@ interface NodeGroup {
   readonly partitions: readonly {
     readonly topic: string
     readonly partition: number
+    readonly offset: number
+    readonly logEnd: number | null
+    readonly lag: number | null
     readonly lagSeconds: number | null
   }[]
 }
@@ -93,8 +94,12 @@ async function askNode(nodes: NodeEndpoints | null, node: number, path: string):
   )
 }
 
-function ageOf({ lag }: PartitionLag, seconds: number | null | undefined): number | null {
-  return lag === 0 ? 0 : typeof seconds === 'number' ? seconds * 1_000 : null
+/** The coordinator knows the age of the first unread record, and also tells where it is to people who may not read the topic. */
+function withTold(one: PartitionLag, told: NodeGroup['partitions'][number] | undefined): GroupPartition {
+  const isSame = told?.offset === one.offset && told.logEnd === one.end
+  const lag = isSame && one.lag !== null ? Math.min(one.lag, told.lag ?? one.lag) : one.lag
+  const seconds = lag === 0 ? 0 : told?.lagSeconds
+  return { ...one, lag, behindMs: typeof seconds === 'number' ? seconds * 1_000 : null }
 }
 
 function rebalanceOf({ startedAt, durationMs, causes }: NodeRebalances['rebalances'][number]): Rebalance {
