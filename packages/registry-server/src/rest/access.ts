@@ -134,7 +134,8 @@ export class Rights {
     const open = new Set<Place>([asked])
     for (const { subject, version } of open) {
       if (this.sees(subject)) return true
-      const written = schemas.version(subject, version)?.offset ?? Infinity
+      const written =
+        schemas.version(subject, version)?.offset ?? (schemas.referenced(subject, version) ? -1 : Infinity)
       for (const referrer of schemas.referrersOf(subject, version))
         if (!referrer.deleted || referrer.offset > written) open.add(referrer)
     }

@@ -1,6 +1,6 @@
 import type { Decision, NewRecord } from '../topic/registry-log.ts'
-import { DEFAULT_CONTEXT, GLOBAL_CONTEXT, parseSubject } from './names.ts'
-import { highestIdsRecord, schemaRecord } from './records.ts'
+import { DEFAULT_CONTEXT, GLOBAL_CONTEXT, parseSubject, subjectOfReference } from './names.ts'
+import { highestIdsRecord, retainedRecord, schemaRecord } from './records.ts'
 import { refusals } from './refusal.ts'
 import type { SchemaIndex } from './schema-index.ts'
 import { checkWritable, settingDeletion } from './settings.ts'
@@ -29,7 +29,7 @@ export function deleteSubject(
   if (!permanent && live.length === 0) throw refusals.subjectDeleted(subject)
   checkWritable(state, subject)
   const versions = permanent ? all : live
-  checkUnreferenced(state.schemas, versions, permanent ? 'all' : 'live')
+  checkReferences(state, versions)
   const answer = versions.map(({ version }) => version)
   if (permanent) return { records: permanentDeletion(state, versions), answer }
   // Also of those that were deleted before, because compaction keeps only the last of these records.
@@ -48,7 +48,7 @@ export function deleteVersion(state: RegistryState, request: VersionDeletion): D
   if (permanent && !version.deleted) throw refusals.versionNotDeleted(subject, version.version)
   if (!permanent && version.deleted) throw refusals.versionDeleted(subject, version.version)
   checkWritable(state, subject)
-  checkUnreferenced(state.schemas, [version], permanent ? 'all' : 'live')
+  checkReferences(state, [version])
   const records = permanent ? permanentDeletion(state, [version]) : [schemaRecord({ ...version, deleted: true })]
   return { records, answer: version.version }
 }
@@ -75,16 +75,33 @@ export function contextsOf({ namedContexts, schemas, configs, modes }: RegistryS
   return [...all].sort()
 }
 
-/** Throws if other versions refer to these. Records of a soft deleted schema are still read, so what it refers to must stay, though it may be soft deleted, too. */
-export function checkUnreferenced(schemas: SchemaIndex, versions: readonly Version[], by: 'live' | 'all'): void {
+function checkReferences({ schemas }: RegistryState, versions: readonly Version[]): void {
   for (const { subject, version } of versions) {
-    const ids = schemas
+    const referrers = schemas
       .referrersOf(subject, version)
-      .filter((referrer) => (by === 'all' || !referrer.deleted) && !versions.includes(referrer))
-      .map(({ schema }) => schema.id)
-    if (ids.length > 0)
-      throw refusals.referenced({ subject, version }, ids, by === 'all' ? 'permanently first' : 'first')
+      .filter((referrer) => !referrer.deleted && !versions.includes(referrer))
+    if (referrers.length > 0)
+      throw refusals.referenced(
+        subject,
+        version,
+        referrers.map(({ schema }) => schema.id),
+      )
   }
+}
+
+/** Those of the deleted versions that others refer to, also through each other. Records of a soft deleted schema are still read, so it must keep its meaning. */
+function stillNeeded(schemas: SchemaIndex, deleted: readonly Version[]): ReadonlySet<Version> {
+  const gone = new Set(deleted)
+  const hasReferrer = ({ subject, version }: Version): boolean =>
+    schemas.referrersOf(subject, version).some((one) => !gone.has(one))
+  // Grows while it is read.
+  const needed = new Set(deleted.filter(hasReferrer))
+  for (const { schema } of needed)
+    for (const { subject, version } of schema.references) {
+      const target = schemas.referenced(subjectOfReference(subject, schema.context), version)
+      if (target !== null && gone.has(target)) needed.add(target)
+    }
+  return needed
 }
 
 /** Nothing of a subject stays with its last version, so that one of the same name begins anew. */
@@ -92,10 +109,13 @@ function permanentDeletion(state: RegistryState, versions: readonly Version[]): 
   const [{ subject } = { subject: '' }] = versions
   const isLast = versions.length === state.schemas.versionsOf(subject).length
   const broken = isLast ? state.schemas.brokenOf(subject) : []
+  const retained = state.schemas.retainedVersions
+  const needed = stillNeeded(state.schemas, [...versions, ...retained])
   return [
-    ...[...versions.map(({ version }) => version), ...broken]
-      .flatMap((version) => state.keysOf({ keytype: 'SCHEMA', subject, version, magic: 1 }))
+    ...[...versions, ...broken.map((version) => ({ subject, version })), ...retained.filter((one) => !needed.has(one))]
+      .flatMap((one) => state.keysOf({ keytype: 'SCHEMA', subject: one.subject, version: one.version, magic: 1 }))
       .map((key) => ({ key, value: null })),
+    ...versions.filter((one) => needed.has(one)).map(retainedRecord),
     ...(isLast && state.configs.has(subject) ? settingDeletion(state, 'CONFIG', subject) : []),
     ...(isLast && state.modes.has(subject) ? settingDeletion(state, 'MODE', subject) : []),
     highestIdsRecord(state.schemas),

@@ -118,7 +118,7 @@ export function hashOfForm(schema: ParsedSchema, form: Form): string | null {
 }
 
 export function targetOf(index: SchemaIndex, context: string, reference: Reference): Version {
-  const target = index.version(subjectOfReference(reference.subject, context), reference.version)
+  const target = index.referenced(subjectOfReference(reference.subject, context), reference.version)
   if (target === null) throw new InvalidSchema(missing(reference))
   return target
 }

@@ -42,6 +42,9 @@ export function versionOf(
     deleted,
   }: { readonly subject: string; readonly version: number | 'latest'; readonly deleted: boolean },
 ): Version {
+  // Readers of old records ask for what their schemas refer to.
+  const referenced = deleted && version !== 'latest' ? state.schemas.referenced(subject, version) : null
+  if (referenced !== null) return referenced
   const versions = listed(state, subject, { deleted, deletedOnly: false })
   if (versions.length === 0) throw refusals.noSubject(subject)
   const found = version === 'latest' ? versions.at(-1) : versions.find((known) => known.version === version)

@@ -21,6 +21,12 @@ export function schemaRecord({ subject, version, deleted, schema: stored }: NewV
   return { key: { keytype: 'SCHEMA', subject, version, magic: 1 }, value }
 }
 
+/** For a version that is deleted permanently, but still referred to. Other registries take it for a soft deleted one. */
+export function retainedRecord(version: NewVersion): NewRecord {
+  const { key, value } = schemaRecord({ ...version, deleted: true })
+  return { key, value: { ...(value as object), retained: true } }
+}
+
 /** A context gets a record with its first subject. */
 export function contextRecords({ namedContexts }: RegistryState, context: string): readonly NewRecord[] {
   if (context === DEFAULT_CONTEXT || namedContexts.has(context)) return []

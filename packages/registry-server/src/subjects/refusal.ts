@@ -42,14 +42,10 @@ export const refusals = {
   invalidLevel: (message: string) => unprocessable(42203, message),
   invalidMode: (message: string) => unprocessable(42204, message),
   notPermitted: (message: string) => unprocessable(42205, message),
-  referenced: (
-    { subject, version }: { readonly subject: string; readonly version: number },
-    by: readonly number[],
-    when: string,
-  ) =>
+  referenced: (subject: string, version: number, by: readonly number[]) =>
     unprocessable(
       42206,
-      `Version ${version} of subject '${subject}' is referenced by the schemas with the ids ${by.slice(0, 20).join(', ')}. Delete these ${when}.`,
+      `Version ${version} of subject '${subject}' is referenced by the schemas with the ids ${by.slice(0, 20).join(', ')}. Delete these first.`,
     ),
   invalidSubject: (message: string) => unprocessable(42208, message),
   tooLarge: (message: string) => unprocessable(42209, message),

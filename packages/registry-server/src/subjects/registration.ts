@@ -1,7 +1,6 @@
 import type { Decision, NewRecord } from '../topic/registry-log.ts'
 import { type Comparison, incompatibilities, reservationProblems, versionsToCompare } from './compatibility.ts'
 import { type Contract, mergeMetadata, mergeRuleSets, withVersion } from './contract.ts'
-import { checkUnreferenced } from './deletion.ts'
 import type { Draft, ReadSchema } from './draft.ts'
 import type { Limits } from './limits.ts'
 import { knownVersion } from './matching.ts'
@@ -127,7 +126,7 @@ function decided(place: Place, request: Registration, given: SchemaContent): Dec
   const schema = storedSchema(context, idFor(place.state, context, { id: request.id, content }), content)
   const answer = { subject, version, deleted: false, schema }
   const replaced = schemas.version(subject, version)
-  if (replaced !== null && replaced.schema.identity !== schema.identity) checkUnreferenced(schemas, [replaced], 'all')
+  checkReplaceable(schemas, answer)
   const record = schemaRecord(answer)
   checkRoom(place, request, record)
   const ids = replaced === null ? [] : [highestIdsRecord(schemas)]
@@ -150,9 +149,20 @@ function idFor(
   )
 }
 
+/** An import may replace a version, unless that would change what other schemas mean. */
+function checkReplaceable(schemas: SchemaIndex, { subject, version, schema }: NewVersion): void {
+  const before = schemas.referenced(subject, version)
+  if (before === null || before.schema.identity === schema.identity) return
+  const ids = schemas.referrersOf(subject, version).map((referrer) => referrer.schema.id)
+  if (ids.length > 0)
+    throw refusals.notPermitted(
+      `Version ${version} of subject '${subject}' can't be replaced, because the schemas with the ids ${ids.slice(0, 20).join(', ')} refer to it. Delete these permanently first.`,
+    )
+}
+
 function versionFor(schemas: SchemaIndex, { subject, id, version }: Registration): number {
   let next = schemas.latestNumber(subject) + 1
-  // A topic of another registry or an earlier release can have references to versions that are gone. Another schema must not take their place.
+  // Soft deleted schemas can refer to versions that were deleted permanently. Another schema must not take their place.
   while (schemas.referrersOf(subject, next).length > 0) next++
   if (id === null && version !== null && version !== next)
     throw refusals.invalidSchema(`The next version of the subject is ${next}, not ${version}.`)

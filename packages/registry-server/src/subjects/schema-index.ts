@@ -25,6 +25,8 @@ export class SchemaIndex {
   /** Thousands of topics may have the same schema for their keys, and clients ask for it all the time. */
   private readonly sortedUses = new Map<StoredSchema, readonly Version[]>()
   private readonly referrers = new Groups<string, Version>()
+  /** Versions that were deleted permanently while soft deleted ones refer to them. They are in no list and have no id; only references find them. */
+  private readonly retained = new Map<string, Version>()
   private sorted: readonly string[] | null = null
   /** Of all schemas together, because they are kept in memory. */
   characters = 0
@@ -35,6 +37,7 @@ export class SchemaIndex {
   clear(): void {
     const { subjects, broken, contexts, byGuid, uses, sortedUses, referrers } = this
     for (const known of [subjects, broken, contexts, byGuid, uses, sortedUses, referrers]) known.clear()
+    this.retained.clear()
     this.sorted = null
     this.characters = 0
     this.count = 0
@@ -72,6 +75,15 @@ export class SchemaIndex {
 
   version(subject: string, version: number): Version | null {
     return this.versionsOf(subject).find((known) => known.version === version) ?? null
+  }
+
+  /** What a reference to this version means. */
+  referenced(subject: string, version: number): Version | null {
+    return this.version(subject, version) ?? this.retained.get(`${version} ${subject}`) ?? null
+  }
+
+  get retainedVersions(): readonly Version[] {
+    return [...this.retained.values()]
   }
 
   byIdIn(context: string, id: number): StoredSchema | null {
@@ -142,8 +154,28 @@ export class SchemaIndex {
     this.set({ ...place, schema: this.stored(context, id, content) })
   }
 
+  retain(place: Omit<Version, 'schema'>, id: number, content: SchemaContent): void {
+    const { subject } = place
+    this.remove(subject, place.version)
+    const version = { ...place, schema: storedSchema(parseSubject(subject).context, id, content) }
+    this.retained.set(`${place.version} ${subject}`, version)
+    this.characters += content.schema.length
+    for (const key of referencesOf(version.schema)) this.referrers.add(key, version)
+    this.meansAnother(version)
+  }
+
+  private release(subject: string, number: number): void {
+    const version = this.retained.get(`${number} ${subject}`)
+    if (version === undefined) return
+    this.retained.delete(`${number} ${subject}`)
+    this.characters -= version.schema.schema.length
+    for (const key of referencesOf(version.schema)) this.referrers.delete(key, version)
+    this.meansAnother(version)
+  }
+
   private set(version: Version): void {
     const { subject } = version
+    this.release(subject, version.version)
     this.broken.get(subject)?.delete(version.version)
     const versions = this.subjects.get(subject) ?? []
     if (versions.length === 0) {
@@ -161,6 +193,7 @@ export class SchemaIndex {
   }
 
   remove(subject: string, number: number): void {
+    this.release(subject, number)
     this.broken.get(subject)?.delete(number)
     const versions = this.subjects.get(subject) ?? []
     const at = versions.findIndex(({ version }) => version === number)

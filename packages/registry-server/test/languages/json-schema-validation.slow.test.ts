@@ -71,7 +71,13 @@ class Schemas {
     const { draw } = this
     const type =
       chosen ??
-      draw.pick(['string', 'integer', 'number', 'null', ...(depth > 0 ? ['array', 'object', 'object', 'object'] : [])])
+      draw.pick([
+        'string',
+        this.isLax ? 'integer' : 'number',
+        'number',
+        'null',
+        ...(depth > 0 ? ['array', 'object', 'object', 'object'] : []),
+      ])
     const some = (keywords: Json): Json => ({ type, ...Object.fromEntries(draw.subset(Object.entries(keywords), 30)) })
     const [limit, part] = [(): number => draw.between(0, 2), (): Json => this.any(depth - 1)]
     if (type === 'string')

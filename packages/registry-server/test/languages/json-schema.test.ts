@@ -103,7 +103,7 @@ describe('a reader', () => {
     [{ allOf: [TEXT] }, { allOf: [TEXT, { minLength: 1 }] }, ['PRODUCT_TYPE_EXTENDED #/']],
     [{ anyOf: [NUMBER, TEXT] }, { oneOf: [NUMBER, TEXT] }, ['COMBINED_TYPE_CHANGED #/']],
     [{ oneOf: [PLACED] }, { oneOf: [PLACED, open({ id: TEXT }, { required: ['id'] })] }, ['ONE_OF_OVERLAPS #/oneOf/1']],
-    [{ type: 'integer' }, { oneOf: [{ type: 'integer' }, NUMBER] }, ['ONE_OF_OVERLAPS #/oneOf/1']],
+    [TEXT, { oneOf: [TEXT, { enum: ['a'] }] }, ['ONE_OF_OVERLAPS #/oneOf/1']],
     [open({}), open({ a: { title: 'A' } }, { required: ['a'] }), ['REQUIRED_ATTRIBUTE_ADDED #/required/a']],
     [
       closed({ x: NUMBER }),
@@ -146,6 +146,7 @@ describe('a reader', () => {
     [open({ a: TEXT }), open({ a: { ...TEXT, format: 'date' } }), 'CONDITION_CHANGED #/properties/a/format'],
     [{ if: TEXT, else: NUMBER }, { if: TEXT, else: false }, 'CONDITION_CHANGED #/if'],
     [{ $ref: 'https://example.com/a.json' }, { $ref: 'https://example.com/b.json' }, 'CONDITION_CHANGED #/$ref'],
+    [{ type: 'integer' }, { oneOf: [{ type: 'integer' }, NUMBER] }, 'ONE_OF_OVERLAPS #/oneOf/1'],
     [{ minLength: 1 }, TEXT, 'TYPE_CHANGED #/'],
   ])('of %j may have %j as in Confluent’s registry, but gets a warning', (before, now, warning) => {
     const [writer, reader] = [jsonSchema.parse(JSON.stringify(before), []), jsonSchema.parse(JSON.stringify(now), [])]

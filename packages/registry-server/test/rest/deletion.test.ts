@@ -91,18 +91,34 @@ describe('a type that a schema uses', () => {
     await log.close()
   }
 
-  test('is neither replaced nor deleted permanently before that schema is', async () => {
+  test('is retained for it when it is deleted permanently, until that schema is, too', async () => {
     await using registry = await started()
-    const before = await registry.call('GET /schemas/ids/2/schema?format=resolved')
+    const outer = { type: 'record', name: 'C', fields: [{ name: 'b', type: 'B' }] }
+    await registry.register('c', outer, { references: [{ name: 'B', subject: 'b', version: 1 }] })
+    const resolved = 'GET /schemas/ids/3/schema?format=resolved'
+    const before = await registry.call(resolved)
+    await registry.call('DELETE /subjects/c')
+    for (const subject of ['b', 'a']) await registry.call(`DELETE /subjects/${subject}`)
+    for (const subject of ['a', 'b'])
+      expect(await registry.call(`DELETE /subjects/${subject}?permanent=true`)).toStrictEqual([1])
+    expect(await registry.call('GET /subjects?deleted=true')).toStrictEqual(['c'])
+    expect(await registry.call('GET /schemas/ids/1')).toBe('404 40403')
+    expect(await registry.register('d', user, { references })).toBe('422 42201')
+    await registry.register('a', enumeration('y'))
+    expect(await registry.call('GET /subjects/a/versions?deleted=true')).toStrictEqual([2])
+    registry.topic.compact()
+    await using other = await TestRegistry.start(registry.topic)
+    for (const one of [registry, other]) expect(await one.call(resolved)).toStrictEqual(before)
+    expect(await other.call('GET /subjects/a/versions/1?deleted=true')).toMatchObject({ id: 1, deleted: true })
+    await registry.call('DELETE /subjects/c?permanent=true')
+    expect(await other.call('GET /subjects/a/versions/1?deleted=true')).toBe('404 40402')
+  })
+
+  test('is not replaced by an import', async () => {
+    await using registry = await started()
     await registry.call('DELETE /subjects/b')
-    await registry.call('DELETE /subjects/a')
-    expect(await registry.call('DELETE /subjects/a?permanent=true')).toBe('422 42206')
-    expect(await registry.call('DELETE /subjects/a/versions/1?permanent=true')).toBe('422 42206')
-    await registry.call('PUT /mode/a', { mode: 'IMPORT' })
-    expect(await registry.register('a', enumeration('y'), { id: 9, version: 1 })).toBe('422 42206')
-    expect(await registry.call('GET /schemas/ids/2/schema?format=resolved')).toStrictEqual(before)
-    await registry.call('DELETE /subjects/b?permanent=true')
-    expect(await registry.call('DELETE /subjects/a?permanent=true')).toStrictEqual([1])
+    await registry.call('PUT /mode/a?force=true', { mode: 'IMPORT' })
+    expect(await registry.register('a', enumeration('y'), { id: 9, version: 1 })).toBe('422 42205')
   })
 
   test('keeps its number free if another registry has deleted it', async () => {

@@ -84,13 +84,12 @@ interface Listed {
   readonly references?: readonly { readonly subject: string; readonly version: number }[]
 }
 
-/** What each id of the default context means: its text, and those that it refers to. */
-function meaningsOf(all: readonly Listed[]): ReadonlyMap<number, string> {
-  const meaning = (one: Listed | undefined): unknown => [
-    one?.schema,
-    one?.references?.map((to) => meaning(all.find((it) => it.subject === to.subject && it.version === to.version))),
-  ]
-  return new Map(all.map((one) => [one.id, JSON.stringify(meaning(one))]))
+/** The text of a schema, and those that it refers to. */
+async function meaningOf(registry: TestRegistry, { schema, references = [] }: Listed): Promise<unknown> {
+  const used = references.map(async ({ subject, version }) =>
+    meaningOf(registry, (await registry.call(`GET /subjects/${subject}/versions/${version}?deleted=true`)) as Listed),
+  )
+  return [schema, await Promise.all(used)]
 }
 
 test('an id keeps its meaning until it is deleted permanently, and a known schema is always found', async () => {
@@ -98,16 +97,17 @@ test('an id keeps its meaning until it is deleted permanently, and a known schem
     await using registry = await TestRegistry.start()
     const listed = async (): Promise<readonly Listed[]> =>
       (await registry.call('GET /schemas?deleted=true')) as Listed[]
-    let before: ReadonlyMap<number, string> = new Map()
+    let before: ReadonlyMap<number, unknown> = new Map()
     for (let count = 0; count < 60; count++) {
       const sent = requests(draw)
       for (const request of sent) await registry.call(...request)
       const all = await listed()
-      const now = meaningsOf(all)
+      const meanings = await Promise.all(all.map(async (one) => [one.id, await meaningOf(registry, one)] as const))
+      const now = new Map(meanings)
       const mayRemove = sent.some(([request]) => /permanent=true|^PUT \/mode/.test(request))
       const kept = [...before].filter(([id]) => now.has(id) || !mayRemove)
       expect(kept.map(([id]) => [id, now.get(id)])).toStrictEqual(kept)
-      for (const one of all) expect(meaningsOf([...all, one]).get(one.id), `id ${one.id}`).toBe(now.get(one.id))
+      expect(meanings.map(([id]) => [id, now.get(id)])).toStrictEqual(meanings)
       before = now
       const live = all.filter(({ deleted }) => deleted !== true)
       if (live.length === 0) continue

@@ -116,7 +116,7 @@ export class PartBuilder {
         return text(schema)
       case 'integer':
       case 'number':
-        return numbers(schema, type === 'integer')
+        return { ...numbers(schema, type === 'integer'), hasIntegers: this.isExact || type === 'integer' }
       case 'boolean':
       case 'null':
         return { kind: type }
@@ -269,7 +269,7 @@ function text(schema: Json): Text {
 }
 
 /** In draft 4 `exclusiveMinimum: true` made `minimum` exclusive. */
-function numbers(schema: Json, whole: boolean): Numbers {
+function numbers(schema: Json, whole: boolean): Omit<Numbers, 'hasIntegers'> {
   const { minimum, maximum, exclusiveMinimum, exclusiveMaximum, multipleOf } = schema
   const limits = {
     ...schema,

@@ -50,6 +50,7 @@ function arePlainDisjoint(parts: Parts, a: Part, b: Part): boolean {
   }
   if (b.kind === 'enumeration') return arePlainDisjoint(parts, b, a)
   if (a.kind === 'text' && b.kind === 'text' && haveNoCommonText(a.pattern ?? '', b.pattern ?? '')) return true
+  if (a.kind === 'numbers' && b.kind === 'numbers' && a.hasIntegers !== b.hasIntegers) return true
   if (a.kind === b.kind) return 'limits' in a && 'limits' in b && areApart(a.limits, b.limits)
   return hasType(a) && hasType(b)
 }

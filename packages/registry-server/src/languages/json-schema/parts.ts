@@ -38,6 +38,8 @@ export interface Text {
 export interface Numbers {
   readonly kind: 'numbers'
   readonly whole: boolean
+  /** Whether it overlaps with integers in a `oneOf`. For Confluent's registry `number` and `integer` are two types there. */
+  readonly hasIntegers: boolean
   readonly limits: Limits
   readonly multipleOf: number | null
 }
