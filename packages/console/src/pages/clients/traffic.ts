@@ -12,8 +12,8 @@ const PAUSE_MS = 5_000
 /** Between the first two, without which there are no rates. */
 const FIRST_PAUSE_MS = 2_000
 /** A console that has started tries so often to get them. */
-const FIRST_TRIES = 30
-const TRY_MS = 1_000
+const FIRST_TRIES = 60
+const TRY_MS = 500
 /** A page does not wait longer for nodes that have much to tell. The next look shows it. */
 const PATIENCE_MS = 400
 /** Reading takes at most one part in so many of the time. */
