@@ -182,3 +182,18 @@ describe('a console with a login', () => {
     expect(await read()).toBe(303)
   })
 })
+
+it('a request waits for the first snapshot', async () => {
+  const first = view(snapshot())
+  const watch = {
+    ...first,
+    snapshot: null as typeof first.snapshot,
+    start: () => undefined,
+    stop: () => undefined,
+    lookedAt: () => void setImmediate(() => (watch.snapshot = first.snapshot)),
+  }
+  const cluster = { client: clientOfNothing(), nodes: null, entrance: OPEN }
+  const started = await startConsole({ cluster, watch, log: new MemoryLogger(), host: '127.0.0.1', port: 0 })
+  open.push(() => started.close())
+  expect((await fetch(`${started.url}/topics`)).status).toBe(200)
+})

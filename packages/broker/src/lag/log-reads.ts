@@ -1,4 +1,12 @@
 import type { Logger } from '@millrace/base'
+import {
+  baseOffset,
+  baseTimestamp,
+  BATCH_HEADER_BYTES,
+  isLogAppendTime,
+  lastOffsetDelta,
+  maxTimestamp,
+} from '@millrace/records'
 import type { LogSlice } from '@millrace/storage'
 import type { BrokerReplica } from '../replicas/replica.ts'
 
@@ -64,4 +72,17 @@ export class LogReads {
     if (slice !== null) arrived(slice)
     this.busy = false
   }
+}
+
+/**
+ * Estimates the time of a record from the first batch of a read, without decompressing it: records are assumed to be spread evenly between the first and the
+ * last one. Negative if it is unknown.
+ */
+export function timeWithin({ parts: [batch] }: LogSlice, offset: number): number {
+  if (batch === undefined || batch.length < BATCH_HEADER_BYTES) return -1
+  const first = baseTimestamp(batch, 0)
+  const last = maxTimestamp(batch, 0)
+  const delta = lastOffsetDelta(batch, 0)
+  if (isLogAppendTime(batch, 0) || first < 0 || delta <= 0 || last <= first) return last
+  return first + ((last - first) * Math.min(offset - baseOffset(batch, 0), delta)) / delta
 }

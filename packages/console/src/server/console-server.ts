@@ -1,4 +1,5 @@
 import { hostname } from 'node:os'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Logger } from '@millrace/base'
 import type { ClusterView } from '@millrace/findings'
 import { isOfBrowser, localDomains, strangerIn } from '@millrace/web'
@@ -17,6 +18,9 @@ import { addLogin, loginAddress } from './login-routes.ts'
 import { Notices } from './notices.ts'
 import { problemOf, waitingView } from './problems.ts'
 
+/** A request that comes right after the start waits so often and so long for the first snapshot. */
+const FIRST_WAITS = 60
+const FIRST_WAIT_MS = 50
 const MOST_BODY_BYTES = 1 << 20
 const MOST_PARAMETER_CHARACTERS = 1_000
 const ADVICE = {
@@ -130,6 +134,8 @@ class PageAnswers {
   private async requestOf(request: FastifyRequest, visitor: Visitor): Promise<PageRequest | null> {
     const { cluster, programs, watch } = this.parts
     watch.lookedAt()
+    for (let waits = 0; waits < FIRST_WAITS && watch.snapshot === null && watch.problem === null; waits++)
+      await sleep(FIRST_WAIT_MS)
     if (watch.snapshot === null) return null
     const leaving = new AbortController()
     request.raw.once('close', () => leaving.abort())
