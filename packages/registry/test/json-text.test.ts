@@ -56,6 +56,8 @@ test.each([
   ['records that the fields tell apart', [card, cash], '{"units":1}', '{"shop.Cash":{"units":1}}'],
   ['records with a name', [card, coupon], '{"shop.Coupon":{"number":"1"}}', '{"shop.Coupon":{"number":"1"}}'],
   ['a map with the name of a branch as its key', ['null', { type: 'map', values: 'int' }], '{"map":1}', '{"map":1}'],
+  ['a named branch beside a map', [{ type: 'map', values: 'int' }, 'int', 'long'], '{"int":1}', '{"int":1}'],
+  ['a date beside bytes', ['bytes', { type: 'int', logicalType: 'date' }], '"2026-01-31"', '"2026-01-31"'],
   ['bytes', 'bytes', '{"base64":"AP8="}', '{"base64":"AP8="}'],
   ['bytes as Avro writes them', 'bytes', '"\\u0000ÿ"', '{"base64":"AP8="}'],
   ['text beside bytes', ['bytes', 'string'], '"ab"', '"ab"'],

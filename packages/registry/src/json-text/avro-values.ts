@@ -3,7 +3,7 @@ import type { Type, types as Types } from 'avsc'
 import { described } from '../avro.ts'
 import { Misfit, misfit, writeAt } from '../misfit.ts'
 import { floatIn, wholeIn } from '../values/numbers.ts'
-import { hasFields } from '../values/record-value.ts'
+import { hasFields, type RecordValue, valueText } from '../values/record-value.ts'
 import { bytesIn } from './bytes.ts'
 
 /**
@@ -65,10 +65,16 @@ function unionValue(union: Types.UnwrappedUnionType, json: unknown): unknown {
   // Text means bytes only where it cannot be text.
   const isText = typeof json === 'string' && branches.some(({ typeName }) => typeName === 'string')
   const possible = isText ? branches.filter(({ typeName }) => !['bytes', 'fixed'].includes(typeName)) : branches
-  const found = possible.flatMap((branch) => branchValue(branch, json) ?? [])
+  const named = hasFields(json) ? branches.find((branch) => isNamed(json, branch)) : undefined
+  // What is shown for a value must mean that value again. Values of a wrapped union are shown with the name of their branch.
+  const isWrapped = union.typeName === 'union:wrapped'
+  const shown = isWrapped && named !== undefined ? branchValue(named, Object.values(json as object)[0]) : null
+  if (shown !== null) return valueOf(union, shown.branch, shown.value)
+  const fitting = possible.flatMap((branch) => branchValue(branch, json) ?? [])
+  const same = isWrapped || fitting.length < 2 ? [] : fitting.filter((one) => isShownAs(one.branch, one.value, json))
+  const found = same.length > 0 ? same : fitting
   const [first] = found
   if (first === undefined) {
-    const named = hasFields(json) ? branches.find((branch) => isNamed(json, branch)) : undefined
     if (named !== undefined)
       return valueOf(union, named, valueAt(named, Object.values(json as object)[0], nameOf(named)))
     // With a single branch its own problem says more.
@@ -80,6 +86,10 @@ function unionValue(union: Types.UnwrappedUnionType, json: unknown): unknown {
       `fits ${found.map(({ branch }) => nameOf(branch)).join(' and ')}; name the one that you mean, as in {"${nameOf(first.branch)}": …}`,
     )
   return valueOf(union, first.branch, first.value)
+}
+
+function isShownAs(type: Type, value: unknown, json: unknown): boolean {
+  return valueText(type.clone(value) as RecordValue) === valueText(json as RecordValue)
 }
 
 function branchValue(branch: Type, json: unknown): { readonly branch: Type; readonly value: unknown } | null {
