@@ -59,5 +59,6 @@ export function unionOf(avsc: Library, { branches }: UnionType, types: readonly 
 /** A `Date` fits both a date and a timestamp. A branch that gives the value back unchanged is the better one. */
 function isBetter(type: InnerType, other: InnerType, value: unknown): boolean {
   const keeps = (one: InnerType): boolean => isDeepStrictEqual(one._copy(value), value)
-  return !other._check(value) || (!keeps(other) && keeps(type))
+  // A `Date` also passes for an empty map, or a record of defaults.
+  return KINDS[other.typeName] === 'object' || !other._check(value) || (!keeps(other) && keeps(type))
 }
