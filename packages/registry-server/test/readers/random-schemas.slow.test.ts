@@ -34,7 +34,7 @@ async function register(server: TestRegistry, { admin }: SchemaRegistry, drawn: 
 async function check(server: TestRegistry, drawn: DrawnSchema, subject: string): Promise<void> {
   const { type, schema, references, fault, records } = drawn
   const registry = schemaRegistry({ url: server.url })
-  const format = (options: object = {}): Format<unknown> => registry[FORMATS[type] as 'avro']<unknown>(options)
+  const format = (options: object = {}): Format<unknown> => registry[FORMATS[type] as 'avro'](options)
   const { id, guid } = await register(server, registry, drawn, subject)
   const [reader, withSchema, asText] = [format(), format({ schema, references }), registry.jsonText()]
   for (const { value, bytes, indexes = Buffer.alloc(0), message } of records) {
