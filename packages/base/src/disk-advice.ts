@@ -14,6 +14,8 @@ export function adviceOnDisk({ code }: IoError): string {
     case 'ENOMEM':
     case 'EAGAIN':
       return 'the machine has too little memory; free some, and restart the node'
+    case 'EBUSY':
+      return 'another program uses its files; exclude it from virus scans and backups, and restart the node'
     case 'ENOENT':
       return 'it does not exist; mount its disk and restart the node, or remove the directory from log.dirs'
     default:

@@ -50,17 +50,18 @@ export type IoErrorCode =
   | 'EMFILE'
   | 'ENOMEM'
   | 'EAGAIN'
+  | 'EBUSY'
   | 'EACCES'
   | 'EADDRINUSE'
   | 'ECLOSED'
   | 'EOTHER'
 
 /**
- * Whether the system lacked a resource, so that the same call may succeed later: disk space, file handles or memory. This says nothing about a sync: one
+ * Whether the system lacked a resource, so that the same call may succeed later: disk space, file handles, memory, or a file that is in use. This says nothing about a sync: one
  * that failed is never repeated.
  */
 export function isShortage({ code }: { readonly code: IoErrorCode }): boolean {
-  return code === 'ENOSPC' || code === 'EMFILE' || code === 'ENOMEM' || code === 'EAGAIN'
+  return code === 'ENOSPC' || code === 'EMFILE' || code === 'ENOMEM' || code === 'EAGAIN' || code === 'EBUSY'
 }
 
 /** Adds code and path to the message, unless it has them already, as messages of the operating system do. */

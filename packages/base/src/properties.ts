@@ -30,6 +30,11 @@ export function variableValue(text: string): string {
   return /LoginModule\s.*=\s*\\["']/s.test(value) ? unescape(value) : value
 }
 
+/** A value as it is written in a properties file, where a backslash begins an escape. Every path on Windows has one. */
+export function propertyText(value: string): string {
+  return value.replaceAll('\\', '\\\\').replaceAll('\n', '\\n').replaceAll('\r', '\\r')
+}
+
 function logicalLines(text: string): { content: string; line: number }[] {
   const found: { content: string; line: number }[] = []
   const lines = text.split(/\r\n|\n|\r/)

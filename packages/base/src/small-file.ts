@@ -1,4 +1,5 @@
 import { IoError } from './errors.ts'
+import { parentOf } from './paths.ts'
 import type { Disk, Done, File } from './world.ts'
 
 /** Larger than any checkpoint or meta.properties. */
@@ -64,12 +65,6 @@ export function tryAppend(file: File, parts: readonly Uint8Array[]): IoError | n
     if (error instanceof IoError) return error
     throw error
   }
-}
-
-/** The parent folder of a path. */
-export function parentOf(path: string): string {
-  const at = path.replace(/\/+$/, '').lastIndexOf('/')
-  return at < 0 ? '.' : path.slice(0, Math.max(at, 1))
 }
 
 function fill(file: File, into: Uint8Array, at: number, done: Done<number>): void {

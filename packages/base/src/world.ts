@@ -78,7 +78,10 @@ export interface Disk {
   list(path: string, done: Done<readonly DirEntry[]>, progressed?: () => void): void
   /** Creates the folder and its parents. Succeeds if it exists. */
   mkdir(path: string, done: Done<void>): void
-  /** Replaces an existing file at `to`. Lost in a power cut until `syncDir` of the folder. */
+  /**
+   * Replaces an existing file at `to`. Lost in a power cut until `syncDir` of the folder. May fail with EBUSY, and then changes nothing, while the file at
+   * `to` or a file in the folder `from` is open.
+   */
   rename(from: string, to: string, done: Done<void>): void
   /** The same synchronously. Throws `IoError`. */
   renameNow(from: string, to: string): void

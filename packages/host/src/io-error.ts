@@ -18,6 +18,7 @@ const CODES: ReadonlyMap<string, IoErrorCode> = new Map<string, IoErrorCode>([
   ['EPERM', 'EACCES'],
   ['ENOMEM', 'ENOMEM'],
   ['EAGAIN', 'EAGAIN'],
+  ['EBUSY', 'EBUSY'],
   ['EADDRINUSE', 'EADDRINUSE'],
   ['EIO', 'EIO'],
   // A folder where a file was expected, and the errors of file systems that detect a wrong checksum. libuv has no names for the last two.

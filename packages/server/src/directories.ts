@@ -7,13 +7,14 @@ import {
   type IoErrorCode,
   makeRoomToStart,
   MillraceError,
+  parentOf,
   randomUuid,
   untilRoom,
   type Uuid,
   type World,
   ZERO_UUID,
 } from '@millrace/base'
-import { FOLDER_LOCK } from '@millrace/host'
+import { FOLDER_LOCK, SYSTEM_FILES } from '@millrace/host'
 import { foreign, type KnownDirectory, META, type MetaProperties, readMeta, writeMeta } from './meta-properties.ts'
 import { METADATA_LOG } from './metadata-log.ts'
 import { promised } from './promised.ts'
@@ -36,14 +37,18 @@ export type LockFolder = (path: string) => Promise<unknown>
 export type LimitWait = <T>(path: string, work: Promise<T>) => Promise<T>
 
 /** Files that a folder may have before it is formatted. `nodes` has the folders of further nodes of `millrace server --nodes`. */
-const IGNORED_FILES: readonly string[] = ['lost+found', 'nodes', `${META}.tmp`, FOLDER_LOCK]
+const IGNORED_FILES: readonly string[] = ['nodes', `${META}.tmp`, FOLDER_LOCK, ...SYSTEM_FILES]
 /** With these errors the sync of a folder shows that this process cannot have created anything in it. */
 const NOT_WRITABLE: ReadonlySet<IoErrorCode> = new Set<IoErrorCode>(['EACCES', 'EROFS', 'ENOENT'])
 /** Errors that concern the process, which has too many open files or too little memory, and not a directory. */
 const PROCESS_ERRORS: ReadonlySet<IoErrorCode> = new Set<IoErrorCode>(['EMFILE', 'ENOMEM'])
 
+const WITH_SLASHES = String.raw`It begins an escape there. Write C:/data/millrace or C:\\data\\millrace.`
+
 /** Names that nobody gives a folder, each with the part that is a mistake. */
-const MISTAKEN: readonly (readonly [name: RegExp, what: string])[] = [
+const MISTAKEN: readonly (readonly [name: RegExp, what: string, fix?: string])[] = [
+  // What is left of `C:\data` and of `data\n1`.
+  [/^[a-z]:(?![\\/]|$)|[\t\n\r\f]/i, 'a single backslash', WITH_SLASHES],
   [/^["'“”‘’]|["'“”‘’]$/, 'a quotation mark'],
   [/^~(\/|$)/, '~'],
   [/\$(\{|\(|[A-Z_]+\b)/, '$'],
@@ -184,11 +189,11 @@ class DirectoryStart {
 
   /** Refuses to create a folder whose name has something in it that shells and other files of settings read, but properties files do not. */
   private async checkName(path: string): Promise<void> {
-    const [, what] = MISTAKEN.find(([name]) => name.test(path)) ?? []
+    const [, what, fix] = MISTAKEN.find(([name]) => name.test(path)) ?? []
     if (what === undefined || (await exists(this.disk, path))) return
     throw foreign(
       `There is no folder ${path}, and ${what} has no meaning in log.dirs.`,
-      'Write the plain path. If this is its name, create the folder first.',
+      fix ?? 'Write the plain path. If this is its name, create the folder first.',
     )
   }
 
@@ -314,10 +319,8 @@ export async function writeClusterId(
  * that this process may not open or that are read-only are skipped, because it cannot have created anything in them.
  */
 async function syncNames(disk: Disk, path: string): Promise<void> {
-  const parts = path.split('/')
-  while (parts.length > 1) {
-    parts.pop()
-    const parent = parts.join('/') || '/'
+  for (let folder = path; parentOf(folder) !== folder; folder = parentOf(folder)) {
+    const parent = parentOf(folder)
     await promised<void>((done) =>
       disk.syncDir(parent, (error) => done(error !== null && NOT_WRITABLE.has(error.code) ? null : error)),
     )

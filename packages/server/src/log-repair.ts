@@ -12,6 +12,6 @@ export async function repairPartitionLog(request: RepairRequest, lock: LockFolde
   const outcome = await promised<RepairOutcome>((done) => repairLog(request, done))
   if (outcome.kind !== 'open') return outcome
   throw new MillraceError('REQUEST_REFUSED', `The log directory ${directory} was not closed cleanly.`, {
-    fix: 'Start its node, wait until it serves, and stop it with SIGTERM. Then repair the log.',
+    fix: 'Start its node, wait until it serves, and stop it with SIGTERM or Ctrl-C. Then repair the log.',
   })
 }

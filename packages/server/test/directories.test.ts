@@ -77,6 +77,8 @@ describe('a folder of log.dirs', () => {
   it.each([
     ['"/var/data"', 'a quotation mark'],
     ['~/data', '~'],
+    ['C:datamillrace', 'a single backslash'],
+    ['data\n1', 'a single backslash'],
     ['${HOME}/data', '$'],
     ['/var/data # on the SSD', 'a comment after a value'],
   ])('is not created as %s, unless it has this name already', async (path, what) => {
@@ -87,6 +89,20 @@ describe('a folder of log.dirs', () => {
     await new Promise<void>((resolve) => disk.mkdir(path, () => resolve()))
     const [found] = await openDirectories(world, [path], 1)
     expect(found?.failure).toBeNull()
+  })
+})
+
+describe('a folder of another system', () => {
+  it('is formatted although the file manager has left its files there', async () => {
+    const { world, disk } = worldWith({ folder: '/nowhere' }, 'EIO')
+    await new Promise<void>((resolve) => disk.mkdir('/data', () => resolve()))
+    for (const name of ['.DS_Store', 'desktop.ini']) disk.openNow(`/data/${name}`, 'create')
+    expect(await openDirectories(world, ['/data'], 1)).toMatchObject([{ failure: null }])
+  })
+
+  it('is not used before the folders above a path of Windows are synced', async () => {
+    const { world } = worldWith({ folder: 'C:\\' }, 'EIO')
+    await expect(openDirectories(world, [String.raw`C:\my data\n1`], 1)).rejects.toThrow('the sync failed')
   })
 })
 

@@ -83,6 +83,9 @@ export class CrashDisk implements Disk {
   /** Called with each operation and its path. If it returns true, the call does not end before `resume`. A synchronous one throws. */
   hangs: (operation: string, path: string) => boolean = () => false
   readonly hanging: (() => void)[] = []
+  /** As on Windows, an open file cannot be replaced, and its folder cannot be renamed. */
+  openFilesBlockRenames = false
+  readonly handles = new Set<{ readonly node: Node }>()
   free = 2 ** 40
   opened = 0
   reads = 0
@@ -97,6 +100,7 @@ export class CrashDisk implements Disk {
 
   attach(world: SimWorld): void {
     this.world = world
+    this.handles.clear()
   }
 
   /** Another disk with the same files, as programs see them now. */
@@ -199,6 +203,7 @@ export class CrashDisk implements Disk {
     this.opened++
     const file = new SimFile(this, path, node, how)
     if (how === 'create') file.truncateNow(0)
+    if (this.openFilesBlockRenames) this.handles.add(file)
     return file
   }
 
@@ -240,7 +245,14 @@ export class CrashDisk implements Disk {
   renameNow(from: string, to: string): void {
     this.check('rename', from)
     if (!this.tree.has(from)) throw new IoError('ENOENT', from, 'no such file')
+    if (this.openFilesBlockRenames && this.isOpen((path) => path === to || path.startsWith(`${from}/`)))
+      throw new IoError('EBUSY', from, 'a file is open')
     this.change({ kind: 'rename', from, to })
+  }
+
+  private isOpen(matches: (path: string) => boolean): boolean {
+    const open = new Set<Node | 'folder'>(Array.from(this.handles, ({ node }) => node))
+    return [...this.tree].some(([path, node]) => open.has(node) && matches(path))
   }
 
   remove(path: string, done: Done<void>): void {
@@ -380,7 +392,7 @@ function tear(node: Node, random: TestRandom): void {
 class SimFile implements File {
   readonly path: string
   private readonly disk: CrashDisk
-  private readonly node: Node
+  readonly node: Node
   private readonly how: OpenHow
   private closed = false
   private poisoned: IoError | null = null
@@ -479,7 +491,7 @@ class SimFile implements File {
     if (this.closed) return this.disk.later(done, () => this.refuse())
     this.closed = true
     this.disk.opened--
-    this.disk.later(done, () => undefined)
+    this.disk.later(done, () => void this.disk.handles.delete(this))
   }
 
   private refuse(): never {

@@ -15,6 +15,14 @@ describe('a log with random operations and crashes', () => {
     expect(life.crashes).toBeGreaterThan(0)
   })
 
+  it.each(Array.from({ length: seeds }, (_, i) => first + i))('keeps them by the rules of Windows, seed %i', (seed) => {
+    using _ = shortTurnsFor(seed)
+    const life = new Life(seed)
+    life.opened.world.disk.openFilesBlockRenames = true
+    life.live(250)
+    expect(life.crashes).toBeGreaterThan(0)
+  })
+
   it.each(Array.from({ length: 2 * seeds }, (_, i) => first + i))('keeps large and small appends, seed %i', (seed) => {
     using _ = largeAppendsFor(seed)
     const life = new LargeAppendsLife(seed)

@@ -1,3 +1,4 @@
+import { propertyText } from '@millrace/base'
 import { type Authority, createAuthority } from '@millrace/certificates'
 import type { ClientOptions } from '@millrace/client'
 import { randomBytes } from 'node:crypto'
@@ -46,12 +47,7 @@ export function securedListener(
 
 /** As values are written in a properties file. */
 function escaped(properties: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
-  return Object.fromEntries(
-    Object.entries(properties).map(([key, value]) => [
-      key,
-      value.replaceAll('\\', '\\\\').replaceAll('\n', String.raw`\n`),
-    ]),
-  )
+  return Object.fromEntries(Object.entries(properties).map(([key, value]) => [key, propertyText(value)]))
 }
 
 function createKeys(): NonNullable<typeof shared> {

@@ -1,4 +1,4 @@
-import { type Address, addressText, MillraceError, USUAL_NODE_BYTES } from '@millrace/base'
+import { type Address, addressText, MillraceError, propertyText, USUAL_NODE_BYTES } from '@millrace/base'
 import { ownResources, type Resources } from '@millrace/host/cgroup'
 import { type NodeConfig, usesHttps } from '@millrace/server'
 import { readdirSync } from 'node:fs'
@@ -35,7 +35,7 @@ export function machineNodes(config: NodeConfig, count: number): readonly Machin
       'Set http.listener, such as http.listener=:8080',
     )
   refuseSharedPorts(config, http.bind, count)
-  const rack = `broker.rack=${escaped(config.rack ?? `machine-${nodeId}`)}`
+  const rack = `broker.rack=${propertyText(config.rack ?? `machine-${nodeId}`)}`
   return Array.from({ length: count }, (_, at) => {
     const endpoint = { host: http.bind.host, port: shifted(http.bind.port, at + 1) }
     const own = [rack, `http.listener=${addressText(endpoint)}`]
@@ -68,7 +68,7 @@ function refuseSharedPorts(config: NodeConfig, http: Address, count: number): vo
 function further(config: NodeConfig, at: number): readonly string[] {
   const { nodeId, listeners, logDirs, metadataDir, properties, peer } = config
   const id = nodeId + at * ID_DISTANCE
-  const folder = (path: string): string => escaped(join(path, NODES_FOLDER, String(id)))
+  const folder = (path: string): string => propertyText(join(path, NODES_FOLDER, String(id)))
   const peerName = properties.get('peer.listener.name')
   const all = [...listeners, ...(peerName === undefined ? [] : [{ name: peerName, ...peer }])]
   const text = (of: 'bind' | 'advertised'): string =>
@@ -135,11 +135,6 @@ function shifted(port: number, at: number): number {
 function urlOf({ host, port }: Address, isSecure: boolean): string {
   const reachable = host === '0.0.0.0' ? '127.0.0.1' : host === '::' ? '::1' : host
   return `${isSecure ? 'https' : 'http'}://${addressText({ host: reachable, port })}`
-}
-
-/** Escapes a value for Java's properties format. */
-function escaped(value: string): string {
-  return value.replaceAll('\\', '\\\\')
 }
 
 function invalid(message: string, fix: string): MillraceError {

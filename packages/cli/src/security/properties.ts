@@ -1,3 +1,4 @@
+import { propertyText } from '@millrace/base'
 import type { KeyPair } from '@millrace/certificates'
 import { EXTERNAL, type NodePlace } from './places.ts'
 
@@ -45,7 +46,7 @@ export function nodeProperties({ place, places, keys, authority, administrator }
     `controller.listener.names=${PEERS}`,
     `inter.broker.listener.name=${clients[0]?.listener}`,
     `http.listener=${http}`,
-    `log.dirs=${data}`,
+    `log.dirs=${propertyText(data)}`,
     `default.replication.factor=${replicas}`,
     `min.insync.replicas=${Math.max(1, replicas - 1)}`,
     '',

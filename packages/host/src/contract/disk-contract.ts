@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import type { DirEntry, Disk, File, OpenHow, Volume } from '@millrace/base'
+import type { DirEntry, Disk, File, IoError, OpenHow, Volume } from '@millrace/base'
 import { ask, contractCases, withCode } from './contract-case.ts'
 import type { ContractCase, ContractHost } from './contract-case.ts'
 
@@ -276,6 +276,27 @@ const NAMES: Readonly<Record<string, (host: DiskHost) => Promise<void>>> = {
     await assert.rejects(() => onto, withCode('EEXIST'))
     await ask<void>(host, (done) => host.disk.rename(`${host.root}/from`, `${host.root}/to`, done))
     assert.equal(await content(host, await open(host, 'to/deep/file', 'read')), 'x')
+  },
+  'a rename that an open file prevents is EBUSY, changes nothing, and succeeds when the file is closed': async (
+    host,
+  ) => {
+    await ask<void>(host, (done) => host.disk.mkdir(`${host.root}/folder`, done))
+    await write(host, 'new', 'new')
+    for (const [from, to] of [
+      ['new', 'folder/file'],
+      ['folder', 'moved'],
+    ] as const) {
+      const file = await open(host, 'folder/file', 'append')
+      const rename = (): void => host.disk.renameNow(`${host.root}/${from}`, `${host.root}/${to}`)
+      const refusal = await Promise.resolve()
+        .then(rename)
+        .catch((error: IoError) => error)
+      await ask<void>(host, (done) => file.close(done))
+      if (refusal === undefined) continue
+      assert.equal(refusal.code, 'EBUSY')
+      rename()
+    }
+    assert.equal(await content(host, await open(host, 'moved/file', 'read')), 'new')
   },
   'a deleted file can still be read where it is open': async (host) => {
     const file = await open(host, 'a', 'create')

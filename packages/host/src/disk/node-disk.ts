@@ -4,8 +4,10 @@ import { dirname, join, resolve } from 'node:path'
 import { type DirEntry, type Disk, type Done, type File, IoError, type OpenHow, type Volume } from '@millrace/base'
 import { answer } from '../answer.ts'
 import { ioError } from '../io-error.ts'
+import { type System, thisSystem } from '../system.ts'
+import type { FileCalls } from './file-calls.ts'
+import { NameChanges } from './name-changes.ts'
 import { NodeFile } from './node-file.ts'
-import type { FileCalls } from './node-file.ts'
 
 const { O_CREAT, O_DSYNC, O_RDONLY, O_RDWR, O_TRUNC } = nodeFs.constants
 /** `append` does not use O_APPEND: appends are written at an explicit position, which O_APPEND ignores. */
@@ -23,36 +25,68 @@ function noFile(path: string): IoError {
   return new IoError('EIO', path, 'not a regular file')
 }
 
-/** The machine's file system. */
+/** Whether a file that is to be read was refused only because write access was asked for, too. Its syncs then fail. */
+function isOnlyReadable(error: NodeJS.ErrnoException | null, how: OpenHow, flags: number): boolean {
+  return how === 'read' && flags !== O_RDONLY && ['EPERM', 'EACCES', 'EROFS', 'EBUSY'].includes(error?.code ?? '')
+}
+
+/** The machine's file system. It keeps the promises of `Disk` by the rules of its {@link System}. */
 export class NodeDisk implements Disk {
   private readonly calls: FileCalls
+  private readonly system: System
+  private readonly names: NameChanges
 
-  /** Tests pass other `calls` to let system calls on open files fail. */
-  constructor(calls: FileCalls = nodeFs) {
+  /** Tests pass other `calls` to let system calls fail, or to play another system. */
+  constructor(calls: FileCalls = nodeFs, system = thisSystem()) {
     this.calls = calls
+    this.system = system
+    this.names = new NameChanges(calls, system)
   }
 
   open(path: string, how: OpenHow, done: Done<File>): void {
-    nodeFs.open(path, FLAGS[how], 0o644, (error, fd) => {
-      if (error !== null) return done(ioError(path, error), NO_FILE)
-      nodeFs.fstat(fd, (failed, stats) => {
-        if (failed === null && stats.isFile()) done(null, new NodeFile(path, fd, stats.size, how, this.calls))
-        else nodeFs.close(fd, () => done(ioError(path, failed ?? noFile(path)), NO_FILE))
+    const { calls } = this
+    const attempt = (flags: number): void =>
+      calls.open(path, flags, 0o644, (error, fd) => {
+        if (isOnlyReadable(error, how, flags)) return attempt(O_RDONLY)
+        if (error !== null) return done(ioError(path, error), NO_FILE)
+        nodeFs.fstat(fd, (failed, stats) => {
+          if (failed === null && stats.isFile()) done(null, this.file(path, fd, stats.size, how))
+          else calls.close(fd, () => done(ioError(path, failed ?? noFile(path)), NO_FILE))
+        })
       })
-    })
+    attempt(this.flags(how))
   }
 
   openNow(path: string, how: OpenHow): File {
     let fd = -1
     try {
-      fd = nodeFs.openSync(path, FLAGS[how], 0o644)
+      fd = this.descriptor(path, how, this.flags(how))
       const stats = nodeFs.fstatSync(fd)
       if (!stats.isFile()) throw noFile(path)
-      return new NodeFile(path, fd, stats.size, how, this.calls)
+      return this.file(path, fd, stats.size, how)
     } catch (cause) {
       if (fd !== -1) nodeFs.closeSync(fd)
       throw ioError(path, cause)
     }
+  }
+
+  private descriptor(path: string, how: OpenHow, flags: number): number {
+    try {
+      return this.calls.openSync(path, flags, 0o644)
+    } catch (error) {
+      if (isOnlyReadable(error as NodeJS.ErrnoException, how, flags)) return this.descriptor(path, how, O_RDONLY)
+      throw error
+    }
+  }
+
+  /** A file that is opened for reading can be synced, too. */
+  private flags(how: OpenHow): number {
+    if (how === 'read' && this.system.syncNeedsWriteAccess) return O_RDWR
+    return how === 'overwrite' && !this.system.syncsOnWrite ? FLAGS.append : FLAGS[how]
+  }
+
+  private file(path: string, fd: number, size: number, how: OpenHow): File {
+    return new NodeFile(path, fd, size, how, { calls: this.calls, system: this.system })
   }
 
   list(path: string, done: Done<readonly DirEntry[]>, progressed?: () => void): void {
@@ -67,15 +101,11 @@ export class NodeDisk implements Disk {
   }
 
   rename(from: string, to: string, done: Done<void>): void {
-    nodeFs.rename(from, to, (error) => done(failure(from, error)))
+    this.names.rename(from, to, done)
   }
 
   renameNow(from: string, to: string): void {
-    try {
-      nodeFs.renameSync(from, to)
-    } catch (cause) {
-      throw ioError(from, cause)
-    }
+    this.names.renameNow(from, to)
   }
 
   remove(path: string, done: Done<void>): void {
@@ -86,10 +116,7 @@ export class NodeDisk implements Disk {
   }
 
   syncDir(path: string, done: Done<void>): void {
-    nodeFs.open(path, O_RDONLY, (error, fd) => {
-      if (error !== null) return done(ioError(path, error))
-      nodeFs.fsync(fd, (failed) => nodeFs.close(fd, (unclosed) => done(failure(path, failed ?? unclosed))))
-    })
+    this.names.sync(path, done)
   }
 
   volume(path: string, done: Done<Volume>): void {

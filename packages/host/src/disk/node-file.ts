@@ -1,28 +1,10 @@
-import {
-  type close,
-  closeSync,
-  fstatSync,
-  type ftruncateSync,
-  type read,
-  type readSync,
-  type writev,
-  type writevSync,
-} from 'node:fs'
+import { closeSync, fstatSync } from 'node:fs'
 import { setImmediate } from 'node:timers'
 import { IoError } from '@millrace/base'
 import type { Done, File, OpenHow } from '@millrace/base'
 import { closedError, ioError } from '../io-error.ts'
-
-/** The functions of `node:fs` that an open file uses. */
-export interface FileCalls {
-  readonly writevSync: typeof writevSync
-  readonly writev: typeof writev
-  readonly ftruncateSync: typeof ftruncateSync
-  readonly read: typeof read
-  readonly readSync: typeof readSync
-  fdatasync(fd: number, done: (error: NodeJS.ErrnoException | null) => void): void
-  readonly close: typeof close
-}
+import type { System } from '../system.ts'
+import type { FileCalls } from './file-calls.ts'
 
 /**
  * An open file. Appends and truncations are synchronous system calls, because they only change the page cache, which is faster than the thread pool.
@@ -33,6 +15,7 @@ export class NodeFile implements File {
   private readonly fd: number
   private readonly how: OpenHow
   private readonly calls: FileCalls
+  private readonly system: System
   private length: number
   /** After a failure that leaves the state of the file on disk unknown every later write fails with this error. */
   private poison: IoError | null = null
@@ -40,12 +23,19 @@ export class NodeFile implements File {
   private closing: Done<void> | null = null
 
   // eslint-disable-next-line max-params -- called only by `NodeDisk`
-  constructor(path: string, fd: number, size: number, how: OpenHow, calls: FileCalls) {
+  constructor(
+    path: string,
+    fd: number,
+    size: number,
+    how: OpenHow,
+    { calls, system }: { calls: FileCalls; system: System },
+  ) {
     this.path = path
     this.fd = fd
     this.length = size
     this.how = how
     this.calls = calls
+    this.system = system
   }
 
   get size(): number {
@@ -79,9 +69,13 @@ export class NodeFile implements File {
     const refusal = this.overwriteRefusal()
     if (refusal !== null) return void setImmediate(() => done(refusal))
     this.inFlight++
-    this.writePiece(at, parts, (error) => {
+    const ended: Done<void> = (error) => {
       this.writeEnded(error)
       done(error)
+    }
+    this.writePiece(at, parts, (error) => {
+      if (error !== null || this.system.syncsOnWrite) ended(error)
+      else this.calls.fdatasync(this.fd, (failed) => ended(failed === null ? null : ioError(this.path, failed)))
     })
   }
 

@@ -2,6 +2,7 @@ import { IoError, LIMITS } from '@millrace/base'
 import type { Entry } from '@millrace/base'
 import { Level } from 'level'
 import { ioError } from '../io-error.ts'
+import { LEVEL_FAILURES, thisSystem } from '../system.ts'
 import { LogExtent } from './log-extent.ts'
 import { decodeEntry, entryIndex, entryKey } from './stored-entry.ts'
 import { decodeState } from './stored-state.ts'
@@ -166,14 +167,16 @@ function addChecked(extent: LogExtent, index: number, value: Buffer): void {
 
 /**
  * Classifies an error of LevelDB by its text. A lock, a missing permission, a full disk, too many open files and a lack of
- * memory are problems of the machine, and become an `IoError`. Everything else counts as damage of the log.
+ * memory are problems of the machine, and become an `IoError`. Everything else counts as damage of the log, unless the text may be one of these in another language.
  */
 function levelFailure(path: string, error: unknown): Error {
   const { cause } = error as Error
   const { message, code } = (cause instanceof Error ? cause : error) as NodeJS.ErrnoException
   if (code === 'LEVEL_LOCKED') return new IoError('EACCES', path, 'another process has opened this metadata log', error)
-  for (const [words, known] of SYSTEM_FAILURES)
+  for (const [words, known] of LEVEL_FAILURES)
     if (message.includes(words)) return new IoError(known, path, message, error)
+  const isUnknown = code === 'LEVEL_IO_ERROR' && thisSystem().translatesErrors && !message.includes('cannot find the')
+  if (isUnknown) return new IoError('EOTHER', path, message, error)
   return new LogDamaged(`LevelDB cannot read the log: ${message}`, { cause: error })
 }
 
@@ -183,13 +186,3 @@ export function writeFailure(path: string, error: unknown): IoError {
   const byText = byCode.code === 'EOTHER' ? levelFailure(path, error) : byCode
   return byText instanceof IoError ? byText : byCode
 }
-
-const SYSTEM_FAILURES = [
-  ['Permission denied', 'EACCES'],
-  ['No space left', 'ENOSPC'],
-  ['Disk quota exceeded', 'ENOSPC'],
-  ['File too large', 'ENOSPC'],
-  ['Too many open files', 'EMFILE'],
-  ['Cannot allocate memory', 'ENOMEM'],
-  ['Read-only file system', 'EROFS'],
-] as const

@@ -1,4 +1,4 @@
-import { assert, IoError, isShortage } from '@millrace/base'
+import { assert, IoError, type IoErrorCode, isShortage } from '@millrace/base'
 import type { Done, Entry, HardState, Logger, RaftStore, RaftStoreState, RaftWrite, Timers } from '@millrace/base'
 import { answer } from '../answer.ts'
 import { closedError } from '../io-error.ts'
@@ -38,6 +38,11 @@ const NO_MEMORY: ShortageEvents = [
   'the metadata log waits, because the system lacks memory: free some, or give the node more',
   'the metadata log has memory again; writing continues',
 ]
+const IN_USE: ShortageEvents = [
+  'the metadata log waits, because another program uses its files: exclude them from virus scans and backups',
+  'the files of the metadata log are free again; writing continues',
+]
+const SHORTAGES: Partial<Record<IoErrorCode, ShortageEvents>> = { ENOSPC: NO_SPACE, EMFILE: NO_HANDLES, EBUSY: IN_USE }
 
 /**
  * Raft's log and hard state in LevelDB. The file `quorum-state` shows whether the log has lost entries.
@@ -218,7 +223,7 @@ export class LevelStore implements RaftStore {
   /** Whether the failure is a shortage, so that the call must be repeated. */
   private waitsAfter({ code, message }: IoError): boolean {
     if (!isShortage({ code }) || this.closing !== null) return false
-    const events = code === 'ENOSPC' ? NO_SPACE : code === 'EMFILE' ? NO_HANDLES : NO_MEMORY
+    const events = SHORTAGES[code] ?? NO_MEMORY
     if (events !== this.shortage) this.logger.error({ path: this.path, reason: message }, events[0])
     this.shortage = events
     return true

@@ -1,7 +1,9 @@
-import { open, readFile, rename } from 'node:fs/promises'
+import { open, readFile } from 'node:fs/promises'
 import type { FileHandle } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
-import { assert } from '@millrace/base'
+import { dirname } from 'node:path'
+import { assert, type Disk, type Done } from '@millrace/base'
+import { NodeDisk } from '../disk/node-disk.ts'
+import { thisSystem } from '../system.ts'
 import { decodeState, encodeState } from './stored-state.ts'
 import type { StoredState } from './stored-state.ts'
 
@@ -44,6 +46,8 @@ export class QuorumStateFile {
 
   /** Writes the state into the older slot. It is on disk when the promise is fulfilled. */
   async write(state: StoredState): Promise<void> {
+    // The log must be on disk before this file says so. A sync of any file flushes all that the drive has in its cache.
+    if (!thisSystem().levelFlushesDrive) await this.handle.datasync()
     await writeSlot(this.handle, slot(state), slotAt(state.sequence))
     await this.handle.datasync()
   }
@@ -69,13 +73,17 @@ export async function readQuorumState(path: string): Promise<StoredState | 'miss
 }
 
 /** Syncs a folder, so that the names of its files are on disk. */
-export async function syncFolder(path: string): Promise<void> {
-  const handle = await open(join(path, '.'), 'r')
-  try {
-    await handle.sync()
-  } finally {
-    await handle.close()
-  }
+export function syncFolder(path: string): Promise<void> {
+  return onDisk((disk, done) => disk.syncDir(path, done))
+}
+
+/** Renames a file or folder, also if another program has it open for a moment. */
+export function rename(from: string, to: string): Promise<void> {
+  return onDisk((disk, done) => disk.rename(from, to, done))
+}
+
+function onDisk(call: (disk: Disk, done: Done<void>) => void): Promise<void> {
+  return new Promise((resolve, reject) => call(new NodeDisk(), (error) => (error === null ? resolve() : reject(error))))
 }
 
 function slot(state: StoredState): Buffer {

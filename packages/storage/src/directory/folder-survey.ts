@@ -1,4 +1,4 @@
-import { type DirEntry, type Disk, type Done, readSmallFile, topicNameProblem } from '@millrace/base'
+import { baseName, type DirEntry, type Disk, type Done, readSmallFile, topicNameProblem } from '@millrace/base'
 import {
   folderName,
   isDated,
@@ -59,7 +59,7 @@ export function isMentioned({ highWatermarks, recoveryPoints, sizes }: Checkpoin
 
 /** The partition whose log a folder holds according to its name; null if the name is not that of a log. */
 export function readPartitionOf(disk: Disk, folder: string, done: Done<NamedPartition | null>): void {
-  const name = folder.slice(folder.lastIndexOf('/') + 1)
+  const name = baseName(folder)
   const marked = partitionOfMarkedFolder(name)
   if (marked === null) return done(null, partitionOfFolder(name))
   if (!marked.isShortened) return done(null, marked)

@@ -7,6 +7,8 @@ import { reportForeign } from './foreign-files.ts'
 
 /** Syncs need the disk and the thread pool, too, and must not wait behind thousands of removals. */
 const PARALLEL_REMOVALS = 3
+/** So many deleted files of one name may be open at once. */
+const MOST_SUFFIXES = 8
 
 /**
  * Removes renamed files and folders after a delay, so that reads under way can finish. While the disk is full they are removed at once.
@@ -36,9 +38,8 @@ export class FileRemover {
   *removeInSteps(paths: Iterable<string>): Steps {
     const renamed: string[] = []
     for (const path of paths) {
-      const refused = attempted(() => this.renameAway(path, DELETED_FILE))
-      if (refused === null) renamed.push(path + DELETED_FILE)
-      else this.remove(path, () => undefined)
+      const refused = attempted(() => renamed.push(this.renameAway(path, DELETED_FILE) ?? path + DELETED_FILE))
+      if (refused !== null) this.remove(path, () => undefined)
       yield
     }
     this.removeLater(renamed, 0)
@@ -117,7 +118,11 @@ export class FileRemover {
       this.space.withReserve(() => this.world.disk.renameNow(path, path + suffix))
       return path + suffix
     } catch (error) {
-      if (error instanceof IoError && error.code === 'ENOENT') return null
+      if (!(error instanceof IoError)) throw error
+      if (error.code === 'ENOENT') return null
+      // An earlier file with this name may still be read, and Windows replaces no file that is open.
+      if (error.code === 'EBUSY' && suffix.length < MOST_SUFFIXES * DELETED_FILE.length)
+        return this.renameAway(path, suffix + DELETED_FILE)
       throw error
     }
   }

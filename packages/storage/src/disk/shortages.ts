@@ -3,13 +3,15 @@ import type { IoError, Timer, World } from '@millrace/base'
 /** A shortage is over when no call has failed for this long. */
 const QUIET_US = 5_000_000
 
-const MISSING: Readonly<Partial<Record<IoError['code'], string>>> = {
-  EMFILE: 'file handles: raise LimitNOFILE or "ulimit -n", and fs.file-max if the whole machine has none left',
+const REASONS: Readonly<Partial<Record<IoError['code'], string>>> = {
+  EBUSY: 'files are in use by another program: exclude the folder from virus scans and backups',
+  EMFILE:
+    'the system lacks file handles: raise LimitNOFILE or "ulimit -n", and fs.file-max if the whole machine has none left',
 }
-const MEMORY = 'memory: free some, or give the node more'
+const MEMORY = 'the system lacks memory: free some, or give the node more'
 
 /**
- * Tells the operator when a directory's files cannot be opened or written for lack of file handles or memory, and when that is over. The
+ * Tells the operator when a directory's files cannot be opened or written for lack of file handles or memory, or because they are in use, and when that is over. The
  * work waits meanwhile. `DiskSpace` does the same for disk space.
  */
 export class Shortages {
@@ -17,6 +19,7 @@ export class Shortages {
   private readonly path: string
   private timer: Timer | null = null
   private beganUs = 0
+  private isReported = false
 
   constructor(world: World, path: string) {
     this.world = world
@@ -31,15 +34,18 @@ export class Shortages {
   /** Call this after each call that failed for lack of a resource. */
   met(error: IoError): void {
     const { world, path } = this
-    if (this.timer === null) {
-      this.beganUs = world.clock.monotonicUs()
-      const event = `writes to ${path} wait and are tried again every second, because the system lacks ${MISSING[error.code] ?? MEMORY}`
+    if (this.timer === null) this.beganUs = world.clock.monotonicUs()
+    // On Windows the folder of every deleted log is busy for a moment, until its files are closed.
+    if (!this.isReported && (error.code !== 'EBUSY' || this.lastsUs > 2 * QUIET_US)) {
+      this.isReported = true
+      const event = `writes to ${path} wait and are tried again every second, because ${REASONS[error.code] ?? MEMORY}`
       world.log.error({ path, reason: error.message }, event)
     }
     this.timer?.cancel()
     this.timer = world.timers.after(QUIET_US, () => {
       this.timer = null
-      world.log.info({ path }, `writes to ${path} succeed again`)
+      if (this.isReported) world.log.info({ path }, `writes to ${path} succeed again`)
+      this.isReported = false
     })
   }
 

@@ -1,4 +1,5 @@
 import { describe, expect, inject, it } from 'vitest'
+import { CrashDisk } from '../crash-disk.ts'
 import { shortTurnsFor } from '../log-fixture.ts'
 import { CompactionLife } from './compaction-life.ts'
 
@@ -14,6 +15,12 @@ describe('a compacted log', () => {
       expect(life.gone).toBeGreaterThan(0)
     },
   )
+
+  it.each(Array.from({ length: seeds / 2 }, (_, i) => first + i))('has it by the rules of Windows, seed %i', (seed) => {
+    const life = new CompactionLife(seed, Object.assign(new CrashDisk(), { openFilesBlockRenames: true }))
+    life.live(100)
+    expect(life.gone).toBeGreaterThan(0)
+  })
 
   it('answers a search that waits for the index of a segment that is replaced', () => {
     const life = new CompactionLife(1551475279)

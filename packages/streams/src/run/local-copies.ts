@@ -99,6 +99,11 @@ async function deleteUnused(path: string, unusedMs: number): Promise<void> {
   try {
     // While it is locked. A worker that opens the folder from now on begins another state.
     if (!isUsed) await rename(path, away)
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'EPERM') throw error
+    // Windows renames no folder with open files. So it also refuses if a worker opens the state in between.
+    await state.close()
+    await rename(path, away)
   } finally {
     await state.close()
   }

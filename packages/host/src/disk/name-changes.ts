@@ -1,0 +1,70 @@
+import { constants, statSync } from 'node:fs'
+import { setTimeout } from 'node:timers'
+import { type Done, IoError } from '@millrace/base'
+import { ioError } from '../io-error.ts'
+import type { System } from '../system.ts'
+import type { FileCalls } from './file-calls.ts'
+
+/** The pauses between the attempts of a rename that an open file prevents. A virus scanner, or a close on another thread, ends within them. */
+const PAUSES_MS = [5, 20, 100, 400, 1_000]
+/** The same for a synchronous rename, during which the node stands still. */
+const SHORT_PAUSES_MS = [1, 5, 25]
+
+/** Renames files and folders, and syncs their names. */
+export class NameChanges {
+  private readonly calls: FileCalls
+  private readonly system: System
+
+  constructor(calls: FileCalls, system: System) {
+    this.calls = calls
+    this.system = system
+  }
+
+  rename(from: string, to: string, done: Done<void>, attempt = 0): void {
+    this.calls.rename(from, to, (cause) => {
+      const error = cause === null ? null : this.refusal(from, to, cause)
+      const pauseMs = PAUSES_MS[attempt]
+      if (error?.code !== 'EBUSY' || pauseMs === undefined) done(error)
+      else setTimeout(() => this.rename(from, to, done, attempt + 1), pauseMs)
+    })
+  }
+
+  renameNow(from: string, to: string, attempt = 0): void {
+    try {
+      this.calls.renameSync(from, to)
+    } catch (cause) {
+      const error = this.refusal(from, to, cause as NodeJS.ErrnoException)
+      const pauseMs = SHORT_PAUSES_MS[attempt]
+      // The files in a folder are closed in later turns, so waiting would not help.
+      if (error.code !== 'EBUSY' || pauseMs === undefined || isFolder(from)) throw error
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, pauseMs)
+      this.renameNow(from, to, attempt + 1)
+    }
+  }
+
+  sync(folder: string, done: Done<void>): void {
+    const { calls, system } = this
+    const ended = (error: NodeJS.ErrnoException | null): void =>
+      done(error === null || system.noFolderSync.includes(error.code ?? '') ? null : ioError(folder, error))
+    calls.open(folder, system.syncNeedsWriteAccess ? constants.O_RDWR : constants.O_RDONLY, 0o644, (error, fd) => {
+      // A missing permission says nothing about the file system.
+      if (error?.code === 'EPERM') done(ioError(folder, error))
+      else if (error !== null) ended(error)
+      else calls.fsync(fd, (failed) => calls.close(fd, (unclosed) => ended(failed ?? unclosed)))
+    })
+  }
+
+  /** Windows has one error for a file that is open, a folder that exists, and a missing permission. */
+  private refusal(from: string, to: string, cause: NodeJS.ErrnoException): IoError {
+    if (!this.system.openFilesBlockRenames || cause.code !== 'EPERM') return ioError(from, cause)
+    return new IoError(isFolder(to) ? 'EEXIST' : 'EBUSY', from, cause.message, cause)
+  }
+}
+
+function isFolder(path: string): boolean {
+  try {
+    return statSync(path).isDirectory()
+  } catch {
+    return false
+  }
+}
