@@ -17,7 +17,7 @@ export interface NewMachine {
 
 /** Builds the machine for a node of the plan. */
 export function newMachine(
-  { nodes, disk, mounts, ignoresCase }: Plan,
+  { nodes, disk, mounts, ignoresCase, system = 'linux' }: Plan,
   { id, host, schedule, random, faultBudget, config }: NewMachine,
 ): Machine {
   const { driftPpm, wallOffsetMs } = nodes.find((node) => node.id === id) ?? { driftPpm: 0, wallOffsetMs: 0 }
@@ -28,7 +28,8 @@ export function newMachine(
     node: id,
     random: random.fork('storage'),
     faults: disk,
-    ignoresCase: ignoresCase === true,
+    system,
+    ...(ignoresCase === undefined ? {} : { ignoresCase }),
     ...(mounts === undefined ? {} : { mounts }),
     wallMs: () => clock.wallMs(),
   })

@@ -67,6 +67,8 @@ export interface Plan {
   readonly mounts?: readonly string[]
   /** Whether the disks take names that differ only in case for the same. Absent if they do not. */
   readonly ignoresCase?: true
+  /** The operating system whose rules the disks play. Absent for Linux. */
+  readonly system?: 'macos' | 'windows'
   /** What other programs put into log directories. Absent in plans without that. */
   readonly foreign?: readonly ForeignFile[]
   /** When the faults end. */
@@ -129,6 +131,8 @@ const CLIENTS_OF: Partial<Record<ScenarioName, Partial<ClientsPlan>>> = {
       groups: 0,
     },
   },
+  macos: { recurring: 1, rates: { thinkMeanUs: 100_000 } },
+  windows: { recurring: 2, rates: { thinkMeanUs: 100_000 } },
   'restored-backups': { rates: { thinkMeanUs: 100_000 } },
   // Offsets of a group without members expire.
   'wrong-clock': { recurring: 1 },

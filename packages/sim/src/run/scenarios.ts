@@ -273,6 +273,8 @@ const SCENARIOS = {
   'new-topics': rapidFailovers,
   'unclean-elections': outagesInTurn,
   'large-appends': powerCuts,
+  macos: powerCuts,
+  windows: powerCuts,
   // These have no sequence that is repeated: see `variations.ts`.
   'restored-backups': none,
   'damaged-files': none,

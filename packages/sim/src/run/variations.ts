@@ -34,6 +34,8 @@ const OF_SCENARIOS: Partial<Record<ScenarioName, Variation>> = {
   'unclean-elections': (plan) =>
     withTopics(until(plan, 20 * S), { isUnclean: true, partitions: 3, replicas: 2, minInSync: 1 }),
   'large-appends': withLargeAppends,
+  macos: (plan) => onSystem(plan, 'macos'),
+  windows: (plan) => onSystem(plan, 'windows'),
   'damaged-files': withDamagedFiles,
   'restored-backups': (plan) => withRestores(withTopics(plan, { replicas: 3, minInSync: 2 })),
   'held-back': (plan) => ({
@@ -100,6 +102,12 @@ function withLargeAppends(plan: Plan): Plan {
       journalCheckpointUs: draw.between(1, 3) * S,
     },
   }
+}
+
+/** The disks play the rules of another system, which ignores case. Nodes sync, so that the power can be cut. */
+function onSystem(plan: Plan, system: NonNullable<Plan['system']>): Plan {
+  const properties = { ...plan.properties, 'flush.mode': 'fsync' }
+  return { ...withDrawnNames(until(plan, 25 * S)), properties, system, ignoresCase: true }
 }
 
 function withTopics(plan: Plan, changes: Partial<TopicPlan>): Plan {

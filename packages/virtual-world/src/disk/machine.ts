@@ -1,14 +1,15 @@
 import { IoError } from '@millrace/base'
 import type { Done, Random } from '@millrace/base'
-import { answerWith } from '@millrace/host'
+import { answerWith, type System } from '@millrace/host'
 import { CHANCES, FaultyDisk, type FaultyDiskParts } from '../faults/disk.ts'
 import type { Ailment, DiskFaults, Life } from '../interfaces.ts'
 import type { FileContent } from './file-content.ts'
-import { type Folder, Names } from './names.ts'
+import { filesWithin, Folder, Names } from './names.ts'
 
 /** What the storage of a machine needs. */
 export interface MachineParts extends FaultyDiskParts {
   readonly capacityBytes: number
+  readonly system: System
   readonly ignoresCase: boolean
   /** The folders in which disks are mounted; null if nodes cannot see that. */
   readonly mounts: Set<string> | null
@@ -46,6 +47,8 @@ export class Machine extends FaultyDisk {
   /** Random numbers for what the machine does by itself. */
   readonly fate: Random
   readonly sectorBytes: number
+  /** The open files of all processes, if they can prevent a rename. */
+  readonly handles = new Set<{ readonly life: Life; readonly content: FileContent }>()
   usedBytes = 0
   openedStores = 0
   private readonly parts: MachineParts
@@ -118,6 +121,20 @@ export class Machine extends FaultyDisk {
     this.usedBytes += bytes
   }
 
+  get system(): System {
+    return this.parts.system
+  }
+
+  /** Throws EBUSY if the system refuses to rename because the file at `to`, or one in the folder `from`, is open. */
+  checkNotOpen(from: string, to: string): void {
+    if (this.handles.size === 0) return
+    const [moved, replaced] = [this.names.find(from), this.names.find(to)]
+    if (moved === undefined || replaced instanceof Folder) return
+    const affected = moved instanceof Folder ? filesWithin(moved) : [replaced]
+    for (const { content } of this.handles)
+      if (affected.includes(content)) throw new IoError('EBUSY', from, 'a file is open')
+  }
+
   get mounts(): Set<string> | null {
     return this.parts.mounts
   }
@@ -152,6 +169,7 @@ export class Machine extends FaultyDisk {
     this.watched.add(life)
     life.atEnd(() => {
       this.watched.delete(life)
+      for (const handle of this.handles) if (handle.life === life) this.handles.delete(handle)
       for (const call of this.inFlight) {
         if (call.life !== life) continue
         this.inFlight.delete(call)

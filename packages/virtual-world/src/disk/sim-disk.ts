@@ -72,6 +72,7 @@ export class SimDisk implements Disk {
     this.checkAlive(from)
     const { machine } = this
     machine.check('append', from)
+    machine.checkNotOpen(from, to)
     machine.schedule.note(`rename ${from} ${to}`)
     const replaced = machine.names.rename(from, to, machine.wallMs)
     if (replaced instanceof FileContent) this.destroy([replaced], to)

@@ -18,9 +18,9 @@ export interface Opened {
 export class SimFile implements File {
   readonly path: string
   private readonly machine: Machine
-  private readonly life: Life
+  readonly life: Life
+  readonly content: FileContent
   private readonly caller: Caller
-  private readonly content: FileContent
   private readonly how: OpenHow
   private length: number
   private poison: IoError | null = null
@@ -35,6 +35,7 @@ export class SimFile implements File {
     this.content = opened.content
     this.how = opened.how
     this.length = opened.content.size
+    if (machine.system.openFilesBlockRenames) machine.handles.add(this)
   }
 
   get size(): number {
@@ -91,7 +92,11 @@ export class SimFile implements File {
     const refusal = this.overwriteRefusal()
     if (refusal !== null) return this.machine.answer({ life: this.life, path: null }, done, () => throwing(refusal))
     this.inFlight++
-    this.machine.begin(this.caller, this.ending(done), this.writing(at, parts))
+    const { machine, caller } = this
+    const ended = this.ending(done)
+    const written: Done<void> = (error) =>
+      error !== null || machine.system.syncsOnWrite ? ended(error) : machine.begin(caller, ended, this.syncing())
+    machine.begin(caller, written, this.writing(at, parts))
   }
 
   sync(done: Done<void>): void {
@@ -100,9 +105,13 @@ export class SimFile implements File {
       const { poison } = this
       return this.start(done, () => throwing(poison))
     }
+    this.inFlight++
+    this.machine.begin(this.caller, this.ending(done), this.syncing())
+  }
+
+  private syncing(): Call<void> {
     const { content, machine } = this
     const capture = content.capture()
-    this.inFlight++
     const work = (): void => {
       if (this.poison !== null) {
         content.dismiss(capture)
@@ -111,7 +120,8 @@ export class SimFile implements File {
       try {
         machine.check('sync', this.path)
       } catch (error) {
-        this.poison = error as IoError
+        // A durable write that found no room is repeated as a whole.
+        if (this.how !== 'overwrite' || (error as IoError).code !== 'ENOSPC') this.poison = error as IoError
         content.lose(capture, machine.fate, machine.faults.survivesPercent)
         throw error
       }
@@ -123,7 +133,7 @@ export class SimFile implements File {
       if (random.below(2) === 0) content.promote(capture)
       else content.dismiss(capture)
     }
-    machine.begin(this.caller, this.ending(done), { work, abandon })
+    return { work, abandon }
   }
 
   close(done: Done<void>): void {
@@ -140,12 +150,12 @@ export class SimFile implements File {
 
   private writing(at: number, parts: readonly Uint8Array[]): Call<void> {
     return {
-      work: () => this.writeThrough(at, gathered(parts)),
+      work: () => this.overwrite(at, gathered(parts)),
       abandon: (random) => this.writeSome(at, gathered(parts), random),
     }
   }
 
-  private writeThrough(at: number, bytes: Uint8Array): void {
+  private overwrite(at: number, bytes: Uint8Array): void {
     const { content, machine } = this
     try {
       machine.check('append', this.path)
@@ -159,7 +169,8 @@ export class SimFile implements File {
     machine.schedule.note('write', content.id)
     machine.schedule.note('at', at)
     machine.schedule.note('bytes', bytes)
-    content.writeThrough(at, bytes)
+    if (machine.system.syncsOnWrite) content.writeThrough(at, bytes)
+    else content.write(at, bytes)
     content.modifiedMs = machine.wallMs
     this.length = Math.max(this.length, at + bytes.length)
   }
@@ -234,7 +245,7 @@ export class SimFile implements File {
   }
 
   private closed(): void {
-    this.machine.answer(this.caller, this.closing as Done<void>, () => {})
+    this.machine.answer(this.caller, this.closing as Done<void>, () => void this.machine.handles.delete(this))
   }
 }
 

@@ -1,5 +1,6 @@
 import { assert } from '@millrace/base'
 import type { Disk, IoErrorCode, RaftStoreFactory, Random } from '@millrace/base'
+import { type System, SYSTEMS } from '@millrace/host'
 import type {
   Ailment,
   DiskCopy,
@@ -35,7 +36,9 @@ export interface SimStorageOptions {
   readonly capacityBytes?: number
   /** The folders in which disks are mounted, so that nodes can see whether one is missing. The default is that they cannot. */
   readonly mounts?: readonly string[]
-  /** Whether names that differ only in case are the same, as on macOS and Windows. The default is false. */
+  /** Whose rules the disk plays. The default is Linux. */
+  readonly system?: System['name']
+  /** Whether names that differ only in case are the same. The default is what is usual on the system. */
   readonly ignoresCase?: boolean
   /** The machine's wall clock, for file times. The default is the virtual time. */
   readonly wallMs?: () => number
@@ -53,6 +56,7 @@ class MachineStorage implements SimStorage {
 
   constructor(options: SimStorageOptions) {
     const { schedule, random, node, faultBudget, faults } = options
+    const system = SYSTEMS[options.system ?? 'linux']
     this.random = random
     this.machine = new Machine(
       {
@@ -61,7 +65,8 @@ class MachineStorage implements SimStorage {
         node,
         faultBudget,
         capacityBytes: options.capacityBytes ?? CAPACITY_BYTES,
-        ignoresCase: options.ignoresCase ?? false,
+        system,
+        ignoresCase: options.ignoresCase ?? system.ignoresCase,
         mounts: options.mounts === undefined ? null : new Set(options.mounts),
         wallMs: options.wallMs ?? (() => BEGIN_MS + Math.floor(schedule.nowUs / 1000)),
       },

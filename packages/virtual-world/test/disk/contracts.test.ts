@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { diskContract, raftStoreContract } from '@millrace/host'
-import type { ContractCase, DiskHost, RaftStoreHost } from '@millrace/host'
-import { Bench } from './fixture.ts'
+import type { ContractCase, DiskHost, RaftStoreHost, System } from '@millrace/host'
+import { Bench, SYSTEM_NAMES } from './fixture.ts'
 
 function holdTo(what: string, cases: readonly ContractCase[]): void {
   describe(`The contract of ${what}`, () => {
@@ -11,8 +11,8 @@ function holdTo(what: string, cases: readonly ContractCase[]): void {
   })
 }
 
-async function diskHost(): Promise<DiskHost> {
-  const bench = new Bench('disk')
+async function diskHost(system: System['name']): Promise<DiskHost> {
+  const bench = new Bench('disk', { system })
   const until = async (condition: () => boolean, what: string): Promise<void> => bench.until(condition, what)
   return { disk: bench.disk, root: '', until, end: async () => {} }
 }
@@ -26,5 +26,9 @@ async function raftHost(): Promise<RaftStoreHost> {
   return { stores: bench.storage.raftStores(bench.life), path: '/raft', spoil, until, end: async () => {} }
 }
 
-holdTo('the simulated disk', diskContract(diskHost))
+for (const system of SYSTEM_NAMES)
+  holdTo(
+    `the simulated disk of ${system}`,
+    diskContract(() => diskHost(system)),
+  )
 holdTo('the simulated Raft store', raftStoreContract(raftHost))

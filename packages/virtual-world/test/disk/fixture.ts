@@ -1,6 +1,6 @@
 import { IoError } from '@millrace/base'
 import type { Disk, Done, File, OpenHow, RaftStore, RaftWrite } from '@millrace/base'
-import { SeededRandom } from '@millrace/host'
+import { SeededRandom, type System, SYSTEMS } from '@millrace/host'
 import { createSchedule, type SimSchedule } from '../../src/schedule/schedule.ts'
 import type { DiskFaults, FaultBudget, Life, SimStorage } from '../../src/interfaces.ts'
 import { createSimStorage } from '../../src/disk/sim-storage.ts'
@@ -48,7 +48,10 @@ export interface BenchOptions {
   readonly faults?: Partial<DiskFaults>
   readonly capacityBytes?: number
   readonly ignoresCase?: boolean
+  readonly system?: System['name']
 }
+
+export const SYSTEM_NAMES = Object.values(SYSTEMS).map(({ name }) => name)
 
 /** One machine and the process that runs on it. */
 export class Bench {
@@ -61,7 +64,8 @@ export class Bench {
     const random = new SeededRandom(seed)
     this.schedule = createSchedule(random.fork('schedule'))
     this.storage = createSimStorage({
-      ignoresCase: options.ignoresCase === true,
+      system: options.system ?? 'linux',
+      ...(options.ignoresCase === undefined ? {} : { ignoresCase: options.ignoresCase }),
       schedule: this.schedule,
       random: random.fork('storage'),
       node: 1,
@@ -122,6 +126,7 @@ export class Bench {
     const file = this.file(path, 'create')
     file.appendNow([content])
     this.sync(file)
+    this.ask<void>((done) => file.close(done))
     for (let above = folder; ; above = above.slice(0, above.lastIndexOf('/'))) {
       this.ask<void>((done) => this.disk.syncDir(above, done))
       if (above === '') return

@@ -1,28 +1,29 @@
 import { describe, expect, test } from 'vitest'
 import type { File, Volume } from '@millrace/base'
-import { Bench, bytes, failure, outcomes } from './fixture.ts'
+import type { System } from '@millrace/host'
+import { Bench, bytes, failure, outcomes, SYSTEM_NAMES } from './fixture.ts'
 
 /** A disk with a file of which `a` is synced and `b` is not. */
-function halfSynced(seed: string, faults = {}): Bench {
-  const bench = new Bench(seed, { faults })
+function halfSynced(system: System['name'], seed: string, faults = {}): Bench {
+  const bench = new Bench(seed, { system, faults })
   bench.put('/d/f', bytes('aaaa'))
   bench.file('/d/f', 'append').appendNow([bytes('bbbb')])
   return bench
 }
 
-describe('A power cut', () => {
+describe.each(SYSTEM_NAMES)('A power cut on %s', (system) => {
   test('loses no unsynced data or all of it, depending on the rates', () => {
-    const kept = halfSynced('1', { survivesPercent: 100 })
+    const kept = halfSynced(system, '1', { survivesPercent: 100 })
     kept.restart('power-cut')
     expect(kept.text('/d/f')).toMatch(/^aaaab{0,4}$/)
-    const lost = halfSynced('1', { survivesPercent: 0, garbagePercent: 0 })
+    const lost = halfSynced(system, '1', { survivesPercent: 0, garbagePercent: 0 })
     lost.restart('power-cut')
     expect(lost.text('/d/f')).toBe('aaaa')
   })
 
   test('leaves a part of an append, or zeros or garbage in its place, and always keeps synced data', () => {
     const seen = outcomes(300, (seed) => {
-      const bench = halfSynced(seed)
+      const bench = halfSynced(system, seed)
       bench.restart('power-cut')
       const text = bench.text('/d/f') as string
       expect(text.startsWith('aaaa')).toBe(true)
@@ -35,7 +36,7 @@ describe('A power cut', () => {
 
   test('keeps a random set of sectors, not only the first ones', () => {
     const seen = outcomes(200, (seed) => {
-      const bench = new Bench(seed, { faults: { garbagePercent: 0 } })
+      const bench = new Bench(seed, { system, faults: { garbagePercent: 0 } })
       bench.put('/d/f', new Uint8Array(16_384))
       const file = bench.file('/d/f', 'overwrite')
       file.writeAt(0, [new Uint8Array(16_384).fill(7)], () => {
@@ -51,7 +52,7 @@ describe('A power cut', () => {
 
   test('leaves each sector completely old or completely new', () => {
     const sizes = outcomes(60, (seed) => {
-      const bench = new Bench(seed, { faults: { garbagePercent: 100 } })
+      const bench = new Bench(seed, { system, faults: { garbagePercent: 100 } })
       bench.put('/d/f', new Uint8Array(65_536))
       bench.file('/d/f', 'overwrite').writeAt(0, [new Uint8Array(65_536).fill(7)], () => {})
       bench.restart('power-cut')
@@ -68,7 +69,7 @@ describe('A power cut', () => {
 
   test('may undo a truncation and later writes, but not a synced truncation', () => {
     const seen = outcomes(200, (seed) => {
-      const bench = new Bench(seed, { faults: { garbagePercent: 0 } })
+      const bench = new Bench(seed, { system, faults: { garbagePercent: 0 } })
       bench.put('/d/f', bytes('0123456789'))
       const file = bench.file('/d/f', 'append')
       file.truncateNow(4)
@@ -77,7 +78,7 @@ describe('A power cut', () => {
     })
     expect([...seen]).toContain('0123')
     expect([...seen]).toContain('0123456789')
-    const bench = new Bench('synced')
+    const bench = new Bench('synced', { system })
     bench.put('/d/f', bytes('0123456789'))
     const file = bench.file('/d/f', 'append')
     file.truncateNow(4)
@@ -88,7 +89,7 @@ describe('A power cut', () => {
 
   test('loses the names of new files unless their folder was synced', () => {
     const seen = outcomes(60, (seed) => {
-      const bench = new Bench(seed)
+      const bench = new Bench(seed, { system })
       bench.put('/d/old', bytes('old'))
       bench.sync(bench.file('/d/new', 'create'))
       bench.disk.renameNow('/d/old', '/d/moved')
@@ -100,7 +101,7 @@ describe('A power cut', () => {
 
   test('brings back a removed file if the folder was not synced', () => {
     const seen = outcomes(60, (seed) => {
-      const bench = new Bench(seed)
+      const bench = new Bench(seed, { system })
       bench.put('/d/f', bytes('still'))
       bench.ask<void>((done) => bench.disk.remove('/d/f', done))
       bench.restart('power-cut')
@@ -110,7 +111,7 @@ describe('A power cut', () => {
   })
 
   test('a file with a durable name may be empty if its content was not synced', () => {
-    const bench = new Bench('empty', { faults: { survivesPercent: 0 } })
+    const bench = new Bench('empty', { system, faults: { survivesPercent: 0 } })
     bench.put('/d/other', bytes('x'))
     bench.file('/d/f', 'create').appendNow([bytes('never synced')])
     bench.ask<void>((done) => bench.disk.syncDir('/d', done))
@@ -119,7 +120,7 @@ describe('A power cut', () => {
   })
 
   test('a sync covers only what was written before the call', () => {
-    const bench = new Bench('covers', { faults: { survivesPercent: 0 } })
+    const bench = new Bench('covers', { system, faults: { survivesPercent: 0 } })
     bench.put('/d/f', new Uint8Array(0))
     const file = bench.file('/d/f', 'append')
     file.appendNow([bytes('before')])
@@ -133,7 +134,7 @@ describe('A power cut', () => {
 
   test('syncs that end in another order do not undo each other', () => {
     for (let seed = 0; seed < 40; seed++) {
-      const bench = new Bench(`order ${seed}`, { faults: { survivesPercent: 0, delayMeanUs: 10_000 } })
+      const bench = new Bench(`order ${seed}`, { system, faults: { survivesPercent: 0, delayMeanUs: 10_000 } })
       bench.put('/d/f', new Uint8Array(0))
       const file = bench.file('/d/f', 'append')
       const order: string[] = []
@@ -148,7 +149,7 @@ describe('A power cut', () => {
   })
 
   test('a completed durable write is kept completely', () => {
-    const bench = new Bench('durable', { faults: { survivesPercent: 0 } })
+    const bench = new Bench('durable', { system, faults: { survivesPercent: 0 } })
     bench.put('/d/f', new Uint8Array(20_000))
     const file = bench.file('/d/f', 'overwrite')
     bench.ask<void>((done) => file.writeAt(5000, [bytes('held'), new Uint8Array(10_000).fill(9)], done))
@@ -159,8 +160,17 @@ describe('A power cut', () => {
     expect(content.length).toBe(20_000)
   })
 
+  test('a durable write is not answered when it is in the cache, unless the system syncs as it writes', () => {
+    const bench = new Bench('cached', { system, faults: { survivesPercent: 0, garbagePercent: 0 } })
+    bench.put('/d/f', bytes('old'))
+    let isAnswered = false
+    bench.file('/d/f', 'overwrite').writeAt(0, [bytes('new')], () => void (isAnswered = true))
+    bench.until(() => bench.text('/d/f') === 'new')
+    expect(isAnswered).toBe(system === 'linux')
+  })
+
   test('a buffer that changes during a durable write changes the file', () => {
-    const bench = new Bench('changed')
+    const bench = new Bench('changed', { system })
     const part = bytes('before')
     const file = bench.file('/f', 'overwrite')
     let written = false
@@ -171,9 +181,9 @@ describe('A power cut', () => {
   })
 })
 
-describe('A process that is killed', () => {
+describe.each(SYSTEM_NAMES)('A process that is killed on %s', (system) => {
   test('loses no written data, and none of its pending calls is answered', () => {
-    const bench = halfSynced('killed', { survivesPercent: 0 })
+    const bench = halfSynced(system, 'killed', { survivesPercent: 0 })
     const file: File = bench.file('/d/f', 'append')
     file.sync(() => {
       throw new Error('the process is gone')
@@ -188,7 +198,7 @@ describe('A process that is killed', () => {
 
   test('a pending sync may take effect or not', () => {
     const seen = outcomes(40, (seed) => {
-      const bench = halfSynced(seed, { survivesPercent: 0 })
+      const bench = halfSynced(system, seed, { survivesPercent: 0 })
       bench.file('/d/f', 'append').sync(() => {})
       bench.restart('killed')
       bench.restart('power-cut')
@@ -199,7 +209,7 @@ describe('A process that is killed', () => {
 
   test('a pending removal of a folder may leave some of its files', () => {
     const seen = outcomes(60, (seed) => {
-      const bench = new Bench(seed)
+      const bench = new Bench(seed, { system })
       for (const name of ['a', 'b', 'c']) bench.put(`/d/${name}`, bytes(name))
       bench.disk.remove('/d', () => {})
       bench.restart('killed')
@@ -209,7 +219,7 @@ describe('A process that is killed', () => {
   })
 
   test('a power cut or wipe is refused while a process runs on the machine', () => {
-    const bench = halfSynced('running')
+    const bench = halfSynced(system, 'running')
     expect(() => bench.storage.powerCut()).toThrow('a process still runs')
     expect(() => bench.storage.wipe()).toThrow('a process still runs')
   })

@@ -2,8 +2,9 @@ import assert from 'node:assert/strict'
 import * as fc from 'fast-check'
 import { describe, expect, inject, test } from 'vitest'
 import type { File } from '@millrace/base'
+import type { System } from '@millrace/host'
 import type { DiskFaults } from '../../src/interfaces.ts'
-import { Bench } from './fixture.ts'
+import { Bench, SYSTEM_NAMES } from './fixture.ts'
 
 const NAMES = ['a', 'b', 'c'] as const
 type Name = (typeof NAMES)[number]
@@ -109,8 +110,8 @@ class Program {
   private waiting = 0
   private value = 0
 
-  constructor(seed: number, faults: Partial<DiskFaults> = {}) {
-    this.bench = new Bench(`survival ${seed}`, { faults })
+  constructor(seed: number, faults: Partial<DiskFaults> = {}, system: System['name'] = 'linux') {
+    this.bench = new Bench(`survival ${seed}`, { faults, system })
     this.bench.ask<void>((done) => this.bench.disk.mkdir('/d', done))
     this.bench.ask<void>((done) => this.bench.disk.syncDir('/', done))
   }
@@ -262,7 +263,9 @@ class Program {
 }
 
 describe('Whatever a program does', () => {
-  test('it reads what it wrote, and after a power cut what it synced, byte for byte', () => {
+  // The program keeps its files open while it renames them.
+  const systems = SYSTEM_NAMES.filter((system) => system !== 'windows')
+  test.each(systems)('it reads what it wrote, and after a power cut what it synced, byte for byte, on %s', (system) => {
     const everything = steps(
       { weight: 2, arbitrary: fc.record({ kind: fc.constant('write-at' as const), name, size }) },
       { weight: 1, arbitrary: fc.record({ kind: fc.constant('restart' as const) }) },
@@ -270,7 +273,7 @@ describe('Whatever a program does', () => {
     const check = (): void =>
       fc.assert(
         fc.property(fc.nat(), everything, (seed, all) => {
-          const program = new Program(seed)
+          const program = new Program(seed, {}, system)
           program.run(all)
           program.checkVisible()
           program.bench.restart('power-cut')
