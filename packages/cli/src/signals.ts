@@ -1,10 +1,13 @@
 import { fstatSync, statSync } from 'node:fs'
 import { commandProcess } from './command-process.ts'
 
-/** The signals of a closed terminal, Ctrl-C and `kill`, with the usual exit codes of shells. */
-const EXIT_CODES = { SIGHUP: 129, SIGINT: 130, SIGTERM: 143 } as const
+/** The signals of a closed terminal, Ctrl-C, `kill` and Ctrl-Break on Windows, with the usual exit codes of shells. */
+const EXIT_CODES = { SIGHUP: 129, SIGINT: 130, SIGTERM: 143, SIGBREAK: 149 } as const
 
 export type EndSignal = keyof typeof EXIT_CODES
+
+/** The message by which a parent process stops this one as SIGTERM does. Windows has no such signal, so process managers like PM2 send this. */
+export const SHUTDOWN = 'shutdown'
 
 /** Under npm one Ctrl-C arrives twice: from the terminal and from npm. A repetition within this time is ignored. */
 const REPETITION_MS = 250
@@ -49,4 +52,8 @@ export function onEndSignal(
   }
   for (const signal of Object.keys(EXIT_CODES) as EndSignal[])
     if (signal !== 'SIGHUP' || !isDetached) commandProcess().on(signal, () => onSignal(signal))
+  if (commandProcess() !== process || !process.connected) return
+  process.on('message', (message) => void (message === SHUTDOWN && onSignal('SIGTERM')))
+  // The listener must not keep a command alive that has done its work.
+  process.channel?.unref()
 }

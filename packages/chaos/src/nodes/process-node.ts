@@ -1,4 +1,5 @@
 import { assert, MillraceError } from '@millrace/base'
+import { thisSystem } from '@millrace/host'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import {
@@ -125,7 +126,8 @@ export class ProcessNode implements ChaosNode {
   }
 
   protected async signal(signal: NodeJS.Signals): Promise<void> {
-    this.child?.kill(signal)
+    if (signal === 'SIGTERM' && !thisSystem().hasSignals) this.child?.send('shutdown', () => undefined)
+    else this.child?.kill(signal)
   }
 
   protected accepts(): Promise<boolean> {
@@ -146,10 +148,10 @@ export class ProcessNode implements ChaosNode {
     const [program = '', ...args] = this.command()
     // Variables for another node, such as KAFKA_LISTENERS, must not change this one.
     const inherited = Object.entries(process.env).filter(([name]) => !/^(?:KAFKA|MILLRACE)_/.test(name))
-    // Its own process group, so that Ctrl-C reaches only this process. The node stops itself when the IPC channel is closed.
+    // The node stops itself when the IPC channel is closed.
     this.child = spawn(program, args, {
       stdio: ['ignore', log, errors, 'ipc'],
-      detached: true,
+      ...thisSystem().background,
       env: { ...Object.fromEntries(inherited), NODE_OPTIONS: this.nodeOptions() },
     })
     this.child.once('error', (error) => appendFileSync(this.files.errors, `${error.message}\n`))

@@ -1,3 +1,4 @@
+import { thisSystem } from '@millrace/host'
 import { freePorts } from '@millrace/testing'
 import { fixedLinks, type Machines, type NodeSettings, withoutDrops } from './machines.ts'
 import { ProcessNode } from './process-node.ts'
@@ -11,7 +12,7 @@ const IMPOSSIBLE: Machines['impossible'] = {
   'full-disk': DISK,
   'hanging-disk': DISK,
   'power-cut': DISK,
-  ...(process.platform === 'win32' ? { pause: 'Windows cannot pause a process' } : {}),
+  ...(thisSystem().hasSignals ? {} : { pause: 'Windows cannot pause a process' }),
 }
 
 /** Plain processes of this machine, each with its own ports. Works everywhere. Starts nothing yet. */

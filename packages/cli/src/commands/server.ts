@@ -6,7 +6,7 @@ import { UsageError } from '../failure.ts'
 import { fitInto, memoryLimit } from '../memory.ts'
 import { invalidSettings, nodeSettings, type SettingsOptions } from '../node-settings.ts'
 import type { Answered, Question } from '../nodes/node-process.ts'
-import { onEndSignal } from '../signals.ts'
+import { onEndSignal, SHUTDOWN } from '../signals.ts'
 
 interface ServerOptions extends SettingsOptions {
   readonly pretty?: boolean
@@ -40,7 +40,7 @@ export async function server(options: ServerOptions): Promise<void> {
   }
   const ending = new Ending(log, orphaned)
   let node: Node | null = null
-  process.on('message', (question) => void answer(node, question as Question))
+  process.on('message', (question) => void (question === SHUTDOWN || answer(node, question as Question)))
   node = await startNode(world, config, { lock: lockFolder, isNew: options.temporary !== undefined })
   ending.started(node)
   await node.ready

@@ -1,4 +1,5 @@
 import { MillraceError } from '@millrace/base'
+import { thisSystem } from '@millrace/host'
 import { settingOf } from '@millrace/server'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -10,6 +11,7 @@ import { type DevCluster, type DevOptions, type NodePorts, properties } from './
 import { nodeFiles } from './node-files.ts'
 import { devShare, memoryArguments } from '../memory.ts'
 import { printError } from '../output.ts'
+import { SHUTDOWN } from '../signals.ts'
 
 /** Starts a process `millrace server` for each node. Its properties file is next to its data. */
 export async function startProcesses(options: DevOptions, ports: readonly NodePorts[]): Promise<DevCluster> {
@@ -82,13 +84,13 @@ function startProcess(
   const main = fileURLToPath(new URL('../main.js', import.meta.url))
   const options = [...(verbose ? ['--pretty'] : []), ...(persistent ? [] : ['--temporary', folder])]
   const { ofNode, ofServer } = memoryArguments(devShare(ports.length))
-  // The node has its own process group, so that Ctrl-C reaches only this process. The IPC channel shows the node when this process has ended.
+  // The IPC channel shows the node when this process has ended.
   const child = spawn(
     process.execPath,
     [...ofNode, main, 'server', '--config', files.properties, ...options, ...ofServer],
     {
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
-      detached: true,
+      ...thisSystem().background,
       // Variables for another node, such as KAFKA_LISTENERS, must not change this cluster.
       env: Object.fromEntries(Object.entries(process.env).filter(([name]) => settingOf(name) === null)),
     },
@@ -101,7 +103,8 @@ function startProcess(
 async function end(child: ChildProcess): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return
   const gone = once(child, 'exit')
-  child.kill('SIGTERM')
+  // An error means that the process is ending already.
+  child.send(SHUTDOWN, () => undefined)
   const killTimer = setTimeout(() => child.kill('SIGKILL'), 15_000)
   await gone
   clearTimeout(killTimer)

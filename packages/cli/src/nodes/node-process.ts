@@ -1,4 +1,5 @@
 import type { Logger } from '@millrace/base'
+import { thisSystem } from '@millrace/host'
 import type { Answer, HttpCaller } from '@millrace/server'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -70,10 +71,10 @@ export class NodeProcess {
     const { id, overrides } = this.node
     this.stopping = false
     const settings = overrides.flatMap((setting) => ['--override', setting])
-    // The process has its own group, so that Ctrl-C reaches only the supervisor. When the IPC channel closes the node stops cleanly.
+    // When the IPC channel closes the node stops cleanly.
     const child = spawn(process.execPath, [...this.launch.ofNode, MAIN, 'server', ...this.launch.args, ...settings], {
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
-      detached: true,
+      ...thisSystem().background,
     })
     const startedMs = performance.now()
     this.child = child
