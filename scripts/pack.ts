@@ -1,5 +1,5 @@
 // Makes the tarballs of all packages that users install: `node scripts/pack.ts FOLDER`.
-import { execFileSync } from 'node:child_process'
+import { execFileSync, execSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
@@ -17,7 +17,11 @@ async function pack(target: string): Promise<void> {
   try {
     const folders = await builder.all(work)
     const args = ['pack', ...folders, '--pack-destination', target, '--ignore-scripts', '--loglevel', 'error']
-    const names = execFileSync('npm', args, { encoding: 'utf8', shell: process.platform === 'win32' })
+    // On Windows npm is a batch file, which only a shell runs, and Node does not quote the arguments for it.
+    const names =
+      process.platform === 'win32'
+        ? execSync(`npm ${args.map((arg) => `"${arg}"`).join(' ')}`, { encoding: 'utf8' })
+        : execFileSync('npm', args, { encoding: 'utf8' })
     for (const name of names.trim().split('\n')) process.stdout.write(`${join(target, name)}\n`)
   } finally {
     builder.close()

@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
 const tools = join(root, '.tools')
+const isWindows = process.platform === 'win32'
 const PNPM = '11.28.11'
 const NODE_MAJOR = 24
 /** Where `npm run setup` installs what some tests need. */
@@ -85,11 +86,12 @@ function findNode() {
   return existsSync(own) ? own : null
 }
 
+/** The names are those that the package `node` installs. Only the one for Apple's processors has "bin" in it. */
 function nodePackage() {
-  const arch = process.arch === 'arm64' ? 'arm64' : 'x64'
-  if (process.platform === 'darwin') return { name: `node-bin-darwin-${arch}`, binary: 'node' }
-  if (process.platform === 'win32') return { name: `node-win-${arch}`, binary: 'node.exe' }
-  return { name: `node-linux-${arch}`, binary: 'node' }
+  const { platform, arch } = process
+  if (isWindows) return { name: `node-win-${arch === 'ia32' ? 'x86' : arch}`, binary: 'node.exe' }
+  const prefix = platform === 'darwin' && arch === 'arm64' ? 'node-bin' : 'node'
+  return { name: `${prefix}-${platform}-${arch}`, binary: 'node' }
 }
 
 function pnpmEntry() {
@@ -107,11 +109,11 @@ async function installTools() {
   if (pnpmEntry() === null) missing.push(`pnpm@${PNPM}`)
   if (missing.length === 0) return
   mkdirSync(tools, { recursive: true })
-  const npm = process.platform === 'win32' ? 'npm.cmd' : 'npm'
+  // On Windows npm is a batch file, which only a shell runs. The shell would split a path at its spaces, so the folder is relative.
   const args = [
     'install',
     '--prefix',
-    tools,
+    '.tools',
     '--ignore-scripts',
     '--no-audit',
     '--no-fund',
@@ -119,9 +121,10 @@ async function installTools() {
     'error',
     ...missing,
   ]
-  const done = await finished(`downloading ${missing.join(' and ')} into .tools/ (once)`, npm, args, {
+  const [npm, ...rest] = isWindows ? [`npm.cmd ${args.join(' ')}`] : ['npm', ...args]
+  const done = await finished(`downloading ${missing.join(' and ')} into .tools/ (once)`, npm, rest, {
     stdio: ['ignore', 2, 2],
-    shell: process.platform === 'win32',
+    shell: isWindows,
   })
   if (!done)
     fail(
@@ -172,9 +175,10 @@ function runCommand(node, name, args) {
     fail(`millrace: unknown command "${name}". Use one of: ${Object.keys(COMMANDS).join(', ')}.`)
   const [script, ...options] = command
   const child = spawn(node, [join(root, script), ...options], { stdio: 'inherit', env: environment(node) })
-  // A terminal sends Ctrl-C to the child too. Any other SIGINT reaches only this process.
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
-    process.on(signal, () => (signal === 'SIGINT' && isatty(0)) || child.kill(signal))
+  // A terminal sends Ctrl-C to the child too. Any other SIGINT reaches only this process. On Windows all signals come from the console, which
+  // sends them to the child too, and `kill` would end it without a clean stop.
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGBREAK'])
+    process.on(signal, () => isWindows || (signal === 'SIGINT' && isatty(0)) || child.kill(signal))
   // npm sends signals only to its shell, which ends without passing them on. End the child when the shell has ended.
   const parent = process.ppid
   if (process.env.npm_lifecycle_event !== undefined)
