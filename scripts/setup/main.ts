@@ -10,6 +10,7 @@ const PARTS: Readonly<Record<string, string>> = {
   programs: 'kcat, Chromium, iptables, iproute2 and e2fsprogs, with apt',
   monitoring: 'Helm and Prometheus, which check the files in deploy/',
   kafka: 'the jars of Apache Kafka, with Maven',
+  wine: 'Wine, with apt, and Node for Windows',
   docker: 'a Docker engine with Compose, and the base image',
   servers: 'PostgreSQL, MySQL, MariaDB, S3 and OpenSearch',
 }

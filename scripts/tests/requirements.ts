@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { HAS_SERVERS } from '../../packages/test-servers/src/index.ts'
+import { HAS_WINE } from '../../test-e2e/src/windows/wine.ts'
 
 interface Requirement {
   readonly name: string
@@ -52,6 +53,7 @@ const REQUIREMENTS: readonly Requirement[] = [
     isMet: () => onPath('java') && Boolean(process.env['KAFKA_LIBS']),
     fix: 'npm run setup -- kafka',
   },
+  { name: 'Wine', suites: ['processes'], isMet: () => HAS_WINE, fix: 'npm run setup -- wine' },
   {
     name: 'a Docker engine',
     suites: ['containers'],

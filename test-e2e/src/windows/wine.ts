@@ -1,0 +1,48 @@
+// Installs the package as on Windows, and runs `steps.ts` there with the Windows build of Node, under Wine.
+import { execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { stripTypeScriptTypes } from 'node:module'
+import { homedir } from 'node:os'
+import { basename, join } from 'node:path'
+import { promisify } from 'node:util'
+
+/** Made by `npm run setup -- wine`. */
+const PREFIX = join(process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'), 'millrace-tests', 'wine')
+const DRIVE = join(PREFIX, 'drive_c')
+/** Detects a hang. The processes of the steps end with their parent. */
+const TIMEOUT_MS = 800_000
+
+export const HAS_WINE = existsSync(join(DRIVE, 'node.exe'))
+
+export interface WindowsRun {
+  /** The tarball of the package `millrace`. */
+  readonly tarball: string
+  /** The names of the steps; all if there is none. */
+  readonly steps: readonly string[]
+  /** The first of three free ports. */
+  readonly port: number
+}
+
+/** Resolves with whether all steps have passed, and what they have printed. */
+export async function runOnWindows({ tarball, steps, port }: WindowsRun): Promise<{ passed: boolean; output: string }> {
+  const project = mkdtempSync(join(DRIVE, 'my project '))
+  try {
+    writeFileSync(join(project, 'package.json'), JSON.stringify({ private: true, type: 'module' }))
+    const install = ['install', '--os=win32', '--cpu=x64', '--ignore-scripts', '--no-audit', '--no-fund', tarball]
+    await promisify(execFile)('npm', install, { cwd: project })
+    const source = readFileSync(join(import.meta.dirname, 'steps.ts'), 'utf8')
+    writeFileSync(join(project, 'steps.js'), stripTypeScriptTypes(source.replaceAll('@millrace/', 'millrace/')))
+    // Node under Wine cannot use a pipe or a terminal of Linux.
+    const log = join(project, 'output.txt')
+    const output = openSync(log, 'w')
+    const args = ['C:\\node.exe', `C:\\${basename(project)}\\steps.js`, String(port), ...steps]
+    const env = { ...process.env, WINEPREFIX: PREFIX, WINEDEBUG: '-all' }
+    const wine = spawn('wine', args, { cwd: project, env, stdio: ['ignore', output, output], timeout: TIMEOUT_MS })
+    closeSync(output)
+    const [code] = (await once(wine, 'exit')) as [number | null]
+    return { passed: code === 0, output: readFileSync(log, 'utf8') }
+  } finally {
+    rmSync(project, { recursive: true, force: true, maxRetries: 10 })
+  }
+}
