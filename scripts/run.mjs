@@ -18,7 +18,7 @@ const testCache = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 
 const E2E_SUITES = ['processes', 'connectors', 'containers']
 
 const COMMANDS = {
-  start: ['packages/cli/src/main.js', 'dev', '-n', '3'],
+  start: ['packages/cli/src/main.js', 'dev'],
   millrace: ['packages/cli/src/main.js'],
   test: ['scripts/tests/main.ts'],
   check: ['scripts/tests/main.ts'],
@@ -166,6 +166,8 @@ function commandOf(name, args) {
     if (E2E_SUITES.includes(what)) return ['node_modules/vitest/vitest.mjs', 'run', '--project', what, ...options]
     if (existsSync(join(root, program))) return [program, ...options]
   }
+  if (name === 'start' && !args.some((arg) => /^(-n|--nodes(=|$))/.test(arg)))
+    return [...COMMANDS.start, '-n', '3', ...args]
   return Object.hasOwn(COMMANDS, name) ? [...COMMANDS[name], ...args] : undefined
 }
 

@@ -17,7 +17,7 @@ export interface NewMachine {
 
 /** Builds the machine for a node of the plan. */
 export function newMachine(
-  { nodes, disk, mounts, ignoresCase, system = 'linux' }: Plan,
+  { nodes, disk, mounts, ignoresCase, system }: Plan,
   { id, host, schedule, random, faultBudget, config }: NewMachine,
 ): Machine {
   const { driftPpm, wallOffsetMs } = nodes.find((node) => node.id === id) ?? { driftPpm: 0, wallOffsetMs: 0 }
@@ -28,7 +28,7 @@ export function newMachine(
     node: id,
     random: random.fork('storage'),
     faults: disk,
-    system,
+    system: system ?? 'linux',
     ...(ignoresCase === undefined ? {} : { ignoresCase }),
     ...(mounts === undefined ? {} : { mounts }),
     wallMs: () => clock.wallMs(),
