@@ -403,7 +403,11 @@ export class Life {
   replace(): void {
     if (this.lacking || this.opened.directory.full) return
     this.epoch++
-    this.opened.directory.delete(this.log)
+    const { world, directory } = this.opened
+    const folder = '/data/topic-0'
+    directory.delete(this.log)
+    // Until its files are closed the name is refused, and a broker tries again.
+    if (world.disk.openFilesBlockRenames) world.until(() => !world.disk.has(folder), 'the rename of the folder')
     const made = createLog(this.opened, this.config, this.random.below(3) * 50)
     this.log = made.log
     this.reports = made.reports

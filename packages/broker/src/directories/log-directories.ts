@@ -307,7 +307,8 @@ export class LogDirectories {
       const retries = isShortage(error)
       const fields = { directory: directory.path, folder, reason: error.message }
       const event = `cannot create or move folder ${folder}${retries ? ': retrying every second' : ''}`
-      if (!isRetry) world.log.error(fields, event)
+      // On Windows a deleted log keeps its name for a moment. The directory reports it if that lasts.
+      if (!isRetry && error.code !== 'EBUSY') world.log.error(fields, event)
       if (retries) return void world.timers.after(RETRY_US, () => this.attempt({ ...task, isRetry: true }, call, done))
       if (error.code !== 'EEXIST') this.fail(directory, error)
       done(null)

@@ -108,6 +108,10 @@ export class CompactionLife {
     this.reports = this.attached()
   }
 
+  get disk(): CrashDisk {
+    return this.opened.world.disk
+  }
+
   private readonly steps: readonly (readonly [weight: number, run: () => void])[] = [
     [30, () => this.append()],
     [8, () => this.end()],

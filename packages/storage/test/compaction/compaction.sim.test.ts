@@ -1,5 +1,4 @@
 import { describe, expect, inject, it } from 'vitest'
-import { CrashDisk } from '../crash-disk.ts'
 import { shortTurnsFor } from '../log-fixture.ts'
 import { CompactionLife } from './compaction-life.ts'
 
@@ -17,7 +16,8 @@ describe('a compacted log', () => {
   )
 
   it.each(Array.from({ length: seeds / 2 }, (_, i) => first + i))('has it by the rules of Windows, seed %i', (seed) => {
-    const life = new CompactionLife(seed, Object.assign(new CrashDisk(), { openFilesBlockRenames: true }))
+    const life = new CompactionLife(seed)
+    life.disk.openFilesBlockRenames = true
     life.live(100)
     expect(life.gone).toBeGreaterThan(0)
   })
