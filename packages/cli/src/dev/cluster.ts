@@ -1,3 +1,4 @@
+import { propertyText } from '@millrace/base'
 import { addressText, plainAddress } from '@millrace/base'
 
 export interface DevOptions {
@@ -115,10 +116,6 @@ export function properties(id: number, ports: readonly NodePorts[], folder: stri
     'group.initial.rebalance.delay.ms': 0,
     ...settings,
   }
-  const lines = Object.entries(all).map(([key, value]) => `${key}=${escaped(String(value))}\n`)
+  const lines = Object.entries(all).map(([key, value]) => `${key}=${propertyText(String(value))}\n`)
   return `# Written by millrace dev.\n${lines.join('')}`
-}
-
-function escaped(value: string): string {
-  return value.replaceAll('\\', '\\\\').replaceAll('\n', '\\n').replaceAll('\r', '\\r')
 }
