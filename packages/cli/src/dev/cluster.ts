@@ -1,5 +1,4 @@
-import { propertyText } from '@millrace/base'
-import { addressText, plainAddress } from '@millrace/base'
+import { addressText, plainAddress, propertyText } from '@millrace/base'
 
 export interface DevOptions {
   readonly nodes: number
