@@ -3,7 +3,9 @@ import assert from 'node:assert/strict'
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, openSync, readdirSync, readFileSync } from 'node:fs'
+import { get, type IncomingMessage } from 'node:http'
 import { join } from 'node:path'
+import { text as textOf } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, createClient, text } from '@millrace/client'
 import { createTestCluster, freePorts } from '@millrace/testing'
@@ -84,7 +86,11 @@ async function check(client: Client, topic: string, rounds = 1): Promise<void> {
 }
 
 async function checkConsole(url: string, topic: string): Promise<void> {
-  const load = async (path: string): Promise<string> => (await fetch(url + path)).text()
+  // `fetch` sets an option of its socket that Wine refuses.
+  const load = async (path: string): Promise<string> => {
+    const [response] = (await once(get(url + path, { agent: false }), 'response')) as [IncomingMessage]
+    return textOf(response)
+  }
   let page = ''
   while (!(page = await load('/topics')).includes(topic)) await sleep(200)
   const assets = await Promise.all((page.match(/\/assets\/[^"]+/g) ?? []).map(load))
