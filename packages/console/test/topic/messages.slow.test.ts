@@ -169,6 +169,15 @@ describe('the messages of a topic', () => {
         expect((await open('deep', { open: record, ...more })).status).toBeUndefined()
   })
 
+  it('are fewer on a page if they are large, however well they compress', async () => {
+    await cluster.client.admin.createTopic({ name: 'scans' })
+    await using producer = cluster.client.producer({ compression: 'gzip' })
+    for (let at = 0; at < 12; at++) await producer.send({ topic: 'scans', value: 'x'.repeat(900_000) })
+    const page = await open('scans')
+    expect((page.data as { readonly records: readonly unknown[] }).records).toHaveLength(9)
+    expect(textOf(page)).toContain('No more of these large records fit on a page.')
+  })
+
   it('lead from an offset without a record to the next one', async () => {
     expect(textOf(await open('strange', { open: '0:77' }))).toContain('There is no record at this offset')
   })

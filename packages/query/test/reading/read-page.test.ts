@@ -1,7 +1,15 @@
 import { SeededRandom } from '@millrace/host'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { type Offsets, type PageRequest, readPage, type RecordPage } from '../../src/index.ts'
+import {
+  compileFilter,
+  type Offsets,
+  type PageRequest,
+  readPage,
+  RecordDecoder,
+  type RecordPage,
+  TopicSearch,
+} from '../../src/index.ts'
 
 let cluster: TestCluster
 
@@ -112,6 +120,15 @@ describe('a page of records', () => {
     const one = await read({ after: both.after })
     const newest = await read('newest')
     expect([valuesOf(one), valuesOf(newest)]).toEqual([[], ['a0']])
+    const search = new TopicSearch({
+      client,
+      topic: 'half',
+      filter: compileFilter('a'),
+      decode: new RecordDecoder(),
+      mostFound: 9,
+    })
+    await search.run(new AbortController().signal)
+    expect(search.state).toMatchObject({ totalRecords: 1, notes: [{ kind: 'without-leader', count: 1 }] })
     await two.start(2)
     await write('b')
     await expect.poll(async () => valuesOf(await read({ after: one.after })).toSorted()).toEqual(['b0', 'b1'])
