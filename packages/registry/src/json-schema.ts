@@ -5,7 +5,7 @@ import { parseExactly, stringifyExactly } from './exact-json.ts'
 import { knownDraft } from './json-drafts.ts'
 import type { Decoder, Encoder, SchemaLanguage } from './schema-format.ts'
 import { parseJson, type Schema } from './schemas.ts'
-import { useExactMultiples } from './values/multiple-of.ts'
+import { Decimal } from './values/decimal.ts'
 import { PREFIX_BYTES, writePrefix } from './wire-format.ts'
 
 const MOST_PROBLEMS = 5
@@ -112,4 +112,16 @@ function misfit(what: string, { errors }: ValidateFunction): SchemaError {
     return `${field} ${message ?? 'is wrong'}${extra === undefined ? '' : `: ${extra}`}`
   })
   return new SchemaError(`${what} JSON schema: ${problems.join('; ')}`, 'Correct the value, or change the schema.')
+}
+
+/** Makes `multipleOf` count in decimal digits. Ajv divides doubles, for which 19.99 is no multiple of 0.01. */
+function useExactMultiples(ajv: Ajv): void {
+  ajv.removeKeyword('multipleOf').addKeyword({
+    keyword: 'multipleOf',
+    type: 'number',
+    schemaType: 'number',
+    errors: false,
+    error: { message: ({ schema }) => `must be multiple of ${String(schema)}` },
+    validate: (step: number, value: number) => Decimal.of(value)?.isMultipleOf(new Decimal(String(step))) === true,
+  })
 }
