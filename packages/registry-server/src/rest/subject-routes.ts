@@ -32,13 +32,14 @@ function addReadingRoutes(server: FastifyInstance, requests: Requests): void {
   })
   server.post('/subjects/:subject', async (request) => {
     const parameters = new Parameters(request)
-    const draft = draftOf(requests, request)
+    const listing = listingOf(parameters)
+    const draft = draftOf(requests, request, { findsRetained: listing.deleted || listing.deletedOnly })
     const normalize = parameters.flag('normalize')
     const rights = rightsOf(request)
     const version = await requests.latestWork(request, () => {
       const subject = rights.checked('DESCRIBE', parameters.subject)
       rights.checkReferences(draft)
-      return lookUp(state, schemas, { ...listingOf(parameters), subject, draft, normalize })
+      return lookUp(state, schemas, { ...listing, subject, draft, normalize })
     })
     return versionAnswer(schemas, version, shownAs(parameters))
   })
@@ -136,7 +137,7 @@ function addChangingRoutes(server: FastifyInstance, requests: Requests): void {
 }
 
 /** The schema in the body of a request, for the subject in its address. */
-export function draftOf({ state, schemas }: Requests, request: FastifyRequest): Draft {
+export function draftOf({ state, schemas }: Requests, request: FastifyRequest, { findsRetained = false } = {}): Draft {
   const { subject } = new Parameters(request)
-  return new Draft(subject, givenSchema(bodyOf(request)), { index: state.schemas, schemas })
+  return new Draft(subject, givenSchema(bodyOf(request)), { index: state.schemas, schemas, findsRetained })
 }

@@ -1,6 +1,6 @@
 import type { Decision, NewRecord } from '../topic/registry-log.ts'
 import { DEFAULT_CONTEXT, GLOBAL_CONTEXT, parseSubject, subjectOfReference } from './names.ts'
-import { highestIdsRecord, retainedRecord, schemaRecord } from './records.ts'
+import { formerIdsRecords, highestIdsRecord, retainedRecord, schemaRecord } from './records.ts'
 import { refusals } from './refusal.ts'
 import type { SchemaIndex } from './schema-index.ts'
 import { checkWritable, settingDeletion } from './settings.ts'
@@ -34,7 +34,21 @@ export function deleteSubject(
   if (permanent) return { records: permanentDeletion(state, versions), answer }
   // Also of those that were deleted before, because compaction keeps only the last of these records.
   const version = all.at(-1)?.version
-  return { records: [{ key: { keytype: 'DELETE_SUBJECT', subject, magic: 0 }, value: { subject, version } }], answer }
+  const record: NewRecord = { key: { keytype: 'DELETE_SUBJECT', subject, magic: 0 }, value: { subject, version } }
+  return { records: [...clearedDeletion(state, subject), record], answer }
+}
+
+/** Cleared versions stay away only by the subject's last DELETE_SUBJECT record, so they would come back when compaction replaces that one. */
+function clearedDeletion(state: RegistryState, subject: string): readonly NewRecord[] {
+  const records = state.schemas.clearedOf(subject).flatMap((version) => versionDeletion(state, { subject, version }))
+  return records.length === 0 ? [] : [...records, highestIdsRecord(state.schemas)]
+}
+
+function versionDeletion(
+  state: RegistryState,
+  { subject, version }: Pick<Version, 'subject' | 'version'>,
+): readonly NewRecord[] {
+  return state.keysOf({ keytype: 'SCHEMA', subject, version, magic: 1 }).map((key) => ({ key, value: null }))
 }
 
 export function deleteVersion(state: RegistryState, request: VersionDeletion): Decision<number> {
@@ -64,6 +78,7 @@ export function deleteContext(state: RegistryState, context: string): Decision<n
     ...inside(state.modes).flatMap((subject) => settingDeletion(state, 'MODE', subject)),
     ...state.keysOf({ keytype: 'CONTEXT', tenant: 'default', context, magic: 0 }).map((key) => ({ key, value: null })),
     highestIdsRecord(state.schemas, context),
+    ...formerIdsRecords(state.schemas, context),
   ]
   return { records, answer: null }
 }
@@ -112,9 +127,11 @@ function permanentDeletion(state: RegistryState, versions: readonly Version[]): 
   const retained = state.schemas.retainedVersions
   const needed = stillNeeded(state.schemas, [...versions, ...retained])
   return [
-    ...[...versions, ...broken.map((version) => ({ subject, version })), ...retained.filter((one) => !needed.has(one))]
-      .flatMap((one) => state.keysOf({ keytype: 'SCHEMA', subject: one.subject, version: one.version, magic: 1 }))
-      .map((key) => ({ key, value: null })),
+    ...[
+      ...versions,
+      ...broken.map((version) => ({ subject, version })),
+      ...retained.filter((one) => !needed.has(one)),
+    ].flatMap((one) => versionDeletion(state, one)),
     ...versions.filter((one) => needed.has(one)).map(retainedRecord),
     ...(isLast && state.configs.has(subject) ? settingDeletion(state, 'CONFIG', subject) : []),
     ...(isLast && state.modes.has(subject) ? settingDeletion(state, 'MODE', subject) : []),

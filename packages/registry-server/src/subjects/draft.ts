@@ -42,17 +42,20 @@ export class Draft {
   readonly context: string
   private readonly index: SchemaIndex
   private readonly schemas: ParsedSchemas
+  /** Only a search among deleted versions may refer to retained ones. */
+  private readonly findsRetained: boolean
   private last: ReadSchema | null = null
 
   constructor(
     subject: string,
     given: GivenSchema,
-    place: { readonly index: SchemaIndex; readonly schemas: ParsedSchemas },
+    place: { readonly index: SchemaIndex; readonly schemas: ParsedSchemas; readonly findsRetained?: boolean },
   ) {
     this.given = given
     this.context = parseSubject(subject).context
     this.index = place.index
     this.schemas = place.schemas
+    this.findsRetained = place.findsRetained ?? false
   }
 
   get isEmpty(): boolean {
@@ -86,6 +89,7 @@ export class Draft {
     const subject = subjectOfReference(reference.subject, this.context)
     const { isImported } = this.given
     const latest = (isImported ? this.index.versionsOf(subject) : this.index.live(subject)).at(-1)
+    if (this.findsRetained && this.index.referenced(subject, reference.version) !== null) return reference
     const target = reference.version === -1 ? latest : this.index.version(subject, reference.version)
     if (target) return { ...reference, version: target.version }
     throw new InvalidSchema(missing(reference))

@@ -58,12 +58,12 @@ export function versionOf(
  */
 export function schemaWithId({ schemas, broken }: RegistryState, id: number, subject: string): StoredSchema {
   const { context, name } = parseSubject(subject)
-  const own = schemas.byIdIn(context, id)
+  const own = schemas.byIdIn(context, id, subject)
   if (own !== null) return own
   const others = context === DEFAULT_CONTEXT && name !== '' ? schemas.contextNames : []
   for (const other of others) {
-    const schema = schemas.byIdIn(other, id)
     const wanted = writeSubject({ context: other, name })
+    const schema = schemas.byIdIn(other, id, wanted)
     if (schema !== null && schemas.usesOf(schema).some((version) => version.subject === wanted)) return schema
   }
   const record = broken.find((one) => one.id === id && parseSubject(one.subject ?? '').context === context)

@@ -39,3 +39,9 @@ export function highestIdsRecord(schemas: SchemaIndex, without: string | null = 
   const ids = Object.entries(schemas.highestIds).filter(([context]) => context !== without)
   return { key: { keytype: 'NOOP', magic: 0 }, value: { highestIds: Object.fromEntries(ids) } }
 }
+
+/** With a key of its own, because one record could not hold all contexts that were ever deleted. */
+export function formerIdsRecords(schemas: SchemaIndex, context: string): readonly NewRecord[] {
+  const id = schemas.highestId(context)
+  return id === 0 ? [] : [{ key: { keytype: 'NOOP', context, magic: 0 }, value: { highestIds: { [context]: id } } }]
+}

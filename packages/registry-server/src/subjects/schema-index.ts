@@ -20,6 +20,10 @@ export class SchemaIndex {
   /** Versions whose records can't be used. */
   private readonly broken = new Map<string, Set<number>>()
   private readonly contexts = new Map<string, ContextSchemas>()
+  /** The highest ids of deleted contexts, whose names may come again. */
+  private readonly formerIds = new Map<string, number>()
+  /** Versions that another registry has cleared for an import without deleting their records. */
+  private readonly cleared = new Map<string, Set<number>>()
   private readonly byGuid = new Groups<string, StoredSchema>()
   private readonly uses = new Groups<StoredSchema, Version>()
   /** Thousands of topics may have the same schema for their keys, and clients ask for it all the time. */
@@ -37,7 +41,7 @@ export class SchemaIndex {
   clear(): void {
     const { subjects, broken, contexts, byGuid, uses, sortedUses, referrers } = this
     for (const known of [subjects, broken, contexts, byGuid, uses, sortedUses, referrers]) known.clear()
-    this.retained.clear()
+    for (const known of [this.retained, this.formerIds, this.cleared]) known.clear()
     this.sorted = null
     this.characters = 0
     this.count = 0
@@ -63,6 +67,10 @@ export class SchemaIndex {
     return [...(this.broken.get(subject) ?? NONE)]
   }
 
+  clearedOf(subject: string): readonly number[] {
+    return [...(this.cleared.get(subject) ?? NONE)]
+  }
+
   /** The number of the latest version, usable or not; 0 without one. */
   latestNumber(subject: string): number {
     return Math.max(this.versionsOf(subject).at(-1)?.version ?? 0, ...this.brokenOf(subject))
@@ -86,8 +94,11 @@ export class SchemaIndex {
     return [...this.retained.values()]
   }
 
-  byIdIn(context: string, id: number): StoredSchema | null {
-    const schemas = this.contexts.get(context)?.byId.get(id) ?? NONE
+  /** Old topics can have several schemas with one id. Then that of the subject counts, if it has one. */
+  byIdIn(context: string, id: number, subject: string | null = null): StoredSchema | null {
+    const all = this.contexts.get(context)?.byId.get(id) ?? NONE
+    const own = all.length < 2 ? all : all.filter((one) => this.usesOf(one).some((use) => use.subject === subject))
+    const schemas = own.length > 0 ? own : all
     // The one that was written last. Compaction must not change this, so it follows from the records that are left.
     const latest = (schema: StoredSchema): number => Math.max(...this.usesOf(schema).map(({ offset }) => offset))
     return schemas.length < 2 ? (schemas[0] ?? null) : schemas.reduce((a, b) => (latest(a) > latest(b) ? a : b))
@@ -119,7 +130,7 @@ export class SchemaIndex {
   }
 
   highestId(context: string): number {
-    return this.contexts.get(context)?.highestId ?? 0
+    return Math.max(this.contexts.get(context)?.highestId ?? 0, this.formerIds.get(context) ?? 0)
   }
 
   /** By context. */
@@ -144,9 +155,11 @@ export class SchemaIndex {
     this.context(context).highestId = id
   }
 
-  /** Forgets a context that has no schemas, with its highest id. */
+  /** Forgets a context that has no schemas, except for its highest id. */
   forgetContext(context: string): void {
-    if (this.contexts.get(context)?.byId.size === 0) this.contexts.delete(context)
+    if (this.contexts.get(context)?.byId.size !== 0) return
+    this.formerIds.set(context, this.highestId(context))
+    this.contexts.delete(context)
   }
 
   put(place: Omit<Version, 'schema'>, id: number, content: SchemaContent): void {
@@ -177,6 +190,7 @@ export class SchemaIndex {
     const { subject } = version
     this.release(subject, version.version)
     this.broken.get(subject)?.delete(version.version)
+    this.cleared.get(subject)?.delete(version.version)
     const versions = this.subjects.get(subject) ?? []
     if (versions.length === 0) {
       this.subjects.set(subject, versions)
@@ -195,6 +209,7 @@ export class SchemaIndex {
   remove(subject: string, number: number): void {
     this.release(subject, number)
     this.broken.get(subject)?.delete(number)
+    this.cleared.get(subject)?.delete(number)
     const versions = this.subjects.get(subject) ?? []
     const at = versions.findIndex(({ version }) => version === number)
     const [version] = at < 0 ? [] : versions.splice(at, 1)
@@ -213,7 +228,10 @@ export class SchemaIndex {
   forgetDeleted({ context, name }: SubjectName): void {
     const all = (): readonly string[] => this.names.filter((subject) => parseSubject(subject).context === context)
     for (const subject of name === '' ? all() : [writeSubject({ context, name })])
-      for (const { version } of this.versionsOf(subject).filter(({ deleted }) => deleted)) this.remove(subject, version)
+      for (const { version } of this.versionsOf(subject).filter(({ deleted }) => deleted)) {
+        this.remove(subject, version)
+        this.cleared.set(subject, (this.cleared.get(subject) ?? new Set<number>()).add(version))
+      }
   }
 
   private meansAnother({ subject, version }: Version): void {

@@ -63,6 +63,8 @@ export class RegistryState {
     const { version } = key
     const subject = plainSubject(key.subject)
     if (value === null || version <= schemas.latestNumber(subject)) return null
+    // What stood in its place would not come back.
+    if (schemas.referenced(subject, version) !== null || schemas.clearedOf(subject).includes(version)) return null
     const { context } = parseSubject(subject)
     const highestId = schemas.highestId(context)
     this.useSchema({ subject, version, offset }, value as Record<string, unknown>)
@@ -125,6 +127,7 @@ export class RegistryState {
       case 'NOOP':
         for (const [context, id] of Object.entries(value?.['highestIds'] ?? {}))
           this.schemas.raiseHighestId(context, Number(id))
+        if (key.context !== undefined) this.schemas.forgetContext(key.context)
     }
   }
 
@@ -153,7 +156,9 @@ export class RegistryState {
 }
 
 function plainKey(key: SchemaKey): SchemaKey {
-  return 'subject' in key && key.subject !== null ? { ...key, subject: plainSubject(key.subject) } : key
+  if (!('subject' in key) || key.subject === null) return key
+  const subject = plainSubject(key.subject)
+  return key.keytype !== 'SCHEMA' && subject === '' ? { ...key, subject: null } : { ...key, subject }
 }
 
 function replace<T>(settings: Map<string, T>, subject: string | null, value: T | null): void {

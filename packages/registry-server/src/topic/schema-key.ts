@@ -3,7 +3,7 @@ export type SchemaKey =
   | { readonly keytype: 'SCHEMA'; readonly subject: string; readonly version: number; readonly magic: 1 }
   | { readonly keytype: SubjectKeyType; readonly subject: string | null; readonly magic: 0 }
   | { readonly keytype: 'CONTEXT'; readonly tenant: string; readonly context: string; readonly magic: 0 }
-  | { readonly keytype: 'NOOP'; readonly magic: 0 }
+  | { readonly keytype: 'NOOP'; readonly context?: string; readonly magic: 0 }
 
 type SubjectKeyType = 'CONFIG' | 'MODE' | 'DELETE_SUBJECT' | 'CLEAR_SUBJECT'
 
@@ -17,7 +17,7 @@ export function encodeKey(key: SchemaKey): Uint8Array {
 /** Takes the members in any order, as old releases wrote them. Throws an `Error` that says what is wrong. */
 export function decodeKey(bytes: Uint8Array): SchemaKey {
   const { keytype, subject = null, version, tenant = 'default', context } = membersOf(bytes)
-  if (keytype === 'NOOP') return { keytype, magic: 0 }
+  if (keytype === 'NOOP') return { keytype, ...(typeof context === 'string' && { context }), magic: 0 }
   if (keytype === 'SCHEMA') {
     if (typeof subject !== 'string' || !Number.isSafeInteger(version))
       throw new Error('the key has no subject or no version')

@@ -97,3 +97,23 @@ test('a name with the default context twice is refused, also as an alias, becaus
   expect(await registry.register('b', '"int"')).toBe('422 42208')
   expect(await registry.call('GET /subjects/a/versions/1')).toMatchObject({ id: 1 })
 })
+
+test('a context that comes again does not give its ids a second time, also after compaction', async () => {
+  await using registry = await TestRegistry.start()
+  const remove = async (subject: string): Promise<void> => {
+    for (const query of ['', '?permanent=true']) await registry.call(`DELETE /subjects/${subject}${query}`)
+  }
+  await registry.register(':.test:a', record('A', 'x'))
+  await remove(':.test:a')
+  await registry.call('DELETE /contexts/.test')
+  // Once more, with nothing but settings.
+  await registry.call('PUT /config/:.test:', { compatibility: 'FULL' })
+  await registry.call('DELETE /contexts/.test')
+  await registry.register('b', record('B', 'x'))
+  await remove('b')
+  registry.topic.compact()
+  await using restarted = await TestRegistry.start(registry.topic)
+  expect(await restarted.call('GET /contexts')).toStrictEqual(['.'])
+  expect(await restarted.register(':.test:a', record('B', 'x'))).toBe(2)
+  expect(await restarted.register(':.other:a', record('B', 'x'))).toBe(1)
+})

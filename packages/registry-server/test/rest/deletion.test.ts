@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { RegistryState } from '../../src/subjects/state.ts'
 import { record, TestRegistry } from './registry.ts'
 
 test('a subject is deleted in two steps, and then begins anew', async () => {
@@ -112,6 +113,30 @@ describe('a type that a schema uses', () => {
     expect(await other.call('GET /subjects/a/versions/1?deleted=true')).toMatchObject({ id: 1, deleted: true })
     await registry.call('DELETE /subjects/c?permanent=true')
     expect(await other.call('GET /subjects/a/versions/1?deleted=true')).toBe('404 40402')
+  })
+
+  async function retained(): Promise<TestRegistry> {
+    const registry = await started()
+    for (const path of ['b', 'a', 'a?permanent=true']) await registry.call(`DELETE /subjects/${path}`)
+    return registry
+  }
+
+  test('lets readers of old records find the version of that schema while it is retained', async () => {
+    await using registry = await retained()
+    const sent = { schema: JSON.stringify(user), references }
+    expect(await registry.call('POST /subjects/b?deleted=true', sent)).toMatchObject({ id: 2, version: 1 })
+    expect(await registry.register('b', user, { references })).toBe('422 42201')
+    await registry.call('PUT /mode/c', { mode: 'IMPORT' })
+    expect(await registry.register('c', user, { references, id: 2 })).toBe('422 42201')
+  })
+
+  test('stays retained if its import is not committed', async () => {
+    await using registry = await retained()
+    const state = new RegistryState(() => undefined)
+    await (await registry.topic.open(state.apply, state.markBroken)).close()
+    const key = { keytype: 'SCHEMA', subject: 'a', version: 1, magic: 1 } as const
+    state.preview([{ key, value: { id: 1, schema: JSON.stringify(enumeration('x')) } }], 100)?.()
+    expect(state.schemas.referenced('a', 1)).not.toBeNull()
   })
 
   test('is not replaced by an import', async () => {

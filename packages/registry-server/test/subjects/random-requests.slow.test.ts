@@ -33,6 +33,7 @@ function requests(draw: Draw): readonly Sent[] {
     [[`DELETE /config/${subject}`]],
     [[`DELETE /mode/${subject}`]],
     [['DELETE /contexts/.x']],
+    [['DELETE /subjects/:.x:a'], ['DELETE /subjects/:.x:a?permanent=true'], ['DELETE /contexts/.x']],
   ])
 }
 

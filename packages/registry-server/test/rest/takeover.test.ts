@@ -1,0 +1,67 @@
+import { expect, test } from 'vitest'
+import { MemoryTopic } from '../../src/topic/memory-log.ts'
+import { TestRegistry } from './registry.ts'
+
+type Written = readonly [key: object, value: object | null]
+
+function topicWith(...records: readonly Written[]): MemoryTopic {
+  const topic = new MemoryTopic()
+  for (const [key, value] of records)
+    topic.append(new TextEncoder().encode(JSON.stringify(key)), value === null ? null : JSON.stringify(value))
+  return topic
+}
+
+function schema(subject: string, version: number, id: number, text: string | null): Written {
+  const key = { keytype: 'SCHEMA', subject, version, magic: 1 }
+  return [key, text === null ? null : { subject, version, id, schema: text, deleted: false }]
+}
+
+function about(keytype: string, subject: string, value: object = {}): Written {
+  return [
+    { keytype, subject, magic: 0 },
+    { subject, ...value },
+  ]
+}
+
+test('versions that were cleared for an import stay away when their subject is deleted once more', async () => {
+  const topic = topicWith(
+    schema('a', 1, 1, '"int"'),
+    schema('a', 2, 2, '"long"'),
+    about('DELETE_SUBJECT', 'a', { version: 2 }),
+    about('CLEAR_SUBJECT', 'a'),
+  )
+  await using registry = await TestRegistry.start(topic)
+  await registry.register('a', '"string"')
+  expect(await registry.call('DELETE /subjects/a')).toStrictEqual([1])
+  topic.compact()
+  await using restarted = await TestRegistry.start(topic)
+  expect(await restarted.call('GET /subjects')).toStrictEqual([])
+})
+
+test('a context that another registry has deleted goes on with its ids', async () => {
+  const context = { keytype: 'CONTEXT', tenant: 'default', context: '.x', magic: 0 }
+  const topic = topicWith([context, {}], schema(':.x:a', 1, 7, '"int"'), schema(':.x:a', 1, 7, null), [context, null])
+  await using registry = await TestRegistry.start(topic)
+  expect(await registry.register(':.x:a', '"string"')).toBe(8)
+})
+
+test('an id that was given to two schemas means that of the subject which is asked for', async () => {
+  const topic = topicWith(
+    schema('a', 1, 1, '"int"'),
+    about('DELETE_SUBJECT', 'a', { version: 1 }),
+    schema('b', 1, 1, '"string"'),
+  )
+  await using registry = await TestRegistry.start(topic)
+  expect(await registry.call('GET /schemas/ids/1?subject=a')).toMatchObject({ subject: 'a', schema: '"int"' })
+  for (const query of ['', '?subject=b', '?subject=c'])
+    expect(await registry.call(`GET /schemas/ids/1${query}`)).toMatchObject({ schema: '"string"' })
+})
+
+test('settings that name the default context stay deleted after compaction', async () => {
+  const topic = topicWith(about('CONFIG', ':.:', { compatibilityLevel: 'NONE' }))
+  await using registry = await TestRegistry.start(topic)
+  expect(await registry.call('DELETE /config')).toStrictEqual({ compatibilityLevel: 'NONE' })
+  topic.compact()
+  await using restarted = await TestRegistry.start(topic)
+  expect(await restarted.call('GET /config')).toStrictEqual({ compatibilityLevel: 'BACKWARD' })
+})
