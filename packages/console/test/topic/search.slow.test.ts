@@ -1,5 +1,7 @@
+import { MillraceError } from '@millrace/base'
+import { TopicSearch } from '@millrace/query'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { PageView } from '../../src/pages/page.ts'
 import { messagesPage } from '../../src/pages/topic/messages/messages-page.ts'
 import { Visitor } from '../../src/visitors/visitor.ts'
@@ -73,6 +75,36 @@ describe('a search', () => {
     const page = await outcomeOf(query)
     expect(textOf(page)).toMatch(/1 value of orders is not JSON .* Searched all, 1 found 6,002 records/)
     expect(page.data).toMatchObject({ search: { notes: [{ kind: 'not-json', count: 1 }] } })
+  })
+
+  it('that fails says why, and goes on when it is asked for again', async () => {
+    const query = { filter: 'k4007' }
+    const failure = new MillraceError('UNREACHABLE', 'The registry does not answer.', { fix: 'Start it.' })
+    const failing = vi.spyOn(TopicSearch.prototype, 'run').mockRejectedValue(failure)
+    onTestFinished(() => failing.mockRestore())
+    await open(query)
+    const page = await open(query)
+    expect(textOf(page)).toContain('The registry does not answer.')
+    expect(page.refreshMs).toBe(Infinity)
+    failing.mockRestore()
+    expect(textOf(await outcomeOf(query))).toContain('Searched all, 1 found')
+  })
+
+  it('that could not look for new records once does not say so for ever', async () => {
+    const query = { filter: 'k2007' }
+    await outcomeOf(query)
+    const failure = new MillraceError('UNREACHABLE', 'No broker answers.', { fix: 'Start one.' })
+    const failing = vi.spyOn(TopicSearch.prototype, 'extend').mockRejectedValueOnce(failure)
+    onTestFinished(() => failing.mockRestore())
+    expect(textOf(await open(query))).toContain('No broker answers.')
+    expect(textOf(await open(query))).not.toContain('No broker answers.')
+  })
+
+  it('that is repeated does not find records that were deleted meanwhile', async () => {
+    const query = { filter: "key in ('k1', 'k5999')" }
+    expect(textOf(await outcomeOf(query))).toContain('Searched all, 2 found')
+    await cluster.client.admin.deleteRecords('orders', 1, 1)
+    expect(textOf(await outcomeOf(query))).toContain('Searched all, 1 found')
   })
 
   it('says what is wrong with a condition, and where', async () => {

@@ -128,11 +128,15 @@ export class TopicSearch {
     this.stretches.splice(at, 1)
   }
 
-  /** Adds the records that were written since the search began, and partitions that are new or have a leader again. They are read next. Returns whether there are any. */
+  /**
+   * Adds the records that were written since the search began, and partitions that are new or have a leader again. They are read next. Returns whether there are any.
+   * Found records that are before the start of their partition now are forgotten.
+   */
   async extend(): Promise<boolean> {
     const { client, topic, from, to, partitions, position } = this.options
     const known = await this.partitionsOfSameTopic()
     const all = await rangesOf(client, topic, { from, to, partitions, onlyLed: true })
+    await this.forgetDeleted(all)
     this.withoutLeader = (partitions ?? known).filter((one) => !all.some(({ partition }) => partition === one))
     const added = all.map((range) => {
       const start = Math.max(range.start, this.ends.get(range.partition) ?? 0)
@@ -148,6 +152,14 @@ export class TopicSearch {
     })
     this.stretches = [{ left, found: [] }, ...this.stretches]
     return true
+  }
+
+  private async forgetDeleted(ranges: readonly OffsetRange[]): Promise<void> {
+    if (this.stretches.every(({ found }) => found.length === 0)) return
+    const firsts = await this.options.client.admin.partitionOffsets(ranges, 'earliest')
+    const starts = new Map(ranges.map(({ partition }, at) => [partition, firsts[at]]))
+    for (const stretch of this.stretches)
+      stretch.found = stretch.found.filter(({ partition, offset }) => offset >= (starts.get(partition) ?? 0))
   }
 
   private async partitionsOfSameTopic(): Promise<readonly number[]> {

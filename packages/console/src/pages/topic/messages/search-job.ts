@@ -30,6 +30,8 @@ export class SearchJob implements Job {
   private search: TopicSearch
   /** When it was shown as running; null if it has been shown otherwise since. */
   private shownRunningMs: number | null = null
+  /** Whether it has failed since it was shown last. It does not try again before somebody has seen why. */
+  private hasFailed = false
   private running: AbortController | null = null
   private startedMs = 0
   private searchedMs = 0
@@ -66,19 +68,21 @@ export class SearchJob implements Job {
 
   /** Called when a page shows its state. */
   shown(): void {
+    this.hasFailed = false
     this.shownRunningMs = this.isRunning ? performance.now() : null
   }
 
   /** A search that is asked for again also has to read what was written since. One that a page waits for does not, or on a busy topic it would never end. */
   async addNewRecords(): Promise<void> {
-    if (this.isRunning || this.isAwaited || this.state.position === null) return
+    if (this.isRunning || this.isAwaited || this.hasFailed || this.state.position === null) return
+    this.problem = null
     try {
       const hasNew = await this.search.extend()
       if (!hasNew || !this.isFull || this.isRunning) return
       this.search = new TopicSearch(this.options)
       this.searchedMs = 0
     } catch (error) {
-      this.problem = problemIn(error)
+      this.fail(error)
     }
   }
 
@@ -98,7 +102,7 @@ export class SearchJob implements Job {
 
   /** Whether there is more to search for this number of records. */
   canGoOn(wanted: number): boolean {
-    return !this.isRunning && !this.state.isDone && !this.isEnough(wanted)
+    return !this.isRunning && !this.hasFailed && !this.state.isDone && !this.isEnough(wanted)
   }
 
   /** Searches until so many records are found, from where it has stopped. */
@@ -118,6 +122,11 @@ export class SearchJob implements Job {
     this.running?.abort()
   }
 
+  private fail(error: unknown): void {
+    this.problem = problemIn(error)
+    this.hasFailed = true
+  }
+
   private isEnough(wanted: number): boolean {
     return this.isFull || this.state.foundInOrder >= wanted
   }
@@ -126,7 +135,7 @@ export class SearchJob implements Job {
     try {
       while (!signal.aborted && !this.state.isDone && !this.isEnough(wanted)) await this.search.run(signal)
     } catch (error) {
-      this.problem = problemIn(error)
+      this.fail(error)
     }
   }
 }
