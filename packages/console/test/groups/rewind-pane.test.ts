@@ -41,6 +41,7 @@ function rewindTo(...wanted: readonly number[]): Rewind {
     of: '',
     keepsUnread: true,
     plan: planOf(places, true),
+    topicIds: [],
     left: 0,
     isTooLarge: false,
   }

@@ -1,3 +1,5 @@
+import { createHash } from 'node:crypto'
+import type { PartitionLag, TopicPartition } from '@millrace/client'
 import { countOf } from '../../text/numbers.ts'
 import { addressOf, type Change, type ChangeRequest, Refusal } from '../page.ts'
 import { placeText } from './group-reading.ts'
@@ -25,6 +27,7 @@ export const moveGroup: Change = {
         LOOK_AGAIN,
       )
     const offsets = plan.map(({ topic, partition, to: offset }) => ({ topic, partition, offset }))
+    await refuseOutdated(request, offsets)
     await visitor.client.admin.groups.alterOffsets(name, offsets)
     const message = `${countOf(plan.length, 'partition')} of ${name} ${plan.length === 1 ? 'was' : 'were'} moved. Its consumers go on there when they start.`
     return { message, to: addressOf(['groups', name]) }
@@ -39,11 +42,39 @@ export const deleteGroup: Change = {
     const name = params['group'] ?? ''
     await refuseMembers(request, name)
     const committed = await visitor.client.admin.groups.offsets(name)
-    if (String(committed.length) !== form['offsets'])
+    const { seen } = form
+    if (String(committed.length) !== form['offsets'] || (seen !== undefined && seen !== offsetsDigest(committed)))
       throw new Refusal(409, `Group ${name} has other offsets than before.`, LOOK_AGAIN)
     await visitor.client.admin.groups.delete(name)
     return { message: `Group ${name} was deleted.`, to: '/groups' }
   },
+}
+
+/** Stands for the committed offsets in a form, however many they are. */
+export function offsetsDigest(partitions: readonly Pick<PartitionLag, 'topic' | 'partition' | 'offset'>[]): string {
+  const places = partitions.flatMap((one) => (one.offset === null ? [] : `${placeText(one)}:${one.offset}`))
+  return createHash('sha256').update(places.toSorted().join()).digest('hex')
+}
+
+/** The offsets must still mean the same records. From one that was deleted, many consumers would go on at the end. */
+async function refuseOutdated(
+  { visitor, form }: ChangeRequest,
+  offsets: readonly (TopicPartition & { readonly offset: number })[],
+): Promise<void> {
+  const { admin } = visitor.client
+  const [topics, starts] = await Promise.all([
+    admin.describeTopics([...new Set(offsets.map(({ topic }) => topic))]),
+    admin.partitionOffsets(offsets, 'earliest'),
+  ])
+  const seen = form['topics']?.split(',')
+  const other = topics.find(({ topicId }) => seen?.includes(topicId) === false)
+  if (other !== undefined)
+    throw new Refusal(409, `Topic ${other.name} was deleted and created again since you opened the page.`, LOOK_AGAIN)
+  for (const [at, { topic, partition, offset }] of offsets.entries()) {
+    const start = starts[at] ?? 0
+    if (offset < start)
+      throw new Refusal(409, `Partition ${partition} of ${topic} begins at offset ${start} now.`, LOOK_AGAIN)
+  }
 }
 
 async function refuseMembers({ visitor }: ChangeRequest, name: string): Promise<void> {

@@ -3,7 +3,8 @@ import type { GroupState } from '@millrace/findings'
 import { countOf } from '../../text/numbers.ts'
 import { changePanel } from '../change-panel.ts'
 import { addressOf, type Page, type PageRequest, type PageView, Refusal } from '../page.ts'
-import { type GroupDetails, type GroupPartition, placeText, readGroup } from './group-reading.ts'
+import { offsetsDigest } from './group-changes.ts'
+import { firstUnreadOf, type GroupDetails, type GroupPartition, placeText, readGroup } from './group-reading.ts'
 import { groupCharts } from './group-charts.ts'
 import { kindOf, stateText } from './groups-page.ts'
 import { membersTable } from './members.ts'
@@ -74,7 +75,10 @@ interface Stuck {
 /** The record at which the group stands still, if it still does. */
 function stuckOf({ partitions }: GroupDetails, { finding }: GroupJudgement): Stuck | null {
   const { topic, partition, offset } = finding?.subject ?? {}
-  const place = partitions.find((one) => one.topic === topic && one.partition === partition && one.offset === offset)
+  const place = partitions.find(
+    (one) =>
+      one.topic === topic && one.partition === partition && (one.offset === offset || firstUnreadOf(one) === offset),
+  )
   return place === undefined || offset === undefined ? null : { place, offset }
 }
 
@@ -102,7 +106,11 @@ function deletePanel(group: GroupDetails, { visitor }: PageRequest): Markup {
         again begin where their setting <code>auto.offset.reset</code> says.`,
       command: `millrace group delete ${commandText(name)}`,
       refusal: members.length === 0 ? null : `${name} has ${countOf(members.length, 'member')}. Stop them first.`,
-      action: { address: addressOf(['groups', name, 'delete']), text: `Delete ${name}`, fields: { offsets } },
+      action: {
+        address: addressOf(['groups', name, 'delete']),
+        text: `Delete ${name}`,
+        fields: { offsets, seen: offsetsDigest(partitions) },
+      },
       cancel: addressOf(['groups', name]),
     },
     visitor,

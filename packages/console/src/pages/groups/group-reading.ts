@@ -66,6 +66,11 @@ export function placeText({ topic, partition }: { readonly topic: string; readon
   return `${topic}:${partition}`
 }
 
+/** The offset of the first unread record. It is behind the committed one if markers of transactions or aborted records follow. */
+export function firstUnreadOf({ offset, end, lag }: PartitionLag): number | null {
+  return end === null || lag === null ? offset : end - lag
+}
+
 interface NodeGroup {
   readonly partitions: readonly {
     readonly topic: string

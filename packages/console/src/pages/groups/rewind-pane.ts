@@ -157,6 +157,7 @@ function doPart(group: GroupDetails, rewind: Rewind, mayChange: boolean): Markup
       <p class="bar foot"><button disabled aria-describedby="why">${what}</button>${copy}</p>`
   return html`<form method="post" action="${addressOf(['groups', group.name, 'offsets'])}" class="bar foot">
     <input type="hidden" name="plan" value="${encodePlan(rewind.plan)}" />
+    <input type="hidden" name="topics" value="${rewind.topicIds.join()}" />
     <button class="go">${what}</button>${copy}
   </form>`
 }

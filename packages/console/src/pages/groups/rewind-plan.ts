@@ -23,6 +23,8 @@ export function targetIn(text: string, nowMs: number): Target | null {
 export interface Place extends TopicPartition {
   /** The committed offset. */
   readonly from: number
+  /** The first record from there on. Default: `from`. */
+  readonly firstUnread?: number
   readonly start: number
   readonly end: number
   /** May be outside of the partition. */
@@ -41,11 +43,11 @@ export interface Move extends TopicPartition {
 
 /** What becomes of each partition. With `keepsUnread` one stays where it is if it would skip records that the group has not read. */
 export function planOf(places: readonly Place[], keepsUnread: boolean): readonly Move[] {
-  return places.map(({ topic, partition, from, start, end, wanted }) => {
+  return places.map(({ topic, partition, from, firstUnread = from, start, end, wanted }) => {
     const target = Math.min(end, Math.max(start, wanted))
     // Records before the start are deleted, so nobody can read or skip them.
     const next = Math.min(end, Math.max(start, from))
-    const skipped = Math.max(0, target - next)
+    const skipped = Math.max(0, target - Math.max(next, firstUnread))
     const stays = target === from || (keepsUnread && skipped > 0)
     const to = stays ? from : target
     return { topic, partition, from, to, again: stays ? 0 : Math.max(0, next - target), skipped, stays }

@@ -1,6 +1,6 @@
 import { commandText } from '@millrace/base'
 import type { PageRequest } from '../page.ts'
-import { type GroupDetails, type GroupPartition, placeText } from './group-reading.ts'
+import { firstUnreadOf, type GroupDetails, type GroupPartition, placeText } from './group-reading.ts'
 import { type Move, type Place, planOf, type Target, targetIn } from './rewind-plan.ts'
 
 /** More are for the command. */
@@ -15,6 +15,8 @@ export interface Rewind {
   readonly of: string
   readonly keepsUnread: boolean
   readonly plan: readonly Move[]
+  /** The ids of the topics for which the plan was made. */
+  readonly topicIds: readonly string[]
   /** Partitions without a leader or without a committed offset, which nobody can move. */
   readonly left: number
   /** Too many partitions were chosen. */
@@ -34,13 +36,17 @@ export async function readRewind(
   const movable = chosen.filter(isMovable)
   const isTooLarge = movable.length > MOST_PARTITIONS
   const keepsUnread = unread !== 'skip'
-  const places = target === null || isTooLarge ? [] : await placesAt(visitor.client, movable, target)
+  const isPlanned = target !== null && !isTooLarge && movable.length > 0
+  const names = [...new Set(movable.map(({ topic }) => topic))]
+  const topics = isPlanned ? await visitor.client.admin.describeTopics(names) : []
+  const places = isPlanned ? await placesAt(visitor.client, movable, target) : []
   return {
     given,
     target,
     of,
     keepsUnread,
     plan: planOf(places, keepsUnread),
+    topicIds: topics.map(({ topicId }) => topicId),
     left: chosen.length - movable.length,
     isTooLarge,
   }
@@ -61,12 +67,15 @@ async function placesAt(
     admin.partitionOffsets(partitions, 'earliest'),
     target.kind === 'time' ? admin.partitionOffsets(partitions, { timestamp: target.ms }) : [],
   ])
-  return partitions.flatMap(({ topic, partition, offset: from, end }, at) => {
+  return partitions.flatMap((one, at) => {
+    const { topic, partition, offset: from, end } = one
     const start = starts[at] ?? null
     // It has lost its leader in between.
     if (start === null) return []
     const wanted = { start, end, offset: target.kind === 'offset' ? target.offset : end, time: found[at] ?? end }
-    return [{ topic, partition, from, start, end, wanted: wanted[target.kind] }]
+    return [
+      { topic, partition, from, firstUnread: firstUnreadOf(one) ?? from, start, end, wanted: wanted[target.kind] },
+    ]
   })
 }
 

@@ -1,0 +1,74 @@
+import { createTestCluster, type TestCluster } from '@millrace/testing'
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { deleteGroup, moveGroup } from '../../src/pages/groups/group-changes.ts'
+import { groupPage } from '../../src/pages/groups/group-page.ts'
+import type { PageRequest, PageView } from '../../src/pages/page.ts'
+import { Visitor } from '../../src/visitors/visitor.ts'
+import { requestFor, textOf } from '../pages.ts'
+import { finding, group, snapshot } from '../snapshot.ts'
+
+type Fields = Readonly<Record<string, string>>
+
+let cluster: TestCluster
+
+beforeAll(async () => {
+  cluster = await createTestCluster({ nodes: 1 })
+})
+afterAll(() => cluster.close())
+
+function requestOf(name: string, query: Fields = {}, seen = snapshot()): PageRequest {
+  const visitor = new Visitor({ name: null, client: cluster.client, mayChange: true })
+  return requestFor(seen, { params: { group: name }, query, visitor })
+}
+
+function formIn({ main }: PageView): Fields {
+  const fields = main.text.matchAll(/type="hidden" name="([^"]*)" value="([^"]*)"/g)
+  return Object.fromEntries(Array.from(fields, ([, name, value]) => [name, value]))
+}
+
+async function commit(name: string, offset: number): Promise<void> {
+  await cluster.client.admin.groups.alterOffsets(name, [{ topic: name, partition: 0, offset }])
+}
+
+/** A topic with three records, and a group of the same name. */
+async function create(name: string, offset: number): Promise<void> {
+  await cluster.client.admin.createTopic({ name, partitions: 1 })
+  await cluster.send(name, [{ value: 'a' }, { value: 'b' }, { value: 'c' }])
+  await commit(name, offset)
+}
+
+it('a plan for a deleted topic skips no records of the one that has its name', async () => {
+  await create('again', 0)
+  const form = formIn(await groupPage.show(requestOf('again', { rewind: 'end', unread: 'skip' })))
+  await cluster.client.admin.deleteTopic('again')
+  await create('again', 0)
+  await expect(moveGroup.make({ ...requestOf('again'), form })).rejects.toThrow('deleted and created again')
+})
+
+it('a group is not moved to an offset that was deleted since the plan', async () => {
+  await create('short', 2)
+  const form = formIn(await groupPage.show(requestOf('short', { rewind: 'start' })))
+  await cluster.client.admin.deleteRecords('short', 0, 1)
+  await expect(moveGroup.make({ ...requestOf('short'), form })).rejects.toThrow('begins at offset 1 now')
+})
+
+it('a group is not deleted if it has other offsets than the person has seen', async () => {
+  await create('used', 1)
+  const form = formIn(await groupPage.show(requestOf('used', { change: 'delete' })))
+  await commit('used', 2)
+  await expect(deleteGroup.make({ ...requestOf('used'), form })).rejects.toThrow('other offsets than before')
+})
+
+it('a group that stands still behind the marker of a transaction can skip that one record', async () => {
+  const { client } = cluster
+  await client.admin.createTopic({ name: 'paid', partitions: 1 })
+  const producer = client.producer({ transactionalId: 'payer' })
+  for (const value of ['read', 'bad'])
+    await producer.transaction(async (transaction) => void (await transaction.send({ topic: 'paid', value })))
+  await commit('paid', 1)
+  const subject = { type: 'group', name: 'paid', topic: 'paid', partition: 0, offset: 2 } as const
+  const seen = snapshot({ groups: [group('paid')], findings: [finding({ kind: 'group-stands-still', subject })] })
+  const page = await groupPage.show(requestOf('paid', { rewind: '3', unread: 'skip' }, seen))
+  expect(page.main.text).toContain('href="/groups/paid?rewind=3&amp;of=paid%3A0&amp;unread=skip"')
+  expect(textOf(page)).toContain('1 record is never read.')
+})
