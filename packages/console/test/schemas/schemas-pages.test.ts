@@ -7,7 +7,7 @@ import { subjectPage } from '../../src/pages/schemas/subject-page.ts'
 import { messagesPage } from '../../src/pages/topic/messages/messages-page.ts'
 import { Visitor } from '../../src/visitors/visitor.ts'
 import { requestFor, textOf } from '../pages.ts'
-import { snapshot, topic } from '../snapshot.ts'
+import { NOW_MS, snapshot, topic } from '../snapshot.ts'
 
 const ORDER = { type: 'record', name: 'Order', fields: [{ name: 'id', type: 'long' }] }
 const NEWER = { ...ORDER, fields: [...ORDER.fields, { name: 'note', type: 'string', default: '' }] }
@@ -67,4 +67,10 @@ test('another scale of a decimal gets a warning, whichever of both versions is s
   expect(await open(subjectPage, { params })).toContain(warning)
   expect(await open(subjectPage, { params, query: { version: '1', compare: '2' } })).toContain(warning)
   expect(await open(subjectPage, { params: { subject: 'orders-value' } })).not.toContain('Warning')
+})
+
+test('the first look after a long time does not list subjects that were deleted since', async () => {
+  expect(await open(schemasPage)).toContain('secrets-value')
+  await schemas.admin.deleteSubject('secrets-value')
+  expect(await open(schemasPage, { nowMs: NOW_MS + 3_600_000 })).not.toContain('secrets-value')
 })

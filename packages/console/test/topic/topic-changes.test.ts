@@ -125,6 +125,12 @@ describe('a topic', () => {
     await expect(admin.describeTopic('gone')).rejects.toThrow('gone')
   })
 
+  it('whose records have not been counted yet is not called empty before it is deleted', async () => {
+    await cluster.client.admin.createTopic({ name: 'young' })
+    await cluster.send('young', [{ value: 'v' }])
+    expect((await look(partitionsPage, 'young', { change: 'topic' })).text).toContain('Its records are deleted')
+  })
+
   it('can only be looked at where nobody logs in', async () => {
     await cluster.client.admin.createTopic({ name: 'shown' })
     const view = await partitionsPage.show(requestOf('shown', { change: 'topic' }, false))

@@ -14,6 +14,8 @@ export interface SubjectState {
 }
 
 const FRESH_MS = 10_000
+/** An older list is not shown. */
+const KEPT_MS = 60_000
 
 type Latest = Omit<SubjectState, 'topic'>
 
@@ -48,7 +50,8 @@ export async function subjectsOf(request: PageRequest): Promise<readonly Subject
 
 /** Of a large registry this takes seconds. So people see the list as it was while it is read again. */
 async function latestOf(registry: SchemaRegistry, nowMs: number): Promise<readonly Latest[]> {
-  const known = lists.get(registry)
+  const last = lists.get(registry)
+  const known = last !== undefined && Math.abs(nowMs - last.atMs) < KEPT_MS ? last : undefined
   if (known !== undefined && Math.abs(nowMs - known.atMs) < FRESH_MS) return known.subjects
   const subjects = registry.admin
     .latestSchemas()
