@@ -20,7 +20,7 @@ export interface AvroTypes {
 }
 
 const DAY_MS = 86_400_000
-const NUMBERS = new Set(['int', 'long', 'abstract:long', 'float', 'double'])
+export const NUMBERS = new Set(['int', 'long', 'abstract:long', 'float', 'double'])
 
 /** Types for the logical types of Avro, by their names. */
 export type LogicalTypes = Readonly<Record<string, LogicalClass>>
@@ -190,11 +190,19 @@ function dateTypes(avsc: Library): Record<string, LogicalClass> {
   const dateType = (unitMs: number): LogicalClass =>
     class extends avsc.types.LogicalType {
       protected override _fromValue(value: number | bigint): Date {
-        return new Date(Math.floor(Number(value) * unitMs))
+        if (typeof value === 'number') return new Date(Math.floor(unitMs < 1 ? value / 1000 : value * unitMs))
+        // As a number, the last microsecond of 9999 would be in the year 10000.
+        const ms = unitMs < 1 ? value / 1000n - (value % 1000n < 0n ? 1n : 0n) : value
+        const date = new Date(Number(ms))
+        if (Number.isNaN(date.getTime()))
+          throw new Error(`no Date holds the time ${value}; read it with \`dates: false\``)
+        return date
       }
-      protected override _toValue(date: unknown): number | undefined {
+      protected override _toValue(date: unknown): number | bigint | undefined {
         if (!(date instanceof Date) || Number.isNaN(date.getTime())) return undefined
-        return unitMs < 1 ? Math.round(date.getTime() / unitMs) : Math.floor(date.getTime() / unitMs)
+        const ms = date.getTime()
+        if (unitMs >= 1) return Math.floor(ms / unitMs)
+        return Number.isSafeInteger(ms * 1000) ? ms * 1000 : BigInt(ms) * 1000n
       }
       protected override _resolve(writer: Type): ((value: never) => unknown) | undefined {
         if (writer.typeName === this.typeName) return (date: Date) => date
@@ -225,10 +233,12 @@ export function decimalType(avsc: Library): LogicalClass {
     protected override _toValue(value: unknown): Buffer | undefined {
       if (!['string', 'number', 'bigint'].includes(typeof value)) return undefined
       const [, sign = '', whole = '', fraction = ''] = /^([+-]?)(\d+)(?:\.(\d*))?$/.exec(String(value)) ?? []
-      const kept = fraction.slice(0, this.scale)
-      if (whole === '' || decimal.scaleProblem(this.scale) !== null || /[^0]/.test(fraction.slice(this.scale)))
-        return undefined
-      const digits = BigInt(whole + kept.padEnd(this.scale, '0'))
+      if (whole === '' || decimal.scaleProblem(this.scale) !== null) return undefined
+      // With a negative scale the last digits before the point are not stored either.
+      const end = Math.max(0, whole.length + this.scale)
+      const all = (whole + fraction).padEnd(end, '0')
+      if (/[^0]/.test(all.slice(end))) return undefined
+      const digits = BigInt(all.slice(0, end))
       if (String(digits).length > this.precision) return undefined
       return this.bytesOf(sign === '-' ? -digits : digits)
     }

@@ -18,10 +18,16 @@ export async function loadJsonSchema<T>(): Promise<SchemaLanguage<T>> {
     import('ajv/dist/2020.js'),
     import('ajv-formats'),
   ])
-  const compile = (schema: Schema): ValidateFunction => {
+  const compile = (schema: Schema, { strictNumbers = false } = {}): ValidateFunction => {
     const { schema: main, draft } = knownDraft(parseJson(schema))
     const Dialect = draft === '2020' ? Ajv2020 : draft === '2019' ? Ajv2019 : Ajv
-    const ajv: Ajv = new Dialect({ strict: false, logger: false, validateSchema: false, code: { regExp } })
+    const ajv: Ajv = new Dialect({
+      strict: false,
+      strictNumbers,
+      logger: false,
+      validateSchema: false,
+      code: { regExp },
+    })
     // Since draft 6 it is a word without a meaning, which ajv would refuse.
     ajv.removeKeyword('id')
     useExactMultiples(ajv)
@@ -46,7 +52,8 @@ export async function loadJsonSchema<T>(): Promise<SchemaLanguage<T>> {
   }
   return {
     recordName: (schema) => (parseJson(schema) as { title?: string }).title ?? null,
-    encoder: (schema, id) => encoder(compile(schema), id),
+    // NaN and the infinities are written as null, so they must not pass for numbers.
+    encoder: (schema, id) => encoder(compile(schema, { strictNumbers: true }), id),
     decoder: (writer, reader) => {
       try {
         return decoder(compile(reader ?? writer))
@@ -114,7 +121,10 @@ function misfit(what: string, { errors }: ValidateFunction): SchemaError {
   return new SchemaError(`${what} JSON schema: ${problems.join('; ')}`, 'Correct the value, or change the schema.')
 }
 
-/** Makes `multipleOf` count in decimal digits. Ajv divides doubles, for which 19.99 is no multiple of 0.01. */
+/**
+ * Makes `multipleOf` count in decimal digits. Ajv divides doubles, for which 19.99 is no multiple of 0.01. What that division allows
+ * remains valid, such as 35 * 0.01 = 0.35000000000000003, because producers that check in this way have written it.
+ */
 function useExactMultiples(ajv: Ajv): void {
   ajv.removeKeyword('multipleOf').addKeyword({
     keyword: 'multipleOf',
@@ -122,6 +132,7 @@ function useExactMultiples(ajv: Ajv): void {
     schemaType: 'number',
     errors: false,
     error: { message: ({ schema }) => `must be multiple of ${String(schema)}` },
-    validate: (step: number, value: number) => Decimal.of(value)?.isMultipleOf(new Decimal(String(step))) === true,
+    validate: (step: number, value: number) =>
+      Number.isInteger(value / step) || Decimal.of(value)?.isMultipleOf(new Decimal(String(step))) === true,
   })
 }

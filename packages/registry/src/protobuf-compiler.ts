@@ -111,8 +111,10 @@ export class ProtobufCompiler {
     // These two are as in the types that protobufjs brings along.
     if (fullName === 'google.protobuf.Value') return ({ name }) => camelCase(name)
     if (file === standardFile('google/protobuf/any.proto')) return ({ name }) => name
-    const wanted = ({ name, group }: Field): string =>
-      group === null ? this.cased(name) : name.charAt(0).toLowerCase() + name.slice(1)
+    const wanted = ({ name, group, compiledName }: Field): string => {
+      if (group !== null) return name.charAt(0).toLowerCase() + name.slice(1)
+      return this.keepCase ? name : (compiledName ?? this.cased(name))
+    }
     const fields = Map.groupBy(
       [message, ...message.oneofs].flatMap(({ fields }) => fields),
       wanted,

@@ -104,16 +104,17 @@ interface Keys {
   readonly write: (key: string) => string
 }
 
-/** protobufjs has keys of 64 bits as eight characters. */
+/** protobufjs reads a key of 64 bits as eight characters, and one that its entry leaves out as `0`. It writes digits as the number that they spell. */
 export function keysOf({ util }: Library, type: string): Keys {
   if (!type.endsWith('64')) return { read: (key) => key, write: type === 'string' ? (key) => key : checkedKey(type) }
   const unsigned = isUnsigned(type)
   const { read, write } = long(unsigned)
   return {
-    read: (key) => String(read(util.longFromHash(key, unsigned))),
+    read: (key) => (key === '0' ? key : String(read(util.longFromHash(key, unsigned)))),
     write: (key) => {
       if (!/^-?\d+$/.test(key)) throw misfit('a whole number', key)
-      return util.longToHash(write(BigInt(key)) as never)
+      write(BigInt(key))
+      return String(BigInt(key))
     },
   }
 }

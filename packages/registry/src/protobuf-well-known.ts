@@ -41,6 +41,7 @@ function writeJson(value: unknown): unknown {
   if (typeof value === 'number') return { numberValue: value }
   if (typeof value === 'string') return { stringValue: value }
   if (typeof value === 'boolean') return { boolValue: value }
+  if (value instanceof Date) return writeJson(value.toJSON())
   if (Array.isArray(value)) return { listValue: writeList(value) }
   return { structValue: writeStruct(value) }
 }

@@ -201,3 +201,16 @@ test('a default belongs to the first branch that it fits, and one that fits noth
   await expect(encode(format, { id: 1 }, context)).rejects.toThrow('city must be string, not undefined')
   await expect(decode(format, old)).rejects.toThrow('no matching field for default-less shop.Order.city')
 })
+
+test('the first and last times of databases are dates, and a time that no Date holds is an error', async () => {
+  await using server = await FakeRegistry.start()
+  const registry = schemaRegistry({ url: server.url })
+  const schema = { type: 'long', logicalType: 'timestamp-micros' } as const
+  const [dates, numbers] = [registry.avro({ schema }), registry.avro<bigint>({ schema, dates: false })]
+  for (const text of ['9999-12-31T23:59:59.999Z', '0001-01-01T00:00:00.000Z']) {
+    const micros = BigInt(Date.parse(text)) * 1000n
+    expect(await decode(dates, await encode(numbers, micros + 999n))).toStrictEqual(new Date(text))
+    expect(await decode(numbers, await encode(dates, new Date(text)))).toBe(micros)
+  }
+  await expect(decode(dates, await encode(numbers, 2n ** 63n - 1n))).rejects.toThrow('read it with `dates: false`')
+})

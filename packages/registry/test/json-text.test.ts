@@ -87,6 +87,21 @@ test.each([
   ['floats in their shortest form', { type: 'array', items: 'float' }, '[0.1,0.10000000149011612,-0]', '[0.1,0.1,-0]'],
   ['doubles with the 17 digits of C', 'double', '0.10000000000000001', '0.1'],
   ['numbers in the branch that holds them', ['float', 'double'], '16777217', '{"double":16777217}'],
+  ['floats that other languages round down', 'float', '2097152.2', '2097152.3'],
+  ['decimals with a negative scale', { type: 'array', items: decimal(4, -2) }, '[1200,-100]', '["1200","-100"]'],
+  ['a named decimal beside text', ['string', decimal(4, 2)], '{"bytes":"1.5"}', '"1.50"'],
+  [
+    'a named time beside a date',
+    [logical('int', 'date'), logical('long', 'timestamp-millis')],
+    '{"long":5}',
+    '"1970-01-01T00:00:00.005Z"',
+  ],
+  [
+    'a time that the float beside it cannot hold',
+    ['float', logical('long', 'timestamp-millis')],
+    '16777217',
+    '"1970-01-01T04:39:37.217Z"',
+  ],
   ['any key in a map', { type: 'map', values: 'int' }, '{"__proto__":1}', '{"__proto__":1}'],
   ['the replacement character', 'string', '"\uFFFD\\ud83d\\ude00"', '"\uFFFD😀"'],
 ])('Avro has %s', async (_, type, text, expected) => {
@@ -118,6 +133,7 @@ test.each([
   [logical('long', 'timestamp-millis'), '"2026-01-31T00:00:00.0001Z"', /x must be timestamp-millis/],
   [logical('int', 'time-millis'), '"24:00:00"', /x must be time-millis/],
   [decimal(38, 2), '1.0000000000000000001', /x must be decimal\(38,2\), not 1\.0000000000000000001/],
+  [decimal(4, -2), '1250', /x must be decimal\(4,-2\), not 1250/],
   ['int', '1.0000000000000000001', /x must be int, not 1\.0000000000000000001/],
   ['float', '16777217', /x has more digits than a float holds: the nearest one is 16777216/],
   ['float', '1e39', /the nearest one is Infinity/],
@@ -150,6 +166,12 @@ test('decimals and times have their types as values', async () => {
     b: new Instant(86_400_000_000_000n, '1970-01-02'),
     c: new Instant(1000n, '1970-01-01T00:00:00.000001Z'),
   })
+})
+
+test('times are also read with a given schema', async () => {
+  await using server = await FakeRegistry.start()
+  const format = schemaRegistry({ url: server.url }).jsonText(field(logical('int', 'date')))
+  expect(await decode(format, await encode(format, '{"x":1}'))).toBe('{"x":"1970-01-02"}')
 })
 
 test('JSON Schema keeps all digits, and counts multiples in them', async () => {

@@ -70,3 +70,26 @@ test('JSON Schema has numbers, and bigints only for long integers', async () => 
   const values = [10.5, 1000, 0.123_456_789_012_345_68, 9007199254740993n, '2026-01-31']
   expect(await decode(format, Buffer.concat([prefix, json]))).toStrictEqual(values)
 })
+
+test('the fields of a compiled Protobuf file have the names in JSON that it has', async () => {
+  // message M { string line_1 = 1; }, for which the compiler notes `line1`
+  const file = '0a0161221a0a014d12150a066c696e655f3118012001280952056c696e6531620670726f746f33'
+  const schema = Buffer.from(file, 'hex').toString('base64')
+  expect(await through((registry) => registry.protobuf({ schema }), { line1: 'a' })).toStrictEqual({ line1: 'a' })
+})
+
+test.each([
+  [0.01, 35 * 0.01],
+  [1024, 2n ** 60n],
+  [2 ** -30, 1],
+])('JSON Schema has the multiples that a division of doubles finds: of %d, %s', async (multipleOf, value) => {
+  const schema = JSON.stringify({ type: 'number', multipleOf })
+  expect(await through((registry) => registry.json({ schema }), value)).toBe(value)
+})
+
+test('NaN is not written as a null that the JSON schema forbids', async () => {
+  const withType = (type: unknown): Promise<unknown> =>
+    through((registry) => registry.json({ schema: JSON.stringify({ type: 'array', items: { type } }) }), [Number.NaN])
+  await expect(withType('number')).rejects.toThrow('the value does not fit its JSON schema: 0 must be number')
+  expect(await withType(['number', 'null'])).toStrictEqual([null])
+})

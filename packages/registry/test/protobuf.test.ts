@@ -129,3 +129,23 @@ test('the features of an edition, extensions, and fields whose names differ only
   expect(bytes.toString('hex', 6)).toBe('10001b1c4800')
   expect(await decode(format, bytes)).toStrictEqual({ a_b: 0, aB: 0, inner: { a_b: 0 }, '.shop.isGift': false })
 })
+
+test('a key of 64 bits may be left out if it is 0, and its bytes may look like digits', async () => {
+  await using server = await FakeRegistry.start()
+  const schema = 'syntax = "proto3"; message M { map<uint64, string> m = 1; }'
+  const format = schemaRegistry({ url: server.url }).protobuf<object>({ schema })
+  const m = { [String(Buffer.from('12345678').readBigUInt64LE())]: 'a', '18446744073709551615': 'b' }
+  const bytes = await encode(format, { m })
+  const withoutKey = Buffer.from('0a03120163', 'hex')
+  expect(await decode(format, Buffer.concat([bytes, withoutKey]))).toStrictEqual({ m: { ...m, 0: 'c' } })
+})
+
+test('the name of a type may go on in the next line, and a Date in a Struct is its text', async () => {
+  await using server = await FakeRegistry.start()
+  const schema = `syntax = "proto3"; import "google/protobuf/struct.proto"; message M { google.protobuf
+    .Struct extra = 1; repeated .google.
+    protobuf.Struct more = 2; }`
+  const format = schemaRegistry({ url: server.url }).protobuf<object>({ schema })
+  const bytes = await encode(format, { extra: { at: new Date(0) } })
+  expect(await decode(format, bytes)).toStrictEqual({ extra: { at: '1970-01-01T00:00:00.000Z' }, more: [] })
+})

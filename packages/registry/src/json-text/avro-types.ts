@@ -1,6 +1,14 @@
 import type * as Avsc from 'avsc'
 import { isUtf8 } from 'node:buffer'
-import { type AvroTypes, avroTypes, decimalType, type Library, type LogicalClass, type Tap } from '../avro-types.ts'
+import {
+  type AvroTypes,
+  avroTypes,
+  decimalType,
+  type Library,
+  type LogicalClass,
+  NUMBERS,
+  type Tap,
+} from '../avro-types.ts'
 import { Decimal } from '../values/decimal.ts'
 import { Instant } from '../values/instant.ts'
 import { shortestFloat } from '../values/numbers.ts'
@@ -96,6 +104,10 @@ function timeType(avsc: Library, form: TimeForm): LogicalClass {
       if (units === null) return undefined
       const number = Number(units)
       return Number.isSafeInteger(number) ? number : units
+    }
+    protected override _resolve(writer: Avsc.Type): ((value: unknown) => unknown) | undefined {
+      if (writer.typeName === this.typeName) return (value) => value
+      return NUMBERS.has(writer.typeName) ? (value) => this._fromValue(value) : undefined
     }
   }
 }

@@ -101,9 +101,10 @@ function branchValue(branch: Type, json: unknown): { readonly branch: Type; read
   }
 }
 
-/** Where the values of branches are alike, avsc wants their names. */
+/** Where the values of branches are alike, avsc wants their names. Else it finds the branch by the value, so a time or decimal must not stay a number or text. */
 function valueOf(union: Types.UnwrappedUnionType, branch: Type, value: unknown): unknown {
-  return union.typeName === 'union:wrapped' ? { [nameOf(branch)]: value } : value
+  if (union.typeName === 'union:wrapped') return { [nameOf(branch)]: value }
+  return branch.typeName.startsWith('logical:') ? branch.clone(value) : value
 }
 
 function nameOf(branch: Type): string {

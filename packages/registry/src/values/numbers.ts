@@ -27,6 +27,9 @@ export function floatIn(json: unknown, type: 'float' | 'double'): unknown {
   const shown = type === 'float' ? shortestFloat(stored) : stored
   // Programs print the same float as 0.1, as 0.100000001 and as 0.10000000149011612.
   const longer = (): Decimal => new Decimal(stored.toPrecision(Math.min(given.precision, 100)))
-  if (given.compare(shown) === 0 || (Number.isFinite(stored) && given.compare(longer()) === 0)) return stored
+  // Exactly between two forms, as 2097152.25 is, JavaScript rounds up and others round to the even digit.
+  const lower = (): Decimal => new Decimal(stored.toExponential(100).replace(/50*e/, '0e'))
+  if (given.compare(shown) === 0) return stored
+  if (Number.isFinite(stored) && [longer, lower].some((form) => given.compare(form()) === 0)) return stored
   throw new Misfit(`has more digits than a ${type} holds: the nearest one is ${shown}`)
 }

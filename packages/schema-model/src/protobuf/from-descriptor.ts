@@ -133,7 +133,7 @@ class Reader {
   }
 
   private field(field: IFieldDescriptorProto, group: Message | null): Field {
-    const { name = '', number = 0, oneofIndex, proto3Optional, typeName } = field
+    const { name = '', number = 0, oneofIndex, proto3Optional, typeName, jsonName } = field
     const label = String(field.label ?? 'LABEL_OPTIONAL')
       .replace('LABEL_', '')
       .toLowerCase() as 'optional'
@@ -148,6 +148,7 @@ class Reader {
       number,
       options: [...ownOptions(field, scalar), ...optionsOf(field.options)],
       group,
+      ...(typeof jsonName === 'string' && jsonName !== '' && { compiledName: jsonName }),
     }
   }
 }

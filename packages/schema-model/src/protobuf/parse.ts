@@ -139,12 +139,23 @@ class Parser {
 
   private type(start: string): string {
     const { tokens } = this
-    if (start !== 'map' || !tokens.skip('<')) return start
+    if (start !== 'map' || !tokens.skip('<')) return this.wholeName(start)
     const key = tokens.word('the type of the keys')
     tokens.expect(',')
-    const value = tokens.word('the type of the values')
+    const value = this.wholeName(tokens.word('the type of the values'))
     tokens.expect('>')
     return `map<${key}, ${value}>`
+  }
+
+  /** Formatters break a long name of a type at a dot. */
+  private wholeName(start: string): string {
+    let name = start
+    let part = start
+    while (part.endsWith('.') || this.tokens.peek.startsWith('.')) {
+      part = this.tokens.word('the rest of the type')
+      name += part
+    }
+    return name
   }
 
   private oneof(comment: string): Omit<Oneof, 'after'> {

@@ -45,6 +45,8 @@ export interface Field extends Declared {
   readonly number: number
   /** The content of a proto2 group, whose message is declared with the field. */
   readonly group: Message | null
+  /** The name in JSON, if the file is compiled and has it. Programs know the field by it. */
+  readonly compiledName?: string
 }
 
 export interface Oneof extends Declared {
