@@ -91,6 +91,16 @@ export class Members {
     return this.ownerOf(task)?.address ?? null
   }
 
+  /** False before the group has divided the tasks, and while this worker has lost its place in it. */
+  get isJoined(): boolean {
+    return this.all.length > 0
+  }
+
+  /** Whether the group has given a task to this worker, which may not have started it yet. */
+  isOwn(task: string): boolean {
+    return this.ownerOf(task)?.id === this.ownId
+  }
+
   private ownerOf(task: string): Member | undefined {
     return this.all.find(({ tasks }) => tasks.includes(task))
   }

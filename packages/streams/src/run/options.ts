@@ -1,6 +1,6 @@
 import { type Logger, MillraceError } from '@millrace/base'
 import { any, anyOr, checkOptions, optionsOf } from '../arguments.ts'
-import { type Duration, positiveMs } from '../duration.ts'
+import { type Duration, durationMs, positiveMs } from '../duration.ts'
 import { FolderStorage, type SnapshotStorage } from './snapshot-storage.ts'
 
 /** Copies of the state, so that a worker without it reads only the rest of the changelog. */
@@ -41,6 +41,8 @@ export interface RunOptions {
   readonly snapshots?: SnapshotOptions
   /** Where other processes can reach this one, such as `http://10.0.0.5:8080`. `worker.locate` tells it to all workers. */
   readonly address?: string
+  /** How long a query waits for a task that starts or moves. With 0 it does not wait. Default: 30 s. */
+  readonly queryTimeout?: Duration
   /** Others take over the tasks of a worker that was not heard of for so long. Default: 10 s. */
   readonly sessionTimeout?: Duration
   /**
@@ -53,12 +55,13 @@ export interface RunOptions {
 }
 
 export interface RunSettings extends Required<
-  Omit<RunOptions, 'commitInterval' | 'sessionTimeout' | 'closeTimeout' | 'snapshots'>
+  Omit<RunOptions, 'commitInterval' | 'sessionTimeout' | 'closeTimeout' | 'queryTimeout' | 'snapshots'>
 > {
   readonly snapshots: { readonly storage: SnapshotStorage; readonly everyMs: number } | null
   readonly commitMs: number
   readonly sessionTimeoutMs: number
   readonly closeTimeoutMs: number
+  readonly queryTimeoutMs: number
 }
 
 const RUN = optionsOf<RunOptions>(
@@ -73,6 +76,7 @@ const RUN = optionsOf<RunOptions>(
     standbys: any,
     snapshots: anyOr(optionsOf<SnapshotOptions>({ to: any, every: any })),
     address: any,
+    queryTimeout: any,
     sessionTimeout: any,
     closeTimeout: any,
     log: any,
@@ -106,6 +110,7 @@ export function runSettings(options: RunOptions): RunSettings {
     commitMs: positiveMs(commitInterval, 'commitInterval'),
     sessionTimeoutMs: positiveMs(sessionTimeout, 'sessionTimeout'),
     closeTimeoutMs: positiveMs(closeTimeout, 'closeTimeout'),
+    queryTimeoutMs: durationMs(options.queryTimeout ?? '30s', 'queryTimeout'),
   }
   for (const name of ['guarantee', 'onOutOfRange'] as const)
     if (!(CHOICES[name] as readonly string[]).includes(settings[name]))

@@ -1,9 +1,11 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import { MillraceError } from '@millrace/base'
+import { durationText } from '../duration.ts'
 import type { Members } from './members.ts'
-import type { State } from './state.ts'
+import type { KeyRange, State, StateEntry } from './state.ts'
 import type { StorePlaces } from './store-places.ts'
 import type { TaskRunner } from './task-runner.ts'
-import { WorkerStore } from './worker-store.ts'
+import { type ReadPage, WorkerStore } from './worker-store.ts'
 
 export interface QueriesParts {
   readonly places: StorePlaces
@@ -14,37 +16,49 @@ export interface QueriesParts {
   readonly globals: () => State | null
   /** Where other processes reach this worker, or nothing. */
   readonly address: string
+  /** How long a query waits for a task. */
+  readonly timeoutMs: number
 }
 
-/** Finds the state that has the answer to a query, here or at another worker. */
+/** The error for a task that the worker at `place` has. */
+type Refusal = (store: string, place: string) => MillraceError
+
+interface Reading {
+  readonly store: string
+  readonly task: string | null
+  readonly elsewhere: Refusal
+}
+
+const TICK_MS = 20
+
+/**
+ * Finds the state that has the answer to a query, here or at another worker. A query waits for a task that starts here, or that has no worker at the moment. It
+ * never answers from a state that is not restored yet. Where a task is null, it stands for the global tables.
+ */
 export class Queries {
   private readonly parts: QueriesParts
+  /** Shared by all queries that wait. */
+  private tick: Promise<void> | null = null
+  /** Once the worker ends: the error that has stopped it, if any. */
+  private end: { readonly cause: Error | undefined } | null = null
 
   constructor(parts: QueriesParts) {
     this.parts = parts
   }
 
   store<K, V>(name: string): WorkerStore<K, V> {
-    const { places, runners, globals } = this.parts
+    const { places } = this.parts
     const { spec, part } = places.find(name)
-    const all = (): readonly State[] =>
-      part === null
-        ? [globals()].filter((state) => state !== null)
-        : [...runners].flatMap(([task, { part: own, running }]) => {
-            if (own !== part) return []
-            if (running === null) throw this.elsewhere(name, task)
-            return running.state
-          })
+    const reader =
+      (task: string | null, elsewhere: Refusal): ReadPage =>
+      (range) =>
+        this.read({ store: name, task, elsewhere }, range)
     return new WorkerStore<K, V>(spec, {
-      get all() {
-        return all()
+      all: async () => {
+        const tasks = part === null ? [null] : await this.ownTasks(name, places.tasksOf(part))
+        return tasks.map((task) => reader(task, movedAway))
       },
-      of: async (key) => {
-        const task = await places.taskOf(name, key)
-        const state = task === null ? globals() : runners.get(task)?.running?.state
-        if (state === undefined || state === null) throw this.elsewhere(name, task ?? '')
-        return state
-      },
+      of: async (key) => reader(await places.taskOf(name, key), keyElsewhere),
     })
   }
 
@@ -55,20 +69,98 @@ export class Queries {
         fix: "Give each its address, as in app.run({ address: 'http://10.0.0.5:8080' }).",
       })
     const task = await places.taskOf(store, key)
-    return task === null ? address : members.addressOf(task)
+    if (task === null) return address
+    for await (const _ of this.attempts()) if (members.addressOf(task) !== null) break
+    return members.addressOf(task)
   }
 
-  private elsewhere(store: string, task: string): MillraceError {
-    const { runners, members } = this.parts
-    const address = runners.has(task) ? null : members.addressOf(task)
-    if (address === null)
-      return new MillraceError('REQUEST_REFUSED', `The task ${task} with this key of ${store} is being started.`, {
+  /** The worker ends, so no task will start any more. */
+  close(cause?: Error): void {
+    this.end ??= { cause }
+  }
+
+  /** Those of these tasks that this worker has, once all of them run. */
+  private async ownTasks(store: string, tasks: readonly string[]): Promise<readonly string[]> {
+    const { members } = this.parts
+    // A worker that was closed has handed its tasks over.
+    if (this.end !== null && this.end.cause === undefined) return []
+    let starting: string | null = null
+    for await (const _ of this.attempts()) {
+      // Outside of its group, the worker may get any of them back.
+      const own = tasks.filter((task) => !members.isJoined || members.isOwn(task))
+      starting = own.find((task) => this.stateOf(task) === null) ?? null
+      if (starting === null) return own
+    }
+    throw this.unavailable(store, starting)
+  }
+
+  /** Each page looks for the state anew, because a task that starts again has another one. */
+  private async read({ store, task, elsewhere }: Reading, range: KeyRange): Promise<readonly StateEntry[]> {
+    const { members } = this.parts
+    for await (const _ of this.attempts()) {
+      const state = this.stateOf(task)
+      try {
+        if (state !== null) return await state.entries(store, range)
+      } catch (error) {
+        if (state?.isOpen === true) throw error
+      }
+      const address = task === null || members.isOwn(task) ? null : members.addressOf(task)
+      if (address !== null) throw elsewhere(store, address === '' ? 'another worker' : address)
+    }
+    throw this.unavailable(store, task)
+  }
+
+  /** Yields at once, and then after each tick, until the time is over or the worker ends. A late tick counts once, so a busy machine uses up no time. */
+  private async *attempts(): AsyncGenerator<void, void> {
+    for (let waitedMs = 0; this.end === null; waitedMs += TICK_MS) {
+      yield
+      if (waitedMs >= this.parts.timeoutMs) return
+      await (this.tick ??= sleep(TICK_MS).then(() => void (this.tick = null)))
+    }
+  }
+
+  private stateOf(task: string | null): State | null {
+    const { globals, runners } = this.parts
+    return task === null ? globals() : (runners.get(task)?.running?.state ?? null)
+  }
+
+  private unavailable(store: string, task: string | null): MillraceError {
+    if (this.end !== null) {
+      const { cause } = this.end
+      const why = cause === undefined ? 'was closed.' : `has stopped: ${cause.message}`
+      return new MillraceError('REQUEST_REFUSED', `The store ${store} cannot be read, because the worker ${why}`, {
+        cause,
         retriable: true,
-        fix: 'Ask again in a moment.',
+        fix: 'Ask another worker.',
       })
-    const place = address === '' ? 'another worker' : address
-    return new MillraceError('REQUEST_REFUSED', `The key is in the part of ${store} that ${place} has.`, {
-      fix: 'Find the worker with `worker.locate`, and ask there.',
+    }
+    const waited = `The query has waited for ${durationText(this.parts.timeoutMs)}`
+    const message = `The task ${task ?? 'of the global tables'} with keys of ${store} is being started. ${waited}; ${this.delayOf(task)}`
+    return new MillraceError('REQUEST_REFUSED', message, {
+      retriable: true,
+      fix: 'Ask again later, or give app.run a longer queryTimeout.',
     })
   }
+
+  private delayOf(task: string | null): string {
+    const { runners, members } = this.parts
+    if (!members.isJoined) return 'this worker has lost contact with its group.'
+    const status = task === null ? undefined : runners.get(task)?.status
+    if (status === undefined) return 'the workers are still handing tasks over.'
+    if (status.state === 'restoring') return `the task has ${status.recordsToRestore} records left to restore.`
+    return status.error === null ? 'the task does not run yet.' : `its last attempt failed: ${status.error.message}`
+  }
+}
+
+function keyElsewhere(store: string, place: string): MillraceError {
+  return new MillraceError('REQUEST_REFUSED', `The key is in the part of ${store} that ${place} has.`, {
+    fix: 'Find the worker with `worker.locate`, and ask there.',
+  })
+}
+
+function movedAway(store: string, place: string): MillraceError {
+  return new MillraceError('REQUEST_REFUSED', `A part of ${store} has moved to ${place} while its entries were read.`, {
+    retriable: true,
+    fix: 'Read the entries again.',
+  })
 }

@@ -143,19 +143,9 @@ export class State implements AsyncDisposable {
     return found.map(([key, value]) => ({ key: key.subarray(length), ...decodeValue(value) }))
   }
 
-  /** All entries of a range, in pages of `limit`. The last page is shorter, and can be empty. */
-  async *pages(store: string, range: KeyRange): AsyncGenerator<readonly StateEntry[], void> {
-    for (let rest = range; ;) {
-      const page = await this.entries(store, rest)
-      yield page
-      const last = page.at(-1)
-      if (last === undefined || page.length < range.limit) return
-      const { gte, lte, ...others } = rest
-      rest =
-        range.reverse === true
-          ? { ...others, ...(gte && { gte }), lt: last.key }
-          : { ...others, ...(lte && { lte }), gt: last.key }
-    }
+  /** All entries of a range of a store. See `pagesOf`. */
+  pages(store: string, range: KeyRange): AsyncGenerator<readonly StateEntry[], void> {
+    return pagesOf((rest) => this.entries(store, rest), range)
   }
 
   /** The approximate size of each store on the disk. */
@@ -269,6 +259,24 @@ export class State implements AsyncDisposable {
     let prefix = this.prefixes.get(store)
     if (prefix === undefined) this.prefixes.set(store, (prefix = Buffer.from(`${store}\0`)))
     return prefix
+  }
+}
+
+/** All entries of a range, in pages of `limit`. The last page is shorter, and can be empty. */
+export async function* pagesOf(
+  read: (range: KeyRange) => Promise<readonly StateEntry[]>,
+  range: KeyRange,
+): AsyncGenerator<readonly StateEntry[], void> {
+  for (let rest = range; ;) {
+    const page = await read(rest)
+    yield page
+    const last = page.at(-1)
+    if (last === undefined || page.length < range.limit) return
+    const { gte, lte, ...others } = rest
+    rest =
+      range.reverse === true
+        ? { ...others, ...(gte && { gte }), lt: last.key }
+        : { ...others, ...(lte && { lte }), gt: last.key }
   }
 }
 

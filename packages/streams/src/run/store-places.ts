@@ -3,7 +3,7 @@ import { partitionOfKey } from '@millrace/client'
 import type { SourceNode } from '../graph/node.ts'
 import { inputsOf, nameOfPart, type Part, storesOf, type Topology } from '../graph/topology.ts'
 import type { StoreSpec } from '../task/store.ts'
-import type { PartitionCounts } from './topics.ts'
+import { type PartitionCounts, tasksOf } from './topics.ts'
 
 export interface StorePlace {
   readonly spec: StoreSpec
@@ -31,6 +31,11 @@ export class StorePlaces {
     throw new MillraceError('CONFIG_INVALID', `The application has no store ${name}.`, {
       fix: known.length === 0 ? 'It has none.' : `It has ${known.map((store) => store.name).join(', ')}.`,
     })
+  }
+
+  /** All tasks of a part, in the order of their partitions. */
+  tasksOf(part: Part): string[] {
+    return Array.from({ length: tasksOf(part, this.counts) }, (_, partition) => `${nameOfPart(part)}-${partition}`)
   }
 
   /** The task that has a key; null for a global table. */

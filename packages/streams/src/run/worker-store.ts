@@ -1,5 +1,5 @@
 import type { StoreSpec } from '../task/store.ts'
-import type { KeyRange, State } from './state.ts'
+import { type KeyRange, pagesOf, type StateEntry } from './state.ts'
 
 /** Which entries a query wants. All bounds belong to the range; what is missing has none. */
 export interface StoreRange<K> {
@@ -18,11 +18,14 @@ export interface StoredEntry<K, V> {
   readonly start?: number
 }
 
-/** Where the entries of a store are on this worker. */
-export interface StoreStates {
-  /** Rejects if another worker has the key. */
-  of(key: unknown): Promise<State>
-  readonly all: readonly State[]
+/** Reads entries of one partition of a store. Rejects if another worker has it. */
+export type ReadPage = (range: KeyRange) => Promise<readonly StateEntry[]>
+
+/** The partitions of a store. */
+export interface StorePartitions {
+  of(key: unknown): Promise<ReadPage>
+  /** Those of this worker. */
+  all(): Promise<readonly ReadPage[]>
 }
 
 const PAGE = 500
@@ -30,15 +33,15 @@ const START_BYTES = 8
 /** After the start of any window, which is a positive 64-bit integer. */
 const LAST_START = Buffer.alloc(START_BYTES, 0xff)
 
-/** The committed state of a step on this worker. */
+/** The committed state of a step on this worker. Queries wait for tasks that start, and reject with a retriable error after `queryTimeout`. */
 export class WorkerStore<K, V> {
   private readonly spec: StoreSpec
-  private readonly states: StoreStates
+  private readonly partitions: StorePartitions
 
   /** @internal */
-  constructor(spec: StoreSpec, states: StoreStates) {
+  constructor(spec: StoreSpec, partitions: StorePartitions) {
     this.spec = spec
-    this.states = states
+    this.partitions = partitions
   }
 
   /**
@@ -46,20 +49,20 @@ export class WorkerStore<K, V> {
    * tells which.
    */
   async get(key: K, start?: Date | number): Promise<V | undefined> {
-    const state = await this.states.of(key)
+    const read = await this.partitions.of(key)
     const bounds = start === undefined ? {} : { since: start, until: start }
-    for await (const { value } of this.scan(state, { from: key, to: key, ...bounds }, true)) return value
+    for await (const { value } of this.scan(read, { from: key, to: key, ...bounds }, true)) return value
     return undefined
   }
 
   /** The entries that this worker has, one partition after the other, each in the order of the bytes of its keys. */
   async *entries(range: StoreRange<K> = {}): AsyncGenerator<StoredEntry<K, V>, void> {
-    for (const state of this.states.all) yield* this.scan(state, range, false)
+    for (const read of await this.partitions.all()) yield* this.scan(read, range, false)
   }
 
-  private async *scan(state: State, range: StoreRange<K>, reverse: boolean): AsyncGenerator<StoredEntry<K, V>, void> {
+  private async *scan(read: ReadPage, range: StoreRange<K>, reverse: boolean): AsyncGenerator<StoredEntry<K, V>, void> {
     const { name, value: format, shown = (value: unknown) => value } = this.spec
-    for await (const page of state.pages(name, { ...this.boundsOf(range), limit: PAGE, reverse }))
+    for await (const page of pagesOf(read, { ...this.boundsOf(range), limit: PAGE, reverse }))
       for (const { key, value } of page) {
         const found = this.keyOf(key, range)
         const result = found === null ? undefined : shown(format.decode(value, { topic: name, part: 'value' }))

@@ -86,6 +86,7 @@ export class Worker implements AsyncDisposable {
       runners: this.runners,
       globals: () => this.globals?.state ?? null,
       address,
+      timeoutMs: settings.queryTimeoutMs,
     })
     this.watch = new GrowthWatch({
       ...parts,
@@ -113,7 +114,7 @@ export class Worker implements AsyncDisposable {
     return this.queries.store<K, V>(name)
   }
 
-  /** The `address` of the worker that has a key of a store, which may be this one. Null while the task with the key moves to another worker. */
+  /** The `address` of the worker that has a key of a store, which may be this one. It waits while the task with the key moves, and is null if that takes longer than `queryTimeout`. */
   locate(store: string, key: unknown): Promise<string | null> {
     return this.queries.locate(store, key)
   }
@@ -199,11 +200,13 @@ export class Worker implements AsyncDisposable {
 
   private fail(error: Error): void {
     this.parts.settings.log.error({ error }, 'the worker stops')
+    this.queries.close(error)
     void this.shut().then(() => this.end.reject(error))
   }
 
   private shut(): Promise<void> {
     this.watch.close()
+    this.queries.close()
     this.closing ??= Promise.all([this.group.close(), this.standbys.close()])
       .then(() => this.globals?.close())
       .then(() => this.copies.close())

@@ -1,6 +1,9 @@
+import { join } from 'node:path'
 import { json } from '@millrace/client'
 import { type App, count, type Stream, streams, sum } from '@millrace/streams'
+import type { TestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
+import { State } from '../../src/run/state.ts'
 import { startCluster, startWorker, stateFolder } from './workers.ts'
 
 const HOUR = 3_600_000
@@ -98,14 +101,94 @@ it('reports lag, event time and the size of the state, also for Prometheus', asy
   expect(new Set(described).size).toBe(described.length)
 })
 
-it('rejects a query while a task begins, for a key and for all entries', async () => {
-  await using cluster = await startCluster({ topics: { events: { records: [{ key: 'a', value: '1' }] } } })
-  const stateDir = await stateFolder()
+/** A timeout that does not expire on a busy machine. */
+const PATIENT = { queryTimeout: '4m' } as const
+
+function counts(): App {
   const app = streams('counts')
   const input = app.stream('events', { value: json<number>() }) as Stream<string, number>
   input.aggregate('counts', { n: count() }).to('results')
-  await using worker = await startWorker(cluster, app, { stateDir })
+  return app
+}
+
+/** A cluster on which a worker has counted each key once, and has ended. */
+async function counted(keys: readonly string[], partitions: number): Promise<TestCluster> {
+  const cluster = await startCluster({ topics: { events: { partitions } } })
+  await cluster.send(
+    'events',
+    keys.map((key) => ({ key, value: '1' })),
+  )
+  await using _ = await startWorker(cluster, counts(), { stateDir: await stateFolder() })
+  await cluster.records('results', { count: keys.length, timeoutMs: 240_000 })
+  return cluster
+}
+
+it('a query right after the start waits for the state, also of a task that comes from another worker', async () => {
+  const keys = ['a', 'b', 'c', 'd', 'e', 'f']
+  await using cluster = await counted(keys, 2)
+  const start = async (address: string) =>
+    startWorker(cluster, counts(), { stateDir: await stateFolder(), address, ...PATIENT })
+  await using first = await start('first')
+  const [entries, value] = await Promise.all([all(first.store('counts').entries()), first.store('counts').get('a')])
+  expect(entries.map(({ key }) => key).toSorted()).toEqual(keys)
+  expect(value).toEqual({ n: 1 })
+
+  await using second = await start('second')
+  const places = await Promise.all(keys.map((key) => second.locate('counts', key)))
+  expect(new Set(places)).toEqual(new Set(['first', 'second']))
+  const values = keys.map((key, at) => (places[at] === 'first' ? first : second).store('counts').get(key))
+  expect(await Promise.all(values)).toEqual(keys.map(() => ({ n: 1 })))
+})
+
+it('entries go on when their task starts again, and reject when it has moved away', async () => {
+  // Each partition has more than a page.
+  const keys = Array.from({ length: 1_200 }, (_, at) => `key ${at}`)
+  await using cluster = await counted(keys, 2)
+  await using first = await startWorker(cluster, counts(), { stateDir: await stateFolder(), ...PATIENT })
+  const found: string[] = []
+  for await (const { key } of first.store('counts').entries()) {
+    if (found.push(key) > 1) continue
+    const runner = first['runners'].get('events-0')
+    const before = runner?.running
+    runner?.restart()
+    await expect.poll(() => runner?.running !== before).toBe(true)
+  }
+  expect(found.toSorted()).toEqual(keys.toSorted())
+
+  const entries = first.store('counts').entries()
+  await entries.next()
+  await using second = await startWorker(cluster, counts(), { stateDir: await stateFolder() })
+  await expect.poll(() => second.tasks.length).toBe(1)
+  await expect(all(entries)).rejects.toMatchObject({
+    message: expect.stringContaining('has moved to another worker'),
+    retriable: true,
+  })
+})
+
+it('a query for a task that cannot start ends after its timeout, or with the worker', async () => {
+  await using cluster = await startCluster({ topics: { events: {} } })
+  const stateDir = await stateFolder()
+  await using _lock = await State.open(join(stateDir, 'counts', 'events-0'))
+  await using hasty = await startWorker(cluster, counts(), { stateDir, queryTimeout: '40ms' })
+  await expect.poll(() => hasty.tasks[0]?.error ?? null).not.toBeNull()
+  const late = { message: expect.stringMatching(/events-0 .* is being started.* 40ms.* in use/), retriable: true }
+  await expect(hasty.store('counts').get('a')).rejects.toMatchObject(late)
+  await expect(all(hasty.store('counts').entries())).rejects.toMatchObject(late)
+  await hasty.close()
+
+  await using worker = await startWorker(cluster, counts(), { stateDir, ...PATIENT })
   const store = worker.store('counts')
-  await expect(store.get('a')).rejects.toThrow('is being started')
-  await expect(store.entries().next()).rejects.toThrow('is being started')
+  const waiting = [store.get('a'), all(store.entries())].map((query) => query.catch(String))
+  await worker.close()
+  expect(await Promise.all(waiting)).toEqual(waiting.map(() => expect.stringContaining('the worker was closed')))
+  expect(await all(store.entries())).toEqual([])
+})
+
+it('a query that waits for a task gets the error with which it stops the worker', async () => {
+  await using cluster = await counted(['a'], 1)
+  await cluster.client.admin.groups.delete('counts')
+  await using worker = await startWorker(cluster, counts(), { stateDir: await stateFolder(), ...PATIENT })
+  const stopped = worker.finished.catch(String)
+  await expect(all(worker.store('counts').entries())).rejects.toThrow(/the worker has stopped: .* count twice/)
+  expect(await stopped).toContain('count twice')
 })
