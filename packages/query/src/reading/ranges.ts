@@ -44,9 +44,14 @@ export async function rangesOf(
     throw withoutLeader(place)
   })
   const [starts, ends] = [await offsetsOf(admin, whole, from), await offsetsOf(admin, whole, to)]
-  return whole.map((range, at) => {
-    const start = Math.max(range.start, starts[at] as number)
-    return { ...range, start, end: Math.max(start, Math.min(range.end, ends[at] as number)) }
+  return whole.flatMap((range, at) => {
+    const [least, most] = [starts[at] ?? null, ends[at] ?? null]
+    if (least === null || most === null) {
+      if (onlyLed) return []
+      throw withoutLeader(range)
+    }
+    const start = Math.max(range.start, least)
+    return { ...range, start, end: Math.max(start, Math.min(range.end, most)) }
   })
 }
 
@@ -57,16 +62,21 @@ function withoutLeader({ topic, partition }: TopicPartition): MillraceError {
   })
 }
 
+/** Null for a partition that has lost its leader. */
 async function offsetsOf(
   admin: Client['admin'],
   ranges: readonly OffsetRange[],
   place: StartPosition,
-): Promise<readonly number[]> {
+): Promise<readonly (number | null)[]> {
   if (place === 'earliest') return ranges.map(({ start }) => start)
   if (place === 'latest') return ranges.map(({ end }) => end)
   if ('offset' in place) return ranges.map(() => place.offset)
   const found = await admin.partitionOffsets(ranges, { timestamp: place.timestamp })
-  return ranges.map(({ end }, at) => found[at] ?? end)
+  if (!found.includes(null)) return found
+  // No offset means that no record is so late, or that there is no leader. The answer counts after a leader was seen.
+  const led = await admin.partitionOffsets(ranges, 'earliest')
+  const again = await admin.partitionOffsets(ranges, { timestamp: place.timestamp })
+  return ranges.map(({ end }, at) => found[at] ?? again[at] ?? (led[at] === null ? null : end))
 }
 
 /** How many offsets the ranges have, which is at least the number of their records. */
