@@ -120,16 +120,17 @@ function shown(text: string): string {
 }
 
 /** `like` of SQL: % stands for any text, _ for one character, and small and capital letters are equal. Takes no longer than the product of both lengths. */
-export function isLike(text: string, pattern: string): boolean {
-  const [signs, wanted] = [text.toLowerCase(), pattern.toLowerCase()]
+export function isLike(text: string, pattern: string, escape?: string): boolean {
+  const [any, one] = escape === undefined ? ['%', '_'] : [WILDCARDS['%'], WILDCARDS['_']]
+  const [signs, wanted] = [folded(text), folded(escape === undefined ? pattern : withoutEscapes(pattern, escape))]
   let [at, place] = [0, 0]
   let [star, resumeAt] = [-1, 0]
   while (at < signs.length)
-    if (wanted[place] === '%') {
+    if (wanted[place] === any) {
       star = place++
       resumeAt = at
       if (place === wanted.length) return true
-    } else if (wanted[place] === '_') {
+    } else if (wanted[place] === one) {
       at += (signs.codePointAt(at) as number) > 0xffff ? 2 : 1
       place++
     } else if (wanted[place] === signs[at]) {
@@ -138,10 +139,28 @@ export function isLike(text: string, pattern: string): boolean {
     } else if (star >= 0) {
       place = star + 1
       const next = wanted[place] as string
-      resumeAt = next === '_' ? resumeAt + 1 : signs.indexOf(next, resumeAt + 1)
+      resumeAt = next === one ? resumeAt + 1 : signs.indexOf(next, resumeAt + 1)
       if (resumeAt < 0) return false
       at = resumeAt
     } else return false
-  while (wanted[place] === '%') place++
+  while (wanted[place] === any) place++
   return place === wanted.length
+}
+
+/** `toLowerCase` alone makes two characters of İ, and another letter of a Σ that ends a word. */
+function folded(text: string): string {
+  return text.replaceAll('İ', 'i').toLowerCase().replaceAll('ς', 'σ')
+}
+
+/** Code points that are no characters stand for the wildcards where % and _ can stand for themselves. */
+const WILDCARDS: Readonly<Record<string, string>> = { '%': '\uffff', _: '\ufffe' }
+
+function withoutEscapes(pattern: string, escape: string): string {
+  if (!/^.$/su.test(escape)) throw new Error('After "escape" must stand one character.')
+  let isEscaped = false
+  return pattern.replaceAll(/./gsu, (sign) => {
+    const plain = isEscaped ? sign : (WILDCARDS[sign] ?? sign)
+    isEscaped = !isEscaped && sign === escape
+    return isEscaped ? '' : plain
+  })
 }

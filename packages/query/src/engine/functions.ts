@@ -21,6 +21,7 @@ export const FUNCTIONS = {
   '>=': 'millrace_at_least',
   sortKey: 'millrace_sort_key',
   crossKey: 'millrace_cross_key',
+  dividend: 'millrace_dividend',
   ranked: 'millrace_ranked',
   unranked: 'millrace_unranked',
 } as const
@@ -42,6 +43,16 @@ export function addFunctions(db: DatabaseSync, onDoubt: OnDoubt): void {
   add('like', (pattern, text) =>
     pattern === null || text === null ? null : truth(isLike(textOf(text), textOf(pattern))),
   )
+  add('like', (pattern, text, escape) =>
+    pattern === null || text === null || escape === null
+      ? null
+      : truth(isLike(textOf(text), textOf(pattern), textOf(escape))),
+  )
+  add(FUNCTIONS.dividend, (a, b) => {
+    if (typeof a === 'bigint' && typeof b === 'bigint' && b !== 0n && a % b !== 0n)
+      onDoubt(() => `${a} / ${b} is ${a / b}, because both are whole numbers. For the fraction write 1.0 * a / b.`)
+    return a
+  })
   add(FUNCTIONS.sortKey, (value) => (typeof value === 'object' ? value : sortKey(value)))
   add(FUNCTIONS.crossKey, (value, side) => (typeof value === 'object' ? value : crossKey(value, side === 1n)))
   add(FUNCTIONS.ranked, (value) => (typeof value === 'object' ? value : ranked(value)))

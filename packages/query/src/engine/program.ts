@@ -175,6 +175,10 @@ class Program {
         this.inexact(
           `The join on ${column} has more than ${MOST_WITHOUT_INDEX} records, so it finds only values that are written alike: not a number and its text, or a time in two zones.`,
         )
+      for (const key of found.inexactKeys)
+        this.inexact(
+          `"by ${key}" compares times, and numbers that are text, as text. Write select * from (…) around the query, and name the column.`,
+        )
       return found.sql
     } catch (error) {
       this.inexact(

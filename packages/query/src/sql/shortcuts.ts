@@ -116,7 +116,7 @@ function conditionsOf(tokens: readonly Token[]): readonly Condition[] {
   if (!isPlain) return []
   const rest = outer.slice(where + 1)
   const end = rest.findIndex(
-    ({ kind, text }) => kind === 'end' || text === ';' || (kind === 'name' && CLAUSES.has(text)),
+    ({ kind, text }) => kind === 'end' || (kind === 'sign' && text === ';') || (kind === 'name' && CLAUSES.has(text)),
   )
   const clause = rest.slice(0, end)
   if (clause.some(({ kind, text }) => kind === 'name' && NOT_PLAIN.has(text))) return []

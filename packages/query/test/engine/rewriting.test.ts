@@ -39,6 +39,9 @@ describe('a rewritten statement', () => {
     'select "max(n)", m from (select max(n), min(key) m from t) a left join (t join t u using (n)) on a.m = t.key',
     'select -n as n, n as m from t order by n, t.n',
     'values (1 < 2, 2), (3, 4)',
+    "select (key, n) < ('b', 3), (key, n) >= ('b', 3), (key, n) = (null, 1), (key, n) != (null, 1), (key, n) is (null, 4) from t",
+    "select 12 / (value->>'a') / 2, 2 * (value->>'a') / 4, value->>'a' / 0, value->>'l' / 2 from t",
+    `select column1 like 'a!%!_!!%' escape '!', column1 like 'aA%%' escape 'A', column1 like '_%' escape null from (values ('a%_!z'), ('ab_!'), ('a%x!'))`,
   ])('gives what SQLite gives for plain values: %s', (sql) => {
     expect(rows(sql)).toEqual(plain.prepare(sql).all())
   })
@@ -60,6 +63,15 @@ describe('a rewritten statement', () => {
     ],
     ["select '1.10' = '1.1' as n union all select '1.10' = 1.1 union all select 'n/a' > 1", [0, 1, 0]],
     ["select '1.123456789012345678' > 1.123456789012345677 as n union all select 'ÄRGER' like 'ä%'", [1, 1]],
+    ['select n from times order by row_number() over (order by at, n range unbounded preceding)', [4, 1, 3, 2]],
+    [
+      'select count(*) over (order by at range between current row and unbounded following) as n from times order by at',
+      [4, 3, 3, 1],
+    ],
+    ['select n from times where (at, n) > (1769860800000, 1)', [2, 3]],
+    ["select ('9.50', 1) = (9.5, 1) as n", [1]],
+    ["select 'MÜN_1' like 'mün!_%' escape '!' as n union all select 'MÜNZ' like 'mün!_%' escape '!'", [1, 0]],
+    ["select 'ΟΔΟΣΤΡΩΜΑ' like 'ΟΔΟΣ%' as n union all select 'İzmir' like '_zmir'", [1, 1]],
   ])('%s', (sql, expected) => {
     expect(rows(sql).map(({ n }) => n)).toEqual(expected)
   })
@@ -71,6 +83,30 @@ describe('a rewritten statement', () => {
       expect.stringContaining('not as seconds'),
       expect.stringContaining('"2026-02-30" is no time'),
     ])
+  })
+
+  it('says that the division of a field has dropped a remainder, because a double can look like an integer', () => {
+    doubts.length = 0
+    rows("select n / 2, value->>'a' / 3, value->>'a' / 2.0 from t")
+    expect(doubts).toEqual([])
+    rows("select value->>'a' / 2 from t")
+    expect(doubts).toEqual([expect.stringContaining('3 / 2 is 1')])
+  })
+
+  it.each([
+    ['select * from times order by 2', ['2']],
+    ['select *, count(*) from times group by 2', ['2']],
+    ['select * from times union all select * from times order by 2', ['2']],
+    ['with recursive c(x) as (select 1) select at from times union all select x from c order by at', ['at']],
+    ['select at, *, random() from times order by 1, n', []],
+  ])('names the keys that it leaves to SQLite: %s', (sql, keys) => {
+    expect(rewritten(sql, new Set()).inexactKeys).toEqual(keys)
+  })
+
+  it('does not take a field that is called key for the key of a record', () => {
+    const sql = (item: string) => `select 1 from (select ${item} as key from t group by 1) a join u on a.key = u.key`
+    expect(rewritten(sql("value->>'id'"), new Set(['key'])).inexactJoins).toEqual(['key'])
+    expect(rewritten(sql('t.key'), new Set(['key'])).inexactJoins).toEqual([])
   })
 
   it('leaves a join its index, and says where that is not exact', () => {
@@ -94,4 +130,17 @@ it('rows that are compared as a whole get a note if a column spells times in sev
   spellings?.add(['2026-01-31T13:00:00+01:00'])
   expect(spellings?.notes).toMatchObject([{ kind: 'inexact' }])
   expect(Spellings.of('select count(distinct at) from times union all select 1')).toBeNull()
+})
+
+it('rows that are compared as a whole get a note if a column has numbers and numbers that are text', () => {
+  const spellings = Spellings.of("select key from t union select value->>'id' from u")
+  for (const id of [5, 2n ** 60n, '1.123456789012345678', 'tea']) spellings?.add([id])
+  expect(spellings?.notes).toEqual([])
+  spellings?.add(['5'])
+  expect(spellings?.notes).toMatchObject([{ kind: 'inexact' }])
+})
+
+it.each(['except', 'intersect'])('%s always gets a note, because its result does not show both sides', (word) => {
+  const spellings = Spellings.of(`select distinct key from t ${word} select value->>'id' from u`)
+  expect(spellings?.notes).toMatchObject([{ kind: 'inexact', message: expect.stringContaining(word) as string }])
 })

@@ -39,6 +39,7 @@ describe('conditions that make a query read less', () => {
 
   it.each([
     "select * from t where key = 'a' or offset = 5",
+    "select * from t where key = 'a' and value = ';' or offset = 5",
     "select * from t where not key = 'a'",
     "select * from t where key = 'a' = 0",
     "select * from t where key = 'a' || value",

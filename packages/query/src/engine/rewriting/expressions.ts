@@ -1,7 +1,7 @@
 import { type Operator, OPERATORS } from '../../comparing/comparison.ts'
 import { heldNumber } from '../../comparing/numbers.ts'
 import type { Cursor } from './cursor.ts'
-import { called, compared, inList, inQuery, onlyJson, same, type Term } from './terms.ts'
+import { called, compared, divided, inList, inQuery, onlyJson, same, type Term } from './terms.ts'
 
 /** What an expression needs from the statement around it. */
 export interface Surroundings {
@@ -55,6 +55,7 @@ export class Expressions {
     if (sign === 'collate') return { sql: `${left.sql} collate ${cursor.take()}`, isCollated: true }
     const right = this.read(level + 1)
     if (Object.hasOwn(OPERATORS, sign)) return { sql: compared(left, OPERATORS[sign] as Operator, right) }
+    if (sign === '/') return { sql: divided(left, right) }
     if (sign.startsWith('->')) return { sql: `${onlyJson(left)} ${sign} ${right.sql}`, isJson: sign === '->' }
     return { sql: `${left.sql} ${sign} ${right.sql}`, isCollated: left.isCollated ?? right.isCollated ?? false }
   }

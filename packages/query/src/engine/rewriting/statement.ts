@@ -9,6 +9,8 @@ export interface Rewritten {
   readonly sql: string
   /** The columns of joins that SQLite compares itself, although their values may have several spellings. */
   readonly inexactJoins: readonly string[]
+  /** The terms of `order by` and `group by` that SQLite compares itself, because it is not known which expression they stand for. */
+  readonly inexactKeys: readonly string[]
 }
 
 /**
@@ -17,7 +19,11 @@ export interface Rewritten {
  */
 export function rewritten(sql: string, indexed: ReadonlySet<string>): Rewritten {
   const statement = new Statement(sql, indexed)
-  return { sql: statement.clauses(), inexactJoins: [...statement.inexactJoins] }
+  return {
+    sql: statement.clauses(),
+    inexactJoins: [...statement.inexactJoins],
+    inexactKeys: [...statement.inexactKeys],
+  }
 }
 
 /** A column of a result; null for a star. */
@@ -38,6 +44,9 @@ const PLAIN_COLUMNS: readonly string[] = COLUMNS.filter((name) => name !== 'time
 
 class Statement implements Surroundings {
   readonly inexactJoins = new Set<string>()
+  readonly inexactKeys = new Set<string>()
+  /** The names that the statement has given to other values so far. */
+  private readonly aliases = new Set<string>()
   private readonly cursor: Cursor
   private readonly expressions: Expressions
   private readonly indexed: ReadonlySet<string>
@@ -53,7 +62,7 @@ class Statement implements Surroundings {
     const column = [a.column, b.column].find((name) => name !== undefined && this.indexed.has(name))
     if (column === undefined || a.literal !== undefined || b.literal !== undefined) return false
     const isPlain = PLAIN_COLUMNS.includes(column) || (a.column === 'time' && b.column === 'time')
-    if (!isPlain) this.inexactJoins.add(column)
+    if (!isPlain || this.aliases.has(column)) this.inexactJoins.add(column)
     return true
   }
 
@@ -72,7 +81,8 @@ class Statement implements Surroundings {
     if (word === 'select') return this.select(query)
     if (/^(?:where|on|having)$/.test(word)) return `${cursor.take()} ${expressions.read().sql}`
     if (word === 'values') return `${cursor.take()} ${cursor.list(() => expressions.read().sql).join(', ')}`
-    if (cursor.takes('group', 'by')) return `group by ${cursor.list(() => groupKey(expressions.read(), query)).join()}`
+    if (cursor.takes('group', 'by'))
+      return `group by ${cursor.list(() => this.groupKey(expressions.read(), query)).join()}`
     if (cursor.takes('partition', 'by'))
       return `partition by ${cursor.list(() => sortKeyOf(expressions.read())).join()}`
     if (/^jsonb?_(?:each|tree)$/.test(word) && cursor.word(1) === '(') return expressions.named().sql
@@ -105,6 +115,7 @@ class Statement implements Surroundings {
     const term = this.expressions.read()
     if (cursor.takes('as') || !(cursor.isAtEnd || AFTER_ITEM.test(cursor.word()))) {
       const name = cursor.next.text.toLowerCase()
+      if (name !== term.column) this.aliases.add(name)
       return { sql: `${term.sql} as ${cursor.take()}`, item: { term, name, isNamed: true } }
     }
     const name = term.column ?? cursor.since(start)
@@ -124,13 +135,35 @@ class Statement implements Surroundings {
     const by = (keys: readonly (string | null)[]): string =>
       `order by ${terms.map(({ term, direction }, at) => `${keys[at] ?? term.sql}${direction}`).join(', ')}`
     // The frame of a window can be a distance, for which SQLite needs the number itself.
-    if (cursor.word() === 'range') return `${before} ${by([])}`
-    if (!query.isCompound) return `${before} ${by(terms.map(({ term }) => orderKey(term, query)))}`
+    if (hasDistance(cursor)) return `${before} ${by([])}`
+    if (!query.isCompound) return `${before} ${by(terms.map(({ term }) => this.orderKey(term, query)))}`
     // A compound can only be sorted by its columns as they are. In a recursive one the order decides what comes next.
     const names = terms.map(({ term }) => columnOfCompound(term, query))
-    if (this.isRecursive || names.includes(null)) return `${before} ${by([])}`
+    if (this.isRecursive || names.includes(null)) {
+      for (const { term } of terms) if (term.isCollated !== true) this.inexactKeys.add(term.sql)
+      return `${before} ${by([])}`
+    }
     return `select * from (${before}) ${by(names.map((name) => sortKeyOf({ sql: quoted(name as string) })))}`
   }
+
+  private groupKey(term: Term, { last }: Query): string {
+    if (!/^\d+$/.test(term.literal ?? '') || last.length === 0) return sortKeyOf(term)
+    const item = itemAt(last, term.literal as string)
+    if (item === undefined) this.inexactKeys.add(term.sql)
+    return keyOfItem(term, item)
+  }
+
+  /** Only here the name of a result's column wins over that of a table's column. */
+  private orderKey(term: Term, query: Query): string {
+    const named = query.last.find((item) => item?.isNamed === true && item.name === term.column)
+    return named === undefined || term.sql.includes('.') ? this.groupKey(term, query) : keyOfItem(term, named)
+  }
+}
+
+/** Whether a frame such as `range 5 preceding` comes next. */
+function hasDistance(cursor: Cursor): boolean {
+  const frame = Array.from({ length: 6 }, (_, ahead) => cursor.word(ahead)).join(' ')
+  return /^range (?!(?:between (?:unbounded preceding|current row) and )?(?:unbounded|current)\b)/.test(frame)
 }
 
 /** The column that a number stands for; undefined after a star, whose columns are not known. */
@@ -143,17 +176,6 @@ function itemAt(items: readonly Item[], number: string): Item | undefined {
 function keyOfItem(term: Term, item: Item | undefined): string {
   const isRepeatable = item?.term.isCollated !== true && !/\brandom(?:blob)?\(/.test(item?.term.sql ?? '')
   return item !== undefined && item !== null && isRepeatable ? sortKeyOf(item.term) : term.sql
-}
-
-function groupKey(term: Term, { last }: Query): string {
-  const isNumber = /^\d+$/.test(term.literal ?? '') && last.length > 0
-  return isNumber ? keyOfItem(term, itemAt(last, term.literal as string)) : sortKeyOf(term)
-}
-
-/** Only here the name of a result's column wins over that of a table's column. */
-function orderKey(term: Term, query: Query): string {
-  const named = query.last.find((item) => item?.isNamed === true && item.name === term.column)
-  return named === undefined || term.sql.includes('.') ? groupKey(term, query) : keyOfItem(term, named)
 }
 
 /** The name of the column that a term stands for; null if no name tells it. */

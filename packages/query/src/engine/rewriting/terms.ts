@@ -25,9 +25,26 @@ export function sortKeyOf(term: Term): string {
 
 export function compared(a: Term, operator: Operator, b: Term): string {
   if (a.isCollated === true || b.isCollated === true) return `((${a.sql}) ${operator} (${b.sql}))`
+  if (a.parts !== undefined && b.parts !== undefined) return comparedRows(a.parts, operator, b.parts)
   const width = (a.parts ?? b.parts)?.length
   if (width !== undefined) return `(${rowKeys(a, width)} ${operator} ${rowKeys(b, width)})`
   return `${FUNCTIONS[operator]}(${a.literal ?? a.sql}, ${b.literal ?? b.sql})`
+}
+
+/** The first pair that differs decides. */
+function comparedRows(a: readonly Term[], operator: Operator, b: readonly Term[]): string {
+  const first = (sign: Operator): string => compared(a[0] as Term, sign, b[0] as Term)
+  if (a.length === 1) return first(operator)
+  const rest = comparedRows(a.slice(1), operator, b.slice(1))
+  if (operator === '=') return `(${first('=')} and ${rest})`
+  if (operator === '!=') return `(${first('!=')} or ${rest})`
+  return `(${first(operator.startsWith('<') ? '<' : '>')} or ${first('=')} and ${rest})`
+}
+
+/** SQLite drops the remainder of two integers. That surprises with fields, because the double 5.0 of a record is the 5 of JSON. */
+export function divided(a: Term, b: Term): string {
+  const hasField = /->>|json_extract\(/.test(a.sql + b.sql)
+  return `${hasField ? `${FUNCTIONS.dividend}(${a.sql}, ${b.sql})` : a.sql} / ${b.sql}`
 }
 
 /** `is`: the same as `=`, and true for two nulls. */
