@@ -63,6 +63,11 @@ export class Row<K = unknown, V = unknown> implements StreamRecord<K, V> {
   }
 }
 
+/** What an error says about a timer, or about the window that it closes. */
+export function timerRow(key: unknown, timestamp: number): StreamRecord {
+  return { key, value: null, timestamp, headers: NO_HEADERS }
+}
+
 /** Lists and plain objects are copied. What else a value may have, such as dates and bytes, is shared. */
 function copied<T>(value: T): T {
   if (typeof value !== 'object' || value === null) return value

@@ -126,6 +126,9 @@ export interface Combined<V> {
   readonly names: readonly string[]
   /** Of each aggregate; those of the program have none, unless it says so. */
   readonly kinds: readonly string[]
+  /** Whether the step takes values back. */
+  readonly removes: boolean
+  start(): States
   add(states: States | undefined, value: V): States
   remove(states: States, value: V): States
   merge(a: States, b: States): States
@@ -153,6 +156,8 @@ export function combine<V>(
   return {
     names: Object.keys(aggregates),
     kinds: entries.map(([, { kind = 'own' }]) => kind),
+    removes: needs.includes('remove'),
+    start: () => each((aggregate) => aggregate.start()),
     add: (states, value) =>
       each((aggregate, name) => aggregate.add(states === undefined ? aggregate.start() : states[name], value)),
     remove: (states, value) => each((aggregate, name) => aggregate.remove?.(states[name], value)),

@@ -4,7 +4,7 @@ import { any, optionsOf } from '../arguments.ts'
 import { type Duration, positiveMs } from '../duration.ts'
 import { aggregate } from '../steps/aggregate.ts'
 import type { Expiry } from '../steps/expiry.ts'
-import { readStore, storeTable, type TableReader } from '../steps/tables.ts'
+import { orNothing, readStore, storeTable, type TableReader } from '../steps/tables.ts'
 import { plainKeys } from '../task/keys.ts'
 import { forState } from '../task/state-format.ts'
 import type { StoreSpec } from '../task/store.ts'
@@ -91,7 +91,7 @@ function readResults<K, R>(read: TableReader<K, States>, result: (states: States
     const lookup = read(context)
     return (key, since) => {
       const { value, timestamp } = lookup(key, since)
-      return { value: value === undefined ? undefined : result(value), timestamp }
+      return { value: value === undefined ? undefined : (orNothing(() => result(value)).value ?? undefined), timestamp }
     }
   }
 }

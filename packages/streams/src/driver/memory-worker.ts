@@ -153,7 +153,7 @@ export class MemoryWorker {
       idleMs,
       cachedEntries,
       freezes: true,
-      mostBytes: new Map(),
+      checksState: true,
       writers,
       times,
     })

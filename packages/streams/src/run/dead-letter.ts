@@ -1,37 +1,73 @@
-import type { ConsumedRecord, ProducerRecord } from '@millrace/client'
+import { MillraceError } from '@millrace/base'
+import type { RecordHeader } from '@millrace/client'
+import { extendedJson } from '../task/state-format.ts'
 import type { StepError } from '../task/step-error.ts'
-import { tooLarge } from '../task/store.ts'
+import { refusal, timeRefusal, timestampOf, type TopicRules, type Written } from '../task/topic-rules.ts'
 
-export interface DeadLetter {
-  readonly record: ProducerRecord
-  readonly bytes: number
+export interface DeadLetterTopic {
+  readonly topic: string
+  readonly rules: TopicRules
+  readonly now: number
 }
+
+/** How much of the message of an error a letter keeps that has no room for all of it. A message can quote a whole record. */
+const MESSAGE_LENGTHS = [2000, 200, 0]
 
 /**
- * The record for a dead letter topic: the input that could not be processed, with the step and the error in its headers. If the topic does not take a record of this size, it
- * gets only the place of the input and the error.
+ * The record for a dead letter topic: what could not be processed, with the step and the error in its headers. It is changed until the topic takes it, and `isChanged` says so.
+ * Throws `MillraceError` CONFIG_INVALID if there is not even room for the place of the record.
  */
 export function deadLetter(
-  to: string,
-  { step, message }: StepError,
-  { topic, partition, offset, key, value, timestamp, headers }: ConsumedRecord,
-  mostBytes = Infinity,
-): DeadLetter {
-  const added = headersOf({ step, error: message, topic, partition, offset })
-  const record = { topic: to, key, value, timestamp, headers: [...headers, ...added] }
-  const bytes = sizeOf(record)
-  if (bytes <= mostBytes) return { record, bytes }
-  const missing = headersOf({ missing: tooLarge('the record', bytes, mostBytes) })
-  return { record: { topic: to, key: null, value: null, timestamp, headers: [...added, ...missing] }, bytes: mostBytes }
+  error: StepError,
+  { topic, rules, now }: DeadLetterTopic,
+): { readonly record: Written; readonly isChanged: boolean } {
+  const { step, message, input } = error
+  const { key, value, headers, timestamp: time } = input ?? contentOf(error, now)
+  const hasTime = timeRefusal(rules, time, now) === null
+  const timestamp = hasTime ? timestampOf(time) : now
+  const place = input === null ? {} : { topic: input.topic, partition: input.partition, offset: input.offset }
+  const about = (text: string): RecordHeader[] =>
+    headersOf({ step, error: text, ...place, ...(hasTime ? {} : { timestamp: time }) })
+  // Compaction keeps one record of each key.
+  const ownKey = rules.isCompacted ? Buffer.from(Object.values(input === null ? [step, time] : place).join('-')) : null
+  const whole = { key: key ?? ownKey, value, timestamp, headers: [...headers, ...about(message)] }
+  const problem = refusal(rules, whole, now)
+  if (problem === null) return { record: whole, isChanged: !hasTime || whole.key !== key }
+  const missing = headersOf({ missing: `the record ${problem}` })
+  const record = [
+    ...MESSAGE_LENGTHS.slice(0, -1).map((most) => ({
+      ...whole,
+      headers: [...headers, ...about(message.slice(0, most))],
+    })),
+    ...MESSAGE_LENGTHS.map((most) => ({
+      key: ownKey,
+      value: null,
+      timestamp,
+      headers: [...about(message.slice(0, most)), ...missing],
+    })),
+  ].find((one) => refusal(rules, one, now) === null)
+  if (record !== undefined) return { record, isChanged: true }
+  throw new MillraceError('CONFIG_INVALID', `The dead letter topic ${topic} takes no record: this one ${problem}.`, {
+    fix: 'Change that setting of the topic.',
+    cause: error,
+  })
 }
 
-function headersOf(about: Readonly<Record<string, string | number>>): { key: string; value: Uint8Array }[] {
+/** What comes of a window or a timer was never read from a topic. */
+function contentOf({ record }: StepError, now: number): Written {
+  const { key = null, value = null, headers = [], timestamp = now } = record ?? {}
+  return { key: typeof key === 'string' ? Buffer.from(key) : asJson(key), value: asJson(value), headers, timestamp }
+}
+
+function asJson(value: unknown): Uint8Array | null {
+  try {
+    return value === null ? null : extendedJson.encode(value)
+  } catch {
+    // This may be why it has failed.
+    return null
+  }
+}
+
+function headersOf(about: Readonly<Record<string, string | number>>): RecordHeader[] {
   return Object.entries(about).map(([name, text]) => ({ key: `millrace-${name}`, value: Buffer.from(`${text}`) }))
-}
-
-const LENGTH_BYTES = 8
-
-function sizeOf({ key, value, headers }: Pick<ConsumedRecord, 'key' | 'value' | 'headers'>): number {
-  const own = (key?.length ?? 0) + (value?.length ?? 0)
-  return headers.reduce((sum, one) => sum + one.key.length + (one.value?.length ?? 0) + LENGTH_BYTES, own)
 }

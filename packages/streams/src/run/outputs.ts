@@ -1,13 +1,17 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ErrorCode } from '@millrace/base'
 import type { Client, NewOffset, Producer, ProducerRecord, SentRecord, WorkGroup } from '@millrace/client'
-import { KafkaError } from '@millrace/client'
+import { KafkaError, SendAllError, type SendError } from '@millrace/client'
+import type { Written } from '../task/topic-rules.ts'
+
+/** A record of a commit. */
+export type CommitRecord = Omit<Written, 'headers'> & Partial<Written> & Pick<ProducerRecord, 'topic' | 'partition'>
 
 /** What a task commits at a time. */
 export interface Commit {
-  readonly records: readonly ProducerRecord[]
+  readonly records: readonly CommitRecord[]
   /** For the changelogs, in the order in which they must be written. */
-  readonly changes: readonly (readonly ProducerRecord[])[]
+  readonly changes: readonly (readonly CommitRecord[])[]
   /** Where the task continues after a restart. */
   readonly offsets: readonly NewOffset[]
 }
@@ -20,6 +24,53 @@ export interface Outputs {
   close(): Promise<void>
 }
 
+/** A record that is against the rules of its topic. */
+export interface Refused {
+  readonly record: Written & Pick<ProducerRecord, 'topic'>
+  readonly code: ErrorCode
+}
+
+/** Topics have refused records of a commit. */
+export class RefusedCommit extends Error {
+  override readonly name = 'RefusedCommit'
+  readonly fix: string | null
+  /** A function, because a log must not get the records. */
+  readonly refused: () => readonly Refused[]
+
+  constructor(cause: KafkaError, refused: readonly Refused[]) {
+    super(`a commit was refused: ${cause.message}`, { cause })
+    this.fix = cause.fix
+    this.refused = () => refused
+  }
+}
+
+const AGAINST_RULES: ReadonlySet<number> = new Set([
+  ErrorCode.MESSAGE_TOO_LARGE,
+  ErrorCode.RECORD_LIST_TOO_LARGE,
+  ErrorCode.INVALID_TIMESTAMP,
+  ErrorCode.INVALID_RECORD,
+])
+
+/** The error of sending these records, as a `RefusedCommit` if it is one. */
+function explained(error: unknown, records: readonly CommitRecord[]): unknown {
+  if (!(error instanceof SendAllError)) return error
+  const found = records.flatMap((record, at) => {
+    const outcome = error.outcomes[at]
+    return outcome instanceof KafkaError && AGAINST_RULES.has(outcome.code) ? [{ record, outcome }] : []
+  })
+  if (found[0] === undefined) return error
+  // After an attempt without an answer, all records of a batch have the error of one of them.
+  const blamed = found.filter(({ outcome }) => (outcome as Partial<SendError>).maybeWritten !== true)
+  if (blamed.length === 0) return Object.assign(error, { retriable: true })
+  const refused = blamed.map(({ record, outcome }) => ({ record: { headers: [], ...record }, code: outcome.code }))
+  return new RefusedCommit(found[0].outcome, refused)
+}
+
+/** Of the producer. */
+export interface Batching {
+  readonly maxBatchBytes?: number
+}
+
 /**
  * Each task has a transactional id of its own. So a worker that has lost a task without knowing it is fenced as soon as another one begins it, and a task
  * that fails does not abort the transactions of others.
@@ -28,20 +79,25 @@ export class ExactlyOnce implements Outputs {
   private readonly group: string
   private readonly producer: Producer
 
-  constructor(client: Client, group: string, task: string) {
+  constructor(client: Client, group: string, task: string, batching: Batching = {}) {
     this.group = group
-    this.producer = client.producer({ transactionalId: `${group}-${task}`, lingerMs: 0 })
+    this.producer = client.producer({ transactionalId: `${group}-${task}`, lingerMs: 0, ...batching })
   }
 
   begin(): Promise<void> {
     return this.producer.transaction(() => undefined)
   }
 
-  commit({ records, changes, offsets }: Commit): Promise<readonly SentRecord[]> {
-    return this.producer.transaction((transaction) => {
-      transaction.commitOffsets({ group: this.group, offsets })
-      return transaction.sendAll([...records, ...changes.flat()])
-    })
+  async commit({ records, changes, offsets }: Commit): Promise<readonly SentRecord[]> {
+    const all = [...records, ...changes.flat()]
+    try {
+      return await this.producer.transaction((transaction) => {
+        transaction.commitOffsets({ group: this.group, offsets })
+        return transaction.sendAll(all)
+      })
+    } catch (error) {
+      throw explained(error, all)
+    }
   }
 
   close(): Promise<void> {
@@ -61,11 +117,16 @@ export class AtLeastOnce implements Outputs {
   private readonly mayWrite: () => boolean
   private readonly producer: Producer
 
-  constructor(client: Client, group: WorkGroup) {
+  constructor(client: Client, group: WorkGroup, batching: Batching = {}) {
     this.group = group
     this.mayWrite = group.lease()
     // Nothing fences this producer. Its results and changes would replace the newer ones of the next worker.
-    this.producer = client.producer({ lingerMs: 0, deliveryTimeoutMs: DELIVERY_MS, mayWrite: this.mayWrite })
+    this.producer = client.producer({
+      lingerMs: 0,
+      deliveryTimeoutMs: DELIVERY_MS,
+      mayWrite: this.mayWrite,
+      ...batching,
+    })
   }
 
   async begin(): Promise<void> {
@@ -74,8 +135,13 @@ export class AtLeastOnce implements Outputs {
 
   async commit({ records, changes, offsets }: Commit): Promise<readonly SentRecord[]> {
     // A state that says that a window was closed must not come before its result, which would be lost after a crash.
-    const sent: SentRecord[] = []
-    for (const group of [records, ...changes]) if (group.length > 0) sent.push(...(await this.producer.sendAll(group)))
+    let sent: readonly SentRecord[] = []
+    for (const group of [records, ...changes])
+      try {
+        if (group.length > 0) sent = sent.concat(await this.producer.sendAll(group))
+      } catch (error) {
+        throw explained(error, group)
+      }
     for (let tries = 1; ; tries++)
       try {
         if (!this.mayWrite()) throw new KafkaError(ErrorCode.UNKNOWN_MEMBER_ID, 'commit of a task that was lost')

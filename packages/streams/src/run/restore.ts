@@ -5,6 +5,7 @@ import type { Part } from '../graph/topology.ts'
 import { changelogOf } from '../graph/topology.ts'
 import { prepareRecord, readRow } from '../task/source.ts'
 import type { StoreChange, StoreSpec } from '../task/store.ts'
+import { ownTime } from '../task/topic-rules.ts'
 import { type Begins, FROM_TOPIC } from './lives.ts'
 import type { State, StatePosition } from './state.ts'
 
@@ -172,7 +173,10 @@ async function read(
 type ReadChange = (record: ConsumedRecord) => readonly StoreChange[] | Promise<readonly StoreChange[]>
 
 function changeOf({ name: store }: StoreSpec): ReadChange {
-  return ({ key, value, timestamp }) => (key === null ? [] : [{ store, key, value, timestamp }])
+  return (record) => {
+    const { key, value } = record
+    return key === null ? [] : [{ store, key, value, timestamp: ownTime(record).timestamp }]
+  }
 }
 
 /** The records of a topic that is a table. Those that the task has skipped are skipped again. */

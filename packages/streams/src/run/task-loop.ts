@@ -1,27 +1,23 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
-import { MillraceError, isRetriable } from '@millrace/base'
-import {
-  type Client,
-  type ConsumedRecord,
-  partitionOfKey,
-  type ProducerRecord,
-  type SentRecord,
-} from '@millrace/client'
+import { MillraceError } from '@millrace/base'
+import { type Client, type ConsumedRecord, partitionOfKey, type SentRecord } from '@millrace/client'
 import { changelogOf, type Part, type Topology, writersOf } from '../graph/topology.ts'
+import { NO_HEADERS } from '../row.ts'
 import { markerHeaders } from '../task/event-time.ts'
 import { preparation } from '../task/source.ts'
-import type { StepError } from '../task/step-error.ts'
 import { inOrder, type Store, type StoreChange } from '../task/store.ts'
-import type { Lates, OutputRecord, TaskCommit, TaskHost } from '../task/task-options.ts'
+import type { Lates, OutputRecord, TaskHost } from '../task/task-options.ts'
 import { Task } from '../task/task.ts'
-import { deadLetter } from './dead-letter.ts'
+import { refusal, timestampOf, withAnyTime } from '../task/topic-rules.ts'
+import { Failures } from './failures.ts'
 import type { InputPlace } from './input.ts'
 import { Inputs } from './inputs.ts'
 import type { RunSettings } from './options.ts'
-import type { Outputs } from './outputs.ts'
+import type { CommitRecord, Outputs } from './outputs.ts'
 import { committable, type Progress } from './progress.ts'
 import type { State } from './state.ts'
 import { type PartitionCounts, tasksOf } from './topics.ts'
+import { WrittenTopics } from './written-topics.ts'
 
 /** What the tasks of a worker share. */
 export interface TaskSurroundings {
@@ -41,8 +37,8 @@ export interface LoopParts extends TaskSurroundings {
   readonly state: State
   readonly outputs: Outputs
   readonly progress: Progress
-  /** As in `TaskOptions`. */
-  readonly mostBytes: ReadonlyMap<string, number> | undefined
+  /** Default: the topics take everything. */
+  readonly written?: WrittenTopics
   /** Makes a snapshot of the state if one is due. */
   readonly saveState: () => Promise<void>
   /** Aborted when the task has to end. */
@@ -68,8 +64,6 @@ const TURN_MS = 50
 /** A transaction has about so much at most. */
 const RECORDS_IN_COMMIT = 20_000
 const BYTES_IN_COMMIT = 16 << 20
-/** Rows in asynchronous steps, while which the task takes no more records. */
-const MOST_PENDING = 1_000
 /** How often a task without records looks whether event time has moved: more often if others wait for it. */
 const LOOK_MS = 1_000
 const LOOK_FOR_OTHERS_MS = 200
@@ -84,17 +78,21 @@ export class TaskLoop {
   private readonly parts: LoopParts
   private readonly task: Task
   private readonly inputs: Inputs
+  private readonly written: WrittenTopics
+  private readonly failures: Failures
   /** By topic: the store whose changelog it is. */
   private readonly changelogs: ReadonlyMap<string, string>
   private readonly prepare: ReturnType<typeof preparation>
   private readonly lookMs: number
-  private records: ProducerRecord[] = []
+  private records: CommitRecord[] = []
   /** Of the values in `records`. */
   private bytes = 0
   private turnEndsAt = Infinity
   private committed: string
   private unchecked: Progress['unchecked']
   private hasProcessed = false
+  /** No timer fires while a commit waits for asynchronous steps, or there might always be another row in them. */
+  private isSettling = false
   private committedAt = performance.now()
   /** The first commit deletes, too, so that a worker which often starts again leaves nothing behind. */
   private purgedAt = -Infinity
@@ -102,6 +100,8 @@ export class TaskLoop {
   private constructor(parts: LoopParts, timerKeys: ReadonlyMap<string, readonly Uint8Array[]>) {
     const { client, topology, part, partition, progress, idleMs, settings } = parts
     this.parts = parts
+    const written = (this.written = parts.written ?? new WrittenTopics(client, []))
+    this.failures = new Failures({ part, settings, written, send: (record) => this.send(record) })
     this.changelogs = new Map(part.stores.map((store) => [changelogOf(topology.name, store), store.name]))
     this.prepare = preparation(part.sources)
     this.lookMs = part.sinks.some(({ role }) => role === 'repartition') ? LOOK_FOR_OTHERS_MS : LOOK_MS
@@ -118,7 +118,7 @@ export class TaskLoop {
       cachedEntries: CACHED_ENTRIES,
       writers: writersOfInputs(parts),
       lates: parts.lates,
-      mostBytes: parts.mostBytes,
+      checksState: written.checksState,
       times: progress.times,
     })
     this.inputs = new Inputs(client, progress.offsets, idleMs / 2)
@@ -139,9 +139,10 @@ export class TaskLoop {
   async add(records: AsyncIterable<ConsumedRecord>): Promise<boolean> {
     for await (const record of records) {
       if (this.parts.ending.aborted) return false
+      this.advance()
       this.task.process(record)
       this.hasProcessed = true
-      if (this.isDue) await this.commit()
+      if (this.isDue || this.task.isFull) await this.commit()
     }
     this.unchecked = []
     return true
@@ -155,11 +156,10 @@ export class TaskLoop {
     ending.addEventListener('abort', stop, { once: true })
     try {
       while (!ending.aborted) {
-        this.turnEndsAt = performance.now() + TURN_MS
-        task.advance(inputs.clock(), inputs.unread, Date.now())
+        this.advance()
         const isBusy = await this.process()
         if (this.isDue) await this.commit()
-        if (isBusy) await nextTurn()
+        if ((isBusy || task.hasDue) && !task.isFull) await nextTurn()
         else await inputs.wait(this.pauseMs)
       }
       if (!dropped.aborted) await this.commit()
@@ -181,13 +181,18 @@ export class TaskLoop {
     return this.task.counters()
   }
 
+  /** Begins a turn. */
+  private advance(): void {
+    const { inputs } = this
+    this.turnEndsAt = performance.now() + TURN_MS
+    this.task.advance(inputs.clock(), inputs.unread, Date.now())
+  }
+
   private get isDue(): boolean {
-    const { records, task } = this
     return (
       performance.now() - this.committedAt >= this.commitMs ||
-      records.length >= RECORDS_IN_COMMIT ||
-      this.bytes >= BYTES_IN_COMMIT ||
-      task.pendingRows >= MOST_PENDING
+      this.records.length >= RECORDS_IN_COMMIT ||
+      this.bytes >= BYTES_IN_COMMIT
     )
   }
 
@@ -205,8 +210,10 @@ export class TaskLoop {
 
   /** Returns whether there may be more records at once. */
   private async process(): Promise<boolean> {
+    // Timers that have used up the turn must leave records theirs.
+    this.turnEndsAt = performance.now() + TURN_MS
     for (let count = 0; count < AT_ONCE && performance.now() < this.turnEndsAt; count++) {
-      if (this.task.hasDue) return true
+      if (this.task.hasDue || this.task.isFull) return true
       const record = this.inputs.next()
       if (record === null) return this.task.hasDue
       if (this.prepare !== null) await this.prepare(record)
@@ -219,8 +226,11 @@ export class TaskLoop {
 
   private async commit(): Promise<void> {
     const { parts, task, inputs } = this
+    this.isSettling = true
     await this.settled()
-    const { changes, times } = this.takeChanges()
+    await this.failures.confirm()
+    this.isSettling = false
+    const { changes, times } = task.commit()
     this.addMarkers()
     const { offsets } = inputs
     const position = JSON.stringify(offsets)
@@ -243,6 +253,7 @@ export class TaskLoop {
     const changelogs = this.changelogPositions(sent)
     await parts.state.write(changes, { offsets: byTopic, changelogs, completeAt })
     task.written()
+    this.written.committed()
     this.committed = position
     // On a busy cluster a commit takes long. Then there is still time for records until the next one.
     this.committedAt = performance.now()
@@ -251,30 +262,26 @@ export class TaskLoop {
     await parts.saveState()
   }
 
-  private takeChanges(): TaskCommit {
-    try {
-      return this.task.commit()
-    } catch (error) {
-      throw new UnstorableError(error)
-    }
-  }
-
   /**
    * Resolves when no row is in an asynchronous step. The clock goes on until then, because calls can have a timeout. Rejects if the task has to end and they do not
    * answer.
    */
   private async settled(): Promise<void> {
-    const { task, inputs } = this
+    const { task } = this
     const { ending, dropped, settings } = this.parts
     const settled = task.settled().then(() => true)
     const ended = new AbortController()
-    let answered = { rows: task.pendingRows, at: performance.now() }
+    let answered = { rows: task.pendingRows, at: performance.now(), isEnding: ending.aborted }
     try {
       while (!(await Promise.race([settled, sleep(CLOCK_MS, false, { signal: ended.signal })]))) {
-        task.advance(inputs.clock(), inputs.unread, Date.now())
+        this.advance()
         const [rows, now] = [task.pendingRows, performance.now()]
-        if (!ending.aborted || rows !== answered.rows) answered = { rows, at: now }
-        if (dropped.aborted || now - answered.at >= settings.closeTimeoutMs) throw unanswered(rows)
+        if (rows !== answered.rows || ending.aborted !== answered.isEnding)
+          answered = { rows, at: now, isEnding: ending.aborted }
+        if (!dropped.aborted && now - answered.at < settings.closeTimeoutMs) continue
+        if (ending.aborted) throw unanswered(rows)
+        settings.log.warn({ task: task.id, rows }, 'the commit waits for calls that do not answer: give them a timeout')
+        answered.at = now
       }
     } finally {
       ended.abort()
@@ -282,12 +289,15 @@ export class TaskLoop {
   }
 
   /** In groups, as in `Commit`. */
-  private changelogRecords(changes: readonly StoreChange[]): ProducerRecord[][] {
+  private changelogRecords(changes: readonly StoreChange[]): CommitRecord[][] {
     const topics = new Map(Array.from(this.changelogs, ([topic, store]) => [store, topic]))
     const { part, partition } = this.parts
-    const recordsOf = ({ store, key, value, timestamp }: StoreChange): ProducerRecord[] => {
+    const now = Date.now()
+    const recordsOf = ({ store, key, value, timestamp }: StoreChange): CommitRecord[] => {
       const topic = topics.get(store)
-      return topic === undefined ? [] : [{ topic, partition, key, value, timestamp: timestampOf(timestamp) }]
+      if (topic === undefined) return []
+      const record = { topic, partition, key, value, headers: NO_HEADERS, timestamp: timestampOf(timestamp) }
+      return [withAnyTime(record, this.written.rules(topic), now)]
     }
     return inOrder(part.stores, changes).map((group) => group.flatMap(recordsOf))
   }
@@ -304,6 +314,8 @@ export class TaskLoop {
   private addMarkers(): void {
     for (const { topic, marker } of this.task.takeMarkers()) {
       const record = { topic, key: null, value: null, headers: markerHeaders(marker), timestamp: Date.now() }
+      const problem = refusal(this.written.rules(topic), record, record.timestamp)
+      if (problem !== null) throw unusable(topic, problem)
       for (let partition = 0; partition < (this.parts.counts.get(topic) ?? 0); partition++)
         this.records.push({ ...record, partition })
     }
@@ -331,8 +343,14 @@ export class TaskLoop {
       timerKeys: (store) => timerKeys.get(store) ?? [],
       global,
       send: (record) => this.send(record),
-      mustPause: () => performance.now() >= this.turnEndsAt,
-      failed: (error) => this.failed(error),
+      rules: (topic) => this.written.rules(topic),
+      answered: () => this.inputs.changed(),
+      mustPause: () => performance.now() >= this.turnEndsAt || this.task.isFull,
+      holdsTimers: () => this.isSettling || this.task.isFull,
+      failed: (error) => {
+        this.failures.handle(error)
+        this.counts.failedRecords++
+      },
     }
   }
 
@@ -341,32 +359,12 @@ export class TaskLoop {
     this.records.push({ ...record, ...chosen, timestamp: timestampOf(timestamp) })
     this.bytes += record.value?.length ?? 0
   }
-
-  private failed(error: StepError): void {
-    const { settings, part } = this.parts
-    const { onError, log } = settings
-    const { input, cause, step } = error
-    // The record is not to blame when the state cannot be read, or when the registry with the schema of a result does not answer.
-    if (cause instanceof MillraceError && cause.code === 'IO_FAILED') throw cause
-    if (isRetriable(cause) && part.sinks.some(({ name }) => name === step)) throw cause
-    if (onError === 'fail' || (onError !== 'skip' && input === null)) throw error
-    log.warn({ error }, 'record skipped')
-    this.counts.failedRecords++
-    if (onError === 'skip' || input === null) return
-    const { deadLetter: topic } = onError
-    const { record, bytes } = deadLetter(topic, error, input, this.parts.mostBytes?.get(topic))
-    this.records.push(record)
-    this.bytes += bytes
-  }
 }
 
-/** The commit has a value that cannot be encoded. Nobody knows of which record. */
-export class UnstorableError extends Error {
-  override readonly name = 'UnstorableError'
-
-  constructor(cause: unknown) {
-    super(`a value cannot be stored: ${cause instanceof Error ? cause.message : String(cause)}`, { cause })
-  }
+function unusable(topic: string, problem: string): MillraceError {
+  return new MillraceError('CONFIG_INVALID', `The internal topic ${topic} refuses event time: its record ${problem}.`, {
+    fix: 'Remove that setting from the topic.',
+  })
 }
 
 function unanswered(rows: number): MillraceError {
@@ -374,11 +372,6 @@ function unanswered(rows: number): MillraceError {
     retriable: true,
     fix: 'They are processed again. Give `mapAsync` or `predict` a `timeout`.',
   })
-}
-
-/** Kafka has no times before 1970. */
-function timestampOf(time: number): number {
-  return Math.max(0, time)
 }
 
 /** For each topic that the part reads, the ids of the tasks that write markers to it. */

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ErrorCode, doubled, isRetriable } from '@millrace/base'
 import { KafkaError, type WorkGroup } from '@millrace/client'
-import { changelogOf, nameOfPart, type Part } from '../graph/topology.ts'
+import { nameOfPart, type Part } from '../graph/topology.ts'
 import { AtLeastOnce, ExactlyOnce, type Outputs } from './outputs.ts'
 import { beginsOf, livesOf } from './lives.ts'
 import { lostDeletions, uncheckedTopics } from './lost-deletions.ts'
@@ -10,8 +10,9 @@ import { isComplete, restore } from './restore.ts'
 import { RestoreLog } from './restore-log.ts'
 import { seedTables } from './seed.ts'
 import type { State } from './state.ts'
-import { TaskLoop, type TaskSurroundings, UnstorableError } from './task-loop.ts'
+import { TaskLoop, type TaskSurroundings } from './task-loop.ts'
 import { openTaskState, type TaskState } from './task-state.ts'
+import { writtenBy, WrittenTopics } from './written-topics.ts'
 
 /** A task of this worker. */
 export interface TaskStatus {
@@ -52,8 +53,7 @@ export class TaskRunner {
   private lastChanges = 0
   private state: State | null = null
   private readonly parts: RunnerParts
-  /** After a commit that had something which cannot be written, the task looks at each value, to find the record that is to blame. */
-  private mostBytes: ReadonlyMap<string, number> | undefined
+  private readonly written: WrittenTopics
   private readonly ending = new AbortController()
   private readonly dropping = new AbortController()
   private restarting = new AbortController()
@@ -63,6 +63,7 @@ export class TaskRunner {
     this.parts = parts
     this.part = parts.part
     this.partition = parts.partition
+    this.written = new WrittenTopics(parts.client, writtenBy(parts.part, parts.topology.name, parts.settings))
     const id = `${nameOfPart(parts.part)}-${parts.partition}`
     this.status = { id, state: 'starting', recordsToRestore: 0, error: null }
     this.ended = this.run()
@@ -104,9 +105,7 @@ export class TaskRunner {
       } catch (thrown) {
         const error = thrown as Error
         if (signal.aborted) return log.info({ task: id, error }, 'task ended without a commit')
-        const isFirst = isUnwritable(error) && this.mostBytes === undefined
-        if (isFirst) this.mostBytes = await this.limits()
-        else if (!isPassing(error)) return this.parts.failed(error)
+        if (!(await this.written.learnFrom(error)) && !isPassing(error)) return this.parts.failed(error)
         log.warn({ task: id, error }, 'task starts again')
         if (this.status.state === 'running') failures = 0
         this.status = { id, state: 'starting', recordsToRestore: 0, error }
@@ -114,33 +113,18 @@ export class TaskRunner {
       }
   }
 
-  /** Undefined if the cluster does not answer now: then the next failure asks again. */
-  private async limits(): Promise<ReadonlyMap<string, number> | undefined> {
-    const { client, topology, part, settings } = this.parts
-    const topics = [
-      ...(typeof settings.onError === 'object' ? [settings.onError.deadLetter] : []),
-      ...part.sinks.map(({ topic }) => topic),
-      ...part.stores.map((one) => changelogOf(topology.name, one)),
-    ]
-    const limitOf = async (topic: string): Promise<readonly [string, number]> => {
-      const configs = await client.admin.topicConfigs(topic)
-      const limit = Number(configs.find(({ name }) => name === 'max.message.bytes')?.value ?? Infinity)
-      return [topic, limit - BATCH_BYTES]
-    }
-    try {
-      return new Map(await Promise.all([...new Set(topics)].map(limitOf)))
-    } catch (error) {
-      // Whoever may not read the limits can still find out which values cannot be stored.
-      return isRetriable(error) ? undefined : new Map()
-    }
-  }
-
   private async attempt(): Promise<void> {
     const { settings, topology, client, group, part } = this.parts
     const { id } = this.status
     this.restarting = new AbortController()
+    await this.written.read()
+    // Another worker may have the task by now, and must not be fenced.
+    this.ending.signal.throwIfAborted()
+    const batching = { maxBatchBytes: this.written.maxBatchBytes }
     const outputs =
-      settings.guarantee === 'exactlyOnce' ? new ExactlyOnce(client, topology.name, id) : new AtLeastOnce(client, group)
+      settings.guarantee === 'exactlyOnce'
+        ? new ExactlyOnce(client, topology.name, id, batching)
+        : new AtLeastOnce(client, group, batching)
     try {
       // First, so that nobody else changes what is read now.
       await outputs.begin()
@@ -189,10 +173,9 @@ export class TaskRunner {
     }
     const ending = AbortSignal.any([signal, this.restarting.signal])
     const dropped = this.dropping.signal
-    const { mostBytes } = this
     const loop = await TaskLoop.create({
       ...this.parts,
-      mostBytes,
+      written: this.written,
       state,
       saveState,
       outputs,
@@ -207,16 +190,6 @@ export class TaskRunner {
     if (isChecked) await state.write([], { topicIds: found.topicIds, offsets: Object.fromEntries(offsets) })
     await loop.run()
   }
-}
-
-/** What a batch with one record has beside its key and value. */
-const BATCH_BYTES = 100
-
-const TOO_LARGE: ReadonlySet<number> = new Set([ErrorCode.MESSAGE_TOO_LARGE, ErrorCode.RECORD_LIST_TOO_LARGE])
-
-function isUnwritable(error: Error): boolean {
-  if (error instanceof UnstorableError) return true
-  return [error, error.cause].some((one) => one instanceof KafkaError && TOO_LARGE.has(one.code))
 }
 
 /** Errors after which the last commit is a good place to go on: another worker has had the task for a while, or the topic has changed. */

@@ -1,14 +1,18 @@
+import { hash } from 'node:crypto'
 import type { Combined, States } from '../api/aggregates.ts'
 import type { Receive } from '../graph/node.ts'
-import { OldValue, Row } from '../row.ts'
+import type { Row } from '../row.ts'
+import { keyText } from '../task/keys.ts'
 import type { StepContext } from '../task/step-context.ts'
-import { type Expiry, expiringStore } from './expiry.ts'
+import { type Expiry, type ExpiringStore, expiringStore } from './expiry.ts'
 import { isIncomplete } from './incomplete.ts'
-import { emitDeletion } from './tables.ts'
+import { emitComputed, emitDeletion, orNothing } from './tables.ts'
 
 /**
  * Aggregates all values of a key. The input is a stream, whose values are added, or a table, whose old values are taken back first. The output is a
  * table. As in Kafka Streams, a key stays when all of its values were taken back, with a count of 0.
+ *
+ * A value that cannot be added counts as missing: the old one is taken back all the same, and it is not taken back itself later.
  */
 export function aggregate(
   store: string,
@@ -16,36 +20,110 @@ export function aggregate(
   expiry: Expiry | null,
 ): (context: StepContext) => Receive {
   return (context) => {
-    const emit = context.output()
-    const onExpired = emitDeletion(emit, (states) => combined.result(states as States))
-    const totals = expiringStore<unknown, States>(context, { store, expiry, onExpired })
-    /** A value that cannot be taken back was not counted either: its record has failed. */
-    const without = (states: States, taken: unknown): States => {
-      try {
-        return combined.remove(states, taken)
-      } catch {
-        return states
-      }
-    }
-    return (row) => {
-      // The deletion of a value in a table has an old value.
-      if ((row.key === null || row.old === null) && isIncomplete(row, context)) return
-      totals.expire(row.key, row.timestamp)
-      const { value: before, timestamp: time } = totals.entry(row.key)
-      const old = before === undefined ? null : combined.result(before)
-      const { old: taken } = row
-      const left = taken === null || before === undefined ? before : without(before, taken)
-      const after = row.value === null ? left : combined.add(left, row.value)
+    const operator = new AggregateOperator(context, { store, combined, expiry })
+    return (row) => operator.receive(row)
+  }
+}
+
+/** Beside the states of a group: hashes of the values that could not be added, unless `remove` refuses them anyway. */
+const UNCOUNTED = '$uncounted'
+
+class AggregateOperator {
+  private readonly context: StepContext
+  private readonly store: string
+  private readonly combined: Combined<unknown>
+  private readonly totals: ExpiringStore<unknown, States>
+  private readonly emit: (row: Row) => void
+
+  constructor(
+    context: StepContext,
+    { store, combined, expiry }: { store: string; combined: Combined<unknown>; expiry: Expiry | null },
+  ) {
+    this.context = context
+    this.store = store
+    this.combined = combined
+    this.emit = context.output()
+    const onExpired = emitDeletion(this.emit, (states) => orNothing(() => combined.result(states as States)).value)
+    this.totals = expiringStore(context, { store, expiry, onExpired })
+  }
+
+  receive(row: Row): void {
+    const { context, combined, totals, store } = this
+    const { key, value, old } = row
+    // The deletion of a value in a table has an old value.
+    if ((key === null || old === null) && isIncomplete(row, context)) return
+    totals.expire(key, row.timestamp)
+    const { value: before, timestamp: time } = totals.entry(key)
+    const timestamp = Math.max(row.timestamp, time)
+    const left = old === null || before === undefined ? before : this.without(before, row)
+    let after = left
+    try {
+      if (value !== null) after = withUncounted(combined.add(left, value), uncountedIn(left))
       if (after === undefined) return
-      const timestamp = Math.max(row.timestamp, time)
-      totals.set(row.key, after, timestamp)
-      const change = new Row(
-        row.key,
-        combined.result(after),
-        { timestamp, headers: row.headers },
-        new OldValue(() => old, time),
-      )
-      context.changes.during({ store, key: row.key, value: before, timestamp: time }, () => emit(change))
+      totals.set(key, after, timestamp)
+    } catch (error) {
+      if (!combined.removes || value === null) throw error
+      context.failed(error, row)
+      after = this.withFailed(left, value)
+      if (after === undefined || after === before) return
+      after = this.setFirst(key, [after, left], timestamp)
+      if (after === undefined) return
+    }
+    const states = after
+    context.changes.during({ store, key, value: before, timestamp: time }, () =>
+      emitComputed(this.emit, {
+        row,
+        timestamp,
+        oldTimestamp: time,
+        compute: () => combined.result(states),
+        computeOld: () => (before === undefined ? null : combined.result(before)),
+      }),
+    )
+  }
+
+  /** The states without the old value of a row. */
+  private without(states: States, row: Row): States {
+    const { combined } = this
+    const uncounted = uncountedIn(states)
+    const at = uncounted.length === 0 ? -1 : uncounted.indexOf(hashOf(row.old))
+    if (at >= 0) return withUncounted(states, uncounted.toSpliced(at, 1))
+    try {
+      return withUncounted(combined.remove(states, row.old), uncounted)
+    } catch (error) {
+      // If it cannot be added either, it was not counted, and its record has failed.
+      if (orNothing(() => combined.add(undefined, row.old)).error === undefined) this.context.failed(error, row)
+      return states
     }
   }
+
+  /** The states after a value that could not be added. */
+  private withFailed(left: States | undefined, value: unknown): States | undefined {
+    const states = left ?? this.combined.start()
+    if (orNothing(() => this.combined.remove(states, value)).error !== undefined) return left
+    return withUncounted(states, [...uncountedIn(states), hashOf(value)])
+  }
+
+  /** Stores the first of these that has room. */
+  private setFirst(key: unknown, choices: readonly (States | undefined)[], timestamp: number): States | undefined {
+    return choices.find(
+      (states) => states !== undefined && orNothing(() => this.totals.set(key, states, timestamp)).error === undefined,
+    )
+  }
+}
+
+const NONE: readonly string[] = []
+
+function uncountedIn(states: States | undefined): readonly string[] {
+  return (states?.[UNCOUNTED] as readonly string[] | undefined) ?? NONE
+}
+
+function withUncounted(states: States, uncounted: readonly string[]): States {
+  if (uncounted.length > 0) return { ...states, [UNCOUNTED]: uncounted }
+  if (!(UNCOUNTED in states)) return states
+  const { [UNCOUNTED]: _, ...others } = states
+  return others
+}
+
+function hashOf(value: unknown): string {
+  return hash('sha1', keyText(value), 'base64').slice(0, 10)
 }

@@ -15,6 +15,9 @@ export interface AsyncCalls {
   readonly maxWaitMs: number
 }
 
+/** A commit waits for all calls, so only as many wait as are answered in so many rounds. */
+const MOST_ROUNDS = 16
+
 /** Rows that share a call. */
 interface Batch {
   readonly rows: Row[]
@@ -48,6 +51,7 @@ class AsyncOperator {
     this.pending = context.pending
     this.emit = context.output()
     this.pending.onDrain(() => this.close(this.filling))
+    this.pending.limit(() => this.ready.length >= MOST_ROUNDS * calls.concurrency)
   }
 
   receive(row: Row): void {

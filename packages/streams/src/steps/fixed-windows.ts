@@ -59,6 +59,7 @@ export function fixedWindows(step: WindowStep, bounds: WindowBounds): (context: 
       if (isIncomplete(row, context)) return
       const closed = context.eventTime() - lateMs
       let isLate = true
+      let failure: { readonly error: unknown } | null = null
       for (let start = bounds.lastStart(row.timestamp); ; start = bounds.startBefore(start)) {
         const end = bounds.endOf(start)
         if (end <= row.timestamp || end <= closed) break
@@ -66,12 +67,18 @@ export function fixedWindows(step: WindowStep, bounds: WindowBounds): (context: 
         const { value: before, timestamp: time } = states.entry(at)
         if (before !== undefined && CLOSED in before) continue
         isLate = false
-        const after = combined.add(before, row.value)
-        const timestamp = Math.max(time, row.timestamp)
-        states.set(at, after, timestamp)
-        if (before === undefined) setTimer(end, row.key)
-        if (step.emit === 'onChange') emitResult(at, after, { timestamp, headers: row.headers })
+        try {
+          const after = combined.add(before, row.value)
+          const timestamp = Math.max(time, row.timestamp)
+          if (before === undefined) setTimer(end, row.key)
+          states.set(at, after, timestamp)
+          if (step.emit === 'onChange') emitResult(at, after, { timestamp, headers: row.headers })
+        } catch (error) {
+          // The other windows of the record still get it.
+          failure ??= { error }
+        }
       }
+      if (failure !== null) throw failure.error
       if (isLate) passLate(context, late, row)
     }
   }

@@ -1,5 +1,5 @@
 import type { Receive } from '../graph/node.ts'
-import { NO_HEADERS, OldValue, Row } from '../row.ts'
+import { NO_HEADERS, OldValue, refusePromise, Row } from '../row.ts'
 import type { StepContext } from '../task/step-context.ts'
 import type { Store, StoreSpec } from '../task/store.ts'
 import { plainKeys } from '../task/keys.ts'
@@ -143,8 +143,11 @@ export function answer(
     const subscribers = new Subscribers(context.store(store))
     const lookup = table(context)
     const emit = context.output()
-    const send = (to: Subscriber, of: string, { value, row }: { readonly value: unknown; readonly row: Row }): void =>
-      emit(new Row(to, { of, value: value === null ? null : values.encode(value) } satisfies Answer, row))
+    const send = (to: Subscriber, of: string, { value, row }: { readonly value: unknown; readonly row: Row }): void => {
+      const { value: text, error } = orNothing(() => (value === null ? null : values.encode(value)))
+      emit(new Row(to, { of, value: text } satisfies Answer, row))
+      if (error !== undefined) context.failed(error.cause, row)
+    }
     return (row, input) => {
       const of = keys.encode(context.equalKey(row.key))
       if (input === 1) {
@@ -187,10 +190,14 @@ export function resolve(
     const lookup = table(context)
     const emit = context.output()
     const change = (row: Row, compute: () => unknown): void => {
-      const { value, error } = orNothing(compute)
       const { value: old, timestamp } = results.entry(row.key)
+      const { value, error } = orNothing(() => {
+        const joined = compute()
+        refusePromise(joined, 'the value')
+        if (joined !== null) results.set(row.key, joined, row.timestamp)
+        return joined
+      })
       if (value === null) results.delete(row.key, row.timestamp)
-      else results.set(row.key, value, row.timestamp)
       const result = new Row(row.key, value, row, new OldValue(() => old ?? null, timestamp))
       context.changes.during({ store, key: row.key, value: old, timestamp }, () => emitChange(emit, result))
       if (error !== undefined) throw error.cause

@@ -1,6 +1,6 @@
 import type { RecordHeader } from '@millrace/client'
 import type { Receive } from '../graph/node.ts'
-import { isTime, NO_HEADERS, refusePromise, Row, type RowSource } from '../row.ts'
+import { isTime, NO_HEADERS, refusePromise, Row, type RowSource, timerRow } from '../row.ts'
 import type { StepContext, Timers } from '../task/step-context.ts'
 import type { Store } from '../task/store.ts'
 import { type Expiry, type ExpiringStore, expiringStore } from './expiry.ts'
@@ -18,7 +18,7 @@ export interface KeyState<T> {
 
 /** Timers of the current key. A key has one timer of each name; setting it again moves it. */
 export interface KeyTimers {
-  /** `at` is in event time, or with `clock: 'wall'` by the clock of the machine. In milliseconds since 1970. */
+  /** `at` is in event time, or with `clock: 'wall'` by the clock of the machine. In milliseconds since 1970; a fraction is rounded up. */
   set(name: string, at: number, options?: { readonly clock?: ProgramClock }): void
   clear(name: string): void
 }
@@ -51,6 +51,9 @@ export interface ProcessStep {
 
 /** The timers of a key by name. */
 export type TimerTimes = Readonly<Record<string, { readonly at: number; readonly clock: ProgramClock }>>
+
+/** Timers of a key that set each other for the same time would keep the task for ever. */
+const MOST_AT_ONE_TIME = 10_000
 
 /** Runs the functions of a program with state and timers for each key. */
 export function processRecords(step: ProcessStep): (context: StepContext) => Receive {
@@ -104,12 +107,13 @@ class ProcessOperator implements ProcessContext {
       this.outputs[name] = (value) => output(new Row(this.key, value, this))
     }
     this.timers = {
-      set: (name, at, { clock = 'event' } = {}) => {
-        if (!isTime(at)) throw new TypeError(`a timer needs a time in milliseconds since 1970, not ${String(at)}`)
+      set: (name, time, { clock = 'event' } = {}) => {
+        if (!isTime(time)) throw new TypeError(`a timer needs a time in milliseconds since 1970, not ${String(time)}`)
+        const at = Math.ceil(time)
         const { [name]: before, ...others } = this.times.get(this.key) ?? {}
         if (before?.at === at && before.clock === clock) return
-        this.times.set(this.key, { ...others, [name]: { at, clock } }, this.timestamp)
         queues[clock].set(at, this.key)
+        this.times.set(this.key, { ...others, [name]: { at, clock } }, this.timestamp)
         // A timer that is moved with each record would be stored for each of them.
         const isShared = Object.values(others).some((other) => other.at === before?.at && other.clock === before.clock)
         if (before !== undefined && !isShared && !this.held.has(this.key))
@@ -186,7 +190,7 @@ class ProcessOperator implements ProcessContext {
   private fireTimers(clock: ProgramClock, time: number, key: unknown): void {
     const isDue = ([, timer]: [string, TimerTimes[string]]): boolean => timer.clock === clock && timer.at === time
     // A timer can set another one for the same time.
-    for (;;) {
+    for (let count = 1; ; count++) {
       const due = Object.entries(this.times.get(key) ?? {}).find(isDue)
       if (due === undefined) return
       const [name] = due
@@ -194,9 +198,11 @@ class ProcessOperator implements ProcessContext {
       this.fired = clock === 'event' ? time : -Infinity
       this.forget(name)
       try {
+        if (count > MOST_AT_ONE_TIME)
+          throw new RangeError(`the timer ${name} is set again and again for the time at which it fires`)
         this.emitAll(this.step.onTimer(name, this))
       } catch (error) {
-        this.context.failed(error)
+        this.context.failed(error, timerRow(key, time))
       }
     }
   }

@@ -1,6 +1,6 @@
 import type { States } from '../api/aggregates.ts'
 import type { Receive } from '../graph/node.ts'
-import { NO_HEADERS, Row } from '../row.ts'
+import { NO_HEADERS, Row, timerRow } from '../row.ts'
 import type { StepContext, Timers } from '../task/step-context.ts'
 import type { Store } from '../task/store.ts'
 import { passLate, type WindowStep } from './fixed-windows.ts'
@@ -68,9 +68,9 @@ class SessionOperator {
     if (end + this.gapMs + this.step.lateMs < this.context.eventTime()) return passLate(this.context, this.late, row)
     const session = { start, end, states: this.states(merged, row.value) }
     const next = [...all.filter((other) => !merged.includes(other)), session].sort((a, b) => a.start - b.start)
-    this.sessions.set(key, next, Math.max(time, timestamp))
     // A session that grows keeps its timer, which sets the next one.
     if (merged.length === 0) this.timers.set(end + this.keptMs + 1, key)
+    this.sessions.set(key, next, Math.max(time, timestamp))
     if (this.step.emit === 'onChange') this.emitChange(row, session, merged)
   }
 
@@ -111,7 +111,7 @@ class SessionOperator {
       try {
         this.emitFinal(key, session)
       } catch (error) {
-        this.context.failed(error)
+        this.context.failed(error, timerRow(key, session.end))
       }
   }
 

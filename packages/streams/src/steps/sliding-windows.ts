@@ -1,6 +1,6 @@
 import type { Combined, States } from '../api/aggregates.ts'
 import type { Receive } from '../graph/node.ts'
-import { NO_HEADERS, Row } from '../row.ts'
+import { NO_HEADERS, Row, timerRow } from '../row.ts'
 import type { StepContext } from '../task/step-context.ts'
 import type { Store } from '../task/store.ts'
 import { closingTimers } from './closing-timers.ts'
@@ -68,11 +68,11 @@ class SlidingOperator {
     const isClosed = before.closed !== null && time + this.sizeMs <= before.closed
     if (time + this.sizeMs < closed || isClosed) return passLate(this.context, this.late, row)
     const { instants, isNew } = this.added(before.instants, time, value)
-    this.slides.set(key, { instants, closed: before.closed }, Math.max(timestamp, time))
     if (isNew) {
       this.setTimer(time + 1, key)
       this.setTimer(time + 1 + this.sizeMs + 1, key)
     }
+    this.slides.set(key, { instants, closed: before.closed }, Math.max(timestamp, time))
     if (this.step.emit === 'onClose') return
     const starts = this.changedStarts(instants, time, isNew).filter((start) => start + this.sizeMs >= closed)
     for (const [start, states] of windowStates(instants, { starts, sizeMs: this.sizeMs, combined: this.step.combined }))
@@ -129,7 +129,11 @@ class SlidingOperator {
   }
 
   private emitResult(key: unknown, start: number, states: States, from: Pick<Row, 'timestamp' | 'headers'>): void {
-    this.emit(new Row(key, { key, start, end: start + this.sizeMs, ...this.step.combined.result(states) }, from))
+    try {
+      this.emit(new Row(key, { key, start, end: start + this.sizeMs, ...this.step.combined.result(states) }, from))
+    } catch (error) {
+      this.context.failed(error, timerRow(key, from.timestamp))
+    }
   }
 }
 

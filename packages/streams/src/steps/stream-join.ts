@@ -112,12 +112,17 @@ class StreamJoinOperator {
     return partners.length > 0
   }
 
+  /** A pair that fails leaves the record and its other pairs alone. */
   private emitPair(row: Row, side: SideName, partner: Item<unknown> | null): void {
     const other = partner === null ? null : partner.value
     const { merge } = this.join
-    const value = side === 'left' ? merge(row.value, other) : merge(other, row.value)
     const timestamp = Math.max(row.timestamp, partner?.time ?? row.timestamp)
-    this.emit(new Row(row.key, value, { timestamp, headers: row.headers, value: row.value, bytes: row.bytes }))
+    try {
+      const value = side === 'left' ? merge(row.value, other) : merge(other, row.value)
+      this.emit(new Row(row.key, value, { timestamp, headers: row.headers, value: row.value, bytes: row.bytes }))
+    } catch (error) {
+      this.context.failed(error, row)
+    }
   }
 
   private emitUnmatched(end: number, key: unknown, mark: number): void {
@@ -127,11 +132,7 @@ class StreamJoinOperator {
       if (!isOuter) continue
       records.visit(key, this.startOf(time), (item) => {
         if (item.time > time || item.mark !== WAITING) return undefined
-        try {
-          this.emitPair(new Row(key, item.value, { timestamp: item.time, headers: NO_HEADERS }), name, null)
-        } catch (error) {
-          this.context.failed(error)
-        }
+        this.emitPair(new Row(key, item.value, { timestamp: item.time, headers: NO_HEADERS }), name, null)
         return { ...item, mark }
       })
     }

@@ -2,6 +2,7 @@ import type { Format, FormatContext } from '@millrace/client'
 import { partKeys, type PartKey } from './keys.ts'
 import { forState } from './state-format.ts'
 import type { Store, StoreSpec } from './store.ts'
+import { RefusedError } from './topic-rules.ts'
 
 /** An item of a list. `mark` is for the step; 0 at first. */
 export interface Item<T> {
@@ -33,12 +34,16 @@ export class Lists<K, T> {
     const { last = 0 } = head ?? {}
     const end = last === 0 ? head : this.store.get({ key, start, part: last })
     const items = end?.items ?? []
-    if (items.length < ITEMS_IN_PART) {
-      this.store.set({ key, start, part: last }, { items: [...items, item], last: last === 0 ? 0 : last }, item.time)
-      return head === undefined
-    }
-    this.store.set({ key, start, part: 0 }, { items: head?.items ?? [], last: last + 1 }, item.time)
+    if (items.length < ITEMS_IN_PART)
+      try {
+        this.store.set({ key, start, part: last }, { items: [...items, item], last }, item.time)
+        return head === undefined
+      } catch (error) {
+        // Large items fill a part earlier.
+        if (items.length === 0 || !(error instanceof RefusedError)) throw error
+      }
     this.store.set({ key, start, part: last + 1 }, { items: [item], last: last + 1 }, item.time)
+    this.store.set({ key, start, part: 0 }, { items: head?.items ?? [], last: last + 1 }, item.time)
     return false
   }
 

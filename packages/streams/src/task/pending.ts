@@ -1,16 +1,28 @@
 import { TimeHeap } from './heap.ts'
 
+/** Rows in asynchronous steps, while which the task takes no more. */
+const MOST_ROWS = 1_000
+
 /** The rows of one task that are in asynchronous steps. */
 export class Pending {
   count = 0
   private readonly later = new TimeHeap<() => void>()
   private readonly waiting: { readonly resolve: () => void; readonly reject: (error: unknown) => void }[] = []
   private readonly drains: (() => void)[] = []
+  private readonly limits: (() => boolean)[] = []
   private failure: { readonly error: unknown } | null = null
 
   /** When `advance` has something to do, or Infinity. */
   get next(): number {
     return this.later.next
+  }
+
+  get isFull(): boolean {
+    return this.count > 0 && (this.count >= MOST_ROWS || this.limits.some((isFull) => isFull()))
+  }
+
+  limit(isFull: () => boolean): void {
+    this.limits.push(isFull)
   }
 
   begin(): void {

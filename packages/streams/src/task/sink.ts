@@ -1,22 +1,39 @@
 import type { Format, FormatContext } from '@millrace/client'
 import type { Receive, SinkNode } from '../graph/node.ts'
-import type { Row } from '../row.ts'
+import { NO_HEADERS, Row } from '../row.ts'
 import { encodeAsRead } from './as-read.ts'
-import { EARLY_TIME, OLD_VALUE, withoutDescriptions } from './source.ts'
+import { OLD_VALUE, oldValueIn, withoutDescriptions } from './source.ts'
 import type { PendingWork } from './step-context.ts'
 import type { OutputRecord } from './task-options.ts'
+import {
+  asBytes,
+  INTERNAL_BYTES,
+  refusal,
+  RefusedError,
+  sizeRefusal,
+  type TopicRules,
+  withAnyTime,
+} from './topic-rules.ts'
+
+/** Where the records of a sink go. */
+export interface Destination {
+  readonly send: (record: OutputRecord) => void
+  readonly rules: () => TopicRules
+  readonly now: () => number
+}
 
 /**
- * Encodes rows and hands them to the host. If a format has to load something first, such as a schema, the row waits, and so do all rows after it, so
+ * Encodes rows, checks them against the rules of their topic, and hands them to the host. If a format has to load something first, such as a schema, the row waits, and so do all rows after it, so
  * that they stay in order.
  */
-export function sinkOperator(node: SinkNode, send: (record: OutputRecord) => void, pending: PendingWork): Receive {
+export function sinkOperator(node: SinkNode, to: Destination, pending: PendingWork): Receive {
+  const write = node.role === 'topic' ? resultWriter(node, to) : changeWriter(node, to)
   /** The first one waits for its format, the others for the first one. */
   let waiting: { readonly row: Row; readonly done: () => void }[] = []
   const receive = (row: Row): void => {
     if (row.isLost && node.role === 'topic') return
     const missing = waiting.length > 0 ? undefined : prepare(node, row)
-    if (missing === undefined && waiting.length === 0) return send(encode(node, row))
+    if (missing === undefined && waiting.length === 0) return write(row)
     waiting.push({ row, done: pending.begin(row) })
     if (missing !== undefined) void sendAfter(missing, row)
   }
@@ -29,12 +46,53 @@ export function sinkOperator(node: SinkNode, send: (record: OutputRecord) => voi
     waiting = []
     pending.resume(row, () => {
       if (failure !== null) throw failure.error
-      send(encode(node, row))
+      write(row)
     })
     for (const { row: other } of rows.slice(1)) pending.resume(other, () => receive(other))
     for (const { done } of rows) done()
   }
   return receive
+}
+
+function resultWriter(node: SinkNode, { send, rules, now }: Destination): (row: Row) => void {
+  return (row) => {
+    const record = encode(node, row)
+    refuse(node, refusal(rules(), record, now()))
+    send(record)
+  }
+}
+
+/**
+ * For a repartition topic. The steps behind it take an old value back, so they must get it exactly if they got it when it was new: a value that cannot be written counts as
+ * missing, whatever the other one is.
+ */
+function changeWriter(node: SinkNode, { send, rules, now }: Destination): (row: Row) => void {
+  const write = (row: Row): void => {
+    const record = withAnyTime(encode(node, row), rules(), now())
+    const old = oldValueIn(record.headers)
+    const bytes = (record.key?.length ?? 0) + (record.value?.length ?? 0) + (old?.length ?? 0) + INTERNAL_BYTES
+    refuse(node, sizeRefusal(rules(), bytes) ?? refusal(rules(), record, now()))
+    send(record)
+  }
+  const isWritten = (row: Row): boolean => {
+    try {
+      write(row)
+      return true
+    } catch {
+      return false
+    }
+  }
+  return (row) => {
+    const { key, value, old, timestamp } = row
+    if (old === null) return write(row)
+    if (isWritten(row)) return
+    isWritten(new Row(key, null, { timestamp, headers: NO_HEADERS }, old))
+    if (value !== null) write(new Row(key, value, row))
+  }
+}
+
+function refuse({ topic }: SinkNode, problem: string | null): void {
+  if (problem !== null) throw new RefusedError(`the record for ${topic} ${problem}`)
 }
 
 function prepare({ topic, role, key, value }: SinkNode, row: Row): Promise<unknown> | undefined {
@@ -53,9 +111,7 @@ function encode({ topic, role, key, value, partitionOf, partitionKey }: SinkNode
   const partition = partitionOf?.(row.key)
   const old = role === 'repartition' ? row.old : null
   let headers = withoutDescriptions(row.headers, { key, value })
-  if (old !== null) headers = [...headers, { key: OLD_VALUE, value: value.encode(old, { topic, part: 'value' }) }]
-  if (role === 'repartition' && timestamp < 0)
-    headers = [{ key: EARLY_TIME, value: Buffer.from(String(timestamp)) }, ...headers]
+  if (old !== null) headers = [...headers, { key: OLD_VALUE, value: encoded(old, value, { topic, part: 'value' }) }]
   return {
     topic,
     key: encoded(row.key, key, { topic, part: 'key' }),
@@ -75,5 +131,5 @@ function encode({ topic, role, key, value, partitionOf, partitionKey }: SinkNode
 function encoded(value: unknown, format: Format<unknown>, context: FormatContext): Uint8Array | null {
   if (value === null) return null
   if (value === undefined) throw new TypeError(`the ${context.part} for topic ${context.topic} is undefined`)
-  return format.encode(value, context)
+  return asBytes(format.encode(value, context))
 }

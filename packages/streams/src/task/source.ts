@@ -3,11 +3,10 @@ import type { ConsumedRecord, Format } from '@millrace/client'
 import type { SourceNode } from '../graph/node.ts'
 import { isTime, Row } from '../row.ts'
 import { JSON_FORMAT } from './as-read.ts'
+import { ownTime } from './topic-rules.ts'
 
 /** Has the value before a change, in records of a table on their way through a repartition topic. */
 export const OLD_VALUE = 'millrace-old'
-/** Has an event time before 1970, for which a record has no timestamp. It is the first header. */
-export const EARLY_TIME = 'millrace-early'
 
 /** Decodes a record. Returns null for one that a stream skips because it has no value. Throws what the formats throw. */
 export function readRow({ role, key, value, at }: SourceNode, record: ConsumedRecord, now: number): Row | null {
@@ -36,19 +35,16 @@ export function withoutDescriptions(
 function repartitionedRow(
   { key, value, bytes }: { readonly key: unknown; readonly value: unknown; readonly bytes: Uint8Array | null },
   format: Format<unknown>,
-  { topic, timestamp: written, headers: all }: ConsumedRecord,
+  record: ConsumedRecord,
 ): Row {
-  const [first] = all
-  const isEarly = first?.key === EARLY_TIME
-  const timestamp = isEarly ? Number(Buffer.from(first.value ?? '0').toString()) : written
-  const headers = isEarly ? all.slice(1) : all
+  const { timestamp, headers } = ownTime(record)
   const before = oldValueIn(headers)
   if (before === null) return new Row(key, value, { timestamp, headers, value, bytes })
-  const old = format.decode(before, { topic, part: 'value' })
+  const old = format.decode(before, { topic: record.topic, part: 'value' })
   return new Row(key, value, { timestamp, headers: headers.slice(0, -1), value, bytes }, old)
 }
 
-function oldValueIn(headers: ConsumedRecord['headers']): Uint8Array | null {
+export function oldValueIn(headers: ConsumedRecord['headers']): Uint8Array | null {
   const last = headers.at(-1)
   return last?.key === OLD_VALUE ? last.value : null
 }
@@ -86,8 +82,10 @@ export function preparation(sources: readonly SourceNode[]): ((record: ConsumedR
   return async (record) => {
     for (const source of loading)
       if (source.topic === record.topic)
-        await prepareRecord(source, record)?.catch((error: unknown) => {
+        try {
+          await prepareRecord(source, record)
+        } catch (error) {
           if (isRetriable(error)) throw error
-        })
+        }
   }
 }

@@ -1,5 +1,5 @@
 import type { ConsumedRecord } from '@millrace/client'
-import type { Row } from '../row.ts'
+import type { Row, StreamRecord } from '../row.ts'
 import type { Changes } from './changes.ts'
 import type { Store } from './store.ts'
 import type { TimerClock } from './timers.ts'
@@ -54,8 +54,8 @@ export interface StepContext {
   equalKey<K>(key: K): K
   /** A text that equal keys have in common, and no others. */
   keyId(key: unknown): string
-  /** An error of one of several things that a timer does, so that the others still happen. Throws if the task has to stop. */
-  failed(error: unknown): void
+  /** An error of one of several things that a row or timer does, so that the others still happen. Throws if the task has to stop. */
+  failed(error: unknown, record: StreamRecord): void
   /** Adds one to a counter of the step, such as `late`. */
   count(counter: string): void
   /** For steps that call something asynchronous. */
@@ -77,4 +77,6 @@ export interface PendingWork {
   after(ms: number, run: () => void): void
   /** Calls `run` whenever the task waits until nothing is pending: a batch that is not full must begin then. */
   onDrain(run: () => void): void
+  /** While `isFull` holds, the task takes no records, and its timers wait. */
+  limit(isFull: () => boolean): void
 }

@@ -1,4 +1,6 @@
+import { inspect } from 'node:util'
 import type { ConsumedRecord } from '@millrace/client'
+import type { Receive } from '../graph/node.ts'
 import type { StreamRecord } from '../row.ts'
 
 /** A record could not be decoded, processed or encoded. `cause` is the error of the program or of the format. */
@@ -9,7 +11,7 @@ export class StepError extends Error {
     'Correct the step or the record. Or choose that such records are skipped or written to a dead letter queue.'
   /** The name of the step. */
   readonly step: string
-  /** The record as the step got it; null if its source could not decode it. */
+  /** The record as the step got it, or the key and time of a timer; null if its source could not decode it. */
   readonly record: StreamRecord | null
   /** The record of the topic with which it began; null if a timer fired. */
   readonly input: ConsumedRecord | null
@@ -20,9 +22,71 @@ export class StepError extends Error {
     cause: unknown,
   ) {
     const place = input === null ? '' : `, topic ${input.topic} partition ${input.partition} offset ${input.offset}`
-    super(`step ${step}${place}: ${cause instanceof Error ? cause.message : String(cause)}`, { cause })
+    super(`step ${step}${place}: ${textOf(cause)}`, { cause })
     this.step = step
     this.record = record
     this.input = input
+  }
+}
+
+/** A function can throw anything. */
+function textOf(cause: unknown): string {
+  if (cause instanceof Error) return cause.message
+  return typeof cause === 'string' ? cause : inspect(cause)
+}
+
+/** Asks the host of a task about errors. What the host throws stops the task, also if a step or a function of the program catches it on its way. */
+export class StepErrors {
+  /** The record that is being processed. */
+  input: ConsumedRecord | null = null
+  private readonly decide: (error: StepError) => void
+  private stop: { readonly error: unknown } | null = null
+
+  constructor(decide: (error: StepError) => void) {
+    this.decide = decide
+  }
+
+  /** Returns if the row is skipped. */
+  fail(step: string, record: StreamRecord | null, error: unknown): void {
+    if (this.stop === null)
+      try {
+        return this.decide(new StepError(step, { record, input: this.input }, error))
+      } catch (thrown) {
+        this.stop = { error: thrown }
+      }
+    throw this.stop.error
+  }
+
+  /** An error belongs to the step that throws it. The steps before it go on as if it had taken the row. */
+  guarded(step: string, receive: Receive): Receive {
+    return (row, input) => {
+      try {
+        receive(row, input)
+      } catch (error) {
+        this.fail(step, row, error)
+      }
+    }
+  }
+
+  /** Errors meanwhile are those of a record. */
+  within(record: ConsumedRecord | null, run: () => void): void {
+    const before = this.input
+    this.input = record
+    try {
+      run()
+    } finally {
+      this.input = before
+    }
+  }
+
+  /** Makes a call of the task. */
+  call(run: () => void): void {
+    this.stop = null
+    run()
+    this.throwStop()
+  }
+
+  private throwStop(): void {
+    if (this.stop !== null) throw this.stop.error
   }
 }

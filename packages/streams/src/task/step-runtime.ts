@@ -1,5 +1,5 @@
 import type { StepNode } from '../graph/node.ts'
-import type { Row } from '../row.ts'
+import { type Row, timerRow } from '../row.ts'
 import type { Changes } from './changes.ts'
 import type { OnTimer, PendingWork, StepContext, Timers } from './step-context.ts'
 import type { Store } from './store.ts'
@@ -12,6 +12,8 @@ export interface StepEnvironment {
   readonly store: (name: string) => Store<unknown, unknown>
   readonly timerKeys: (store: string) => Iterable<Uint8Array>
   readonly mustPause: () => boolean
+  /** Whether no timer may fire now. */
+  readonly holdsTimers: () => boolean
   readonly wallClock: () => number
   readonly comingTime: StepContext['comingTime']
   readonly input: StepContext['input']
@@ -23,8 +25,7 @@ export interface StepEnvironment {
   /** As in `TaskOptions`. */
   readonly mayRepeat: boolean
   readonly pending: PendingWork
-  /** An error of a timer. Throws if the task has to stop. */
-  readonly failed: (error: unknown) => void
+  readonly failed: StepContext['failed']
 }
 
 /** On a quiet topic, what late records still need stays for almost a day after the clock has ended it. */
@@ -45,6 +46,7 @@ export class StepRuntime implements StepContext {
   readonly equalKey: StepContext['equalKey']
   readonly keyId: StepContext['keyId']
   readonly lates: StepContext['lates']
+  readonly failed: StepContext['failed']
   /** Most steps have none. The others make them when they are created. */
   hasTimers = false
   private readonly environment: StepEnvironment
@@ -74,6 +76,7 @@ export class StepRuntime implements StepContext {
     this.equalKey = environment.equalKey
     this.keyId = environment.keyId
     this.lates = environment.lates
+    this.failed = environment.failed
     this.settled = environment.mayRepeat ? -Infinity : Infinity
   }
 
@@ -107,10 +110,6 @@ export class StepRuntime implements StepContext {
   /** The commit is complete. */
   written(): void {
     if (this.environment.mayRepeat) this.settled = this.committing
-  }
-
-  failed(error: unknown): void {
-    this.environment.failed(error)
   }
 
   count(counter: string): void {
@@ -157,7 +156,7 @@ export class StepRuntime implements StepContext {
 
   private fire(clock: TimerClock, time: number): void {
     this.fired[clock] = time
-    for (const queue of this.queues[clock]) if (queue.next <= time) queue.fire(time)
+    for (const queue of this.queues[clock]) if (queue.next <= time && !this.environment.holdsTimers()) queue.fire(time)
   }
 
   private queue(clock: TimerClock, name: string, onTimer: OnTimer): Timers {
@@ -171,7 +170,7 @@ export class StepRuntime implements StepContext {
         try {
           onTimer(time, key, mark)
         } catch (error) {
-          failed(error)
+          failed(error, timerRow(key, time))
         }
       },
     })

@@ -1,5 +1,6 @@
 import type { Format, FormatContext } from '@millrace/client'
 import type { KeyCodec } from './keys.ts'
+import { asBytes, INTERNAL_BYTES, NO_RULES, RefusedError, sizeRefusal, type TopicRules } from './topic-rules.ts'
 
 /**
  * What a step sees of its state. Reads are synchronous and read one key: there is no scan, because LevelDB has none that is synchronous. What has to
@@ -77,6 +78,8 @@ interface Entry<K, V> extends StoreEntry<V> {
   value: V | undefined
   timestamp: number
   isDirty: boolean
+  /** With `checks`: the value of a change that was not taken yet, as it was set. */
+  checked: Uint8Array | null
 }
 
 export interface StoreOptions {
@@ -85,11 +88,19 @@ export interface StoreOptions {
   readonly capacity: number
   /** Whether values cannot be changed in place. */
   readonly freezes?: boolean
-  /**
-   * The size that an entry may have. With it, each value is encoded when it is set: one that cannot be stored is then an error of its record. Without it, this takes less
-   * time, and the commit fails.
-   */
-  readonly mostBytes?: number | undefined
+  /** Those of the changelog. */
+  readonly rules?: () => TopicRules
+  /** As `checksState` of the task. */
+  readonly checks?: boolean
+}
+
+/** The commit has a value that cannot be stored. Nobody knows of which record. */
+export class UnstorableError extends Error {
+  override readonly name = 'UnstorableError'
+
+  constructor(cause: unknown) {
+    super(`a value cannot be stored: ${cause instanceof Error ? cause.message : String(cause)}`, { cause })
+  }
 }
 
 /**
@@ -103,19 +114,22 @@ export class TaskStore<K, V> implements Store<K, V> {
   private readonly context: { readonly key: FormatContext; readonly value: FormatContext }
   private readonly capacity: number
   private readonly freezes: boolean
-  private readonly mostBytes: number | undefined
+  private readonly rules: () => TopicRules
+  private readonly checks: boolean
   private recent = new Entries<K, V>()
   private older = new Entries<K, V>()
   private dirty: Entry<K, V>[] = []
   /** Whether changes were taken that `readCommitted` may not know yet. */
   private isWriting = false
 
-  constructor(spec: StoreSpec<K, V>, topic: string, { read, capacity, freezes = false, mostBytes }: StoreOptions) {
+  constructor(spec: StoreSpec<K, V>, topic: string, options: StoreOptions) {
+    const { read, capacity, freezes = false, rules = () => NO_RULES, checks = false } = options
     this.spec = spec
     this.readCommitted = read
     this.capacity = capacity
     this.freezes = freezes
-    this.mostBytes = mostBytes
+    this.rules = rules
+    this.checks = checks
     this.context = { key: { topic, part: 'key' }, value: { topic, part: 'value' } }
   }
 
@@ -144,15 +158,18 @@ export class TaskStore<K, V> implements Store<K, V> {
     if (entry.value !== undefined) this.change(entry, undefined, timestamp)
   }
 
-  /** The changes since the last call, each key once. They must be committed, or the task be given up. */
+  /** The changes since the last call, each key once. They must be committed, or the task be given up. Throws `UnstorableError`. */
   takeChanges(): StoreChange[] {
-    const changes = this.dirty.map(({ key, value, timestamp }) => ({
-      store: this.spec.name,
-      key: this.spec.keys.encode(key, this.context.key),
-      value: value === undefined ? null : this.spec.value.encode(value, this.context.value),
-      timestamp,
-    }))
-    for (const entry of this.dirty) entry.isDirty = false
+    let changes: StoreChange[]
+    try {
+      changes = this.dirty.map(({ key, value, timestamp }) => this.encode(key, value, timestamp))
+    } catch (error) {
+      throw new UnstorableError(error)
+    }
+    for (const entry of this.dirty) {
+      entry.isDirty = false
+      entry.checked = null
+    }
     this.dirty = []
     this.isWriting = changes.length > 0
     return changes
@@ -178,7 +195,7 @@ export class TaskStore<K, V> implements Store<K, V> {
   }
 
   private change(entry: Entry<K, V>, value: V | undefined, timestamp: number): void {
-    if (this.mostBytes !== undefined && value !== undefined) this.check(entry.key, value, this.mostBytes)
+    if (this.checks) this.check(entry, value)
     if (this.freezes) freeze(value)
     entry.value = value
     entry.timestamp = timestamp
@@ -187,17 +204,31 @@ export class TaskStore<K, V> implements Store<K, V> {
     this.dirty.push(entry)
   }
 
-  private check(key: K, value: V, mostBytes: number): void {
-    const { keys, value: format, name } = this.spec
-    const size = keys.encode(key, this.context.key).length + format.encode(value, this.context.value).length
-    if (size > mostBytes) throw new RangeError(tooLarge(`the value in the state ${name}`, size, mostBytes))
+  private check(entry: Entry<K, V>, value: V | undefined): void {
+    try {
+      entry.checked = this.encode(entry.key, value, entry.timestamp).value
+    } catch (error) {
+      // A function may have changed the value in place before it has set it.
+      if (!entry.isDirty) entry.value = this.committed(entry.key).value
+      else if (entry.checked !== null) entry.value = this.spec.value.decode(entry.checked, this.context.value)
+      throw error
+    }
+  }
+
+  private encode(given: K, value: V | undefined, timestamp: number): StoreChange {
+    const { keys, value: format, name: store } = this.spec
+    const key = keys.encode(given, this.context.key)
+    const bytes = value === undefined ? null : asBytes(format.encode(value, this.context.value))
+    const problem = sizeRefusal(this.rules(), key.length + (bytes?.length ?? 0) + INTERNAL_BYTES)
+    if (problem !== null) throw new RefusedError(`the value in the state ${store} ${problem}`)
+    return { store, key, value: bytes, timestamp }
   }
 
   private committed(key: K): Entry<K, V> {
     const stored = this.readCommitted(this.spec.keys.encode(key, this.context.key))
     const value = stored === undefined ? undefined : this.spec.value.decode(stored.value, this.context.value)
     if (this.freezes) freeze(value)
-    return { key, value, timestamp: stored?.timestamp ?? -Infinity, isDirty: false }
+    return { key, value, timestamp: stored?.timestamp ?? -Infinity, isDirty: false, checked: null }
   }
 }
 
@@ -217,10 +248,6 @@ class Entries<K, V> {
     if (entries === undefined) this.groups.set(group, new Map([[id, entry]]))
     else entries.set(id, entry)
   }
-}
-
-export function tooLarge(what: string, bytes: number, mostBytes: number): string {
-  return `${what} has ${bytes} bytes, and its topic takes ${mostBytes} (max.message.bytes)`
 }
 
 function freeze(value: unknown): void {

@@ -3,6 +3,7 @@ import type { Part } from '../graph/topology.ts'
 import type { ChannelTimes } from './event-time.ts'
 import type { StepError } from './step-error.ts'
 import type { Store, StoreChange, StoredValue } from './store.ts'
+import type { TopicRules } from './topic-rules.ts'
 
 /** A record to write. Without `partition` the key chooses it. */
 export interface OutputRecord {
@@ -28,9 +29,15 @@ export interface TaskHost {
   global(store: string): Store<unknown, unknown>
   /** Takes a record for the transaction, or for the next write before the commit. */
   send(record: OutputRecord): void
+  /** What a topic that the task writes takes now. Default: everything. */
+  rules?(topic: string): TopicRules
+  /** A row has left an asynchronous step. */
+  answered?(): void
   /** Whether this call has taken long. Then the rest of the timers that are due waits for the next call of `advance`. */
   mustPause?(): boolean
-  /** Decides about a record that cannot be decoded, processed or encoded: it is skipped when this returns, and the task stops with what it throws. */
+  /** Whether no timer may fire now. */
+  holdsTimers?(): boolean
+  /** Decides about a record, window or timer that cannot be decoded, processed or encoded: it is skipped when this returns, and the task stops with what it throws. */
   failed(error: StepError): void
 }
 
@@ -52,8 +59,8 @@ export interface TaskOptions {
   readonly cachedEntries: number
   /** Makes values in the state unchangeable, so that a function that changes one fails instead of damaging the state. Costs time, so it is for tests. */
   readonly freezes?: boolean
-  /** By topic: how large a record can be. With it, what cannot be written is an error of its record, and not of the commit. */
-  readonly mostBytes?: ReadonlyMap<string, number> | undefined
+  /** Encodes each value of the state when it is set: one that cannot be stored is then an error of its record. Otherwise this takes less time, and `commit` throws. */
+  readonly checksState?: boolean
   /** For each repartition topic that the part reads: the ids of the tasks that write to it. */
   readonly writers: Readonly<Record<string, readonly string[]>>
   /** As in `Topology`. */

@@ -9,11 +9,12 @@ import { Pending } from './pending.ts'
 import { sinkOperator } from './sink.ts'
 import { readRow } from './source.ts'
 import type { PendingWork, StepContext } from './step-context.ts'
-import { StepError } from './step-error.ts'
+import { StepErrors } from './step-error.ts'
 import { StepRuntime } from './step-runtime.ts'
-import { type ReadCommitted, type Store, TaskStore, tooLarge } from './store.ts'
-import type { OutputRecord, TaskHost, TaskOptions, TaskCommit } from './task-options.ts'
+import { type ReadCommitted, type Store, TaskStore } from './store.ts'
+import type { TaskHost, TaskOptions, TaskCommit } from './task-options.ts'
 import { type Source, sourceTime, OF_STEP, nodeTimes } from './part-times.ts'
+import { NO_RULES, type TopicRules } from './topic-rules.ts'
 
 /**
  * One part of the topology for one partition. It has no threads, promises or clocks of its own: records and the time come in through `process` and
@@ -26,7 +27,7 @@ export class Task {
   readonly id: string
   private readonly partition: number
   private readonly host: TaskHost
-  private readonly mostBytes: TaskOptions['mostBytes']
+  private readonly errors: StepErrors
   private readonly stores: ReadonlyMap<string, TaskStore<unknown, unknown>>
   private readonly sources: readonly Source[]
   private readonly steps: readonly StepRuntime[]
@@ -47,11 +48,11 @@ export class Task {
   private now: number
   /** The clock of the machine, for the timers that the program has set by it. */
   private wallClock: number
-  /** The record that is being processed, for errors. */
-  private input: ConsumedRecord | null = null
-  /** The same for rows that are in asynchronous steps. */
+  /** The time up to which such timers fire. It stays while some are left, or records would never have their turn beside timers that set the next ones. */
+  private wallTimers = -Infinity
+  private hasWallTimersLeft = false
+  /** For errors: the records of rows that are in asynchronous steps. */
   private readonly inputs = new WeakMap<Row, ConsumedRecord>()
-  private hasStopped = false
   private hasEnded = false
   /** Before it has heard which records there are, the clock does not count, and timers that were due before the start still have to fire. */
   private isNew = true
@@ -59,10 +60,19 @@ export class Task {
   private hasMoved = false
 
   constructor(options: TaskOptions) {
-    const { application, part, partition, host, cachedEntries: capacity, freezes = false } = options
+    const {
+      application,
+      part,
+      partition,
+      host,
+      cachedEntries: capacity,
+      freezes = false,
+      checksState: checks = false,
+    } = options
     this.id = `${part.id}_${partition}`
     this.partition = partition
     this.host = host
+    this.errors = new StepErrors((error) => host.failed(error))
     this.hasRun = Object.keys(options.times ?? {}).length > 0
     this.now = options.now
     this.wallClock = options.now
@@ -70,11 +80,10 @@ export class Task {
       part.stores.map((spec) => {
         const read: ReadCommitted = (key) => host.read(spec.name, key)
         const topic = changelogOf(application, spec)
-        const mostBytes = options.mostBytes && (options.mostBytes.get(topic) ?? Infinity)
-        return [spec.name, new TaskStore(spec, topic, { read, capacity, freezes, mostBytes })]
+        const rules = (): TopicRules => this.rules(topic)
+        return [spec.name, new TaskStore(spec, topic, { read, capacity, freezes, rules, checks })]
       }),
     )
-    this.mostBytes = options.mostBytes
     this.equalKey = options.hasSortedKeys === true ? withSortedFields : (key) => key
     this.keyId = (key) => keyText(this.equalKey(key))
     this.changes = new Changes(this.keyId)
@@ -90,16 +99,19 @@ export class Task {
     this.times = nodeTimes(part, { sources: this.sources, steps, times: options.times ?? {} })
   }
 
-  /** Processes a record of one of the part's topics. */
+  /** Processes a record of one of the part's topics. Until the first `advance` has said otherwise, no topic counts as having other records. */
   process(record: ConsumedRecord): void {
     if (this.isNew) {
       this.advance(this.now)
       for (const { time } of this.sources) time.setUnread(false, this.now)
     }
-    this.input = record
-    for (const source of this.sources) if (source.node.topic === record.topic) this.read(source, record)
-    this.input = null
-    this.moveTime()
+    const { errors } = this
+    errors.call(() => {
+      errors.within(record, () => {
+        for (const source of this.sources) if (source.node.topic === record.topic) this.read(source, record)
+      })
+      this.moveTime()
+    })
   }
 
   /**
@@ -112,8 +124,12 @@ export class Task {
     for (const { node, time } of this.sources) time.setUnread(this.isNew || unread.includes(node.topic), this.now)
     this.isNew = false
     this.pending.advance(this.now)
-    this.moveTime()
-    for (const step of this.timed) step.moveClock(this.wallClock)
+    if (!this.hasWallTimersLeft) this.wallTimers = wallClock
+    this.errors.call(() => {
+      this.moveTime()
+      for (const step of this.timed) step.moveClock(this.wallTimers)
+    })
+    this.hasWallTimersLeft = this.timed.some((step) => step.isDueBy('wall'))
   }
 
   /** When `advance` may have something to do, if no record comes before: nobody needs to wake the task until then. Infinity: never. */
@@ -154,9 +170,14 @@ export class Task {
     return false
   }
 
-  /** Rows that are in asynchronous steps. While there are many, the task should get no more records. */
+  /** Rows that are in asynchronous steps. */
   get pendingRows(): number {
     return this.pending.count
+  }
+
+  /** Whether the asynchronous steps have all the rows that a commit should wait for. Then the task should get no records, and its timers should wait. */
+  get isFull(): boolean {
+    return this.pending.isFull
   }
 
   /** Resolves when no row is in an asynchronous step. Rejects with what `failed` of the host has thrown for one of them. */
@@ -169,7 +190,7 @@ export class Task {
     this.hasEnded = true
   }
 
-  /** Takes the changes since the last commit. Only when the task is settled. */
+  /** Takes the changes since the last commit. Only when the task is settled. Throws `UnstorableError`. */
   commit(): TaskCommit {
     if (this.pending.count > 0) throw new Error(`task ${this.id} has ${this.pending.count} rows in asynchronous steps`)
     for (const step of this.steps) step.commit()
@@ -212,12 +233,13 @@ export class Task {
   ): { readonly receivers: Receivers; readonly steps: readonly StepRuntime[] } {
     const receivers = new Map<string, Receive>()
     const steps: StepRuntime[] = []
+    const { errors, host } = this
     for (const node of part.nodes.toReversed()) {
       if (node.kind === 'source') continue
       const pending = this.pendingWork(node.name)
       if (node.kind === 'sink') {
-        const receive = sinkOperator(node, (record) => this.send(record), pending)
-        receivers.set(node.name, this.guarded(node.name, receive))
+        const to = { send: host.send.bind(host), rules: () => this.rules(node.topic), now: () => this.wallClock }
+        receivers.set(node.name, errors.guarded(node.name, sinkOperator(node, to, pending)))
         continue
       }
       const step = new StepRuntime(node, {
@@ -226,49 +248,27 @@ export class Task {
         output: (output) => forwarder(part, { node: node.name, output }, receivers),
         store: (name) => this.stores.get(name) ?? this.host.global(name),
         timerKeys: (store) => this.host.timerKeys(store),
-        mustPause: () => this.host.mustPause?.() === true,
+        mustPause: () => host.mustPause?.() === true,
+        holdsTimers: () => host.holdsTimers?.() === true,
         wallClock: () => this.wallClock,
         comingTime: (row) => this.times.get(node.name)?.coming(row.timestamp) ?? -Infinity,
-        input: () => this.input,
-        resume: (row, input, receive) => this.within(input, () => this.guarded(node.name, receive)(row, 0)),
+        input: () => errors.input,
+        resume: (row, input, receive) => errors.within(input, () => errors.guarded(node.name, receive)(row, 0)),
         changes: this.changes,
         equalKey: this.equalKey,
         keyId: this.keyId,
         lates: lates[node.name] ?? [],
         mayRepeat,
-        failed: (error) => this.fail(node.name, null, error),
+        failed: (error, record) => errors.fail(node.name, record, error),
       })
       steps.unshift(step)
-      receivers.set(node.name, this.guarded(node.name, node.create(step)))
+      receivers.set(node.name, errors.guarded(node.name, node.create(step)))
     }
     return { receivers, steps }
   }
 
-  private send(record: OutputRecord): void {
-    const { topic, key, value } = record
-    const mostBytes = this.mostBytes?.get(topic) ?? Infinity
-    const size = (key?.length ?? 0) + (value?.length ?? 0)
-    if (size > mostBytes) throw new RangeError(tooLarge(`the record for ${topic}`, size, mostBytes))
-    this.host.send(record)
-  }
-
-  /** An error belongs to the step that throws it. The steps before it go on as if it had taken the row. */
-  private guarded(step: string, receive: Receive): Receive {
-    return (row, input) => {
-      try {
-        receive(row, input)
-      } catch (error) {
-        this.fail(step, row, error)
-      }
-    }
-  }
-
-  /** Asks the host whether to skip the row. What the host throws goes through all steps to the caller of the task. */
-  private fail(step: string, record: Row | null, error: unknown): void {
-    if (this.hasStopped) throw error
-    this.hasStopped = true
-    this.host.failed(new StepError(step, { record, input: this.input }, error))
-    this.hasStopped = false
+  private rules(topic: string): TopicRules {
+    return this.host.rules?.(topic) ?? NO_RULES
   }
 
   private read({ node, time, forward }: Source, record: ConsumedRecord): void {
@@ -285,18 +285,9 @@ export class Task {
     try {
       return readRow(node, record, now)
     } catch (error) {
-      this.fail(node.name, null, error)
+      this.errors.fail(node.name, null, error)
       return null
     }
-  }
-
-  /** Errors meanwhile are those of a record. */
-  private within<T>(record: ConsumedRecord | null, run: () => T): T {
-    const before = this.input
-    this.input = record
-    const result = run()
-    this.input = before
-    return result
   }
 
   private moveTime(isForced = false): void {
@@ -322,30 +313,33 @@ export class Task {
   }
 
   private pendingWork(step: string): PendingWork {
+    const { errors } = this
     return {
       hasEnded: () => this.hasEnded,
       begin: (row) => {
-        if (this.input !== null) this.inputs.set(row, this.input)
+        if (errors.input !== null) this.inputs.set(row, errors.input)
         this.pending.begin()
         const release = this.times.get(step)?.hold()
         return () => {
           release?.()
           this.outsideOfCalls(() => this.moveTime(true))
           this.pending.end()
+          this.host.answered?.()
         }
       },
       resume: (row, run) => {
-        this.outsideOfCalls(() => this.within(this.inputs.get(row) ?? null, () => this.guarded(step, run)(row, 0)))
+        this.outsideOfCalls(() => errors.within(this.inputs.get(row) ?? null, () => errors.guarded(step, run)(row, 0)))
       },
       after: (ms, run) => this.pending.at(this.now + ms, run),
       onDrain: (run) => this.pending.onDrain(run),
+      limit: (isFull) => this.pending.limit(isFull),
     }
   }
 
   /** Nobody calls the task when an asynchronous step has a result, so `settled` reports what the host throws. */
   private outsideOfCalls(run: () => void): void {
     try {
-      run()
+      this.errors.call(run)
     } catch (error) {
       this.pending.fail(error)
     }

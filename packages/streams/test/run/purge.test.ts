@@ -35,7 +35,6 @@ it('deletes records between two parts only as far as the group has passed them',
     settings: runSettings({ brokers: bootstrap, stateDir, commitInterval: 1 }),
     idleMs: app.idleMs,
     state,
-    mostBytes: undefined,
     progress: {
       offsets: [{ topic: TOPIC, partition: 0, offset: 0 }],
       times: {},

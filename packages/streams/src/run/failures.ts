@@ -1,0 +1,55 @@
+import { MillraceError, isRetriable } from '@millrace/base'
+import type { Part } from '../graph/topology.ts'
+import type { StepError } from '../task/step-error.ts'
+import type { OutputRecord } from '../task/task-options.ts'
+import { RefusedError } from '../task/topic-rules.ts'
+import { deadLetter } from './dead-letter.ts'
+import type { RunSettings } from './options.ts'
+import type { WrittenTopics } from './written-topics.ts'
+
+export interface FailureParts {
+  readonly part: Part
+  readonly settings: Pick<RunSettings, 'onError' | 'log'>
+  readonly written: WrittenTopics
+  readonly send: (record: OutputRecord) => void
+}
+
+/** Does what `onError` says with the errors of records, windows and timers. */
+export class Failures {
+  private readonly parts: FailureParts
+  /** Whether something since the last commit was left out or changed because of the rules of a topic. */
+  private restsOnRules = false
+
+  constructor(parts: FailureParts) {
+    this.parts = parts
+  }
+
+  /** Throws if the task has to stop. */
+  handle(error: StepError): void {
+    const { settings, part, written, send } = this.parts
+    const { onError, log } = settings
+    const { cause, step } = error
+    // The record is not to blame when the state cannot be read, or when the registry with the schema of a result does not answer.
+    if (cause instanceof MillraceError && cause.code === 'IO_FAILED') throw cause
+    if (isRetriable(cause) && part.sinks.some(({ name }) => name === step)) throw cause
+    if (onError === 'fail') throw error
+    log.warn({ error }, 'record skipped')
+    if (cause instanceof RefusedError) this.restsOnRules = true
+    if (onError === 'skip') return
+    const { deadLetter: topic } = onError
+    const { record, isChanged } = deadLetter(error, { topic, rules: written.rules(topic), now: Date.now() })
+    if (isChanged) this.restsOnRules = true
+    send({ ...record, topic })
+  }
+
+  /** Before a commit. Nothing is lost to a limit that was raised meanwhile: then this rejects, and the records are processed again. */
+  async confirm(): Promise<void> {
+    if (!this.restsOnRules) return
+    this.restsOnRules = false
+    if (await this.parts.written.read())
+      throw new MillraceError('REQUEST_REFUSED', 'the settings of a topic that the task writes have changed', {
+        retriable: true,
+        fix: 'The task goes on with its last commit.',
+      })
+  }
+}

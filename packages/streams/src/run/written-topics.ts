@@ -1,0 +1,139 @@
+import { isDeepStrictEqual } from 'node:util'
+import { ErrorCode } from '@millrace/base'
+import { BatchError, type Client, type ConfigEntry, KafkaError, SendAllError } from '@millrace/client'
+import { changelogOf, type Part } from '../graph/topology.ts'
+import { StepError } from '../task/step-error.ts'
+import { UnstorableError } from '../task/store.ts'
+import { batchBytes, NO_RULES, RefusedError, type TopicRules } from '../task/topic-rules.ts'
+import type { RunSettings } from './options.ts'
+import { type Refused, RefusedCommit } from './outputs.ts'
+
+/** The default of a producer. */
+const BATCH_BYTES = 900_000
+/** What refusals have taught ends with the first commit after this time, because the topic may take more by then. */
+const LEARNED_MS = 60_000
+/** How long a record may be on its way to the broker. */
+const WAY_MS = 60_000
+
+/** The topics that the tasks of a part write to. */
+export function writtenBy(part: Part, application: string, { onError }: Pick<RunSettings, 'onError'>): string[] {
+  const deadLetters = typeof onError === 'object' ? [onError.deadLetter] : []
+  const changelogs = part.stores.map((store) => changelogOf(application, store))
+  return [...new Set([...part.sinks.map(({ topic }) => topic), ...changelogs, ...deadLetters])]
+}
+
+/**
+ * What a task knows about the rules of the topics that it writes. It reads their settings at each start. If a commit is refused all the same, the settings have changed, or the
+ * worker may not read them, or its clock is not that of the broker. Then it learns from the refusal, and the next attempt finds the record that is to blame.
+ */
+export class WrittenTopics {
+  /** As in `TaskOptions`. It takes time, so it begins after the first commit with a value that could not be stored. */
+  checksState = false
+  private readonly client: Pick<Client, 'admin'>
+  private readonly topics: readonly string[]
+  private readonly settings = new Map<string, TopicRules>()
+  /** Stricter than the settings. */
+  private readonly learned = new Map<string, TopicRules>()
+  private learnedBatchBytes = BATCH_BYTES
+  private learnedAt = -Infinity
+
+  constructor(client: Pick<Client, 'admin'>, topics: readonly string[]) {
+    this.client = client
+    this.topics = topics
+  }
+
+  rules(topic: string): TopicRules {
+    return this.learned.get(topic) ?? this.settings.get(topic) ?? NO_RULES
+  }
+
+  /** A size that all topics take: a transaction cannot split a batch that is refused. The producer only estimates the last record of a batch. */
+  get maxBatchBytes(): number {
+    const least = Math.min(...this.topics.map((topic) => this.rules(topic).mostBytes))
+    return Math.max(1, Math.floor(Math.min(this.learnedBatchBytes, 0.875 * least)))
+  }
+
+  /** Reads the settings. Resolves with whether they have changed. */
+  async read(): Promise<boolean> {
+    if (this.topics.length === 0) return false
+    const resources = this.topics.map((name) => ({ type: 'topic', name }) as const)
+    const outcomes = await this.client.admin.configs
+      .describe(resources, { documentation: false })
+      .catch((error: unknown) => (error instanceof BatchError ? error.outcomes : Promise.reject(error as Error)))
+    // Whoever may write to a topic need not be allowed to read its settings.
+    const failure = outcomes.find((outcome) => outcome instanceof Error && !(outcome instanceof KafkaError))
+    if (failure instanceof Error) throw failure
+    let hasChanged = false
+    for (const [at, topic] of this.topics.entries()) {
+      if (outcomes[at] instanceof Error) continue
+      const rules = rulesOf(outcomes[at] as readonly ConfigEntry[])
+      if (isDeepStrictEqual(rules, this.settings.get(topic))) continue
+      this.settings.set(topic, rules)
+      this.learned.delete(topic)
+      hasChanged = true
+    }
+    return hasChanged
+  }
+
+  committed(): void {
+    if (performance.now() - this.learnedAt < LEARNED_MS) return
+    this.learned.clear()
+    this.learnedBatchBytes = BATCH_BYTES
+  }
+
+  /** Resolves with whether an attempt that has ended with this error has taught something, so that the next one can do better. */
+  async learnFrom(error: Error): Promise<boolean> {
+    const isUnstorable = error instanceof UnstorableError
+    const isRefused =
+      error instanceof RefusedCommit || (error instanceof StepError && error.cause instanceof RefusedError)
+    if (error instanceof SendAllError && error.outcomes.some(isAborted)) {
+      // This is all that a transaction says about a batch that was too large.
+      this.learnedBatchBytes = this.maxBatchBytes / 4
+      this.learnedAt = performance.now()
+    }
+    if (!isUnstorable && !isRefused) return false
+    if (isUnstorable && !this.checksState) return (this.checksState = true)
+    // If the cluster does not answer now, the next attempt waits for it.
+    if (await this.read().catch(() => true)) return true
+    return error instanceof RefusedCommit && error.refused().filter((one) => this.learn(one)).length > 0
+  }
+
+  /** Returns whether it is news. */
+  private learn({ record, code }: Refused): boolean {
+    const { topic, key, timestamp } = record
+    const known = this.rules(topic)
+    let change: Partial<TopicRules> | null = null
+    if (code === ErrorCode.INVALID_RECORD) change = key === null && !known.isCompacted ? { isCompacted: true } : null
+    else if (code !== ErrorCode.INVALID_TIMESTAMP)
+      change = batchBytes(record) <= known.mostBytes ? { mostBytes: batchBytes(record) - 1 } : null
+    else if (known.refusedTimes?.has(timestamp) !== true) {
+      const { beforeMs } = this.settings.get(topic) ?? NO_RULES
+      // It has become too old on its way, and so would the next records of a backlog in each attempt.
+      const margin = timestamp < Date.now() - beforeMs ? { beforeMs: beforeMs - Math.min(WAY_MS, beforeMs / 2) } : {}
+      change = { ...margin, refusedTimes: new Set(known.refusedTimes).add(timestamp) }
+    }
+    if (change === null) return false
+    this.learned.set(topic, { ...known, ...change })
+    this.learnedAt = performance.now()
+    return true
+  }
+}
+
+function isAborted(outcome: unknown): boolean {
+  return outcome instanceof KafkaError && outcome.code === ErrorCode.TRANSACTION_ABORTABLE
+}
+
+export function rulesOf(configs: readonly Pick<ConfigEntry, 'name' | 'value'>[]): TopicRules {
+  const text = (name: string): string | null => configs.find((one) => one.name === name)?.value ?? null
+  const least = (...names: string[]): number => Math.min(...names.map((name) => Number(text(name) ?? Infinity)))
+  // Before Kafka 3.6 there was one limit for both directions.
+  const limitMs = (name: string): number =>
+    text('message.timestamp.type') === 'LogAppendTime'
+      ? Infinity
+      : least(text(name) === null ? 'message.timestamp.difference.max.ms' : name)
+  return {
+    mostBytes: Math.min(NO_RULES.mostBytes, least('max.message.bytes', 'segment.bytes')),
+    isCompacted: text('cleanup.policy')?.includes('compact') === true,
+    beforeMs: limitMs('message.timestamp.before.max.ms'),
+    afterMs: limitMs('message.timestamp.after.max.ms'),
+  }
+}

@@ -1,0 +1,101 @@
+import type { RecordHeader } from '@millrace/client'
+
+/** What a topic takes. A task checks each record where it is made, because a commit that is refused cannot tell which input is to blame. */
+export interface TopicRules {
+  /** Of a batch. */
+  readonly mostBytes: number
+  readonly isCompacted: boolean
+  /** How far a timestamp may be before the clock, and after it. */
+  readonly beforeMs: number
+  readonly afterMs: number
+  /** Timestamps that the broker has refused although the limits allow them. */
+  readonly refusedTimes?: ReadonlySet<number>
+}
+
+/** The size is what a request can have. */
+export const NO_RULES: TopicRules = { mostBytes: 100e6, isCompacted: false, beforeMs: Infinity, afterMs: Infinity }
+
+/** A topic would refuse a record. */
+export class RefusedError extends RangeError {}
+
+/** The content of a record. */
+export interface Written {
+  readonly key: Uint8Array | null
+  readonly value: Uint8Array | null
+  readonly headers: readonly RecordHeader[]
+  readonly timestamp: number
+}
+
+/** Timestamps of records have no fractions, and none is before 1970. */
+export function timestampOf(time: number): number {
+  return Math.max(0, Math.floor(time))
+}
+
+/** Why a topic would refuse a record now; null if it takes it. */
+export function refusal(rules: TopicRules, record: Written, now: number): string | null {
+  if (rules.isCompacted && record.key === null) return 'has no key, and the topic is compacted (cleanup.policy)'
+  return timeRefusal(rules, record.timestamp, now) ?? sizeRefusal(rules, batchBytes(record))
+}
+
+export function timeRefusal(rules: TopicRules, time: number, now: number): string | null {
+  const timestamp = timestampOf(time)
+  if (timestamp > now + rules.afterMs)
+    return `has the timestamp ${timestamp}, more than ${rules.afterMs} ms after the clock of this machine (message.timestamp.after.max.ms)`
+  if (timestamp < now - rules.beforeMs)
+    return `has the timestamp ${timestamp}, more than ${rules.beforeMs} ms before the clock of this machine (message.timestamp.before.max.ms)`
+  if (rules.refusedTimes?.has(timestamp) !== true) return null
+  return `has the timestamp ${timestamp}, which the topic has refused (message.timestamp.before.max.ms or message.timestamp.after.max.ms)`
+}
+
+export function sizeRefusal({ mostBytes }: TopicRules, bytes: number): string | null {
+  return bytes <= mostBytes ? null : `has ${bytes} bytes, and its topic takes ${mostBytes} (max.message.bytes)`
+}
+
+/** What a record of an internal topic has beside its key and value, at most: the batch, and the headers for its time and its old value. */
+export const INTERNAL_BYTES = 150
+
+const BATCH_HEADER_BYTES = 61
+
+/** The size of a batch that has only this record. */
+export function batchBytes({ key, value, headers }: Omit<Written, 'timestamp'>): number {
+  // The attributes, the timestamp and the offset have a byte each.
+  let bytes = 3 + withLength(key?.length ?? 0) + withLength(value?.length ?? 0) + lengthBytes(headers.length)
+  for (const header of headers)
+    bytes += withLength(Buffer.byteLength(header.key)) + withLength(header.value?.length ?? 0)
+  return BATCH_HEADER_BYTES + withLength(bytes)
+}
+
+function withLength(bytes: number): number {
+  return lengthBytes(bytes) + bytes
+}
+
+/** A length is a varint with a sign. */
+function lengthBytes(length: number): number {
+  return Math.ceil((33 - Math.clz32(length)) / 7)
+}
+
+/** Has the event time of a record of an internal topic, if its timestamp cannot. It is the first header. */
+const OWN_TIME = 'millrace-early'
+
+/** The record for an internal topic, which must keep any event time, whatever timestamps it takes. */
+export function withAnyTime<R extends Written>(record: R, rules: TopicRules, now: number): R {
+  const { timestamp: time, headers } = record
+  const isRefused = timeRefusal(rules, time, now) !== null
+  if (!isRefused && time >= 0) return record
+  const header = { key: OWN_TIME, value: Buffer.from(String(time)) }
+  return { ...record, timestamp: isRefused ? now : 0, headers: [header, ...headers] }
+}
+
+/** The event time and the headers that a record had before `withAnyTime`. */
+export function ownTime(record: Pick<Written, 'timestamp' | 'headers'>): Pick<Written, 'timestamp' | 'headers'> {
+  const [first] = record.headers
+  if (first?.key !== OWN_TIME) return record
+  return { timestamp: Number(Buffer.from(first.value ?? '0').toString()), headers: record.headers.slice(1) }
+}
+
+/** The result of a format, which a program may have written. */
+export function asBytes(encoded: unknown): Uint8Array {
+  if (encoded instanceof Uint8Array) return encoded
+  if (typeof encoded === 'string') return Buffer.from(encoded)
+  throw new TypeError(`a format must encode to bytes, not to ${encoded === null ? 'null' : typeof encoded}`)
+}
