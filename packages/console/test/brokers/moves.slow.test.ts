@@ -110,6 +110,19 @@ it('empties a broker, and lets it get partitions again', async () => {
   expect(wordsIn(await read('/brokers/3'))).not.toContain('It gets no new partitions')
 })
 
+it('empties a broker that has got its first partition since the plan', async () => {
+  const { admin } = cluster.client
+  const page = await readPlan('/brokers/3?change=drain')
+  await admin.createTopic({ name: 'late', assignments: [[3], [1], [2]] })
+  // Then each broker that the console may ask knows the topic.
+  const stored = async () => (await admin.logDirs.describe([1, 2, 3])).flatMap(({ replicas }) => replicas)
+  await expect.poll(async () => (await stored()).filter((one) => one.topic === 'late')).toHaveLength(3)
+  expect((await submit(page, '/brokers/3/drain')).status).toBe(200)
+  await expect.poll(async () => wordsIn(await read('/brokers'))).toContain('Broker 3 has no partitions any more:')
+  await expect.poll(async () => (await admin.describeTopic('late')).partitions[0]?.replicas).not.toContain(3)
+  expect((await submit(await read('/brokers/3'), '/brokers/3/open')).status).toBe(200)
+})
+
 it('begins one of two plans that are sent at the same time', async () => {
   const [balance, drain] = [await readPlan('/brokers?change=balance'), await readPlan('/brokers/2?change=drain')]
   const answers = await Promise.all([submit(balance, '/brokers/balance'), submit(drain, '/brokers/2/drain')])

@@ -1,4 +1,14 @@
-import { cordon, emptyBroker, Mover, MoveThrottle, type MoveWatcher } from '@millrace/balance'
+import {
+  cordon,
+  drainOf,
+  emptyBroker,
+  Mover,
+  MoveThrottle,
+  type MoveWatcher,
+  type Plan,
+  refuseHidden,
+  viewCluster,
+} from '@millrace/balance'
 import type { Client } from '@millrace/client'
 import type { MadePlan, Purpose } from './plans.ts'
 
@@ -95,7 +105,8 @@ export class MoveJob implements MoveWatcher {
       await throttle.start()
       if (purpose.kind === 'drain') {
         await cordon(client, purpose.broker)
-        await emptyBroker(client, plan, { id: purpose.broker, mover, stop })
+        const first = plan.moves.length > 0 ? plan : await presentDrain(client, purpose.broker)
+        await emptyBroker(client, first, { id: purpose.broker, mover, stop })
       } else {
         await mover.run(plan.moves)
         if (!stop.aborted) await mover.elect()
@@ -104,4 +115,11 @@ export class MoveJob implements MoveWatcher {
       await throttle.remove()
     }
   }
+}
+
+/** A broker that was empty when the plan was made can have got partitions until it was cordoned. */
+async function presentDrain(client: Client, broker: number): Promise<Plan> {
+  const view = await viewCluster(client.admin)
+  await refuseHidden(client, view, broker)
+  return drainOf(view, broker)
 }

@@ -36,7 +36,7 @@ export type Planning =
   | { readonly state: 'refused'; readonly message: string; readonly fix: string | null }
 
 interface Entry {
-  readonly startedMs: number
+  untilMs: number
   readonly ended: Promise<void>
   planning: Planning
 }
@@ -45,6 +45,9 @@ interface Entry {
 const SLICE_MS = 10
 const LONGEST_MS = 300_000
 const VALID_MS = 600_000
+/** An answer with nothing to begin is kept only so long, and for `REST` times as long as it took. */
+const ANSWER_MS = 5_000
+const REST = 10
 /** A plan of a small cluster is ready with the page. */
 const PATIENCE_MS = 500
 
@@ -57,7 +60,7 @@ export async function planFor(visitor: Visitor, purpose: Purpose): Promise<Plann
   plans.set(visitor, own)
   const key = keyOf(purpose)
   const known = own.get(key)
-  const entry = known !== undefined && Date.now() - known.startedMs < VALID_MS ? known : begin(visitor.client, purpose)
+  const entry = known !== undefined && Date.now() < known.untilMs ? known : begin(visitor.client, purpose)
   own.set(key, entry)
   await Promise.race([entry.ended, sleep(PATIENCE_MS)])
   return entry.planning
@@ -83,15 +86,25 @@ export function forgetPlans(visitor: Visitor): void {
 
 function begin(client: Client, purpose: Purpose): Entry {
   const signal = AbortSignal.timeout(LONGEST_MS)
+  const startedMs = Date.now()
+  const end = (planning: Planning): void => {
+    const nowMs = Date.now()
+    entry.planning = planning
+    if (!canBegin(planning)) entry.untilMs = Math.min(entry.untilMs, nowMs + ANSWER_MS + REST * (nowMs - startedMs))
+  }
   const ended = make(client, purpose, signal).then(
-    (made) => void (entry.planning = { state: 'made', made }),
+    (made) => end({ state: 'made', made }),
     (error: Error & { readonly fix?: string }) =>
-      void (entry.planning = signal.aborted
-        ? TOO_LARGE
-        : { state: 'refused', message: error.message, fix: error.fix ?? null }),
+      end(signal.aborted ? TOO_LARGE : { state: 'refused', message: error.message, fix: error.fix ?? null }),
   )
-  const entry: Entry = { startedMs: Date.now(), ended, planning: { state: 'working' } }
+  const entry: Entry = { untilMs: startedMs + VALID_MS, ended, planning: { state: 'working' } }
   return entry
+}
+
+function canBegin(planning: Planning): boolean {
+  if (planning.state !== 'made') return false
+  const { purpose, plan, view } = planning.made
+  return view.moving.length === 0 && (plan.moves.length > 0 || purpose.kind === 'drain')
 }
 
 const TOO_LARGE: Planning = {

@@ -1,0 +1,34 @@
+import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { type Planning, planFor } from '../../src/pages/brokers/moves/plans.ts'
+import type { Visitor } from '../../src/visitors/visitor.ts'
+
+beforeEach(() => void vi.useFakeTimers({ toFake: ['Date'] }))
+afterEach(() => void vi.useRealTimers())
+
+it('keeps only a plan that somebody can begin, and looks again after all other answers', async () => {
+  const partitions = Array.from({ length: 4 }, (_, partition) => ({ partition, replicas: [1] }))
+  let ids: readonly number[] | null = null
+  const admin = {
+    describeCluster: async () => {
+      if (ids === null) throw new Error('no broker answers')
+      return { brokers: ids.map((id) => ({ id, rack: null, fenced: false })) }
+    },
+    listTopics: async () => [{ name: 'orders', partitions }],
+    reassignments: async () => [],
+    logDirs: { describe: async () => [] },
+  }
+  const visitor = { client: { admin } } as unknown as Visitor
+  const look = async (): Promise<Planning> => {
+    vi.advanceTimersByTime(30_000)
+    let planning = await planFor(visitor, { kind: 'balance' })
+    while (planning.state === 'working') planning = await planFor(visitor, { kind: 'balance' })
+    return planning
+  }
+  expect(await look()).toMatchObject({ state: 'refused' })
+  ids = [1]
+  expect(await look()).toMatchObject({ made: { plan: { moves: [] } } })
+  ids = [1, 2]
+  const shown = await look()
+  expect(shown).toMatchObject({ made: { plan: { moves: [{}, {}] } } })
+  expect(await look()).toBe(shown)
+})
