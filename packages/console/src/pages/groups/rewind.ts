@@ -47,7 +47,7 @@ export async function readRewind(
     keepsUnread,
     plan: planOf(places, keepsUnread),
     topicIds: topics.map(({ topicId }) => topicId),
-    left: chosen.length - movable.length,
+    left: chosen.length - (isPlanned ? places : movable).length,
     isTooLarge,
   }
 }
@@ -63,16 +63,23 @@ async function placesAt(
   partitions: readonly Movable[],
   target: Target,
 ): Promise<readonly Place[]> {
-  const [starts, found] = await Promise.all([
-    admin.partitionOffsets(partitions, 'earliest'),
-    target.kind === 'time' ? admin.partitionOffsets(partitions, { timestamp: target.ms }) : [],
-  ])
+  const atTime = async (): Promise<readonly (number | null)[]> =>
+    target.kind === 'time' ? admin.partitionOffsets(partitions, { timestamp: target.ms }) : []
+  // Null is the answer without such a record, but also without a leader. It counts if it comes before and after a leader has answered.
+  const found = await atTime()
+  const starts = await admin.partitionOffsets(partitions, 'earliest')
+  const again = found.includes(null) ? await atTime() : []
   return partitions.flatMap((one, at) => {
     const { topic, partition, offset: from, end } = one
     const start = starts[at] ?? null
     // It has lost its leader in between.
     if (start === null) return []
-    const wanted = { start, end, offset: target.kind === 'offset' ? target.offset : end, time: found[at] ?? end }
+    const wanted = {
+      start,
+      end,
+      offset: target.kind === 'offset' ? target.offset : end,
+      time: found[at] ?? again[at] ?? end,
+    }
     return [
       { topic, partition, from, firstUnread: firstUnreadOf(one) ?? from, start, end, wanted: wanted[target.kind] },
     ]
