@@ -197,3 +197,9 @@ it('a request waits for the first snapshot', async () => {
   open.push(() => started.close())
   expect((await fetch(`${started.url}/topics`)).status).toBe(200)
 })
+
+it('asks again for a page that is missing, but not for the address of a refused form', async () => {
+  const { url } = await consoleWith(OPEN)
+  expect(await (await fetch(`${url}/pipeline/archive`)).text()).toContain('data-refresh="10000"')
+  expect(await (await fetch(`${url}/access/add`, form({}))).text()).toContain('data-refresh=""')
+})

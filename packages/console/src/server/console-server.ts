@@ -123,7 +123,8 @@ class PageAnswers {
   async problem(error: unknown, request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
     const view = problemOf(error)
     if ((view.status ?? 500) >= 500) this.parts.log.warn({ error, url: request.url }, 'a page of the console failed')
-    return this.answer(null, view, request, reply)
+    // What is missing or refused can come back. The address of a form has no page that could be asked for again.
+    return this.answer(null, request.method === 'GET' ? view : { ...view, refreshMs: Infinity }, request, reply)
   }
 
   private visitorOf(request: FastifyRequest): Visitor | null {

@@ -18,7 +18,7 @@ export function problemOf(error: unknown): PageView {
     main: html`<h1>${message}</h1>
       ${fix !== null && html`<p class="gap">${fix}</p>`}`,
     data: { error: message, fix },
-    refreshMs: status >= 500 ? 5_000 : Infinity,
+    ...(status >= 500 && { refreshMs: 5_000 }),
   }
 }
 

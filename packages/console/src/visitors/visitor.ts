@@ -71,15 +71,16 @@ export class Visitor {
     const { rights: before } = this
     this.readUntilMs = now + VALID_MS
     const reading = this.readRights()
-    this.rights = before === null ? reading : Promise.race([reading.catch(() => before), before.then(later)])
+    const kept = (error: unknown): Promise<Rights> => (before === null || isLoginRefused(error) ? reading : before)
+    this.rights = before === null ? reading : Promise.race([reading.catch(kept), before.then(later)])
     const { rights } = this
     reading.then(
       // What comes late counts from now on.
       () => {
         if (this.rights === rights) this.rights = reading
       },
-      () => {
-        if (before === null && this.rights === rights) this.rights = null
+      (error: unknown) => {
+        if ((before === null || isLoginRefused(error)) && this.rights === rights) this.rights = null
       },
     )
     return rights
@@ -103,6 +104,11 @@ export class Visitor {
 /** While the cluster does not answer, the rights stay as they were, and pages do not wait for it. */
 function later(rights: Rights): Promise<Rights> {
   return new Promise((resolve) => void setTimeout(() => resolve(rights), WAIT_MS).unref())
+}
+
+/** The user was deleted, or has another password. */
+function isLoginRefused(error: unknown): boolean {
+  return error instanceof KafkaError && error.code === ErrorCode.SASL_AUTHENTICATION_FAILED
 }
 
 /** Who may describe the cluster may list its rules. A cluster without rules lets everybody do everything. */

@@ -55,3 +55,8 @@ it('counts a partition once while its former leader still reports it', async () 
   const former = { state: 'copying', endOffset: 20, sourceEnd: 60 }
   expect(await ask([leader, former], ['orders', 'orders'])).toContain('orders old-orders in step 0')
 })
+
+it('does not call a copy behind if its leader has told nothing', async () => {
+  const inStep = { state: 'in step', endOffset: 70, sourceEnd: 70 }
+  expect(await ask([inStep], ['orders', 'prices'])).toMatch(/^The state of 1 copy of 2 is unknown\./)
+})

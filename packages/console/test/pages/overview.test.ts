@@ -92,3 +92,23 @@ test('the newest changes stand beside the busiest clients, and the last change o
   expect(textOf(view)).toMatch(/Busiest clients last 1 min .* notebook-7 ann 0 B\/s 2 MB\/s 3 min 34 s/)
   expect(view.main.text).toContain('>page-views deleted</text>')
 })
+
+test('what could not be read is not called quiet', () => {
+  const gaps = [{ what: 'Groups', why: 'Broker 2 does not answer.' }]
+  const traffic = { spanMs: 60_000, clients: [], silent: [{ node: 2, why: 'refused' }] }
+  const text = textOf(viewOf({ ...NOTHING_NEW, traffic }, requestFor(snapshot({ gaps, groups: [group('billing')] }))))
+  expect.soft(text).toContain('How far groups are behind is not known now. Broker 2 does not answer.')
+  expect.soft(text).not.toContain('less than 10 s behind')
+  expect.soft(text).toContain('Some nodes do not tell what their clients do.')
+})
+
+test('the throughput is a line also for the time in which nobody looked, and an old value is not the present one', () => {
+  const minutes = (known: number) => ({
+    startMs: NOW_MS - 3_600_000,
+    stepMs: 10_000,
+    values: Array.from({ length: 355 }, (_, at) => (at % 6 === 0 && at < 6 * known ? 2e6 : Number.NaN)),
+  })
+  const page = shown(snapshot(), { history: { ...NO_HISTORY, written: minutes(60), read: minutes(10) } })
+  expect.soft(page).toMatch(/class="a" d="M[^M"]+L[^M"]+"/)
+  expect.soft(page).toContain('now: read unknown, written 2 MB/s')
+})

@@ -104,6 +104,18 @@ describe('the messages of a topic', () => {
     expect(page).not.toContain('first')
   })
 
+  it('leave a live list when they are deleted', async () => {
+    const { client } = cluster
+    const live = async (): Promise<string> => textOf(await open('purged', { at: 'live' }))
+    await client.admin.createTopic({ name: 'purged' })
+    await cluster.send('purged', [{ value: 'mistake' }, { value: 'correction' }])
+    expect(await live()).toContain('mistake')
+    await client.admin.deleteRecords('purged', 0, 1)
+    const page = await live()
+    expect(page).toContain('correction')
+    expect(page).not.toContain('mistake')
+  })
+
   it('say what a null does, and show what cannot be decoded as an error in its row', async () => {
     const page = textOf(await open('strange'))
     expect(page).toContain('null: deletes this key')

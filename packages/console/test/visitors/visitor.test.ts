@@ -1,4 +1,5 @@
-import type { Client } from '@millrace/client'
+import { ErrorCode } from '@millrace/base'
+import { type Client, KafkaError } from '@millrace/client'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { Visitor } from '../../src/visitors/visitor.ts'
 import { snapshot, topic } from '../snapshot.ts'
@@ -40,4 +41,16 @@ test('rights that could not be read are read again, and stay if they were known'
   answer = () => Promise.reject(new Error('no broker answers'))
   vi.advanceTimersByTime(10_000)
   expect(await seen()).toEqual(['a'])
+})
+
+test('a person whose login the cluster refuses now keeps no rights', async () => {
+  let answer = async (): Promise<readonly { readonly name: string }[]> => [{ name: 'a' }]
+  const seen = visitorWith(() => answer())
+  expect(await seen()).toEqual(['a'])
+  answer = () => Promise.reject(new KafkaError(ErrorCode.SASL_AUTHENTICATION_FAILED, 'login'))
+  vi.advanceTimersByTime(10_000)
+  await expect(seen()).rejects.toThrow(KafkaError)
+  await expect(seen()).rejects.toThrow(KafkaError)
+  answer = async () => [{ name: 'b' }]
+  expect(await seen()).toEqual(['b'])
 })

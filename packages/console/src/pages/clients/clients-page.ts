@@ -67,7 +67,8 @@ export function viewOf({ traffic, quotas }: ClientsState, request: PageRequest):
 
 function headingOf(traffic: Traffic | null): string {
   if (traffic === null) return 'This cluster does not tell what its clients do.'
-  if (traffic.clients.length === 0 && traffic.silent.length > 0) return 'Some nodes do not tell what their clients do.'
+  if (traffic.silent.length > 0 && traffic.clients.every((one) => SORTED[''].of(one) === 0))
+    return 'Some nodes do not tell what their clients do.'
   if (traffic.spanMs === 0 && traffic.clients.length === 0) return 'The clients are being counted.'
   const [first] = traffic.clients.toSorted((a, b) => b.throttledSeconds - a.throttledSeconds)
   if (traffic.spanMs > 0 && first !== undefined && first.throttledSeconds >= 1)

@@ -77,6 +77,9 @@ function headingOf(copies: readonly Copy[]): string {
   const [stopped, promoted, inStep] = [countIn('stopped'), countIn('promoted'), countIn('in step')]
   if (stopped > 0) return `${countOf(stopped, 'copy', 'copies')} of ${countText(copies.length)} stopped.`
   if (promoted === copies.length) return 'All copies are promoted.'
+  const unknown = countIn('unknown')
+  if (unknown > 0)
+    return `The state of ${countOf(unknown, 'copy', 'copies')} of ${countText(copies.length)} is unknown.`
   const left = copies.length - promoted
   return inStep === left
     ? 'All copies are in step.'

@@ -10,6 +10,8 @@ import type { PageRequest } from '../page.ts'
 
 const HOUR_MS = 3_600_000
 const FORECAST_MS = 24 * HOUR_MS
+/** While nobody looks, the cluster is read once a minute. A longer time without a value is a gap. */
+const READ_MS = 120_000
 /** More lines cannot be told apart. */
 const MOST_LINES = 4
 
@@ -23,7 +25,9 @@ export function throughput({ history: { written, read }, snapshot }: PageRequest
   ] as const
   const shown = lines.flatMap(({ name, series, tone }) => {
     const last = lastOf(series)
-    return last === null ? [] : [{ series, tone, text: `${name} ${speedText(last)}` }]
+    if (last === null) return []
+    const text = `${name} ${nowMs - last.atMs > READ_MS ? 'unknown' : speedText(last.value)}`
+    return [{ series: joined(series), tone, text }]
   })
   if (shown.length === 0)
     return html`<h2>Throughput</h2>
@@ -108,6 +112,19 @@ function mostOf({ values }: Series): number {
   return Array.from(values).reduce((most, value) => (value > most ? value : most), 0)
 }
 
-function lastOf({ values }: Series): number | null {
-  return Array.from(values).findLast((value) => !Number.isNaN(value)) ?? null
+function lastOf({ startMs, stepMs, values }: Series): { readonly atMs: number; readonly value: number } | null {
+  const at = Array.from(values).findLastIndex((value) => !Number.isNaN(value))
+  return at < 0 ? null : { atMs: startMs + at * stepMs, value: values[at] as number }
+}
+
+/** A rate is that of the time since the reading before. Single points would draw no line. */
+function joined(series: Series): Series {
+  const values = Array.from(series.values)
+  let before = -Infinity
+  for (const [at, value] of values.entries()) {
+    if (Number.isNaN(value)) continue
+    if ((at - before) * series.stepMs <= READ_MS) values.fill(value, before + 1, at)
+    before = at
+  }
+  return { ...series, values }
 }

@@ -18,6 +18,10 @@ export function groupsBehind({ snapshot }: Pick<PageRequest, 'snapshot'>): reado
 
 export function groupsPart(request: PageRequest): Markup {
   const { snapshot, history } = request
+  const gap = snapshot.gaps.find(({ what }) => what === 'Groups' || what === 'Offsets of groups')
+  if (gap !== undefined)
+    return html`<h2>Groups that fall behind</h2>
+      <p class="foot warn">How far groups are behind is not known now. ${gap.why}</p>`
   const behind = groupsBehind(request)
   const total = snapshot.groups.size
   const unknown = [...snapshot.groups.values()].filter(({ behindMs }) => behindMs === null).length

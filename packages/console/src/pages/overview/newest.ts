@@ -82,6 +82,9 @@ export function clientsPart({ traffic }: Newest): Markup {
     .filter((client) => bytesOf(client) > 0 || client.throttledSeconds >= 1)
     .toSorted((a, b) => bytesOf(b) - bytesOf(a))
     .slice(0, ROWS)
+  if (busiest.length === 0 && traffic.silent.length > 0)
+    return html`${heading}
+      <p class="foot">Some nodes do not tell what their clients do. <a href="/clients">Why?</a></p>`
   if (busiest.length === 0)
     return html`${heading}
       <p class="foot">No client has written or read for ${durationText(spanMs)}.</p>`

@@ -31,7 +31,10 @@ async function view(request: PageRequest, chosen: Chosen | null): Promise<PageVi
   const main = programs.filter(({ kind }) => kind !== 'readers')
   const rows = main.slice(0, rowsIn(query))
   const part = partOf(programs)
-  const { gaps } = (await request.visitor.seesCluster()) ? watches.connect : { gaps: [] }
+  const seesAll = await request.visitor.seesCluster()
+  const { gaps } = seesAll ? watches.connect : { gaps: [] }
+  const seesWorkers = seesAll || [...snapshot.groups.values()].some(({ protocolType }) => protocolType === 'connect')
+  const isWhole = !seesWorkers || watches.connect.gaps.length === 0
   const content = html`${part.programs.length > 0 && pictureOf(part.programs, snapshot)} ${leftOut(part, programs)}
   ${tableOf(rows, { snapshot, chosen })}
   ${main.length > rows.length && footOf('pipeline', query, { found: main.length, shown: rows.length })}
@@ -41,7 +44,7 @@ async function view(request: PageRequest, chosen: Chosen | null): Promise<PageVi
     title: chosen === null ? 'Pipeline' : `${chosen.connector.name} · Pipeline`,
     ...(chosen !== null && { path: html`<a href="/pipeline">Pipeline</a> / ${chosen.connector.name}` }),
     refreshMs: REFRESH_MS,
-    main: html`<section class="say"><h1>${sentenceOf(programs)}</h1></section>
+    main: html`<section class="say"><h1>${sentenceOf(programs, isWhole)}</h1></section>
       ${panel !== null && html`<div class="gap">${panel}</div>`}
       ${
         chosen === null
@@ -55,11 +58,12 @@ async function view(request: PageRequest, chosen: Chosen | null): Promise<PageVi
   }
 }
 
-/** What has failed, and whether all else works. */
-export function sentenceOf(all: readonly Program[]): string {
+/** What has failed, and whether all else works. Without `isWhole` some workers could not be asked. */
+export function sentenceOf(all: readonly Program[], isWhole = true): string {
   const programs = all.filter(({ kind }) => kind !== 'readers')
   const failed = programs.filter(({ tone }) => tone === 'err')
   const [first] = failed
+  if (first === undefined && !isWhole) return 'The state of some connectors is unknown.'
   if (programs.length === 0) return 'There are no connectors or stream applications.'
   if (first === undefined) {
     const resting = programs.filter(({ tone }) => tone === 'warn').length
@@ -74,7 +78,7 @@ export function sentenceOf(all: readonly Program[]): string {
     first.behindMs !== null && first.behindMs >= 10_000 && !first.tasks.includes('behind')
       ? ` is ${durationText(first.behindMs)} behind`
       : ''
-  return `${first.name}${late}: ${first.tasks}.${all.some((one) => one !== first && one.tone === 'err') ? '' : ' All else flows.'}`
+  return `${first.name}${late}: ${first.tasks}.${!isWhole || all.some((one) => one !== first && one.tone === 'err') ? '' : ' All else flows.'}`
 }
 
 /** `5 connectors, 2 stream applications`. */

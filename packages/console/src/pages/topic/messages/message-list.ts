@@ -96,11 +96,19 @@ class LiveLists {
 
 const live = new LiveLists()
 
-/** Null if so much is new that nothing of the old page stays. */
+/** Whether a record of the page is before the start of its partition now. */
+async function hasDeleted({ admin }: Client, topic: string, { records }: RecordPage): Promise<boolean> {
+  const places = [...new Set(records.map(({ partition }) => partition))].map((partition) => ({ topic, partition }))
+  const found = places.length === 0 ? [] : await admin.partitionOffsets(places, 'earliest')
+  const starts = new Map(places.map(({ partition }, at) => [partition, found[at]]))
+  return records.some(({ partition, offset }) => offset < (starts.get(partition) ?? 0))
+}
+
+/** Null if so much is new that nothing of the old page stays, or if it has records that were deleted. */
 async function newerThan(client: Client, old: RecordPage, request: Request): Promise<RecordPage | null> {
   const at = { after: old.after, topicId: old.topicId }
   const page = await readPage(client, { ...request, at })
-  if (page.hasNewer || page.topicId !== old.topicId) return null
+  if (page.hasNewer || page.topicId !== old.topicId || (await hasDeleted(client, request.topic, old))) return null
   const all = [...old.records, ...page.records]
   let bytes = 0
   const last = all.findLastIndex((record) => (bytes += bytesOf(record)) >= BUDGETS.pageBytes)
