@@ -58,6 +58,7 @@ export class AvroCompiler {
     if (type.type === 'fixed') return named(FixedType.prototype, type, { size: type.size })
     if (type.type === 'enum') return this.enumeration(type)
     const primitive = parts.primitives.get(type.type) ?? avsc.Type.forSchema(type.type)
+    if (type.type === 'float' || type.type === 'double') return readingLongs(primitive)
     return type.type === 'int' ? onlyFor('number', primitive) : primitive
   }
 
@@ -98,6 +99,17 @@ function onlyFor(kind: 'number' | 'string', type: Type): Type {
     return false
   }
   return Object.create(type, { _check: { value: check } }) as Type
+}
+
+/** Where avsc reads a long as a float or double, one below -2^52 loses its sign. */
+function readingLongs(type: Type): Type {
+  type Reader = { _read(tap: object): unknown }
+  const { _update } = type as unknown as { _update(this: Type, resolver: Reader, writer: Type): void }
+  const update = (resolver: Reader, writer: Type & Reader): void => {
+    if (writer.typeName === 'abstract:long') resolver._read = (tap) => Number(writer._read(tap))
+    else _update.call(type, resolver, writer)
+  }
+  return Object.create(type, { _update: { value: update } }) as Type
 }
 
 /** Some programs write the digits of a decimal as text. */

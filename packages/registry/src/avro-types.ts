@@ -3,6 +3,8 @@ import { type KnownTypes, parseType, readAvro } from '@millrace/schema-model'
 import type * as Avsc from 'avsc'
 import { writeLong } from './avro-bytes.ts'
 import { AvroCompiler } from './avro-compiler.ts'
+import type { InnerType } from './avro-records.ts'
+import { withoutMap } from './maps.ts'
 import { resolvedReferences } from './references.ts'
 import type { Schema } from './schemas.ts'
 
@@ -116,6 +118,16 @@ const ARRAY = {
 }
 
 const MAP = {
+  _check: {
+    value(this: InnerType, ...[value, ...rest]: Parameters<InnerType['_check']>): boolean {
+      return (Object.getPrototypeOf(this) as InnerType)._check(withoutMap(value), ...rest)
+    },
+  },
+  _write: {
+    value(this: InnerType, tap: Tap, value: unknown): void {
+      ;(Object.getPrototypeOf(this) as InnerType)._write(tap, withoutMap(value))
+    },
+  },
   _read: {
     value(this: { readonly valuesType: Element }, tap: Tap): object {
       const map: Record<string, unknown> = {}

@@ -76,19 +76,31 @@ function regExp(pattern: string, flags: string): RegExp {
 }
 regExp.code = 'regExp'
 
-/** The name of a reference is what stands in `$ref`, which is relative to the `$id` of the schema around it. */
-function addReferences(ajv: Ajv, { references }: Schema, base: string | undefined): void {
-  for (const { name, schema } of references) {
-    const uri = URL.parse(name, base)?.href ?? name
+/**
+ * The name of a reference is what stands in `$ref`, which is relative to the `$id` of the schema around it. It can also be named by its own `$id`, unless that
+ * means another schema: files that were copied or generated often have the same one.
+ */
+function addReferences(ajv: Ajv, main: Schema, mainId: string | undefined): void {
+  const byOwnId: (readonly [string, Schema])[] = []
+  const add = (uri: string, schema: Schema, isName: boolean): void => {
+    const key = withoutFragment(uri)
+    if (key === '' || ajv.schemas[key] !== undefined || ajv.refs[key] !== undefined) return
     const { $id, ...content } = knownDraft(parseJson(schema)).schema
-    // It can also be named by its own `$id`.
-    for (const one of typeof $id === 'string' ? [uri, URL.parse($id, uri)?.href ?? $id] : [uri]) {
-      const key = one.replace(/#.*/, '')
-      if (key === '' || ajv.schemas[key] !== undefined || ajv.refs[key] !== undefined) continue
-      ajv.addSchema({ ...content }, key)
-      addReferences(ajv, schema, key)
-    }
+    ajv.addSchema(content, key)
+    if (typeof $id === 'string' && isName) byOwnId.push([URL.parse($id, key)?.href ?? $id, schema])
+    addAll(schema, key)
   }
+  const addAll = ({ references }: Schema, base: string | undefined): void => {
+    for (const { name, schema } of references) add(URL.parse(name, base)?.href ?? name, schema, true)
+  }
+  addAll(main, mainId)
+  const taken = withoutFragment(URL.parse(mainId ?? '')?.href ?? mainId ?? '')
+  // The list grows meanwhile.
+  for (const [uri, schema] of byOwnId) if (withoutFragment(uri) !== taken) add(uri, schema, false)
+}
+
+function withoutFragment(uri: string): string {
+  return uri.replace(/#.*/, '')
 }
 
 function encoder<T>(validate: ValidateFunction, id: number): Encoder<T> {

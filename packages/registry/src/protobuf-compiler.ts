@@ -15,7 +15,7 @@ import {
   standardFile,
 } from '@millrace/schema-model'
 import type * as Protobuf from 'protobufjs'
-import type { Library } from './protobuf-files.ts'
+import type { Library, ParseOptions } from './protobuf-files.ts'
 
 type Options = Record<string, unknown>
 type Compiled = Protobuf.Type | Protobuf.Enum
@@ -30,14 +30,17 @@ export class ProtobufCompiler {
   private readonly protobuf: Library
   private readonly schema: ProtoSchema
   private readonly keepCase: boolean
+  /** Features that count before those of the schema. */
+  private readonly forced: Options
   private readonly root: Protobuf.Root
   /** In the order in which they were first used. */
   private readonly types = new Map<Declared, Compiled>()
 
-  constructor(protobuf: Library, schema: ProtoSchema, { keepCase }: { readonly keepCase: boolean }) {
+  constructor(protobuf: Library, schema: ProtoSchema, { keepCase = false, exact = false }: ParseOptions) {
     this.protobuf = protobuf
     this.schema = schema
     this.keepCase = keepCase
+    this.forced = exact ? { utf8_validation: 'VERIFY', enum_type: 'OPEN' } : {}
     this.root = new protobuf.Root()
   }
 
@@ -66,7 +69,7 @@ export class ProtobufCompiler {
     const { type, file, name, fullName } = declared
     const outer = name.includes('.') ? this.schema.resolve(`.${fullName.slice(0, -type.name.length - 1)}`, '') : null
     const options = {
-      features: featuresOf([...(outer === null ? file.options : []), ...type.options]),
+      features: { ...featuresOf([...(outer === null ? file.options : []), ...type.options]), ...this.forced },
       ...(optionOf(type.options, 'map_entry') === 'true' && { map_entry: true }),
     }
     const compiled =
@@ -142,10 +145,11 @@ export class ProtobufCompiler {
       throw new Error(`${place} has the number ${field.number}, but numbers are from 1 to ${LAST_FIELD}`)
     const [key, value = field.type] = mapTypes(field.type) ?? []
     const type = isScalar(value) ? value : this.typeName(value, scope, place)
+    const options = optionsOf(field, this.forced)
     const compiled =
       key === undefined
-        ? new protobuf.Field(checked(name), field.number, type, field.label ?? 'optional', undefined, optionsOf(field))
-        : new protobuf.MapField(checked(name), field.number, key, type, optionsOf(field))
+        ? new protobuf.Field(checked(name), field.number, type, field.label ?? 'optional', undefined, options)
+        : new protobuf.MapField(checked(name), field.number, key, type, options)
     const jsonName = optionOf(field.options, 'json_name')
     const params = Object.entries(compiledMeta(field.options)['field_meta']?.params ?? {})
     if (params.length > 0)
@@ -184,11 +188,11 @@ function docOf({ comment }: { readonly comment: string }): string | null {
 }
 
 /** The options of a field that change how it is written or read. */
-function optionsOf({ type, options, group }: Field): Options {
+function optionsOf({ type, options, group }: Field, forced: Options): Options {
   const packed = optionOf(options, 'packed')
   const value = optionOf(options, 'default')
   return {
-    features: { ...featuresOf(options), ...(group !== null && { message_encoding: 'DELIMITED' }) },
+    features: { ...featuresOf(options), ...(group !== null && { message_encoding: 'DELIMITED' }), ...forced },
     ...(packed !== null && { packed: packed === 'true' }),
     ...(value !== null && { default: defaultOf(type, value) }),
   }

@@ -27,15 +27,17 @@ export interface ProtobufFile {
 export interface ParseOptions {
   /** Fields are called as in the schema, not `createdAt` for `created_at`. */
   readonly keepCase?: boolean
+  /** Reads every file as proto3 does: text that is not UTF-8 is an error, and enums keep unknown numbers. proto2 replaces the one and drops the other. */
+  readonly exact?: boolean
 }
 
 /** Parses a schema, which is text or a compiled file in Base64. The standard files of Google and Confluent need no reference. */
-export function parseFile(protobuf: Library, schema: Schema, { keepCase = false }: ParseOptions = {}): ProtobufFile {
+export function parseFile(protobuf: Library, schema: Schema, options: ParseOptions = {}): ProtobufFile {
   try {
     const parsed = readProtobuf(schema.text.trim(), resolvedReferences(schema), () => descriptorOf(protobuf))
     const { file } = parsed
     return {
-      root: new ProtobufCompiler(protobuf, parsed, { keepCase }).compile(),
+      root: new ProtobufCompiler(protobuf, parsed, options).compile(),
       prefix: file.package === '' ? '' : `${file.package}.`,
       messages: messagePlaces(file),
     }

@@ -1,4 +1,5 @@
 import type { Enum } from 'protobufjs'
+import { withoutMap } from './maps.ts'
 import { misfit, writeAt } from './misfit.ts'
 import type { Library } from './protobuf-files.ts'
 import { hasFields } from './values/record-value.ts'
@@ -135,7 +136,7 @@ export function mapOf({ read, write }: Mapping, keys: Keys): Mapping {
       Object.fromEntries(Object.entries(map as object).map(([key, value]) => [keys.read(key), read(value)])),
     write: (map) => {
       if (!hasFields(map)) throw misfit('an object', map)
-      const entries = Object.entries(map)
+      const entries = Object.entries(withoutMap(map))
       return Object.fromEntries(
         entries.map(([key, value]) => [writeAt(keys.write as never, key, key), writeAt(write, value, key)]),
       )
@@ -155,7 +156,7 @@ export function entriesOf({ read, write }: Mapping): Mapping {
       ),
     write: (map) => {
       if (!hasFields(map)) throw misfit('an object', map)
-      return Object.entries(map).map(([key, value]) => writeAt(write, { key, value }, key))
+      return Object.entries(withoutMap(map)).map(([key, value]) => writeAt(write, { key, value }, key))
     },
   }
 }

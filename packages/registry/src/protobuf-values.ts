@@ -1,5 +1,6 @@
 import { nearestName } from '@millrace/base'
 import type { Field, Type } from 'protobufjs'
+import { withoutMap } from './maps.ts'
 import { Misfit, misfit } from './misfit.ts'
 import type { Library } from './protobuf-files.ts'
 import { entriesOf, enumOf, keysOf, listOf, type Mapping, mapOf, scalar } from './protobuf-parts.ts'
@@ -8,6 +9,8 @@ import { hasFields } from './values/record-value.ts'
 
 /** What the parts of messages are in a program. */
 export interface ProtobufForm {
+  /** As the option of `parseFile`. */
+  readonly exact?: boolean
   readonly scalar: (type: string) => Mapping
   /** The name of a field in values, then others that a writer may use. */
   readonly namesOf: (field: Field) => readonly [string, ...string[]]
@@ -114,7 +117,7 @@ class MessageMapping implements Mapping {
 
   write(value: unknown): unknown {
     if (!hasFields(value)) throw misfit(`a ${this.name}`, value)
-    const given = value as Record<string, unknown>
+    const given = withoutMap(value) as Record<string, unknown>
     const message: Record<string, unknown> = {}
     let at = ''
     try {

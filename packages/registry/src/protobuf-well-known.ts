@@ -1,3 +1,4 @@
+import { withoutMap } from './maps.ts'
 import { misfit } from './misfit.ts'
 import type { Mapping } from './protobuf-parts.ts'
 
@@ -48,7 +49,9 @@ function writeJson(value: unknown): unknown {
 
 function writeStruct(value: unknown): unknown {
   if (typeof value !== 'object' || value === null) throw misfit('an object', value)
-  return { fields: Object.fromEntries(Object.entries(value).map(([name, part]) => [name, writeJson(part)])) }
+  return {
+    fields: Object.fromEntries(Object.entries(withoutMap(value)).map(([name, part]) => [name, writeJson(part)])),
+  }
 }
 
 function writeList(value: unknown): unknown {

@@ -30,7 +30,9 @@ export async function loadProtobuf<T>(
     },
     decoder: (writer, reader) => {
       const written = parseFile(protobuf, writer)
-      return decoder(protobuf, written, reader === null ? written : parseFile(protobuf, reader), message, form)
+      const { exact = false } = form
+      const read = reader === null && !exact ? written : parseFile(protobuf, reader ?? writer, { exact })
+      return decoder(protobuf, written, read, message, form)
     },
   }
 }

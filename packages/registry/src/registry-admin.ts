@@ -48,8 +48,8 @@ export interface DeleteOptions {
   readonly permanent?: boolean
 }
 
-/** The subject does not exist, or has no version. */
-const NO_VERSION: ReadonlySet<number> = new Set([40401, 40402])
+const NO_SUBJECT = 40401
+const NO_VERSION = 40402
 
 /** Administers subjects and their versions. All functions throw `RegistryError` if the registry refuses. */
 export class RegistryAdmin {
@@ -163,7 +163,9 @@ export class RegistryAdmin {
       )
       .catch((error: unknown) => {
         // Confluent's registry takes the first schema of a subject for compatible, Karapace finds nothing to compare it with.
-        if (error instanceof RegistryError && NO_VERSION.has(error.code)) return { is_compatible: true, messages: [] }
+        const code = error instanceof RegistryError ? error.code : null
+        if (code === NO_SUBJECT || (code === NO_VERSION && version === 'latest'))
+          return { is_compatible: true, messages: [] }
         throw error
       })
     const warnings = 'warnings' in answer ? { warnings: answer.warnings } : {}

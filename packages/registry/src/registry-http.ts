@@ -44,15 +44,18 @@ export class RegistryHttp {
     this.servers = urls.map((url) => parseServer(url.trim()))
   }
 
-  /** `what` begins the message of an error, such as `cannot read schema 7`. */
-  async request<T>(what: string, method: string, path: string, body?: unknown): Promise<T> {
+  /**
+   * `what` begins the message of an error, such as `cannot read schema 7`. With `member`, only the registry's own word counts, not that of a proxy before it:
+   * an answer with this member, or a 404 with an error code.
+   */
+  async request<T>(what: string, method: string, path: string, body?: unknown, member?: 'id' | 'schema'): Promise<T> {
     const rounds = 1 + (this.options.retries ?? 3)
     let failure: unknown
     for (let round = 0; round < rounds; round++) {
       if (round > 0) await sleep(growingPause(PAUSE_MS, round - 1, Math.random))
       for (const [at, server] of this.inTurn()) {
         try {
-          const answer = await this.attempt<T>(server, what, method, path, body)
+          const answer = parsed(what, server, await this.attempt(server, what, method, path, body), member) as T
           this.preferred = at
           return answer
         } catch (error) {
@@ -69,7 +72,13 @@ export class RegistryHttp {
     return [...all.slice(this.preferred), ...all.slice(0, this.preferred)]
   }
 
-  private async attempt<T>(server: Server, what: string, method: string, path: string, body: unknown): Promise<T> {
+  private async attempt(
+    server: Server,
+    what: string,
+    method: string,
+    path: string,
+    body: unknown,
+  ): Promise<HttpAnswer> {
     const headers = {
       ...this.options.headers,
       accept: `${MEDIA_TYPE}, application/json`,
@@ -83,10 +92,9 @@ export class RegistryHttp {
       signal: AbortSignal.timeout(timerMs(timeoutMs)),
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),
     }
-    const answer = await httpRequest(server.base + path, request, this.options.tls).catch((error: unknown) => {
+    return httpRequest(server.base + path, request, this.options.tls).catch((error: unknown) => {
       throw unreachable(server, what, timeoutMs, error)
     })
-    return parsed(what, server, answer) as T
   }
 
   private async authorization(server: Server): Promise<Record<string, string>> {
@@ -132,7 +140,7 @@ function unreachable(server: Server, what: string, timeoutMs: number, error: unk
   })
 }
 
-function parsed(what: string, server: Server, { status, text }: HttpAnswer): unknown {
+function parsed(what: string, server: Server, { status, text }: HttpAnswer, member: string | undefined): unknown {
   const isOk = status >= 200 && status < 300
   let body: unknown
   try {
@@ -140,12 +148,13 @@ function parsed(what: string, server: Server, { status, text }: HttpAnswer): unk
   } catch {
     body = undefined
   }
-  if (isOk && body !== undefined) return body
+  if (isOk && body !== undefined && (member === undefined || member in Object(body))) return body
   const { message, error_code: code } = (body ?? {}) as { message?: string; error_code?: number }
-  if (isOk || (message === undefined && !isTemporary(status) && !isForbidden(status)))
+  const isOfProxy = member !== undefined && status === 404 && code === undefined
+  if (isOk || isOfProxy || (message === undefined && !isTemporary(status) && !isForbidden(status)))
     throw new MillraceError('PROTOCOL_VIOLATION', `${what}: ${server.base} is not a schema registry`, {
       retriable: true,
-      fix: 'Check `url`: some registries serve this API below a path, such as /apis/ccompat/v6.',
+      fix: 'Check `url`: some registries serve this API below a path, such as /apis/ccompat/v6. If it redirects, as from http to https, give the new address.',
     })
   throw new RegistryError(what, status, code ?? status, message ?? `status ${status}`)
 }

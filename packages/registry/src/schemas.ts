@@ -59,7 +59,7 @@ export class Schemas {
   withId(id: SchemaKey): Promise<Schema> {
     return this.byId.load(id, async () => {
       const path = `/schemas/${typeof id === 'number' ? 'ids' : 'guids'}/${encodeURIComponent(id)}`
-      const stored = await this.http.request<Stored>(`cannot read schema ${id}`, 'GET', path)
+      const stored = await this.http.request<Stored>(`cannot read schema ${id}`, 'GET', path, undefined, 'schema')
       return this.complete(stored)
     })
   }
@@ -75,14 +75,14 @@ export class Schemas {
     const what = `cannot register the schema of ${subject}`
     const path = `/subjects/${encodeURIComponent(subject)}/versions`
     const body = await this.request(schema, true)
-    return (await this.http.request<{ id: number }>(what, 'POST', path, body)).id
+    return (await this.http.request<{ id: number }>(what, 'POST', path, body, 'id')).id
   }
 
   /** The version of the subject that has this schema. */
   async find(subject: string, schema: NewSchema): Promise<Stored> {
     const what = `cannot find the schema of ${subject}`
     const body = await this.request(schema, false)
-    return this.http.request<Stored>(what, 'POST', `/subjects/${encodeURIComponent(subject)}`, body)
+    return this.http.request<Stored>(what, 'POST', `/subjects/${encodeURIComponent(subject)}`, body, 'id')
   }
 
   /** The schema with the texts of its references, without registering any. */
@@ -117,7 +117,13 @@ export class Schemas {
     const path = `/subjects/${encodeURIComponent(subject)}/versions/${version}`
     // A schema that was deleted may still be in use by others.
     const deleted = version === 'latest' ? '' : '?deleted=true'
-    return this.http.request<Stored>(`cannot read version ${version} of ${subject}`, 'GET', path + deleted)
+    return this.http.request<Stored>(
+      `cannot read version ${version} of ${subject}`,
+      'GET',
+      path + deleted,
+      undefined,
+      'schema',
+    )
   }
 
   /** `versions` has the references that were read for the same schema, so that each is read once. */

@@ -214,3 +214,10 @@ test('the first and last times of databases are dates, and a time that no Date h
   }
   await expect(decode(dates, await encode(numbers, 2n ** 63n - 1n))).rejects.toThrow('read it with `dates: false`')
 })
+
+test.each(['float', 'double'])('a large long keeps its sign when it is read as a %s', async (schema) => {
+  await using server = await FakeRegistry.start()
+  const registry = schemaRegistry({ url: server.url })
+  const bytes = await encode(registry.avro<bigint>({ schema: '"long"' }), -(2n ** 60n))
+  expect(await decode(registry.avro<number>({ schema: JSON.stringify(schema) }), bytes)).toBe(-(2 ** 60))
+})

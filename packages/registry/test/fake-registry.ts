@@ -12,8 +12,8 @@ interface Stored {
   readonly references?: readonly unknown[]
 }
 
-/** What the next requests get instead of an answer: a status, a refusal, a web page, a closed connection, or nothing. */
-type Failure = number | Refusal | 'page' | 'close' | 'silence'
+/** What the next requests get instead of an answer: a status, a refusal, a web page, a gateway without a route, a redirect to the same path, a closed connection, or nothing. */
+type Failure = number | Refusal | 'page' | 'no route' | 'moved' | 'close' | 'silence'
 
 export class Refusal extends Error {
   readonly status: number
@@ -69,6 +69,8 @@ export class FakeRegistry {
       return void response.writeHead(404, { 'content-type': 'text/html' }).end('<h1>Not found</h1>')
     const send = (status: number, body: unknown): void =>
       void response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body))
+    if (failure === 'no route') return send(404, { message: 'no route matched' })
+    if (failure === 'moved') return void response.writeHead(301, { location: url }).end()
     if (typeof failure === 'number') return send(failure, { error_code: failure, message: 'not now' })
     try {
       if (failure !== undefined) throw failure

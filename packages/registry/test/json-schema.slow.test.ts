@@ -119,3 +119,20 @@ test('references are found by the name in $ref, also relative to the $id, and th
     await expect(encode(format, { total: { currency: 'DM' } }, context)).rejects.toThrow('total.currency must be equal')
   }
 })
+
+test.each(['http://example.com/order.json', 'note.json'])(
+  'the $id %s of a reference does not replace the schema that has this name',
+  async ($id) => {
+    await using server = await FakeRegistry.start()
+    const properties = { count: { $ref: 'count.json' }, note: { $ref: 'note.json' } }
+    const format = schemaRegistry({ url: server.url }).json<object>({
+      schema: { $id: 'http://example.com/order.json', properties },
+      references: [
+        { name: 'count.json', schema: { $id, type: 'integer' } },
+        { name: 'note.json', schema: { type: 'string' } },
+      ],
+    })
+    expect(await decode(format, await encode(format, { count: 1, note: 'a' }))).toStrictEqual({ count: 1, note: 'a' })
+    await expect(encode(format, { count: 'a' })).rejects.toThrow('count must be integer')
+  },
+)

@@ -249,3 +249,17 @@ test.each([
 ])('Protobuf refuses what the bytes would lose: %s', async (text, problem) => {
   await expect(through(event, text)).rejects.toThrow(problem)
 })
+
+test.each([
+  'syntax = "proto2"; message M { repeated E e = 1; optional string s = 2; } enum E { A = 1; }',
+  'edition = "2023"; message M { repeated E e = 1; string s = 2 [features.utf8_validation = NONE]; } enum E { option features.enum_type = CLOSED; A = 1; }',
+])('unknown numbers of an enum are shown, and text that is not UTF-8 is an error: %s', async (schema) => {
+  await using server = await FakeRegistry.start()
+  const registry = schemaRegistry({ url: server.url })
+  const format = registry.jsonText({ type: 'PROTOBUF', schema })
+  const bytes = await encode(format, '{"e":["A",7],"s":"a"}')
+  for (const reader of [format, registry.jsonText()]) {
+    expect(await decode(reader, bytes)).toBe('{"e":["A",7],"s":"a"}')
+    await expect(decode(reader, Buffer.concat([bytes.subarray(0, -1), Buffer.of(0xfc)]))).rejects.toThrow(/utf-8/i)
+  }
+})

@@ -39,7 +39,9 @@ test('Avro has numbers, bigints, decimals as text, dates and buffers', async () 
     ['counts', { type: 'map', values: { type: 'array', items: 'int' } }, { a: [1] }],
   ]
   const schema = { type: 'record', name: 'Order', fields: rows.map(([name, type]) => ({ name, type })) }
-  expect(await through((registry) => registry.avro<unknown>({ schema }), written(rows))).toStrictEqual(read(rows))
+  expect(await through((registry) => registry.avro({ schema: JSON.stringify(schema) }), written(rows))).toStrictEqual(
+    read(rows),
+  )
 })
 
 test('Protobuf has its names in camel case, dates, and the bytes of an Any', async () => {
@@ -64,7 +66,7 @@ test('Protobuf has its names in camel case, dates, and the bytes of an Any', asy
 
 test('JSON Schema has numbers, and bigints only for long integers', async () => {
   await using server = await FakeRegistry.start()
-  const format = schemaRegistry({ url: server.url }).json<unknown>({ schema: { type: 'array' } })
+  const format = schemaRegistry({ url: server.url }).json({ schema: '{"type":"array"}' })
   const prefix = (await encode(format, [])).subarray(0, 5)
   const json = Buffer.from('[10.50,1e3,0.1234567890123456789,9007199254740993,"2026-01-31"]')
   const values = [10.5, 1000, 0.123_456_789_012_345_68, 9007199254740993n, '2026-01-31']
@@ -92,4 +94,29 @@ test('NaN is not written as a null that the JSON schema forbids', async () => {
     through((registry) => registry.json({ schema: JSON.stringify({ type: 'array', items: { type } }) }), [Number.NaN])
   await expect(withType('number')).rejects.toThrow('the value does not fit its JSON schema: 0 must be number')
   expect(await withType(['number', 'null'])).toStrictEqual([null])
+})
+
+test('a Map is written with its entries', async () => {
+  const counts = new Map([['a', 1]])
+  const avro = (values: string) => (registry: SchemaRegistry) =>
+    registry.avro({ schema: JSON.stringify(['null', { type: 'map', values }]) })
+  expect(await through(avro('int'), counts)).toStrictEqual({ a: 1 })
+  await expect(through(avro('string'), counts)).rejects.toThrow('a must be string, not 1')
+  const schema =
+    'syntax = "proto3"; import "google/protobuf/struct.proto"; message M { map<int64, int32> ids = 1; google.protobuf.Struct extra = 2; M inner = 3; int32 a = 4; }'
+  const value = { ids: new Map([[7n, 1]]), extra: { counts }, inner: counts }
+  expect(await through((registry) => registry.protobuf({ schema }), value)).toStrictEqual({
+    ids: { 7: 1 },
+    extra: { counts: { a: 1 } },
+    inner: { ids: {}, a: 1 },
+    a: 0,
+  })
+})
+
+test('proto2 has text that is not UTF-8, and lacks the unknown numbers of an enum', async () => {
+  await using server = await FakeRegistry.start()
+  const schema = 'syntax = "proto2"; message M { optional E e = 1; optional string s = 2; } enum E { A = 0; }'
+  const format = schemaRegistry({ url: server.url }).protobuf({ schema })
+  const bytes = await encode(format, { e: 7, s: 'a' })
+  expect(await decode(format, Buffer.concat([bytes.subarray(0, -1), Buffer.of(0xfc)]))).toStrictEqual({ s: '\uFFFD' })
 })

@@ -258,3 +258,29 @@ describe('the latest schemas of all subjects', () => {
     expect(await admin.find('b', { schema: '"string"' })).toBeNull()
   })
 })
+
+test('nothing is written without an id when a redirect has turned the registration into a GET', async () => {
+  await using server = await FakeRegistry.start()
+  const registry = schemaRegistry({ url: server.url, retries: 0 })
+  await registry.admin.register('orders-value', { schema })
+  const format = registry.avro<object>({ schema })
+  server.failures.push('moved')
+  await expect(encode(format, { id: 1 })).rejects.toMatchObject({ fix: expect.stringContaining('redirect') })
+  expect([...(await encode(format, { id: 1 }))]).toStrictEqual([0, 0, 0, 0, 1, 2])
+})
+
+test.each([200, 'no route'] as const)('the answer %s of a gateway says nothing about a record', async (failure) => {
+  await using server = await FakeRegistry.start()
+  const format = schemaRegistry({ url: server.url, retries: 0 }).avro<object>({ schema })
+  const bytes = await encode(format, { id: 1 })
+  server.failures.push(failure)
+  await expect(decode(format, bytes)).rejects.toMatchObject({ retriable: true })
+  expect(await decode(format, bytes)).toStrictEqual({ id: 1 })
+})
+
+test('no schema is compatible with a version that does not exist', async () => {
+  await using server = await FakeRegistry.start()
+  const { admin } = schemaRegistry({ url: server.url })
+  server.failures.push(new Refusal(404, 40402, 'Version 9 not found.'))
+  await expect(admin.checkCompatibility('orders-value', { schema }, { version: 9 })).rejects.toThrow('Version 9')
+})

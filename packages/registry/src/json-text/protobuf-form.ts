@@ -12,6 +12,7 @@ import { bytesIn } from './bytes.ts'
 
 /** Messages as `RecordValue`. Fields have their names of Protobuf's own JSON, which can be written, too: with declared names, numbers as text, and Base64. */
 export const exactProtobuf: ProtobufForm = {
+  exact: true,
   scalar: exactScalar,
   namesOf,
   message: (type, plain, mappings) => {
@@ -118,8 +119,8 @@ function any(type: Type, plain: Mapping, mappings: MessageMappings): Mapping {
       const inner = typeAt(typeUrl)
       try {
         if (inner !== undefined) {
-          const content = mappings.of(inner).read(inner.decode(value))
-          return { '@type': typeUrl, ...(isGoogles(inner) ? { value: content } : (content as object)) }
+          const content = mappings.of(inner).read(inner.decode(value)) as object
+          return { '@type': typeUrl, ...(isGoogles(inner) ? { value: content } : content) }
         }
       } catch {
         // The bytes are shown instead.
