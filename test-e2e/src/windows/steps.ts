@@ -182,7 +182,7 @@ const STEPS: Readonly<Record<string, () => Promise<string>>> = {
   async 'test-cluster'() {
     const cluster = await createTestCluster({ nodes: 3 })
     await write(cluster.client, 'orders')
-    await cluster.kill(1)
+    cluster.kill(1)
     await check(cluster.client, 'orders')
     await cluster.close()
     return 'createTestCluster with three nodes survives a kill'

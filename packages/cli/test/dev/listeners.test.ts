@@ -76,7 +76,8 @@ describe('a port for the host and for other containers', () => {
     ['a socket that is closed already', 'unknown', '0.0.0.0'],
   ])('gives a connection from %s (%s) to the listener on %s', (_, from, listener) => {
     const accepts: Parameters<ByteStreams['listen']>[1][] = []
-    const sockets = { listen: (_at, accept) => void accepts.push(accept) } as ByteStreams
+    const listen = (...[, accept]: Parameters<ByteStreams['listen']>) => void accepts.push(accept)
+    const sockets = { listen } as unknown as ByteStreams
     const networks = [
       { address: '172.18.0.2', prefixBits: 16 },
       { address: '10.1.0.2', prefixBits: 24 },
