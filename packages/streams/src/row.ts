@@ -49,7 +49,7 @@ export class Row<K = unknown, V = unknown> implements StreamRecord<K, V> {
   copy(): Row<K, V> {
     if (typeof this.value !== 'object' || this.value === null) return this
     const { timestamp, headers, bytes, before } = this
-    const value = copied(this.value)
+    const value = copied(this.value, new Map())
     return new Row(this.key, value, { timestamp, headers, value, bytes }, before)
   }
 
@@ -68,18 +68,22 @@ export function timerRow(key: unknown, timestamp: number): StreamRecord {
   return { key, value: null, timestamp, headers: NO_HEADERS }
 }
 
-/** Lists and plain objects are copied. What else a value may have, such as dates and bytes, is shared. */
-function copied<T>(value: T): T {
+/** Lists and plain objects are copied. What else a value may have, such as dates and bytes, is shared. `copies` has those that were made, because a value can refer to itself. */
+function copied<T>(value: T, copies: Map<object, object>): T {
   if (typeof value !== 'object' || value === null) return value
-  if (Array.isArray(value)) return value.map(copied) as T
-  if (Object.getPrototypeOf(value) !== Object.prototype) return value
-  const copy: Record<string, unknown> = {}
-  for (const name in value) copy[name] = copied(value[name])
+  const isList = Array.isArray(value)
+  if (!isList && Object.getPrototypeOf(value) !== Object.prototype) return value
+  const known = copies.get(value)
+  if (known !== undefined) return known as T
+  // Spreading also keeps a field with the name `__proto__`, which an assignment would not create.
+  const copy = (isList ? [...value] : { ...value }) as Record<string | number, unknown>
+  copies.set(value, copy)
+  for (const name of isList ? value.keys() : Object.keys(value)) copy[name] = copied(copy[name], copies)
   return copy as T
 }
 
 /** The last time of a `Date`. */
-const LAST_TIME = 8.64e15
+export const LAST_TIME = 8.64e15
 
 /** Whether a program can mean this as a time, in milliseconds since 1970. */
 export function isTime(ms: unknown): ms is number {

@@ -60,11 +60,19 @@ export function avg<V>(
 
 /** The least number, or the first text. */
 export function min<V, T extends number | string>(of: (value: V) => T | null | undefined): Aggregate<V, T, T | null> {
-  return extreme('min', of, (a, b) => a < b)
+  return extreme('min', without(Infinity, of), (a, b) => a < b)
 }
 
 export function max<V, T extends number | string>(of: (value: V) => T | null | undefined): Aggregate<V, T, T | null> {
-  return extreme('max', of, (a, b) => a > b)
+  return extreme('max', without(-Infinity, of), (a, b) => a > b)
+}
+
+/** The infinity that every number beats stands for a missing value, as in `min((order) => order.price ?? Infinity)`. */
+function without<V, T>(infinity: number, of: (value: V) => T): (value: V) => T | null {
+  return (value) => {
+    const found = of(value)
+    return found === infinity ? null : found
+  }
 }
 
 function extreme<V, T>(

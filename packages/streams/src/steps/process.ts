@@ -1,6 +1,6 @@
 import type { RecordHeader } from '@millrace/client'
 import type { Receive } from '../graph/node.ts'
-import { isTime, NO_HEADERS, refusePromise, Row, type RowSource, timerRow } from '../row.ts'
+import { isTime, LAST_TIME, NO_HEADERS, refusePromise, Row, type RowSource, timerRow } from '../row.ts'
 import type { StepContext, Timers } from '../task/step-context.ts'
 import type { Store } from '../task/store.ts'
 import { type Expiry, type ExpiringStore, expiringStore } from './expiry.ts'
@@ -107,7 +107,9 @@ class ProcessOperator implements ProcessContext {
       this.outputs[name] = (value) => output(new Row(this.key, value, this))
     }
     this.timers = {
-      set: (name, time, { clock = 'event' } = {}) => {
+      set: (name, given, { clock = 'event' } = {}) => {
+        // Programs say "never" like this.
+        const time = given === Number.MAX_SAFE_INTEGER ? LAST_TIME : given
         if (!isTime(time)) throw new TypeError(`a timer needs a time in milliseconds since 1970, not ${String(time)}`)
         const at = Math.ceil(time)
         const { [name]: before, ...others } = this.times.get(this.key) ?? {}

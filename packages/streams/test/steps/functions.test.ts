@@ -142,3 +142,46 @@ it('a step that changes its value in place changes nothing for the other steps',
   driver.topic('prices').send({ value: { price: { euro: 5 } } })
   expect(driver.topic('plain').readValues()).toEqual([5])
 })
+
+it('the infinity that every number beats is a missing value in min and max', () => {
+  const app = streams('sales')
+  const sales = app.stream('sales', { value: json<{ amount?: number }>() }) as Stream<string, { amount?: number }>
+  sales.aggregate('range', {
+    min: min(({ amount }) => amount ?? Infinity),
+    max: max(({ amount }) => amount ?? -Infinity),
+  })
+  const driver = testDriver(app)
+  for (const value of [{}, { amount: 3 }, {}]) driver.topic('sales').send({ key: 'a', value })
+  expect(driver.store('range').get('a')).toEqual({ min: 3, max: 3 })
+})
+
+it('a timer can be set to the largest safe integer, and does not fire', () => {
+  const app = streams('orders')
+  const orders = app.stream('orders', { value: json<number>() }) as Stream<string, number>
+  orders
+    .process('deadlines', {
+      onRecord: (at, { timers }) => timers.set('due', at),
+      onTimer: (_, { key }) => [key],
+    })
+    .to('out')
+  const driver = testDriver(app)
+  driver.topic('orders').send({ key: 'never', value: Number.MAX_SAFE_INTEGER })
+  driver.topic('orders').send({ key: 'soon', value: driver.now + 1_000 })
+  driver.restart()
+  driver.advance('1h')
+  expect(driver.topic('out').readValues()).toEqual(['soon'])
+})
+
+it('each of two steps gets a whole value, also one that refers to itself or has a field __proto__', () => {
+  const app = streams('trees')
+  const trees = app.stream('trees', { value: json<object>() }).map((fields) => {
+    const tree = { fields, leaves: [] as { parent: unknown }[] }
+    tree.leaves.push({ parent: tree })
+    return tree
+  })
+  for (const topic of ['one', 'other'])
+    trees.map((tree) => [tree.leaves[0]?.parent === tree, Object.keys(tree.fields)]).to(topic)
+  const driver = testDriver(app)
+  driver.topic('trees').send({ value: JSON.parse('{"__proto__":{"a":1}}') as object })
+  for (const topic of ['one', 'other']) expect(driver.topic(topic).readValues()).toEqual([[true, ['__proto__']]])
+})
