@@ -22,11 +22,16 @@ export async function releasedProgram(commit: string): Promise<NodeProgram> {
   return { ...MILLRACE, command: (configFile) => [process.execPath, main, 'server', '--config', configFile] }
 }
 
-/** The entry file of a release's command line. The first call installs and bundles it. */
+/** The entry file of a release's command line. The first call bundles it. */
 export async function releasedMain(commit: string): Promise<string> {
-  const folder = join(root, '.cache', `released-${commit}`)
+  return bundledMain(await releasedCheckout(commit))
+}
+
+/** The files of a release, in which the command line and streams can run. The first call installs them. */
+export async function releasedCheckout(commit: string): Promise<string> {
+  const folder = join(root, '.cache', `release-${commit}`)
   if (!existsSync(folder)) await createFolder(folder, (fresh) => install(commit, fresh))
-  return bundledMain(folder)
+  return folder
 }
 
 /** Starts a node again with the present version. */
@@ -52,8 +57,9 @@ function install(commit: string, folder: string): void {
   const pnpm = join(root, '.tools', 'node_modules', 'pnpm')
   const { bin } = JSON.parse(readFileSync(join(pnpm, 'package.json'), 'utf8')) as { bin: Record<string, string> }
   const entry = join(pnpm, bin['pnpm'] as string)
-  // Only what the command line needs, without the connectors and the tools of tests.
-  const options = ['--frozen-lockfile', '--prod', '--filter-prod', '{packages/cli}...']
+  // Without the connectors and the tools of tests.
+  const wanted = ['packages/cli', 'packages/streams'].filter((path) => existsSync(join(folder, path)))
+  const options = ['--frozen-lockfile', '--prod', ...wanted.flatMap((path) => ['--filter-prod', `{${path}}...`])]
   check(spawnSync(process.execPath, [entry, 'install', ...options], { cwd: folder }), 'pnpm install')
 }
 

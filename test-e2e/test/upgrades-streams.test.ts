@@ -1,0 +1,219 @@
+// Tests streams after an upgrade of the library: the state of each release goes on, and its examples and the code in its manual run unchanged.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { pathToFileURL } from 'node:url'
+import type { Logger } from '@millrace/base'
+import { json } from '@millrace/client'
+import * as streams from '@millrace/streams'
+import { createTestCluster, type TestCluster } from '@millrace/testing'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { FIRST_RELEASE, releasedCheckout, releases } from '../src/cluster/released-program.ts'
+import {
+  AFTER,
+  BEFORE,
+  everyState,
+  type Input,
+  type Library,
+  STEPS,
+  timeOf,
+} from '../src/streams-upgrades/every-state.ts'
+import { copyExamples, EXAMPLES, manualCode, runCode } from '../src/streams-upgrades/released-examples.ts'
+
+const PRESENT: Library = { ...streams, json }
+const WAIT_MS = 240_000
+const PROPERTIES = {
+  'offsets.topic.num.partitions': '1',
+  'transaction.state.log.num.partitions': '1',
+  // The records are older than the default.
+  'log.retention.ms': '-1',
+}
+
+let cluster: TestCluster
+
+function load<Module>(...path: readonly string[]): Promise<Module> {
+  return import(pathToFileURL(join(...path)).href) as Promise<Module>
+}
+
+async function libraryIn(checkout: string): Promise<Library> {
+  const client = await load<Pick<Library, 'json'>>(checkout, 'packages/client/src/index.ts')
+  return { ...(await load<typeof streams>(checkout, 'packages/streams/src/index.ts')), json: client.json }
+}
+
+/** Starts a worker on the cluster of the test, whichever brokers the options name. It is closed after the test at the latest. */
+async function start(app: streams.App, options: Omit<streams.RunOptions, 'brokers'>): Promise<streams.Worker> {
+  const worker = await app.run({
+    ...options,
+    brokers: cluster.bootstrap,
+    sessionTimeout: '60s',
+    commitInterval: '20ms',
+  })
+  onTestFinished(() => worker.close())
+  return worker
+}
+
+async function send(name: string, inputs: readonly Input[]): Promise<void> {
+  for (const input of inputs) {
+    const [topic, key, value] = input
+    await cluster.send(`${name}-${topic}`, [{ key, value: JSON.stringify(value), timestamp: timeOf(input) }])
+  }
+}
+
+/** Waits until the application has the results that it has for these records without any interruption. */
+async function expectResults(name: string, inputs: readonly Input[]): Promise<void> {
+  const driver = streams.testDriver(everyState(PRESENT, name))
+  for (const input of inputs) {
+    const [topic, key, value] = input
+    driver.topic(`${name}-${topic}`).send({ key, value, timestamp: timeOf(input) })
+  }
+  const lines = (results: readonly { key: unknown; value: unknown }[]): string[] =>
+    results.map(({ key, value }) => JSON.stringify([key, value])).toSorted()
+  const wanted = lines(driver.topic(`${name}-results`).read())
+  const found = async (): Promise<string[]> => lines(await cluster.records(`${name}-results`, { value: json() }))
+  await expect.poll(found, { timeout: WAIT_MS, interval: 200 }).toEqual(wanted)
+}
+
+/** The first lines that an example prints, without its times. */
+async function output(folder: string, example: string, count: number): Promise<string[]> {
+  const child = spawn(process.execPath, [example, cluster.bootstrap.join()], {
+    cwd: folder,
+    stdio: ['ignore', 'pipe', 'inherit'],
+    timeout: WAIT_MS,
+  })
+  const ended = once(child, 'exit')
+  const lines: string[] = []
+  for await (const line of createInterface(child.stdout))
+    if (lines.push(line.replaceAll(/\d{13}/g, 'TIME')) === count) break
+  child.kill()
+  await ended
+  return lines
+}
+
+/** Waits for the results of all records, and checks that no step is without any. */
+async function expectAllResults(name: string): Promise<void> {
+  await expectResults(name, [...BEFORE, ...AFTER])
+  const results = await cluster.records(`${name}-results`, { value: json<{ step: string }>() })
+  expect(new Set(results.map(({ value }) => value?.step)).size).toBe(STEPS)
+}
+
+/** A log that adds its information to a list, as `TASK: MESSAGE`. */
+function logTo(lines: string[]): Logger {
+  const ignore = (): void => undefined
+  const info: Logger['info'] = ({ task }, message) => void lines.push(`${String(task)}: ${message}`)
+  const log: Logger = { debug: ignore, info, warn: ignore, error: ignore, child: () => log }
+  return log
+}
+
+// The first release has no streams.
+describe.each(releases.filter((release) => release !== FIRST_RELEASE))('streams of release %s', async (release) => {
+  const checkout = await releasedCheckout(release)
+  // Inside of this package, so that imports find the present version.
+  const folder = join(import.meta.dirname, `../.cache/streams-${release}`)
+  rmSync(folder, { recursive: true, force: true })
+  copyExamples(checkout, folder)
+
+  beforeAll(async () => {
+    cluster = await createTestCluster({ properties: PROPERTIES, timeoutMs: WAIT_MS })
+  })
+
+  afterAll(async () => {
+    await cluster?.close()
+    rmSync(folder, { recursive: true, force: true })
+  })
+
+  /** Lets the release process the first records. Returns the folder of its state. */
+  async function runReleased(name: string): Promise<string> {
+    const stateDir = join(folder, name)
+    for (const topic of new Set(BEFORE.map(([one]) => one)))
+      await cluster.client.admin.createTopic({ name: `${name}-${topic}`, partitions: 1 })
+    await send(name, BEFORE)
+    const worker = await start(everyState(await libraryIn(checkout), name), { stateDir })
+    await expectResults(name, BEFORE)
+    await worker.close()
+    return stateDir
+  }
+
+  describe('have examples whose tests pass', async () => {
+    for (const tests of ['examples.test.ts', 'revenue.test.ts']) await load(folder, tests)
+  })
+
+  it('have examples that run, also with the state of the release', async () => {
+    await cluster.client.admin.createTopic({ name: 'lines' })
+    await cluster.send('lines', [{ value: 'to be' }])
+    const { app } = await load<{ app: streams.App }>(checkout, EXAMPLES, 'word-count.ts')
+    const released = await start(app, { stateDir: join(folder, 'state') })
+    await cluster.records('word-counts', { count: 2 })
+    await released.close()
+
+    const counts = { 'word-count.ts': 8, 'revenue.ts': 2, 'fraud.ts': 1, 'support.ts': 3 }
+    const [words, revenue, fraud, support] = await Promise.all(
+      Object.entries(counts).map(([example, count]) => output(folder, example, count)),
+    )
+    expect(words).toEqual(['to 1', 'be 1', 'to 2', 'be 2', 'or 1', 'not 1', 'to 3', 'be 3'])
+    expect(revenue).toEqual([
+      '{"key":"ada","start":TIME,"end":TIME,"n":2,"spend":5}',
+      '{"key":"ada","start":TIME,"end":TIME,"n":1,"spend":10}',
+    ])
+    expect(fraud).toEqual(['{"card":"4711","trial":0.5,"amount":900}'])
+    expect(support?.map((line) => /"team":"(\w+)"/.exec(line)?.[1])).toEqual(['billing', 'delivery', 'repair'])
+  })
+
+  /** Runs pieces of the manual with the present version. Only the places in the options of `run` are replaced. Returns the worker, its log, and what they print. */
+  async function runManual(name: string, stateDir: string, starts: readonly RegExp[]) {
+    const code = manualCode(checkout)
+    expect(code, 'each piece of the manual is in a test').toHaveLength(3)
+    const workers: streams.Worker[] = []
+    const printed: unknown[][] = []
+    const logged: string[] = []
+    const run = async (options: streams.RunOptions): Promise<streams.Worker> => {
+      const snapshots = options.snapshots && { snapshots: { ...options.snapshots, to: join(folder, 'snapshots') } }
+      const worker = await start(everyState(PRESENT, name), { ...options, ...snapshots, stateDir, log: logTo(logged) })
+      workers.push(worker)
+      return worker
+    }
+    const pieces = starts.flatMap((first) => code.filter((piece) => first.test(piece)))
+    expect(pieces).toHaveLength(starts.length)
+    const surroundings = { app: { run }, brokers: cluster.bootstrap, stateDir }
+    await runCode(join(folder, `${name}.ts`), pieces, {
+      ...surroundings,
+      console: { log: (...line) => printed.push(line) },
+    })
+    return { worker: workers[0] as streams.Worker, printed, logged }
+  }
+
+  it('leave state on the disk that goes on, and that the queries of the manual find right after the start', async () => {
+    const stateDir = await runReleased('disk')
+    const { worker, printed } = await runManual('disk', stateDir, [/^const worker = /, /^const totals = /])
+    expect(printed).toEqual([
+      ['ada', { total: 2 }],
+      ['bob', { total: 4 }],
+    ])
+    await send('disk', AFTER)
+    await expectAllResults('disk')
+    expect(await worker.store('disk-rates').get('ada')).toBe(100)
+  })
+
+  it('leave changelogs from which a worker without the disk goes on', async () => {
+    await runReleased('changelogs')
+    await send('changelogs', AFTER)
+    const worker = await start(everyState(PRESENT, 'changelogs'), { stateDir: join(folder, 'empty') })
+    expect(await worker.store('totals').get('bob')).toEqual({ total: 4 })
+    await expectAllResults('changelogs')
+  })
+
+  it('leave snapshots from which a worker without the disk goes on', async () => {
+    const stateDir = await runReleased('saved')
+    // A task makes its first snapshot when it starts.
+    const made: string[] = []
+    const options = { stateDir, snapshots: { to: join(folder, 'snapshots') }, log: logTo(made) }
+    const released = await start(everyState(await libraryIn(checkout), 'saved'), options)
+    await expect.poll(() => made, { timeout: WAIT_MS }).toContain('saved/saved-events-0: snapshot made')
+    await released.close()
+    await send('saved', AFTER)
+    const { logged } = await runManual('saved', join(folder, 'empty'), [/^await app\.run/])
+    await expectAllResults('saved')
+    expect(logged).toContain('saved/saved-events-0: state is downloaded from a snapshot')
+  })
+})
