@@ -55,7 +55,7 @@ export class Requests {
 
   async latestWork<T>(client: Client, start: () => Work<T>): Promise<T> {
     await this.current()
-    return this.finished(client, start())
+    return this.finished(client, start)
   }
 
   /**
@@ -65,7 +65,7 @@ export class Requests {
   async changeAfterWork<T>(client: Client, start: () => Work<Decision<T>>): Promise<T> {
     await this.current()
     for (;;) {
-      const prepared = await this.finished(client, start())
+      const prepared = await this.finished(client, start)
       if (prepared.records.length === 0) return prepared.answer
       const decided = await this.log.write<{ readonly answer: T } | null>(() => {
         const step = start().next()
@@ -81,9 +81,15 @@ export class Requests {
     this.readRestarts = this.state.restarts
   }
 
-  private async finished<T>({ socket }: Client, work: Work<T>): Promise<T> {
+  /** Begins again if the state does, which has only some of the records then. */
+  private async finished<T>({ socket }: Client, start: () => Work<T>): Promise<T> {
+    let work: Work<T> | null = null
+    let { restarts } = this.state
     for (;;) {
-      const step = work.next()
+      while (!this.isRead) await this.current()
+      if (work === null || restarts !== this.state.restarts) work = start()
+      restarts = this.state.restarts
+      const step: IteratorResult<unknown, T> = work.next()
       if (step.done === true) return step.value
       await this.nextTurn()
       if (socket.destroyed) throw new RegistryRefusal(499, 499, 'The client has closed the connection.')

@@ -4,6 +4,7 @@ import { DEFAULT_LIMITS, type Limits } from '../subjects/limits.ts'
 import { type BrokenRecord, RegistryState } from '../subjects/state.ts'
 import type { OpenRegistryLog } from '../topic/registry-log.ts'
 import type { RegistryAccess } from './access.ts'
+import { keepingIds } from './keeping-ids.ts'
 import { OpenRequests } from './open-requests.ts'
 import { Requests } from './requests.ts'
 import { createRestServer } from './rest-server.ts'
@@ -23,6 +24,8 @@ export interface RegistryOptions {
   readonly limits?: Partial<Limits>
   /** Null lets everybody do everything. */
   readonly access?: RegistryAccess | null
+  /** Whether it writes only what requests change, because the topic may belong to another registry. Default false. */
+  readonly isPassive?: boolean
   /** Serves at `host` and `port` in another way than Node's own, such as with TLS. */
   readonly serve?: Serve
 }
@@ -46,9 +49,10 @@ export interface Registry {
 
 /** Starts a schema registry. It answers when it has read the topic. */
 export async function startRegistry(options: RegistryOptions): Promise<Registry> {
-  const { topic, log, host, port, info, limits, access = null, serve } = options
+  const { topic, log, host, port, info, limits, access = null, isPassive = false, serve } = options
   const state = new RegistryState((record) => log.warn({ ...record }, 'a record of the schema registry cannot be used'))
-  const records = await topic(state.apply, state.markBroken, state.restart, state.preview)
+  const opened = await topic(state.apply, state.markBroken, state.restart, state.preview)
+  const records = isPassive ? opened : keepingIds(opened, state, log)
   const requests = new Requests(state, records, { ...DEFAULT_LIMITS, ...limits })
   const server = createRestServer(requests, { info, log, access })
   const open = new OpenRequests(server.server)

@@ -1,6 +1,6 @@
 import type { Decision, NewRecord } from '../topic/registry-log.ts'
 import { DEFAULT_CONTEXT, GLOBAL_CONTEXT, parseSubject, subjectOfReference } from './names.ts'
-import { formerIdsRecords, highestIdsRecord, retainedRecord, schemaRecord } from './records.ts'
+import { formerIdsRecords, highestIdsRecord, meaningRecords, retainedRecord, schemaRecord } from './records.ts'
 import { refusals } from './refusal.ts'
 import type { SchemaIndex } from './schema-index.ts'
 import { checkWritable, settingDeletion } from './settings.ts'
@@ -63,7 +63,9 @@ export function deleteVersion(state: RegistryState, request: VersionDeletion): D
   if (!permanent && version.deleted) throw refusals.versionDeleted(subject, version.version)
   checkWritable(state, subject)
   checkReferences(state, [version])
-  const records = permanent ? permanentDeletion(state, [version]) : [schemaRecord({ ...version, deleted: true })]
+  const records = permanent
+    ? permanentDeletion(state, [version])
+    : [schemaRecord({ ...version, deleted: true }), ...meaningRecords(state.schemas, [version])]
   return { records, answer: version.version }
 }
 
@@ -133,6 +135,7 @@ function permanentDeletion(state: RegistryState, versions: readonly Version[]): 
       ...retained.filter((one) => !needed.has(one)),
     ].flatMap((one) => versionDeletion(state, one)),
     ...versions.filter((one) => needed.has(one)).map(retainedRecord),
+    ...meaningRecords(state.schemas, versions),
     ...(isLast && state.configs.has(subject) ? settingDeletion(state, 'CONFIG', subject) : []),
     ...(isLast && state.modes.has(subject) ? settingDeletion(state, 'MODE', subject) : []),
     highestIdsRecord(state.schemas),

@@ -1,8 +1,9 @@
 import type { NewRecord } from '../topic/registry-log.ts'
+import { encodeKey } from '../topic/schema-key.ts'
 import { DEFAULT_CONTEXT } from './names.ts'
 import type { SchemaIndex } from './schema-index.ts'
 import type { RegistryState } from './state.ts'
-import type { NewVersion } from './stored-schema.ts'
+import type { NewVersion, Version } from './stored-schema.ts'
 
 /** A record as Confluent's registry writes it: without a type for Avro, and without what is empty. */
 export function schemaRecord({ subject, version, deleted, schema: stored }: NewVersion): NewRecord {
@@ -44,4 +45,26 @@ export function highestIdsRecord(schemas: SchemaIndex, without: string | null = 
 export function formerIdsRecords(schemas: SchemaIndex, context: string): readonly NewRecord[] {
   const id = schemas.highestId(context)
   return id === 0 ? [] : [{ key: { keytype: 'NOOP', context, magic: 0 }, value: { highestIds: { [context]: id } } }]
+}
+
+/** For highest ids that compaction would free, because another registry has deleted their versions without a record of them. */
+export function unrecordedIdsRecords({ schemas, recordedIds }: RegistryState): readonly NewRecord[] {
+  const isRecorded = (context: string): boolean =>
+    [null, context].some((owner) => Number(recordedIds.get(owner)?.[context]) >= schemas.highestId(context))
+  return schemas.contextsAboveTheirIds.flatMap((context) =>
+    isRecorded(context) ? [] : formerIdsRecords(schemas, context),
+  )
+}
+
+/** An id that several schemas share means the one that was written last. These records follow those of a deletion, so that it stays the same one. */
+export function meaningRecords(schemas: SchemaIndex, deleted: readonly Version[]): readonly NewRecord[] {
+  const shared = deleted.filter(({ schema }) => schemas.sharesId(schema))
+  const meant = new Set(shared.flatMap(({ schema }) => schemas.byIdIn(schema.context, schema.id) ?? []))
+  return [...meant].flatMap((schema) => {
+    const kept = schemas.usesOf(schema).find((use) => !deleted.includes(use))
+    if (kept === undefined) return []
+    // A key in bytes, because logs of changes leave such records out.
+    const key = encodeKey({ keytype: 'SCHEMA', subject: kept.subject, version: kept.version, magic: 1 })
+    return [{ key, value: schemaRecord(kept).value }]
+  })
 }

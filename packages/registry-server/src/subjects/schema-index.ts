@@ -104,6 +104,11 @@ export class SchemaIndex {
     return schemas.length < 2 ? (schemas[0] ?? null) : schemas.reduce((a, b) => (latest(a) > latest(b) ? a : b))
   }
 
+  /** Whether several schemas have the id of this one. */
+  sharesId({ context, id }: StoredSchema): boolean {
+    return (this.contexts.get(context)?.byId.get(id).length ?? 0) > 1
+  }
+
   /** The schema with this content, unless its id means another one now. */
   sameAs(context: string, identity: string): StoredSchema | null {
     const same = this.contexts.get(context)?.byIdentity.get(identity) ?? null
@@ -136,6 +141,12 @@ export class SchemaIndex {
   /** By context. */
   get highestIds(): Readonly<Record<string, number>> {
     return Object.fromEntries([...this.contexts].map(([name, { highestId }]) => [name, highestId]))
+  }
+
+  /** The contexts, also deleted ones, whose highest id no version has. */
+  get contextsAboveTheirIds(): readonly string[] {
+    const all = new Set([...this.contexts.keys(), ...this.formerIds.keys()])
+    return [...all].filter((name) => this.byIdIn(name, this.highestId(name)) === null)
   }
 
   /** The contexts that have subjects. */

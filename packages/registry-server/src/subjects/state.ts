@@ -28,6 +28,8 @@ export class RegistryState {
   readonly broken: BrokenRecord[] = []
   /** How often the topic was replaced, and the state began anew. */
   restarts = 0
+  /** The highest ids that `NOOP` records have, by the context in their key. */
+  readonly recordedIds = new Map<string | null, Readonly<Record<string, unknown>>>()
   private readonly otherKeys = new Map<string, readonly Uint8Array[]>()
   private readonly report: (record: BrokenRecord) => void
 
@@ -51,7 +53,7 @@ export class RegistryState {
   readonly restart = (): void => {
     this.restarts++
     this.schemas.clear()
-    for (const known of [this.configs, this.modes, this.namedContexts, this.otherKeys]) known.clear()
+    for (const known of [this.configs, this.modes, this.namedContexts, this.recordedIds, this.otherKeys]) known.clear()
     this.broken.length = 0
   }
 
@@ -125,10 +127,14 @@ export class RegistryState {
       case 'CONTEXT':
         return this.useContext(key.context, value !== null)
       case 'NOOP':
-        for (const [context, id] of Object.entries(value?.['highestIds'] ?? {}))
-          this.schemas.raiseHighestId(context, Number(id))
-        if (key.context !== undefined) this.schemas.forgetContext(key.context)
+        return this.useIds(key.context ?? null, (value?.['highestIds'] ?? {}) as Record<string, unknown>)
     }
+  }
+
+  private useIds(owner: string | null, ids: Readonly<Record<string, unknown>>): void {
+    this.recordedIds.set(owner, ids)
+    for (const [context, id] of Object.entries(ids)) this.schemas.raiseHighestId(context, Number(id))
+    if (owner !== null) this.schemas.forgetContext(owner)
   }
 
   private useContext(context: string, exists: boolean): void {

@@ -53,7 +53,7 @@ export type Preview = (records: readonly NewRecord[], offset: number) => (() => 
 
 /**
  * `apply` gets every record in order, also those of other instances; `broken` those that can't be read. `restarted` is called when the log is another one,
- * because its topic was deleted and created again, or has lost records that were applied: the state forgets everything, and gets all records that are there
+ * because its topic was deleted and created again, or has lost records that were applied, and when deletions may have been missed: the state forgets everything, and gets all records that are there
  * now. Without this function all calls fail from then on. Without `preview` each change is written on its own.
  */
 export type OpenRegistryLog = (

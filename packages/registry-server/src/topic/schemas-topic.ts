@@ -8,6 +8,13 @@ export interface LogEnd {
   readonly offset: number
 }
 
+export interface OpenedTopic {
+  readonly topicId: string
+  readonly deleteRetentionMs: number
+}
+
+const DEFAULT_DELETE_RETENTION_MS = 86_400_000
+
 /** The topic with the schemas: it is created when it is missing, and checked, because records would be lost or in no order with other settings. */
 export class SchemasTopic {
   readonly name: string
@@ -25,12 +32,12 @@ export class SchemasTopic {
     return (await this.describe(limits)).topicId
   }
 
-  /** Resolves with the id of the topic. Rejects with `MillraceError` CONFIG_INVALID if it can't be used. */
-  async open(limits: CallOptions): Promise<string> {
+  /** Rejects with `MillraceError` CONFIG_INVALID if it can't be used. */
+  async open(limits: CallOptions): Promise<OpenedTopic> {
     const { topicId, partitions } = await this.describe(limits)
     if (partitions.length !== 1) throw this.unusable(`has ${partitions.length} partitions instead of one`, OTHER_TOPIC)
-    const policy = await this.policy(limits)
-    if (policy === 'compact') return topicId
+    const { policy, deleteRetentionMs } = await this.settings(limits)
+    if (policy === 'compact') return { topicId, deleteRetentionMs }
     const fix = `Set it to compact: millrace topic alter ${this.name} --config cleanup.policy=compact.`
     throw this.unusable(`has cleanup.policy=${policy}, which deletes schemas after some time`, fix)
   }
@@ -80,10 +87,14 @@ export class SchemasTopic {
     return Math.min(replicas, brokers.length)
   }
 
-  /** Taken for right if this user may not see it. */
-  private async policy(limits: CallOptions): Promise<string> {
+  /** The usual ones if this user may not see them. */
+  private async settings(limits: CallOptions): Promise<{ policy: string; deleteRetentionMs: number }> {
     const configs = await this.admin.topicConfigs(this.name, limits).catch(nullFor(UNSEEN))
-    return configs?.find(({ name }) => name === 'cleanup.policy')?.value ?? 'compact'
+    const valueOf = (wanted: string): string | null => configs?.find(({ name }) => name === wanted)?.value ?? null
+    return {
+      policy: valueOf('cleanup.policy') ?? 'compact',
+      deleteRetentionMs: Number(valueOf('delete.retention.ms') ?? DEFAULT_DELETE_RETENTION_MS),
+    }
   }
 
   private unusable(problem: string, fix: string): MillraceError {

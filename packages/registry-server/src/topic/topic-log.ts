@@ -66,9 +66,9 @@ class TopicLog implements RegistryLog {
           this.writer.applied(offset)
           listener.broken(offset, reason, key)
         },
-        restarted: () => {
-          listener.restarted()
-          this.writer.restarted()
+        restarted: (cause) => {
+          listener.restarted(cause)
+          if (cause === 'replaced') this.writer.restarted()
         },
       },
     })

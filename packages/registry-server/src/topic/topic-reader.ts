@@ -1,5 +1,6 @@
 import { doubled, ErrorCode, isRetriable, type Logger, MillraceError, detachedBytes } from '@millrace/base'
 import { type Client, type ConsumedRecord, type Consumer, KafkaError } from '@millrace/client'
+import { Absence } from './absence.ts'
 import { type Clock, pause, pauseAfter, unlessAborted } from './clock.ts'
 import type { BrokenListener, LoggedRecord } from './registry-log.ts'
 import { decodeKey, keyIn } from './schema-key.ts'
@@ -9,9 +10,12 @@ import type { LogEnd, SchemasTopic } from './schemas-topic.ts'
 export interface ReaderListener {
   readonly apply: (record: LoggedRecord) => void
   readonly broken: BrokenListener
-  /** Throws if the records of another log can't be used. */
-  readonly restarted: () => void
+  /** Throws if the state can't begin anew. */
+  readonly restarted: (cause: RestartCause) => void
 }
+
+/** `replaced`: the records that were applied are not those of the log any more. `compacted`: deletions may be gone that were not applied. */
+export type RestartCause = 'replaced' | 'compacted'
 
 export interface ReaderParts {
   readonly client: Client
@@ -43,8 +47,10 @@ export class TopicReader {
   private consumer: Consumer | null = null
   /** Null before the topic was found. */
   private topicId: string | null = null
-  /** Whether the records that were applied are not those of the log any more. */
-  private isOther = false
+  /** Why the log must be read from its start. */
+  private restartCause: RestartCause | null = null
+  private readonly absence: Absence
+  private hasReachedEnd = false
   private next = 0
   private isApplying = false
   private failures = 0
@@ -59,11 +65,17 @@ export class TopicReader {
 
   constructor(parts: ReaderParts) {
     this.parts = parts
+    this.absence = new Absence(parts.clock)
   }
 
   /** Everything before this offset was applied. */
   get position(): number {
     return this.next
+  }
+
+  /** False from a restart until `readToEnd` resolves: the state has only some of the records then. */
+  get isWhole(): boolean {
+    return this.hasReachedEnd && this.restartCause === null
   }
 
   /** What keeps the log from being read at present. */
@@ -81,6 +93,7 @@ export class TopicReader {
     this.closing.abort(new MillraceError('REQUEST_REFUSED', 'The schema registry was stopped.'))
     this.consumer?.close()
     await this.reading
+    this.absence.stop()
   }
 
   /** Resolves when everything that is committed now was applied. */
@@ -91,10 +104,13 @@ export class TopicReader {
       if (this.topicId !== null && this.topicId !== end.topicId) this.consumer?.close()
       let isOutdated = false
       const timer = this.parts.clock.after(ASK_AGAIN_MS, () => (isOutdated = true))
-      const isReached = (): boolean => this.topicId === end.topicId && this.next >= end.offset
+      const isReached = (): boolean =>
+        this.restartCause === null && this.topicId === end.topicId && this.next >= end.offset
       await this.until(() => isReached() || isOutdated, signal).finally(() => timer.cancel())
-      if (isReached()) return
+      if (isReached()) break
     }
+    this.hasReachedEnd = true
+    if (!this.closing.signal.aborted) this.absence.caughtUp()
   }
 
   /**
@@ -163,7 +179,7 @@ export class TopicReader {
       } catch (error) {
         if (signal.aborted) return
         // Another topic has the name now, or an unclean election has lost records.
-        if (error instanceof KafkaError && error.code === ErrorCode.OFFSET_OUT_OF_RANGE) this.isOther = true
+        if (error instanceof KafkaError && error.code === ErrorCode.OFFSET_OUT_OF_RANGE) this.restartCause = 'replaced'
         else this.lastError = error as Error
         this.changed()
         await pauseAfter(clock, PAUSES, this.failures++, signal)
@@ -174,17 +190,22 @@ export class TopicReader {
   }
 
   private async open(): Promise<void> {
-    const { topic } = this.parts
+    const { listener, log, topic } = this.parts
     const limits = { signal: this.closing.signal }
     // A topic that was deleted while the registry runs is not replaced by an empty one: ids of schemas would be given a second time.
     if (this.topicId === null) await topic.create(limits)
-    const topicId = await topic.open(limits)
-    if (this.isOther || (this.topicId !== null && this.topicId !== topicId)) {
-      this.parts.listener.restarted()
+    const { topicId, deleteRetentionMs } = await topic.open(limits)
+    const cause = this.topicId !== null && this.topicId !== topicId ? 'replaced' : this.restartCause
+    if (cause !== null) {
+      listener.restarted(cause)
+      log?.[cause === 'replaced' ? 'warn' : 'info']({ topic: topic.name, cause }, 'all schemas are read again')
       this.next = 0
       this.consumer = null
+      this.hasReachedEnd = false
     }
-    this.isOther = false
+    this.absence.retentionMs = deleteRetentionMs
+    if (this.next === 0) this.absence.rewound()
+    this.restartCause = null
     this.topicId = topicId
     this.lastError = null
     this.changed()
@@ -195,25 +216,30 @@ export class TopicReader {
     const from = this.next === 0 ? 'earliest' : { offset: this.next }
     const consumer = client.consumer({ assign: [{ topic: topic.name, partition: 0, from }], onOutOfRange: 'fail' })
     this.consumer = consumer
+    this.isApplying = false
     let isChecked = false
     for await (const records of consumer.batches()) {
+      // Stays set if this loop ends early: the position of the consumer has passed records then that were not applied.
       this.isApplying = true
-      try {
-        // The topic may have been replaced before the consumer asked for it, which then reads the new one from the old place on.
-        if (!isChecked && (await topic.id({ signal: this.closing.signal })) !== this.topicId) return
-        isChecked = true
-        for (const [at, record] of records.entries()) {
-          if (at > 0 && at % MOST_AT_ONCE === 0) await pause(clock, 0, this.closing.signal)
-          if (this.closing.signal.aborted) return
-          this.apply(record)
-        }
-      } finally {
-        this.isApplying = false
+      // The topic may have been replaced before the consumer asked for it, which then reads the new one from the old place on.
+      if (!isChecked && (await topic.id({ signal: this.closing.signal })) !== this.topicId) return
+      isChecked = true
+      for (const [at, record] of records.entries()) {
+        if (at > 0 && at % MOST_AT_ONCE === 0) await pause(clock, 0, this.closing.signal)
+        if (this.closing.signal.aborted || !this.mayPassTo(record.offset)) return
+        this.apply(record)
       }
+      this.isApplying = false
       this.failures = 0
       this.changed()
       clock.after(0, () => this.look())
     }
+  }
+
+  /** A gap of more than the end of one transaction has aborted or compacted records. After a long absence, deletions may have been among them. */
+  private mayPassTo(offset: number): boolean {
+    if (this.absence.isLong && this.next > 0 && offset > this.next + 1) this.restartCause ??= 'compacted'
+    return this.restartCause === null
   }
 
   private apply(record: ConsumedRecord): void {
@@ -237,6 +263,7 @@ export class TopicReader {
   private look(): void {
     const [place] = this.consumer?.position ?? []
     if (this.isApplying || place === undefined || place.offset <= this.next) return
+    if (!this.mayPassTo(place.offset)) return this.consumer?.close()
     this.next = place.offset
     this.changed()
   }

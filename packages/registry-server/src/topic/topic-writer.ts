@@ -64,6 +64,7 @@ export class TopicWriter {
   private lastError: Error | null = null
   /** The number of records that were applied. */
   private seen = 0
+  private restarts = 0
 
   constructor(parts: WriterParts) {
     this.parts = parts
@@ -102,6 +103,7 @@ export class TopicWriter {
 
   /** Called when the records that were applied belong to another log. */
   restarted(): void {
+    this.restarts++
     const written = this.turn?.written ?? null
     if (written !== null) written.state = 'lost'
   }
@@ -155,7 +157,7 @@ export class TopicWriter {
   /** Takes in those who wait, but answers the first of them at once if they need no records: others may have written the same meanwhile. */
   private join(turn: Turn): void {
     const calls = [...turn.calls, ...this.waiting].filter(isAwaited)
-    while (calls[0] !== undefined) {
+    while (calls[0] !== undefined && this.parts.reader.isWhole) {
       const { records, outcome } = decided(calls[0].decide)
       if (records.length > 0) break
       settle(calls[0], outcome)
@@ -223,7 +225,9 @@ export class TopicWriter {
   ): Promise<Pick<Written, 'first' | 'last'>> {
     const { reader, topic } = this.parts
     const first = reader.position
+    const { restarts } = this
     const sent = await transaction.sendAll(records.map((record) => ({ topic, partition: 0, ...encodeRecord(record) })))
+    if (this.restarts !== restarts) throw interrupted('the topic was deleted')
     if (sent.some(({ offset }, at) => offset !== first + at))
       throw interrupted('another program has written to the topic meanwhile')
     return { first, last: first + records.length - 1 }

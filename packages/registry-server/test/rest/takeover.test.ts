@@ -65,3 +65,31 @@ test('settings that name the default context stay deleted after compaction', asy
   await using restarted = await TestRegistry.start(topic)
   expect(await restarted.call('GET /config')).toStrictEqual({ compatibilityLevel: 'BACKWARD' })
 })
+
+test.each([
+  ['a/versions/1'],
+  ['b/versions/1'],
+  ['c/versions/1'],
+  ['b'],
+  ['c', 'c?permanent=true'],
+  ['a/versions/1', 'b/versions/1', 'c/versions/1', 'c/versions/1?permanent=true'],
+])('an id that two schemas share keeps its meaning after deletions from %s on', async (...paths) => {
+  const topic = topicWith(schema('a', 1, 1, '"int"'), schema('b', 1, 1, '"string"'), schema('c', 1, 1, '"int"'))
+  await using registry = await TestRegistry.start(topic)
+  for (const path of paths) {
+    expect((await registry.send(`DELETE /subjects/${path}`)).status).toBe(200)
+    expect(await registry.call('GET /schemas/ids/1')).toMatchObject({ schema: '"int"' })
+  }
+  topic.compact()
+  await using restarted = await TestRegistry.start(topic)
+  expect(await restarted.call('GET /schemas/ids/1')).toMatchObject({ schema: '"int"' })
+  expect(await restarted.call('GET /schemas/ids/1?subject=b')).toMatchObject({ schema: '"string"' })
+})
+
+test.each(['b', ':.x:b'])('an id that the old registry deleted with %s stays taken after compaction', async (name) => {
+  const topic = topicWith(schema('a', 1, 1, '"int"'), schema(name, 1, 2, '"long"'), schema(name, 1, 2, null))
+  await (await TestRegistry.start(topic)).close()
+  topic.compact()
+  await using restarted = await TestRegistry.start(topic)
+  expect(await restarted.register(name, '"string"')).toBe(3)
+})

@@ -38,7 +38,7 @@ export async function openSchemas({ log }: World, inside: NodeCluster): Promise<
   const info = { clusterId: broker.context.image.clusterId ?? '', version: VERSION }
   const place = { host: HOST, port: 0, info, log, access: accessWith(token, rightsIn(inside)) }
   try {
-    const server = await startRegistry({ ...place, topic: records.start })
+    const server = await startRegistry({ ...place, topic: records.start, isPassive: true })
     const close = async (): Promise<void> => {
       await server.close()
       await client.close({ timeoutMs: 0 })
