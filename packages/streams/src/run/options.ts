@@ -25,7 +25,7 @@ export interface RunOptions {
   /** How long results wait for a commit. Default: 100 ms. */
   readonly commitInterval?: Duration
   /**
-   * What happens to a record that cannot be decoded, processed or encoded. `fail`, the default, stops the worker. `skip` goes on with the next one. With
+   * What happens to a record, window or timer that cannot be decoded, processed or written. `fail`, the default, stops the worker. `skip` goes on with the next one. With
    * `{ deadLetter: 'topic' }` the record is written there as it was read, with the error in its headers.
    */
   readonly onError?: 'fail' | 'skip' | { readonly deadLetter: string }

@@ -118,7 +118,7 @@ function encode({ topic, role, key, value, partitionOf, partitionKey }: SinkNode
     value:
       row.value === null || row.bytes === null
         ? encoded(row.value, value, { topic, part: 'value' })
-        : encodeAsRead(row.value, value, { read: row.bytes, context: { topic, part: 'value' } }),
+        : asBytes(encodeAsRead(row.value, value, { read: row.bytes, context: { topic, part: 'value' } })),
     headers,
     timestamp,
     ...(partition === undefined ? {} : { partition }),

@@ -1,6 +1,7 @@
 import { json, text } from '@millrace/client'
 import { type App, streams } from '@millrace/streams'
-import { aggregates, Flows } from './flows.ts'
+import { Failures, TOO_LARGE } from './failures.ts'
+import { type Flow, Flows } from './flows.ts'
 import type { Value } from './items.ts'
 import { Random } from './random.ts'
 import { Relations } from './relations.ts'
@@ -8,6 +9,7 @@ import { randomWindow } from './windows.ts'
 import { type Arrival, type Disturbance, type Outcome, World } from './world.ts'
 
 // The result of a program does not depend on when it ran. A seed makes a program, its input and what disturbs it; each runs three times.
+// With failures, its functions throw and its topics refuse records, and the result is the same without what has failed.
 
 export const START = Date.UTC(2026, 0, 1)
 const MINUTE = 60_000
@@ -28,31 +30,40 @@ interface Row {
 
 export interface Case {
   readonly program: Program
+  readonly failures: Failures
   readonly arrivals: readonly Arrival[]
   readonly disturbances: readonly Disturbance[]
 }
 
-export function caseOf(seed: number): Case {
+export function caseOf(seed: number, { fails = false } = {}): Case {
+  const failures = new Failures(fails ? new Random(-seed) : null)
   const random = new Random(seed)
   const lateMs = random.pick([0, 20_000])
-  const program = programOf(new Flows(streams('model'), random, { lateMs, steps: random.pick([0, 1, 1, 2, 2, 3, 4]) }))
+  const program = programOf(
+    new Flows(streams('model'), random, { lateMs, failures, steps: random.pick([0, 1, 1, 2, 2, 3, 4]) }),
+  )
   const arrivals = arrivalsOf(random, lateMs)
-  return { program, arrivals, disturbances: disturbancesOf(random, arrivals.at(-1)?.at ?? START) }
+  return { program, failures, arrivals, disturbances: disturbancesOf(random, arrivals.at(-1)?.at ?? START) }
 }
 
 function programOf(flows: Flows): Program {
-  const { app, random, shape } = flows
+  const { app, random, shape, failures } = flows
   const kind = random.pick(['rows', 'onClose', 'onChange', 'table'] as const)
   if (kind === 'table') {
-    const { text: name, table, model } = new Relations(flows).relation()
+    const relations = new Relations(flows)
+    const relation = relations.relation()
+    const { text: name, table, model } = failures.areDrawn ? relations.regrouped(relation) : relation
     table.to('out')
     return { text: name, app, kind: 'last', model: (input) => [...model(input).values()] }
   }
-  const { text: name, stream, model } = flows.flow()
+  const flow = flows.flow()
+  const { text: name, stream } = flow
+  if (kind === 'rows' && failures.areDrawn) return { text: name, app, kind, model: refusable(flows, flow) }
   if (kind === 'rows') {
     stream.to('out')
-    return { text: name, app, kind, model }
+    return { text: name, app, kind, model: flow.model }
   }
+  const { aggregates, model } = flows.counted(flow)
   const window = randomWindow(random, shape.lateMs)
   stream.window(window.options).aggregate(flows.name(), aggregates, { emit: kind }).to('out')
   return {
@@ -62,6 +73,31 @@ function programOf(flows: Flows): Program {
     model: (input) =>
       window.frames(model(input)).map((frame) => ({ key: frame.key, value: { ...frame, at: undefined } })),
   }
+}
+
+/** Writes results of which some are large or have no key, and beside them records whose times are far from the clock. Returns those that the topic takes. */
+function refusable({ app, failures }: Flows, { stream, model }: Flow): Program['model'] {
+  const [large, keyless, ahead, old] = [failures.flaw(), failures.flaw(), failures.flaw(), failures.flaw()]
+  const { mostBytes, isCompacted, beforeMs, afterMs } = failures.out
+  const padded = (value: Value): Value => (large.hits(value) ? { ...value, u: TOO_LARGE } : value)
+  const keyOf = (value: Value, key: string): string | null => (keyless.hits(value) ? null : key)
+  stream
+    .map(padded)
+    .keyBy((value, { key }) => keyOf(value, key) as string)
+    .to('out')
+  const offsetMs = (value: Value): number => (ahead.hits(value) ? 9999 : old.hits(value) ? -9999 : 0) * HOUR
+  app
+    .stream('s0', { value: json<Value>(), at: (value) => START + offsetMs(value) })
+    .repartition('far')
+    .to('out')
+  return (input) => [
+    ...model(input)
+      .map(({ key, value }) => ({ key: keyOf(value, key), value: padded(value) }))
+      .filter(({ key, value }) => value.u.length < mostBytes && (key !== null || !isCompacted)),
+    ...input
+      .map(({ topic, key, value }) => ({ topic, key, value: value as Value }))
+      .filter(({ topic, value }) => topic === 's0' && offsetMs(value) <= afterMs && -offsetMs(value) <= beforeMs),
+  ]
 }
 
 export function arrivalsOf(random: Random, lateMs: number): Arrival[] {
@@ -103,7 +139,7 @@ function disturbancesOf(random: Random, end: number): Disturbance[] {
 const RUNS = ['once', 'live', 'disturbed'] as const
 
 /** What is wrong in each run; empty if nothing is. */
-export function faultsOf({ program, arrivals, disturbances }: Case, seed: number): string[] {
+export function faultsOf({ program, failures, arrivals, disturbances }: Case, seed: number): string[] {
   const expected = rowsAsText(program.model(arrivals), program.kind)
   const end = arrivals.at(-1)?.at ?? START
   return RUNS.flatMap((how) => {
@@ -115,13 +151,14 @@ export function faultsOf({ program, arrivals, disturbances }: Case, seed: number
       to: end + 48 * HOUR,
       idleMs: program.app.idleMs,
       random: new Random(seed + 1),
+      ...(failures.areDrawn && { rules: (topic: string) => failures.rules(topic) }),
     }).live()
     const found = rowsAsText(resultsOf(outcome), program.kind)
     const [missing, extra] = [without(expected, found), without(found, expected)]
     return [
       ...missing.map((row) => `${how}: missing ${row}`),
       ...extra.map((row) => `${how}: extra ${row}`),
-      ...outcome.failed.map((message) => `${how}: ${message}`),
+      ...outcome.failed.filter((message) => !failures.explains(message)).map((message) => `${how}: ${message}`),
     ]
   })
 }

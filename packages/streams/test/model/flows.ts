@@ -1,5 +1,6 @@
 import { json } from '@millrace/client'
 import { type App, count, max, type Stream, sum, type Table } from '@millrace/streams'
+import { Failures, type Flaw } from './failures.ts'
 import { type Item, joined, sessions, tableOf, type Totals, type Value } from './items.ts'
 import type { Random } from './random.ts'
 import { randomWindow } from './windows.ts'
@@ -18,15 +19,22 @@ export interface Shape {
   /** How much later than others records can arrive, which is also the `late` of all windows. */
   readonly lateMs: number
   readonly steps: number
+  /** Default: none. */
+  readonly failures?: Failures
 }
 
 export const aggregates = { n: count<Value>(), s: sum((value: Value) => value.x), m: max((value: Value) => value.x) }
+
+export function passing(items: readonly Item[], { hits }: Flaw): Item[] {
+  return items.filter(({ value }) => !hits(value))
+}
 
 /** Streams with random steps. Each step is built twice: with the library, and as plain code. */
 export class Flows {
   readonly random: Random
   readonly shape: Shape
   readonly app: App
+  readonly failures: Failures
   /** How many are left. */
   steps: number
   private names = 0
@@ -38,6 +46,7 @@ export class Flows {
     this.random = random
     this.shape = shape
     this.steps = shape.steps
+    this.failures = shape.failures ?? new Failures(null)
   }
 
   name(): string {
@@ -48,6 +57,13 @@ export class Flows {
     let table = this.tables.get(topic)
     if (table === undefined) this.tables.set(topic, (table = this.app.table(topic, { value: json<Value>() })))
     return table
+  }
+
+  /** The aggregates for a flow, and the records that they count. */
+  counted({ model }: Flow): { readonly aggregates: typeof aggregates; readonly model: Flow['model'] } {
+    const flaw = this.failures.flaw()
+    const all = { ...aggregates, flawed: this.failures.aggregate(flaw) }
+    return { aggregates: this.failures.areDrawn ? all : aggregates, model: (input) => passing(model(input), flaw) }
   }
 
   source(): Flow {
@@ -84,22 +100,24 @@ export class Flows {
   private filtered(before: Flow): Flow {
     const { stream, model, text } = before
     const keep = ({ x }: Value): boolean => x % 3 !== 0
+    const flaw = this.failures.flaw()
     return {
       ...before,
       text: `${text}.filter`,
-      stream: stream.filter((value) => keep(value)),
-      model: (input) => model(input).filter(({ value }) => keep(value)),
+      stream: stream.filter((value) => keep(flaw.check(value))),
+      model: (input) => passing(model(input), flaw).filter(({ value }) => keep(value)),
     }
   }
 
   private mapped(before: Flow): Flow {
     const { stream, model, text } = before
     const change = ({ u, x }: Value): Value => ({ u, x: x + 1 })
+    const flaw = this.failures.flaw()
     return {
       ...before,
       text: `${text}.map`,
-      stream: stream.map((value) => change(value)),
-      model: (input) => model(input).map((item) => ({ ...item, value: change(item.value) })),
+      stream: stream.map((value) => change(flaw.check(value))),
+      model: (input) => passing(model(input), flaw).map((item) => ({ ...item, value: change(item.value) })),
     }
   }
 
@@ -125,15 +143,20 @@ export class Flows {
   }
 
   private windowed(before: Flow): Flow {
-    const { stream, model, text } = before
+    const { stream, text } = before
+    const { aggregates: all, model } = this.counted(before)
+    const flaw = this.failures.flaw()
     const window = randomWindow(this.random, this.shape.lateMs)
-    const results = stream.window(window.options).aggregate(this.name(), aggregates, { emit: 'onClose' })
+    const results = stream.window(window.options).aggregate(this.name(), all, { emit: 'onClose' })
     const change = ({ n, s }: Totals): Value => ({ u: `u${n % 3}`, x: s })
     return {
       text: `${text}.window(${window.text})`,
-      stream: results.map((value) => change(value)),
+      stream: results.map((value) => flaw.check(change(value))),
       model: (input) =>
-        window.frames(model(input)).map((frame) => ({ key: frame.key, value: change(frame), at: frame.at })),
+        passing(
+          window.frames(model(input)).map((frame) => ({ key: frame.key, value: change(frame), at: frame.at })),
+          flaw,
+        ),
       isOrdered: false,
     }
   }
@@ -142,6 +165,7 @@ export class Flows {
     const { stream, model, text } = before
     const { lateMs } = this.shape
     const other = this.flow()
+    const flaw = this.failures.flaw()
     const within = this.random.pick([30_000, 600_000])
     const kind = this.random.pick(['inner', 'left', 'outer'] as const)
     const merge = (left: Value | null, right: Value | null): Value => ({
@@ -150,8 +174,8 @@ export class Flows {
     })
     return {
       text: `${text}.join(${other.text}, ${within / 1000}s ${kind})`,
-      stream: stream.join(this.name(), other.stream, { within, kind, late: lateMs }, merge),
-      model: (input) => joined([model(input), other.model(input)], { within, kind, merge }),
+      stream: stream.join(this.name(), other.stream, { within, kind, late: lateMs }, (a, b) => flaw.check(merge(a, b))),
+      model: (input) => passing(joined([model(input), other.model(input)], { within, kind, merge }), flaw),
       isOrdered: false,
     }
   }
@@ -210,26 +234,33 @@ export class Flows {
     // Behind an internal topic the records of a key keep their order, but event time comes after those of a commit.
     const isBehind = this.names % 2 === 1
     const ordered = isBehind ? stream.keyBy((_, { key }) => key) : stream
+    const [ofRecord, ofTimer] = [this.failures.flaw(), this.failures.flaw()]
+    const quietMs = 60_000 + this.failures.fraction()
     const results = ordered.process(stepName, {
       state: { n: json<number>() },
-      onRecord: (_, { state, timers, timestamp }) => {
+      onRecord: (value, { state, timers, timestamp }) => {
+        ofRecord.check(value)
         state.n.set((state.n.get() ?? 0) + 1)
-        timers.set('quiet', timestamp + 60_000)
+        timers.set('quiet', timestamp + quietMs)
       },
       *onTimer(_, { state }) {
-        yield { u: 'u0', x: state.n.get() ?? -1 }
+        const x = state.n.get() ?? -1
         state.n.delete()
+        yield ofTimer.check({ u: 'u0', x })
       },
     })
     return {
       text: `${text}${isBehind ? '.keyBy(key)' : ''}.process(timers)`,
       stream: results,
       model: (input) =>
-        sessions(model(input), 59_999).map(({ key, end, n }) => ({
-          key,
-          value: { u: 'u0', x: n },
-          at: end + 60_000,
-        })),
+        passing(
+          sessions(passing(model(input), ofRecord), 59_999).map(({ key, end, n }) => ({
+            key,
+            value: { u: 'u0', x: n },
+            at: end + 60_000,
+          })),
+          ofTimer,
+        ),
       isOrdered: false,
     }
   }

@@ -1,5 +1,7 @@
 import { expect, inject, it } from 'vitest'
+import { startCluster } from '../run/workers.ts'
 import { caseOf, faultsOf } from './cases.ts'
+import { faultsOnCluster } from './on-cluster.ts'
 import { incompleteWindows } from './repeats.ts'
 
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
@@ -12,6 +14,19 @@ it(`the results of random programs do not depend on when they run (MILLRACE_SEED
     const one = caseOf(seed)
     expect({ seed, program: one.program.text, faults: faultsOf(one, seed) }).toMatchObject({ faults: [] })
   }
+})
+
+it(`functions that throw and topics that refuse records cost only what has failed (MILLRACE_SEED=${FIRST})`, () => {
+  for (const seed of SEEDS) {
+    const one = caseOf(seed, { fails: true })
+    expect({ seed, program: one.program.text, faults: faultsOf(one, seed) }).toMatchObject({ faults: [] })
+  }
+})
+
+it(`a worker never stops for a record that it may skip (MILLRACE_SEED=${FIRST})`, async () => {
+  await using cluster = await startCluster()
+  for (const seed of SEEDS.slice(0, 6))
+    expect({ seed, faults: await faultsOnCluster(cluster, seed) }).toMatchObject({ faults: [] })
 })
 
 it(`records that come again after a crash replace no result by a smaller one (MILLRACE_SEED=${FIRST})`, () => {

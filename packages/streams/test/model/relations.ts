@@ -1,5 +1,6 @@
 import { count, sum, type Table } from '@millrace/streams'
-import { aggregates, type Flows } from './flows.ts'
+import { type Flaw, TOO_LARGE } from './failures.ts'
+import type { Flows } from './flows.ts'
 import { grouped, type Item, tableOf, totalsOf, type Value } from './items.ts'
 import type { Arrival } from './world.ts'
 
@@ -14,6 +15,11 @@ export interface Relation {
 
 const HOUR = 3_600_000
 const reversible = { n: count<Value>(), s: sum((value: Value) => value.x) }
+
+/** A value for which a function fails counts as missing. */
+function passing(values: ReadonlyMap<string, Item>, { hits }: Flaw): Map<string, Item> {
+  return new Map([...values].filter(([, { value }]) => !hits(value)))
+}
 
 /** Tables with random steps. */
 export class Relations {
@@ -43,6 +49,18 @@ export class Relations {
     return add()
   }
 
+  /** The same content. A topic keeps the last result of a key for which a function has failed, but a group does not. */
+  regrouped({ table, model, text }: Relation): Relation {
+    const groups = table.groupBy((_, { key }) => key).aggregate(this.flows.name(), reversible)
+    return {
+      text,
+      table: groups.filter(({ n, s }) => n !== 0 || s !== 0).map(({ n, s }) => ({ u: `${n}`, x: s })),
+      model: (input) =>
+        new Map(Array.from(model(input), ([key, item]) => [key, { ...item, value: { u: '1', x: item.value.x } }])),
+      hasTimes: false,
+    }
+  }
+
   private source(): Relation {
     const topic = this.flows.random.pick(['t0', 't1'])
     const model: Relation['model'] = (input) => tableOf(input, topic)
@@ -50,7 +68,9 @@ export class Relations {
   }
 
   private aggregated(): Relation {
-    const { text, stream, model } = this.flows.flow()
+    const flow = this.flows.flow()
+    const { text, stream } = flow
+    const { aggregates, model } = this.flows.counted(flow)
     return {
       text: `${text}.aggregate`,
       table: stream.aggregate(this.flows.name(), aggregates).map(({ n, s }) => ({ u: `u${n % 3}`, x: s })),
@@ -68,48 +88,67 @@ export class Relations {
   private filtered(before: Relation, byTime: boolean): Relation {
     const { table, model, text } = before
     const keep = ({ x }: Value, at: number): boolean => (byTime ? Math.floor(at / HOUR) % 2 === 0 : x % 3 !== 0)
+    const flaw = this.flows.failures.flaw()
     return {
       ...before,
       text: `${text}.filter${byTime ? '(by time)' : ''}`,
-      table: table.filter((value, { timestamp }) => keep(value, timestamp)),
-      model: (input) => new Map([...model(input)].filter(([, item]) => keep(item.value, item.at))),
+      table: table.filter((value, { timestamp }) => keep(flaw.check(value), timestamp)),
+      model: (input) => new Map([...passing(model(input), flaw)].filter(([, item]) => keep(item.value, item.at))),
     }
   }
 
   private mapped(before: Relation, byTime: boolean): Relation {
     const { table, model, text } = before
     const change = ({ u, x }: Value, at: number): Value => ({ u, x: byTime ? Math.floor(at / HOUR) % 24 : x + 1 })
+    const flaw = this.flows.failures.flaw()
     return {
       ...before,
       text: `${text}.map${byTime ? '(by time)' : ''}`,
-      table: table.map((value, { timestamp }) => change(value, timestamp)),
+      table: table.map((value, { timestamp }) => change(flaw.check(value), timestamp)),
       model: (input) =>
-        new Map([...model(input)].map(([key, item]) => [key, { ...item, value: change(item.value, item.at) }])),
+        new Map(
+          [...passing(model(input), flaw)].map(([key, item]) => [key, { ...item, value: change(item.value, item.at) }]),
+        ),
     }
   }
 
   private groupedBy({ table, model, text }: Relation, byTime: boolean): Relation {
     const keyOf = ({ u }: Value, at: number): string => (byTime ? `h${Math.floor(at / HOUR) % 24}` : u)
-    const grouping = table.groupBy((value, { timestamp }) => keyOf(value, timestamp))
+    const { failures } = this.flows
+    const name = this.flows.name()
+    const flaws = [failures.flaw(), failures.flaw(), failures.flaw(), failures.flaw()] as const
+    const [ofKey, ofSum, largeValue, largeState] = flaws
+    failures.limit(name)
+    const pad = (value: Value): Value & { text?: string } =>
+      largeValue.hits(value) ? { ...value, text: TOO_LARGE } : value
+    const grouping = (failures.areDrawn ? table.map(pad) : table).groupBy((value, { timestamp }) =>
+      keyOf(ofKey.check(value), timestamp),
+    )
+    const flawed = failures.aggregate(ofSum)
+    const large = { ...flawed, add: (_: string, value: Value) => (largeState.hits(value) ? TOO_LARGE : '') }
+    const aggregates = failures.areDrawn ? { ...reversible, flawed, large } : reversible
     return {
       text: `${text}.groupBy${byTime ? '(by time)' : ''}`,
       // A group that has lost all of its values stays with a count of 0.
       table: grouping
-        .aggregate(this.flows.name(), reversible)
+        .aggregate(name, aggregates)
         .filter(({ n, s }) => n !== 0 || s !== 0)
         .map(({ n, s }) => ({ u: `u${n % 3}`, x: s })),
       model: (input) =>
         new Map(
-          [...grouped([...model(input).values()], (item) => keyOf(item.value, item.at))].map(([key, own]) => {
-            const { n, s } = totalsOf(own)
-            return [key, { key, value: { u: `u${n % 3}`, x: s }, at: 0 }]
-          }),
+          [...grouped([...flaws.reduce(passing, model(input)).values()], (item) => keyOf(item.value, item.at))].map(
+            ([key, own]) => {
+              const { n, s } = totalsOf(own)
+              return [key, { key, value: { u: `u${n % 3}`, x: s }, at: 0 }]
+            },
+          ),
         ),
       hasTimes: false,
     }
   }
 
   private joined({ table, model, text }: Relation, other: Relation): Relation {
+    const flaw = this.flows.failures.flaw()
     const kind = this.flows.random.pick(['inner', 'left', 'outer'] as const)
     const merge = (left: Value | null, right: Value | null): Value => ({
       u: left?.u ?? right?.u ?? '',
@@ -117,7 +156,7 @@ export class Relations {
     })
     return {
       text: `${text}.join(${other.text}, ${kind})`,
-      table: table.join(this.flows.name(), other.table, { kind }, merge),
+      table: table.join(this.flows.name(), other.table, { kind }, (a, b) => flaw.check(merge(a, b))),
       model: (input) => {
         const [left, right] = [model(input), other.model(input)]
         const result = new Map<string, Item>()
@@ -126,7 +165,7 @@ export class Relations {
           if (kind === 'outer' || (a !== undefined && (kind === 'left' || b !== undefined)))
             result.set(key, { key, value: merge(a?.value ?? null, b?.value ?? null), at: 0 })
         }
-        return result
+        return passing(result, flaw)
       },
       hasTimes: false,
     }
@@ -134,17 +173,23 @@ export class Relations {
 
   private joinedByReference({ table, model, text }: Relation): Relation {
     const other = this.relation()
+    const flaw = this.flows.failures.flaw()
     const merge = (left: Value, right: Value | null): Value => ({ u: left.u, x: 10 * left.x + (right?.x ?? -1) })
     return {
       text: `${text}.join(${other.text}, by key in value)`,
-      table: table.join(this.flows.name(), other.table, { key: ({ u }) => u, kind: 'left' }, merge),
+      table: table.join(this.flows.name(), other.table, { key: ({ u }) => u, kind: 'left' }, (a, b) =>
+        flaw.check(merge(a, b)),
+      ),
       model: (input) => {
         const values = other.model(input)
-        return new Map(
-          [...model(input)].map(([key, item]) => [
-            key,
-            { ...item, value: merge(item.value, values.get(item.value.u)?.value ?? null) },
-          ]),
+        return passing(
+          new Map(
+            [...model(input)].map(([key, item]) => [
+              key,
+              { ...item, value: merge(item.value, values.get(item.value.u)?.value ?? null) },
+            ]),
+          ),
+          flaw,
         )
       },
       hasTimes: false,

@@ -2,11 +2,12 @@
 // with a commit, a task that was stopped finds what came meanwhile, and begins with what it has committed.
 import type { ConsumedRecord } from '@millrace/client'
 import { json, partitionOfKey, text } from '@millrace/client'
-import { type Part, type Topology, writersOf } from '../../src/graph/topology.ts'
+import { changelogOf, type Part, type Topology, writersOf } from '../../src/graph/topology.ts'
 import { markerHeaders } from '../../src/task/event-time.ts'
-import { inOrder, type StoredValue } from '../../src/task/store.ts'
+import { inOrder, type StoreChange, type StoredValue } from '../../src/task/store.ts'
 import type { OutputRecord, TaskCommit } from '../../src/task/task-options.ts'
 import { Task } from '../../src/task/task.ts'
+import type { TopicRules } from '../../src/task/topic-rules.ts'
 import type { Random } from './random.ts'
 
 export const PARTITIONS = 2
@@ -53,6 +54,7 @@ interface Running {
 export interface Outcome {
   /** The records of the topic `out`. */
   readonly out: readonly ConsumedRecord[]
+  /** The errors of steps, and of commits that would stop a worker. */
   readonly failed: readonly string[]
 }
 
@@ -67,6 +69,8 @@ export interface Run {
   readonly random: Random
   /** With `atLeastOnce`, a crash can leave the results of a commit behind without its offsets, and with a part of its changes. */
   readonly mayRepeat?: boolean
+  /** Default: the topics take everything. */
+  readonly rules?: (topic: string) => TopicRules
 }
 
 const latin1 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1')
@@ -203,6 +207,7 @@ export class World {
 
   private commit(running: Running, task: Task): boolean {
     const { changes, times } = task.commit()
+    this.checkRules(running, changes)
     for (const { topic, marker } of task.takeMarkers())
       for (let partition = 0; partition < PARTITIONS; partition++)
         running.sent.push({
@@ -243,9 +248,28 @@ export class World {
     return true
   }
 
+  /** As a broker does. The loop of a task sees to the timestamps of changelogs. */
+  private checkRules({ sent, part }: Running, changes: readonly StoreChange[]): void {
+    const { rules, topology } = this.run
+    if (rules === undefined) return
+    const topics = new Map(part.stores.map((store) => [store.name, changelogOf(topology.name, store)]))
+    const stored = changes.map((change) => ({ ...change, topic: topics.get(change.store) ?? '', timestamp: this.now }))
+    for (const { topic, key, value, timestamp } of [...sent, ...stored]) {
+      const { mostBytes, isCompacted, beforeMs, afterMs } = rules(topic)
+      const problems = {
+        size: (value?.length ?? 0) > mostBytes,
+        key: isCompacted && key === null,
+        fraction: !Number.isInteger(timestamp),
+        timestamp: timestamp < this.now - beforeMs || timestamp > this.now + afterMs,
+      }
+      for (const [what, isWrong] of Object.entries(problems))
+        if (isWrong) this.failed.push(`${topic} refuses a commit: ${what}`)
+    }
+  }
+
   private start(running: Running): Task {
     const { part, partition, database, times } = running
-    const { topology, idleMs, mayRepeat = false } = this.run
+    const { topology, idleMs, mayRepeat = false, rules } = this.run
     return new Task({
       application: topology.name,
       part,
@@ -258,7 +282,9 @@ export class World {
         },
         send: (record) => void running.sent.push(record),
         failed: (error) => void this.failed.push(error.message),
+        ...(rules && { rules }),
       },
+      checksState: rules !== undefined,
       now: this.now,
       idleMs,
       commitMs: COMMIT_MS,

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { json } from '@millrace/client'
 import { type App, count, type Duration, type Stream, streams, type Worker } from '@millrace/streams'
 import type { TestCluster } from '@millrace/testing'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { startCluster, startWorker, stateFolder } from './workers.ts'
 
 /** Counts in short windows, behind an internal topic. */
@@ -102,4 +102,45 @@ it('in a backlog behind keyBy, a timer fires before the next record of its key',
   sums.to('closed')
   await using _ = await startWorker(cluster, app, { stateDir: await stateFolder(), commitInterval: '500ms' })
   expect(await closed(cluster, 2)).toMatchObject([{ value: '3' }, { value: '12' }])
+})
+
+it('deletions that a table has missed in a long stop do not let the clock close a window before the backlog', async () => {
+  const configs = {
+    'cleanup.policy': 'compact',
+    'segment.ms': '1',
+    'min.cleanable.dirty.ratio': '0',
+    'delete.retention.ms': '1',
+  }
+  const records = ['ann', 'bob'].map((key) => ({ key, value: '1' }))
+  await using cluster = await startCluster({
+    properties: { 'log.cleaner.backoff.ms': '100' },
+    topics: { users: { configs, records }, orders: {} },
+  })
+  const app = streams('shop')
+  const orders = app.stream('orders', { value: json<number>() }) as Stream<string, number>
+  orders
+    .join('with-user', app.table('users', { value: json<number>() }), { kind: 'left' }, (order) => order)
+    .window({ tumbling: '10m', late: '10m' })
+    .aggregate('counts', { n: count() }, { emit: 'onClose' })
+    .to('out')
+  const order = { key: 'bob', value: '1', timestamp: Date.now() }
+  const stateDir = await stateFolder()
+  await cluster.send('orders', [order])
+  {
+    await using first = await startWorker(cluster, app, { stateDir })
+    await expect.poll(() => first.store('counts').get('bob')).toEqual({ n: 1 })
+  }
+  await cluster.send('orders', [order, order, { ...order, timestamp: order.timestamp + 1_800_000 }])
+  await cluster.send('users', [{ key: 'ann', value: null }])
+  const keysAfterWrite = async (): Promise<unknown[]> => {
+    await cluster.send('users', [{ key: 'bob', value: '1' }])
+    return (await cluster.records('users')).map(({ key }) => key)
+  }
+  await expect.poll(keysAfterWrite, { timeout: 60_000 }).not.toContain('ann')
+  const { now } = Date
+  const clock = vi.spyOn(Date, 'now').mockImplementation(() => now() + 3 * 86_400_000)
+  onTestFinished(() => clock.mockRestore())
+  await using _ = await startWorker(cluster, app, { stateDir })
+  const [result] = await cluster.records('out', { count: 1, timeoutMs: 60_000, value: json() })
+  expect(result?.value).toMatchObject({ key: 'bob', n: 3 })
 })

@@ -1,0 +1,133 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { ErrorCode } from '@millrace/base'
+import { BatchError, json, KafkaError } from '@millrace/client'
+import { type App, count, type Stream, streams } from '@millrace/streams'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { startCluster, startWorker, stateFolder } from './workers.ts'
+
+const HOUR = 3_600_000
+const PATIENT = { timeoutMs: 60_000 }
+const SMALL = { 'max.message.bytes': '10000' }
+
+function numbers(app: App, topic: string, at?: (value: number) => number): Stream<string, number> {
+  return app.stream(topic, { value: json<number>(), ...(at && { at }) }) as Stream<string, number>
+}
+
+it.each([
+  ['exactlyOnce', 'may'],
+  ['exactlyOnce', 'may not'],
+  ['atLeastOnce', 'may not'],
+] as const)('%s: skips only what its topic refuses, if it %s read the settings', async (guarantee, may) => {
+  const good = Array.from({ length: 30 }, (_, at) => ({ key: `${at}`, value: { bytes: 1000, at: Date.now() } }))
+  const bad = [
+    { value: { bytes: 1, at: Date.now() } },
+    { key: 'ahead', value: { bytes: 1, at: Date.now() + 2 * HOUR } },
+    { key: 'large', value: { bytes: 10_000, at: Date.now() } },
+  ]
+  const out = { configs: { ...SMALL, 'cleanup.policy': 'compact' } }
+  await using cluster = await startCluster({ topics: { in: { records: [...bad, ...good] }, out } })
+  if (may === 'may not') {
+    const denied = (): Error => new KafkaError(ErrorCode.TOPIC_AUTHORIZATION_FAILED, 'settings')
+    const describe = vi
+      .spyOn(Object.getPrototypeOf(cluster.client.admin.configs) as typeof cluster.client.admin.configs, 'describe')
+      .mockImplementation((topics) =>
+        Promise.reject(new BatchError('resources', [denied(), ...topics.slice(1).map(denied)])),
+      )
+    onTestFinished(() => describe.mockRestore())
+  }
+  const app = streams('pages')
+  app
+    .stream('in', { value: json<{ bytes: number; at: number }>(), at: ({ at }) => at })
+    .map(({ bytes }) => 'x'.repeat(bytes))
+    .to('out')
+  const onError = { deadLetter: 'failed' }
+  await using worker = await startWorker(cluster, app, { stateDir: await stateFolder(), guarantee, onError })
+  await Promise.race([worker.finished, cluster.caughtUp('pages', PATIENT)])
+  const keys = async (topic: string, least: number): Promise<Set<unknown>> =>
+    new Set((await cluster.records(topic, { count: least, ...PATIENT })).map(({ key }) => key))
+  expect(await keys('out', good.length)).toEqual(new Set(good.map(({ key }) => key)))
+  expect(await keys('failed', bad.length)).toEqual(new Set([null, 'ahead', 'large']))
+})
+
+it('names the record that a topic refuses, and does not stop for a limit that was raised', async () => {
+  await using cluster = await startCluster({ topics: { in: {}, out: { configs: SMALL } } })
+  const app = streams('pages')
+  numbers(app, 'in')
+    .map((bytes) => 'x'.repeat(bytes))
+    .to('out')
+  await using worker = await startWorker(cluster, app, { stateDir: await stateFolder() })
+  const stopped = worker.finished.catch((error: Error) => error.message)
+  await cluster.send('in', [{ value: '1' }])
+  await cluster.records('out', { count: 1, ...PATIENT })
+  const { admin } = cluster.client
+  await admin.alterTopicConfigs('out', { 'max.message.bytes': '30000' })
+  await expect.poll(() => admin.topicConfigs('out')).toContainEqual(expect.objectContaining({ value: '30000' }))
+  await cluster.send('in', [{ value: '20000' }])
+  await cluster.records('out', { count: 2, ...PATIENT })
+  await cluster.send('in', [{ value: '40000' }])
+  expect(await stopped).toMatch(/offset 2: the record for out has \d+ bytes, and its topic takes 30000/)
+})
+
+it('restores a time that the changelog does not take as a timestamp', async () => {
+  const changelog = { configs: { 'cleanup.policy': 'compact', 'message.timestamp.after.max.ms': '1000' } }
+  await using cluster = await startCluster({ topics: { in: {}, 'times-counts-changelog': changelog } })
+  const app = streams('times')
+  numbers(app, 'in', (time) => time)
+    .aggregate('counts', { n: count() })
+    .to('out')
+  const ahead = Date.now() + 2 * HOUR
+  for (const [at, time] of [ahead, Date.now()].entries()) {
+    await using _ = await startWorker(cluster, app, { stateDir: await stateFolder() })
+    await cluster.send('in', [{ key: 'a', value: `${time}` }])
+    expect((await cluster.records('out', { count: at + 1, ...PATIENT }))[at]).toMatchObject({ timestamp: ahead })
+  }
+})
+
+it('writes the result of a window that has failed to the dead letter topic', async () => {
+  const records = ['bad', 'good'].map((key) => ({ key, value: '1' }))
+  await using cluster = await startCluster({ topics: { in: { records } } })
+  const app = streams('clicks', { idle: '50ms' })
+  numbers(app, 'in')
+    .window({ tumbling: '50ms' })
+    .aggregate('counts', { n: count() }, { emit: 'onClose' })
+    .mapAsync(({ key }) => (key === 'bad' ? Promise.reject(new Error('404')) : Promise.resolve(key)))
+    .to('out')
+  await using _ = await startWorker(cluster, app, { stateDir: await stateFolder(), onError: { deadLetter: 'failed' } })
+  expect(await cluster.records('out', { count: 1, ...PATIENT })).toMatchObject([{ key: 'good' }])
+  const failed = await cluster.records('failed', { count: 1, value: json(), ...PATIENT })
+  expect(failed).toMatchObject([{ key: 'bad', value: { key: 'bad', n: 1 } }])
+})
+
+it('commits a backlog for slow calls in parts', async () => {
+  const records = Array.from({ length: 200 }, (_, at) => ({ value: `${at}` }))
+  await using cluster = await startCluster({ topics: { in: { records } } })
+  const seen = Promise.withResolvers<void>()
+  const app = streams('calls')
+  numbers(app, 'in')
+    .mapAsync((at) => (at < 100 ? sleep(5, at) : seen.promise.then(() => at)), { concurrency: 1 })
+    .to('out')
+  await using _ = await startWorker(cluster, app, { stateDir: await stateFolder() })
+  await cluster.records('out', { count: 1, ...PATIENT }).finally(() => seen.resolve())
+  expect(await cluster.records('out', { count: 200, ...PATIENT })).toHaveLength(200)
+})
+
+it('reads its input beside timers that are always due', async () => {
+  const records = ['a', 'b', 'c'].map((key) => ({ key, value: '1' }))
+  await using cluster = await startCluster({ topics: { in: { records } } })
+  let fired = 0
+  const app = streams('polls')
+  const input = numbers(app, 'in')
+  input.to('out')
+  input.process('poll', {
+    onRecord: (_, { timers }) => timers.set('poll', Date.now(), { clock: 'wall' }),
+    onTimer(_, { timers }) {
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 60)
+      timers.set('poll', Date.now(), { clock: 'wall' })
+      fired++
+    },
+  })
+  await using _ = await startWorker(cluster, app, { stateDir: await stateFolder() })
+  await expect.poll(() => fired).toBeGreaterThan(3)
+  await cluster.send('in', [{ value: '2' }])
+  expect(await cluster.records('out', { count: 4, ...PATIENT })).toHaveLength(4)
+})

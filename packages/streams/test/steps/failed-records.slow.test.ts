@@ -1,0 +1,151 @@
+import { json } from '@millrace/client'
+import { type Aggregate, count, type StepError, type Stream, streams, sum, testDriver } from '@millrace/streams'
+import { expect, it } from 'vitest'
+
+// What the library keeps in the state is right after a record has failed.
+
+function numbers(app: ReturnType<typeof streams>, topic: string): Stream<string, number> {
+  return app.stream(topic, { value: json<number>() }) as Stream<string, number>
+}
+
+function refuse(what: string): never {
+  throw new Error(what)
+}
+
+const limited = {
+  start: () => 0,
+  add: (total: number, value: number) => (total + value > 200 ? refuse('too much') : total + value),
+  remove: (total: number, value: number) => total - value,
+}
+
+it.each([
+  { why: 'sum refuses it', total: sum((value: number) => value), bad: '110' },
+  { why: 'only add refuses it', total: limited, bad: 500 },
+  { why: 'add refuses it beside the others', total: limited, bad: 190 },
+  { why: 'it cannot be encoded', total: sum((value: number) => value), bad: 'bigint' },
+])('a value of a table counts as missing in its group if $why', ({ total, bad }) => {
+  const app = streams('bank')
+  app
+    .table('accounts', { value: json<unknown>() })
+    .map((value) => (value === 'bigint' ? 1n : value) as number)
+    .groupBy(() => 'all')
+    .aggregate('totals', { n: count(), total })
+  const failed: unknown[] = []
+  const driver = testDriver(app, { onError: (error) => failed.push(error) })
+  driver.topic('accounts').send({ key: 'bob', value: 50 })
+  const totals = [100, bad, 120, bad, null].map((value) => {
+    driver.topic('accounts').send({ key: 'ada', value })
+    driver.restart()
+    return driver.store('totals').get('all')
+  })
+  const without = { n: 1, total: 50 }
+  expect(totals).toEqual([{ n: 2, total: 150 }, without, { n: 2, total: 170 }, without, without])
+  expect(failed).toHaveLength(2)
+})
+
+/** Has no result for two values. */
+const notTwo: Aggregate<number, number, number> = { ...count(), result: (n) => (n === 2 ? refuse('two') : n) }
+
+it('an aggregate goes on after a result that has failed', () => {
+  const app = streams('counts')
+  numbers(app, 'in').aggregate('counts', { n: notTwo }).to('out')
+  const driver = testDriver(app, { onError: () => undefined })
+  for (const value of [1, 1, 1]) driver.topic('in').send({ key: 'a', value })
+  expect(driver.topic('out').readValues()).toEqual([{ n: 1 }, { n: 3 }])
+})
+
+it.each([{ hopping: '2s', every: '1s' }, { sliding: '1s' }] as const)(
+  'a result that fails takes no other window with it: %j',
+  (window) => {
+    const results = (n: Aggregate<number, number, number>): { n: number }[] => {
+      const app = streams('counts')
+      numbers(app, 'in')
+        .window({ ...window, late: '1m' })
+        .aggregate('counts', { n }, { emit: 'onChange' })
+        .to('out')
+      const driver = testDriver(app, { onError: () => undefined })
+      for (const ms of [1500, 900, 1200, 100])
+        driver.topic('in').send({ key: 'a', value: 1, timestamp: driver.now + ms })
+      return driver.topic('out').readValues() as { n: number }[]
+    }
+    expect(results(notTwo)).toEqual(results(count()).filter(({ n }) => n !== 2))
+  },
+)
+
+it('a pair that fails leaves the other pairs of its records', () => {
+  const app = streams('pairs')
+  numbers(app, 'left')
+    .join('pairs', numbers(app, 'right'), { within: '1m' }, (a, b) => (b === 1 ? refuse('one') : a + b))
+    .to('out')
+  const driver = testDriver(app, { onError: () => undefined })
+  for (const value of [1, 2]) driver.topic('right').send({ key: 'a', value })
+  driver.topic('left').send({ key: 'a', value: 10 })
+  driver.topic('right').send({ key: 'a', value: 3 })
+  expect(driver.topic('out').readValues()).toEqual([12, 13])
+})
+
+it('a value that was changed in place and cannot be stored leaves the one before', () => {
+  const app = streams('ids')
+  // The driver does not freeze what is in a Map.
+  const format = json<[number, unknown][]>()
+  const ids = {
+    encode: (map: Map<number, unknown>) => format.encode([...map]),
+    decode: (bytes: Uint8Array) => new Map(format.decode(bytes)),
+  }
+  numbers(app, 'in')
+    .flatMap((id) => [id, -id, 2 * id])
+    .process('ids', {
+      state: { ids },
+      onRecord: (id, { state }) => state.ids.set((state.ids.get() ?? new Map()).set(id, id < 0 ? BigInt(id) : id)),
+    })
+  const driver = testDriver(app, { onError: () => undefined })
+  driver.topic('in').send({ key: 'a', value: 1 })
+  expect([...(driver.store<Map<number, unknown>>('ids-ids').get('a')?.keys() ?? [])]).toEqual([1, 2])
+})
+
+it('a timer fires at the next millisecond, and one that never lets go is an error with its key', () => {
+  const app = streams('retries')
+  numbers(app, 'in')
+    .process('retry', {
+      onRecord: (delay, { timers, timestamp }) => timers.set('again', timestamp + delay),
+      onTimer: (name, { key, timers, timestamp }) => (key === 'stuck' ? timers.set(name, timestamp) : [key]),
+    })
+    .to('out')
+  const failed: StepError[] = []
+  const driver = testDriver(app, { now: 1000, onError: (error) => failed.push(error) })
+  driver.topic('in').send({ key: 'stuck', value: 1 })
+  driver.topic('in').send({ key: 'a', value: 1.5 })
+  driver.advance('1m')
+  expect(driver.topic('out').read()).toMatchObject([{ key: 'a', timestamp: 1002 }])
+  expect(failed).toMatchObject([{ step: 'retry', input: null, record: { key: 'stuck', timestamp: 1001 } }])
+})
+
+it('a function that catches the error of a later step does not keep the task from stopping', () => {
+  const app = streams('careless')
+  const { outputs } = numbers(app, 'in').process('catching', {
+    outputs: { side: json<number>() },
+    onRecord(value, context) {
+      try {
+        context.outputs.side(value)
+      } catch {
+        // It thinks that the error is its own.
+      }
+    },
+  })
+  outputs.side.map(() => refuse('broken'))
+  expect(() => testDriver(app).topic('in').send({ key: 'a', value: 1 })).toThrow('broken')
+})
+
+it('a format that returns no bytes, and a function that throws no error, fail their record', () => {
+  const app = streams('odd')
+  const input = numbers(app, 'in')
+  input.to('out', { encode: () => undefined as never, decode: () => 0 })
+  input.map(() => {
+    throw Object.create(null)
+  })
+  const failed: string[] = []
+  testDriver(app, { onError: ({ step }) => failed.push(step) })
+    .topic('in')
+    .send({ value: 1 })
+  expect(failed).toEqual(['write out', 'map 1'])
+})

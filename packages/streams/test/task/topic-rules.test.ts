@@ -1,0 +1,55 @@
+import { expect, it } from 'vitest'
+import { RecordBuffer } from '../../../client/src/records/batch-writer.ts'
+import { deadLetter } from '../../src/run/dead-letter.ts'
+import { rulesOf } from '../../src/run/written-topics.ts'
+import { StepError } from '../../src/task/step-error.ts'
+import { batchBytes, NO_RULES, refusal, type TopicRules } from '../../src/task/topic-rules.ts'
+
+it('knows the size of a batch to the byte', () => {
+  for (const length of [0, 1, 50, 57, 63, 64, 8185, 8191, 8192, 1 << 20]) {
+    const bytes = Buffer.alloc(length)
+    for (const record of [
+      { key: null, value: bytes, headers: [] },
+      { key: bytes, value: null, headers: [{ key: 'größe', value: bytes }] },
+    ]) {
+      const batch = new RecordBuffer(0)
+      batch.append(record, 1)
+      expect(batchBytes(record)).toBe(batch.size)
+    }
+  }
+})
+
+it('reads the rules from the settings of a topic, also from those of old brokers', () => {
+  const read = (configs: Record<string, string>): TopicRules =>
+    rulesOf(Object.entries(configs).map(([name, value]) => ({ name, value })))
+  expect(read({})).toEqual(NO_RULES)
+  expect(read({ 'cleanup.policy': 'delete,compact' }).isCompacted).toBe(true)
+  expect(read({ 'max.message.bytes': '9000000', 'segment.bytes': '2000000' }).mostBytes).toBe(2_000_000)
+  expect(read({ 'message.timestamp.difference.max.ms': '5' })).toMatchObject({ beforeMs: 5, afterMs: 5 })
+  expect(read({ 'message.timestamp.after.max.ms': '5', 'message.timestamp.type': 'LogAppendTime' })).toEqual(NO_RULES)
+})
+
+const NOW = 1_000_000
+const INPUT = { topic: 'in', partition: 2, offset: 7, key: null, value: Buffer.alloc(500), timestamp: 5, headers: [] }
+
+function letter(limits: Partial<TopicRules>, message = 'wrong'): Record<string, unknown> {
+  const rules = { ...NO_RULES, ...limits }
+  const error = new StepError('map 1', { record: null, input: INPUT }, new Error(message))
+  const { record } = deadLetter(error, { topic: 'failed', rules, now: NOW })
+  expect(refusal(rules, record, NOW)).toBeNull()
+  const headers = record.headers.map(({ key, value }) => [key, String(value)])
+  return { ...record, key: record.key && String(record.key), ...Object.fromEntries(headers) }
+}
+
+it('changes a dead letter only as far as its topic needs it', () => {
+  expect(letter({})).toMatchObject({ key: null, value: INPUT.value, timestamp: 5, 'millrace-offset': '7' })
+  expect(letter({ isCompacted: true })).toMatchObject({ key: 'in-2-7', value: INPUT.value })
+  expect(letter({ beforeMs: 1000 })).toMatchObject({ timestamp: NOW, 'millrace-timestamp': '5' })
+  expect(letter({ mostBytes: 5000 }, 'x'.repeat(9000))).toMatchObject({ value: INPUT.value })
+  expect(letter({ mostBytes: 400 }, 'x'.repeat(9000))).toMatchObject({
+    value: null,
+    'millrace-offset': '7',
+    'millrace-missing': expect.stringContaining('max.message.bytes') as string,
+  })
+  expect(() => letter({ mostBytes: 100 })).toThrow('The dead letter topic failed takes no record')
+})
