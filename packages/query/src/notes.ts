@@ -3,7 +3,7 @@ import type { RecordPart } from './decoding/record-decoder.ts'
 
 /** Something that a result has left out, or that may not be exact in it. */
 export interface ResultNote {
-  readonly kind: Gap['kind'] | 'without-leader' | 'record-limit' | 'row-limit'
+  readonly kind: Gap['kind'] | 'without-leader' | 'deleted' | 'open-transaction' | 'record-limit' | 'row-limit'
   /** Whole sentences, for people. */
   readonly message: string
   readonly topic?: string

@@ -82,10 +82,13 @@ export class SchemaDecoder {
     }
   }
 
-  /** A key such as 20,000,000 begins like a record of schema 1, which could decode the rest by chance. A registry that does not tell changes nothing. */
+  /** A key such as 20,000,000 begins like a record of schema 1, which could decode the rest by chance. A registry that refuses to tell changes nothing. */
   private async isOnlyForValues({ admin }: SchemaRegistry, key: SchemaKey): Promise<boolean> {
     if (this.options.part !== 'key' || typeof key !== 'number') return false
-    const versions = await admin.versionsWithId(key).catch(() => [])
+    const versions = await admin.versionsWithId(key).catch((error: unknown) => {
+      if (isRetriable(error)) throw error
+      return []
+    })
     return versions.length > 0 && versions.every(({ subject }) => subject.endsWith('-value'))
   }
 

@@ -23,7 +23,10 @@ export class Engine implements AsyncDisposable {
   private readonly options: EngineOptions
   private readonly waiting: Waiting[] = []
   private readonly ended: Promise<void>
-  private readonly kill = (): void => void this.child.kill('SIGKILL')
+  /** A process that could not be started has no pid, and a signal for it could reach others. */
+  private readonly kill = (): void => {
+    if (this.child.pid !== undefined) this.child.kill('SIGKILL')
+  }
   private failure: Error | null = null
   private output = ''
 
@@ -51,8 +54,8 @@ export class Engine implements AsyncDisposable {
     return new Promise((resolve, reject) => {
       if (this.failure !== null) return reject(this.failure)
       this.waiting.push({ resolve, reject })
-      // If the process has ended, `close` tells why.
-      this.child.send({ name, ...ask }, () => {})
+      // If the process has ended or could not be started, an event tells why.
+      if (this.child.pid !== undefined) this.child.send({ name, ...ask }, () => {})
     })
   }
 

@@ -79,6 +79,14 @@ async function offsetsOf(
   return ranges.map(({ end }, at) => found[at] ?? again[at] ?? (led[at] === null ? null : end))
 }
 
+/** Offsets and records are asked for by the name of their topic. They only belong together if it still has its id afterwards. */
+export async function checkSameTopic({ admin }: Client, topic: string, topicId: string): Promise<void> {
+  if ((await admin.describeTopic(topic)).topicId === topicId) return
+  throw new MillraceError('REQUEST_REFUSED', `The topic ${topic} was deleted and created again while it was read.`, {
+    fix: 'Begin again.',
+  })
+}
+
 /** How many offsets the ranges have, which is at least the number of their records. */
 export function offsetsIn(ranges: readonly OffsetRange[]): number {
   return ranges.reduce((sum, { start, end }) => sum + end - start, 0)

@@ -1,7 +1,7 @@
 import { BUDGETS } from '@millrace/base'
 import type { Client, ConsumedRecord } from '@millrace/client'
 import { type MergedRecords, mergedRecords, type Side } from './merged-records.ts'
-import { type OffsetRange, offsetsIn, rangesOf } from './ranges.ts'
+import { checkSameTopic, type OffsetRange, offsetsIn, rangesOf } from './ranges.ts'
 
 /** An offset for each partition, by its number. */
 export type Offsets = Readonly<Record<number, number>>
@@ -51,11 +51,17 @@ export async function readPage(client: Client, request: PageRequest): Promise<Re
   const { topic, partitions } = request
   const description = await client.admin.describeTopic(topic)
   const { topicId } = description
-  const all = await rangesOf(client, topic, { partitions, onlyLed: true })
+  const at = placeIn(topicId, request.at)
+  const whole = await rangesOf(client, topic, { partitions, onlyLed: true })
+  const from = typeof at === 'object' && 'timeMs' in at ? { timestamp: at.timeMs } : null
+  const later = from === null ? whole : await rangesOf(client, topic, { partitions, onlyLed: true, from })
+  const starts = Object.fromEntries(later.map(({ partition, start }) => [partition, start]))
+  const all = whole.filter(({ partition }) => partition in starts)
   const wanted = partitions ?? description.partitions.map(({ partition }) => partition)
   const withoutLeader = wanted.filter((one) => !all.some(({ partition }) => partition === one))
-  const { records, older, newer, isFull } = await readAt(client, { ...request, at: placeIn(topicId, request.at) }, all)
-  const left = placesWithoutLeader(withoutLeader, request.at)
+  const { records, older, newer, isFull } = await readAt(client, { ...request, at }, { all, starts })
+  await checkSameTopic(client, topic, topicId)
+  const left = placesWithoutLeader(withoutLeader, at)
   return {
     topicId,
     records,
@@ -77,7 +83,8 @@ function placeIn(topicId: string, at: PageRequest['at']): PageRequest['at'] {
 /** When they have a leader again, they go on where they were. */
 function placesWithoutLeader(partitions: readonly number[], at: PageRequest['at']): Offsets {
   const given = typeof at === 'string' || 'timeMs' in at ? {} : 'after' in at ? at.after : at.before
-  return Object.fromEntries(partitions.map((partition) => [partition, given[partition] ?? UNKNOWN]))
+  const otherwise = at === 'oldest' || (typeof at === 'object' && 'after' in at) ? 0 : UNKNOWN
+  return Object.fromEntries(partitions.map((partition) => [partition, given[partition] ?? otherwise]))
 }
 
 interface Parts {
@@ -87,10 +94,11 @@ interface Parts {
   readonly isFull: boolean
 }
 
+/** For a page around a time, `starts` are the offsets of that time. */
 async function readAt(
   client: Client,
-  { topic, at, partitions, count, mostBytes = BUDGETS.pageBytes, signal }: PageRequest,
-  all: readonly OffsetRange[],
+  { at, count, mostBytes = BUDGETS.pageBytes, signal }: PageRequest,
+  { all, starts }: { readonly all: readonly OffsetRange[]; readonly starts: Offsets },
 ): Promise<Parts> {
   const share = typeof at === 'object' && 'timeMs' in at ? mostBytes / 2 : mostBytes
   const read = (ranges: readonly OffsetRange[], side: Side, most: number): Promise<MergedRecords> =>
@@ -105,8 +113,6 @@ async function readAt(
     const { records, rest, isFull } = await read(after, 'oldest', count)
     return { records, older, newer: rest, isFull }
   }
-  const later = await rangesOf(client, topic, { partitions, onlyLed: true, from: { timestamp: at.timeMs } })
-  const starts = Object.fromEntries(later.map(({ partition, start }) => [partition, start]))
   const [before, after] = splitAt(all, starts, 'end')
   const newer = await read(after, 'oldest', Math.ceil(count / 2))
   const older = await read(before, 'newest', count - newer.records.length)

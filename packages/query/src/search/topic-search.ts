@@ -3,7 +3,7 @@ import type { Client, ConsumedRecord, StartPosition } from '@millrace/client'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { RecordDecoder } from '../decoding/record-decoder.ts'
 import { type Gap, Gaps, leaderNotes, type ResultNote } from '../notes.ts'
-import { type OffsetRange, offsetsIn, rangesOf, readRanges } from '../reading/ranges.ts'
+import { checkSameTopic, type OffsetRange, offsetsIn, rangesOf, readRanges } from '../reading/ranges.ts'
 import type { Offsets } from '../reading/read-page.ts'
 import type { RecordFilter } from './filter.ts'
 import { NewestFound } from './newest-found.ts'
@@ -204,6 +204,7 @@ export class TopicSearch {
     }
     // A slice that was not read to its end is read again.
     if (signal.aborted) return false
+    await checkSameTopic(client, topic, this.topicId)
     const { records, leftOut } = found.take()
     stretch.found = [...stretch.found, ...records]
     for (const [gap, place] of gaps) if (place.offset > (leftOut.get(place.partition) ?? -1)) this.gaps.add(gap, place)

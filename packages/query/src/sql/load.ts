@@ -5,6 +5,8 @@ import { mergedRecords } from '../reading/merged-records.ts'
 import { type OffsetRange, offsetsIn, readRanges } from '../reading/ranges.ts'
 import { bytesOf, piecesOf, withoutData } from '../reading/sizes.ts'
 import { QueryLimitError } from '../limits.ts'
+import type { ResultNote } from '../notes.ts'
+import { missedNotes } from './missed.ts'
 import type { TopicPlan } from './plan.ts'
 import type { RowWriter } from './rows.ts'
 
@@ -40,27 +42,36 @@ function mostKeptBytes(): number {
   return Math.min(20e6, BUDGETS.readAheadBytes)
 }
 
-/** Copies the records of a topic into its table. */
-export async function loadTopic(plan: TopicPlan, loading: Loading): Promise<TopicSeen> {
-  const { client, signal } = loading
+/** Copies the records of a topic into its table. The notes are about those that could not be read. */
+export async function loadTopic(
+  plan: TopicPlan,
+  loading: Loading,
+): Promise<{ readonly seen: TopicSeen; readonly notes: readonly ResultNote[] }> {
   const counter = new SeenRecords(plan, loading)
-  if (offsetsIn(plan.ranges) <= plan.mostRecords) return loadRanges(plan.ranges, counter, loading)
+  let { ranges } = plan
+  if (offsetsIn(ranges) <= plan.mostRecords) await loadRanges(ranges, counter, loading)
+  else ranges = await loadSome(plan, counter, loading)
+  const { seen } = counter
+  return { seen, notes: await missedNotes(loading.client, plan, { ranges, records: seen.records }) }
+}
+
+/** Copies the first or last records, and returns their ranges. */
+async function loadSome(plan: TopicPlan, counter: SeenRecords, loading: Loading): Promise<readonly OffsetRange[]> {
+  const { client, signal } = loading
   const side = plan.isFromStart ? 'oldest' : 'newest'
   const count = plan.mostRecords
   const { records, rest } = await mergedRecords(client, plan.ranges, { side, count, signal, keep: counter.keep })
   counter.isCut = offsetsIn(rest) > 0
-  if (counter.keptBytes > mostKeptBytes()) {
-    const chosen = plan.ranges.map((range, at) => {
-      const left = rest[at] as OffsetRange
-      return side === 'newest' ? { ...range, start: left.end } : { ...range, end: left.start }
-    })
-    return loadRanges(chosen, counter, loading)
-  }
-  for await (const piece of piecesOf([records])) await counter.insert(piece)
-  return counter.seen
+  const chosen = plan.ranges.map((range, at) => {
+    const left = rest[at] as OffsetRange
+    return side === 'newest' ? { ...range, start: left.end } : { ...range, end: left.start }
+  })
+  if (counter.keptBytes > mostKeptBytes()) await loadRanges(chosen, counter, loading)
+  else for await (const piece of piecesOf([records])) await counter.insert(piece)
+  return chosen
 }
 
-async function loadRanges(ranges: readonly OffsetRange[], counter: SeenRecords, loading: Loading): Promise<TopicSeen> {
+async function loadRanges(ranges: readonly OffsetRange[], counter: SeenRecords, loading: Loading): Promise<void> {
   const { client, signal, onProgress } = loading
   let inserting: Promise<void> = Promise.resolve()
   // The next records are read while SQLite takes the last ones.
@@ -73,7 +84,6 @@ async function loadRanges(ranges: readonly OffsetRange[], counter: SeenRecords, 
   }
   signal.throwIfAborted()
   await inserting
-  return counter.seen
 }
 
 class SeenRecords {

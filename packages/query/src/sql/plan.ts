@@ -10,7 +10,10 @@ import { type Uses, usesOf } from './uses.ts'
 /** What is read of a topic. */
 export interface TopicPlan {
   readonly topic: string
+  readonly topicId: string
   readonly ranges: readonly OffsetRange[]
+  /** For each range, where its partition ends with the records of open transactions. */
+  readonly written: readonly (number | null)[]
   /** The offsets of the partitions as a whole. */
   readonly ofRecords: number
   readonly mostRecords: number
@@ -104,7 +107,9 @@ interface Limits {
 async function planTopic(client: Client, topic: string, { bounds, shortcuts, fromMs }: Limits): Promise<TopicPlan> {
   const { to, sinceMs, mostRecords } = bounds
   const from = sinceMs === undefined ? bounds.from : { timestamp: Math.max(0, Date.now() - sinceMs) }
-  const partitions = await partitionsToRead(client, topic, { bounds, shortcuts })
+  const { topicId, partitions: described } = await client.admin.describeTopic(topic)
+  const known = described.map(({ partition }) => partition)
+  const partitions = partitionsToRead(known, { bounds, shortcuts })
   const all = await rangesOf(client, topic, { partitions })
   const given = from === undefined && to === undefined ? all : await rangesOf(client, topic, { from, to, partitions })
   const later = fromMs === 0 ? all : await rangesOf(client, topic, { from: { timestamp: fromMs }, partitions })
@@ -116,7 +121,9 @@ async function planTopic(client: Client, topic: string, { bounds, shortcuts, fro
     from !== undefined || fromMs > 0 || shortcuts.startOffset > 0 || shortcuts.endOffset < Number.POSITIVE_INFINITY
   return {
     topic,
+    topicId,
     ranges,
+    written: await client.admin.partitionOffsets(ranges, 'latest'),
     ofRecords: offsetsIn(all),
     mostRecords: mostRecords ?? (isBounded ? Number.POSITIVE_INFINITY : DEFAULTS.mostRecords),
     isFromStart: bounds.from !== undefined,
@@ -124,13 +131,11 @@ async function planTopic(client: Client, topic: string, { bounds, shortcuts, fro
 }
 
 /** Only these need a leader. A partition of the options must exist; one of the statement has no records otherwise. */
-async function partitionsToRead(
-  client: Client,
-  topic: string,
+function partitionsToRead(
+  known: readonly number[],
   { bounds, shortcuts }: Omit<Limits, 'fromMs'>,
-): Promise<readonly number[] | undefined> {
+): readonly number[] | undefined {
   if (shortcuts.partitions === null) return bounds.partitions
-  const known = (await client.admin.describeTopic(topic)).partitions.map(({ partition }) => partition)
   const named = shortcuts.partitions.filter((one) => known.includes(one))
   return bounds.partitions === undefined
     ? named

@@ -53,8 +53,8 @@ export async function withQuery<T>(
     for (const topic of plan.topics) {
       const writer = new RowWriter(options.decode, plan)
       const own = await loadTopic(topic, { client, engine, writer, mostBytes, signal, onProgress })
-      seen.push(own)
-      ofRecords.push(...(own.isCut ? [cutNote(topic)] : []), ...writer.gaps.notes)
+      seen.push(own.seen)
+      ofRecords.push(...(own.seen.isCut ? [cutNote(topic)] : []), ...own.notes, ...writer.gaps.notes)
     }
     const { columns } = await engine.ask('run', { sql, mostRowBytes })
     const notes = async (): Promise<readonly ResultNote[]> => [...ofRecords, ...(await engine.ask('notes', {}))]

@@ -2,9 +2,9 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { ConsumedRecord } from '@millrace/client'
-import { Decimal, schemaRegistry } from '@millrace/registry'
+import { Decimal, type SchemaRegistry, schemaRegistry } from '@millrace/registry'
 import { createTestCluster, freePorts } from '@millrace/testing'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { readPage, RecordDecoder, valueOf } from '../../src/index.ts'
 
 function record(value: string | Uint8Array | null, key: string | Uint8Array | null = null): ConsumedRecord {
@@ -121,4 +121,17 @@ it('shows records although the registry cannot be reached', async () => {
     { schemaId: 1, error: expect.stringMatching(/cannot reach/) as string },
     { decoder: 'text', text: 'text' },
   ])
+})
+
+it('does not decode a binary key with the schema of values because the registry was away for a moment', async () => {
+  const versionsWithId = vi
+    .fn<() => Promise<unknown>>()
+    .mockRejectedValueOnce(Object.assign(new Error('away'), { retriable: true }))
+    .mockResolvedValue([{ subject: 't-value' }])
+  const admin = { schemaWithId: () => Promise.resolve({ type: 'AVRO' }), versionsWithId }
+  const registry = { admin, values: () => ({ decode: () => ({ id: 8_192 }) }) } as unknown as SchemaRegistry
+  const decoder = new RecordDecoder({ registry })
+  const records = [record(null, Buffer.from('0000000001808001', 'hex'))]
+  await decoder.decodeAll(records)
+  expect(await decoder.decodeAll(records)).toMatchObject([{ decoded: { key: { decoder: 'hex', error: null } } }])
 })

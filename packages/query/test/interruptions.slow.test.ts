@@ -1,0 +1,106 @@
+import type { Client } from '@millrace/client'
+import { createTestCluster, type TestCluster } from '@millrace/testing'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { compileFilter, readPage, RecordDecoder, runQuery, TopicSearch } from '../src/index.ts'
+
+let cluster: TestCluster
+
+beforeAll(async () => {
+  cluster = await createTestCluster({ nodes: 1 })
+})
+afterAll(() => cluster.close())
+
+async function fill(topic: string, value: string): Promise<void> {
+  await cluster.client.admin.createTopic({ name: topic, partitions: 1 })
+  await using producer = cluster.client.producer()
+  await producer.sendAll(Array.from({ length: 10 }, () => ({ topic, value })))
+}
+
+/** Something happens after the offsets were looked up, and before the first record is read. */
+function clientWith(event: () => Promise<unknown>): Client {
+  const { client } = cluster
+  let happened: Promise<unknown> | undefined
+  async function* batches(options: Parameters<Client['consumer']>[0]): AsyncGenerator {
+    await (happened ??= event())
+    yield* client.consumer(options).batches()
+  }
+  const consumer = (options: Parameters<typeof batches>[0]) => ({ batches: () => batches(options) })
+  return { admin: client.admin, consumer } as unknown as Client
+}
+
+const decode = new RecordDecoder()
+
+describe('a topic that is created again', () => {
+  it.each<[string, (client: Client, topic: string) => Promise<unknown>]>([
+    ['query', (client, topic) => runQuery(client, `select value from ${topic}`, { decode })],
+    ['page', (client, topic) => readPage(client, { topic, at: 'newest', count: 5 })],
+    [
+      'search',
+      (client, topic) =>
+        new TopicSearch({ client, topic, filter: compileFilter('old'), decode, mostFound: 5 }).run(
+          new AbortController().signal,
+        ),
+    ],
+  ])('fails the %s that reads it', async (topic, read) => {
+    await fill(topic, 'old')
+    const client = clientWith(async () => {
+      await cluster.client.admin.deleteTopic(topic)
+      await fill(topic, 'new')
+    })
+    await expect(read(client, topic)).rejects.toThrow('deleted and created again')
+  })
+})
+
+describe('a query', () => {
+  it.each([
+    [undefined, 4, ['deleted']],
+    [8, 4, ['deleted']],
+    [3, 3, ['record-limit']],
+  ])('of the last %s records says if some were deleted before it read them', async (mostRecords, count, kinds) => {
+    const topic = `expiring_${mostRecords}`
+    await fill(topic, 'tea')
+    const client = clientWith(() => cluster.client.admin.deleteRecords(topic, 0, 6))
+    const { rows, notes } = await runQuery(client, `select count(*) from ${topic}`, { decode, mostRecords })
+    expect([rows, notes.map(({ kind }) => kind)]).toEqual([[[count]], kinds])
+  })
+
+  it('says that records are behind an open transaction', async () => {
+    await fill('held', 'before')
+    await using plain = cluster.client.producer()
+    await using producer = cluster.client.producer({ transactionalId: 'held' })
+    await producer.transaction(async (transaction) => {
+      await transaction.send({ topic: 'held', value: 'open' })
+      await plain.send({ topic: 'held', value: 'behind' })
+      expect(await runQuery(cluster.client, 'select count(*) from held', { decode })).toMatchObject({
+        rows: [[10]],
+        notes: [{ kind: 'open-transaction', count: 1 }],
+      })
+      expect((await runQuery(cluster.client, 'select 1 from held where offset < 5', { decode })).notes).toEqual([])
+    })
+  })
+})
+
+describe('a partition without a leader', () => {
+  /** It has none from the first question about a time on, or from the start. */
+  function leaderless(isLost: boolean): Client {
+    const { admin } = cluster.client
+    const partitionOffsets: typeof admin.partitionOffsets = async (places, at) =>
+      (isLost ||= typeof at === 'object') ? places.map(() => null) : admin.partitionOffsets(places, at)
+    return {
+      admin: { describeTopic: (name: string) => admin.describeTopic(name), partitionOffsets },
+      consumer: (options: Parameters<Client['consumer']>[0]) => cluster.client.consumer(options),
+    } as unknown as Client
+  }
+
+  it('is read from its start by the page that follows the oldest one', async () => {
+    await fill('away', 'tea')
+    const { after } = await readPage(leaderless(true), { topic: 'away', at: 'oldest', count: 20 })
+    expect((await readPage(cluster.client, { topic: 'away', at: { after }, count: 20 })).records).toHaveLength(10)
+  })
+
+  it('is named by a page around a time, also if it had one a moment before', async () => {
+    await fill('leaving', 'tea')
+    const page = await readPage(leaderless(false), { topic: 'leaving', at: { timeMs: 1 }, count: 4 })
+    expect(page).toMatchObject({ records: [], withoutLeader: [0] })
+  })
+})
