@@ -6,8 +6,9 @@ const POINT_BIAS = 50_000
 
 /** Text that sorts as the number does and is the same for all its spellings, however many digits it has. Null for text that is no number. */
 export function numberKey(value: string | number | bigint): string | null {
-  if (typeof value === 'number' && !Number.isFinite(value)) return value > 0 ? '4' : '0'
   const text = String(value)
+  // JSON has the infinite doubles of a schema as text.
+  if (text === 'Infinity' || text === '-Infinity' || Number.isNaN(value)) return text === 'Infinity' ? '4' : '0'
   const match = text.length > MOST_CHARACTERS ? null : NUMBER.exec(text)
   if (match === null) return null
   const [, sign, whole = '', fraction = '', exponent = '0'] = match

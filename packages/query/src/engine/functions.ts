@@ -21,6 +21,9 @@ export const FUNCTIONS = {
   '>=': 'millrace_at_least',
   sortKey: 'millrace_sort_key',
   crossKey: 'millrace_cross_key',
+  joinKey: 'millrace_join_key',
+  text: 'millrace_text',
+  forJson: 'millrace_for_json',
   dividend: 'millrace_dividend',
   ranked: 'millrace_ranked',
   unranked: 'millrace_unranked',
@@ -55,8 +58,21 @@ export function addFunctions(db: DatabaseSync, onDoubt: OnDoubt): void {
   })
   add(FUNCTIONS.sortKey, (value) => (typeof value === 'object' ? value : sortKey(value)))
   add(FUNCTIONS.crossKey, (value, side) => (typeof value === 'object' ? value : crossKey(value, side === 1n)))
+  // Equal values have the same one, but "007" and "7" have, too.
+  add(FUNCTIONS.joinKey, (value) => (typeof value === 'object' ? value : (keyBesideNumber(value) ?? `t${seen(value)}`)))
+  add(FUNCTIONS.text, (value) => (isRoundedAsText(value) ? String(value) : value))
+  add(FUNCTIONS.forJson, (value) => {
+    if (isRoundedAsText(value))
+      onDoubt(() => `${String(value)} keeps 15 digits in JSON. With -> instead of ->> it keeps all.`)
+    return value
+  })
   add(FUNCTIONS.ranked, (value) => (typeof value === 'object' ? value : ranked(value)))
   add(FUNCTIONS.unranked, (value) => (typeof value === 'string' ? unranked(value) : value))
+}
+
+/** SQLite writes a double with 15 digits. */
+function isRoundedAsText(value: SqlValue): boolean {
+  return typeof value === 'number' && Number(value.toPrecision(15)) !== value
 }
 
 /** A number of JavaScript would be a double for SQLite. */

@@ -7,6 +7,7 @@ import { unmarked } from '../comparing/marked-json.ts'
 import type { ResultNote } from '../notes.ts'
 import { tokensOf } from '../tokens.ts'
 import { addFunctions } from './functions.ts'
+import { rewrittenWithIndexes } from './joins.ts'
 import {
   type Answer,
   type AnyAsk,
@@ -76,6 +77,7 @@ function beKilledFirst(): void {
 class Program {
   private readonly db: DatabaseSync = new Database(':memory:')
   private readonly insertions = new Map<string, StatementSync>()
+  private readonly topics: string[] = []
   private columns: readonly string[] = []
   private rows: Iterator<Record<string, SqlValue>> | null = null
   private statement: StatementSync | null = null
@@ -102,6 +104,7 @@ class Program {
     check: ({ sql }) => this.check(sql),
     create: ({ topic }) => {
       this.db.exec(`create table ${quoted(topic)} (${TABLE})`)
+      this.topics.push(topic)
       return null
     },
     insert: ({ topic, rows }) => {
@@ -169,7 +172,8 @@ class Program {
   /** The statement with the rules of `comparing/`. */
   private withRules(sql: string): string {
     try {
-      const found = rewritten(sql, this.inserted > MOST_WITHOUT_INDEX ? this.indexedIn(sql) : new Set())
+      const found =
+        this.inserted > MOST_WITHOUT_INDEX ? rewrittenWithIndexes(this.db, sql, this.topics) : rewritten(sql, new Set())
       this.db.prepare(found.sql)
       for (const column of found.inexactJoins)
         this.inexact(
@@ -186,13 +190,6 @@ class Program {
       )
       return sql
     }
-  }
-
-  /** The columns for which SQLite would build an index to join them. */
-  private indexedIn(sql: string): ReadonlySet<string> {
-    const steps = this.db.prepare(`explain query plan ${sql}`).all()
-    const lists = steps.flatMap(({ detail }) => /AUTOMATIC [A-Z ]*INDEX \((.*)\)/.exec(String(detail))?.[1] ?? [])
-    return new Set(lists.flatMap((list) => list.split(' AND ').map((term) => term.slice(0, -2).toLowerCase())))
   }
 
   /** The view gives each column a name of its own. */

@@ -1,7 +1,7 @@
 import { heldNumber, numberKey } from '../comparing/numbers.ts'
 import { timeKey } from '../comparing/times.ts'
 import type { ResultNote } from '../notes.ts'
-import { tokensOf } from '../tokens.ts'
+import { type Token, tokensOf } from '../tokens.ts'
 import type { SqlValue } from './messages.ts'
 
 const WHOLE_ROWS = /^(?:distinct|union|intersect|except|using|natural)$/
@@ -16,22 +16,20 @@ export class Spellings {
   private readonly word: string
   /** For each column, how its first time and its first numbers are written. */
   private readonly forms = new Map<string, string>()
+  /** Whether the result does not show all that was compared. */
+  private readonly isHidden: boolean
   private isMixed = false
 
-  private constructor(word: string) {
+  private constructor(word: string, isHidden: boolean) {
     this.word = word
+    this.isHidden = isHidden
   }
 
   /** Null for a statement without these words. */
   static of(sql: string): Spellings | null {
-    const words = tokensOf(sql).map(({ kind, text }) => (kind === 'name' ? text : ''))
-    const word =
-      words.find((one) => ONE_SIDED.test(one)) ??
-      words.find(
-        (one, at) =>
-          WHOLE_ROWS.test(one) && (one === 'distinct' ? words[at - 1] === 'select' : words[at + 1] !== 'all'),
-      )
-    return word === undefined ? null : new Spellings(word)
+    const found = wordsIn(tokensOf(sql))
+    const first = found.find(({ isHidden }) => isHidden) ?? found[0]
+    return first === undefined ? null : new Spellings(first.word, first.isHidden)
   }
 
   add(row: readonly SqlValue[]): void {
@@ -44,13 +42,28 @@ export class Spellings {
   }
 
   get notes(): readonly ResultNote[] {
-    if (ONE_SIDED.test(this.word)) {
-      const message = `"${this.word}" finds only values that are written alike: not a number and its text, or a time in two zones. "in" and "not in" find all.`
+    if (this.isHidden) {
+      const message = `"${this.word}" finds only values that are written alike: not a number and its text, or a time in two zones. "in", "not in" and "group by" find all.`
       return [{ kind: 'inexact', message }]
     }
     const message = `A column has times or numbers in several spellings, which "${this.word}" takes for different values. Use "group by", "in" or "join … on".`
     return this.isMixed ? [{ kind: 'inexact', message }] : []
   }
+}
+
+function wordsIn(tokens: readonly Token[]): readonly { readonly word: string; readonly isHidden: boolean }[] {
+  const words = tokens.map(({ kind, text }) => (kind === 'name' || kind === 'sign' ? text : ''))
+  // The word before each open parenthesis.
+  const around: (string | undefined)[] = []
+  return words.flatMap((word, at) => {
+    if (word === '(') around.push(words[at - 1])
+    if (word === ')') around.pop()
+    if (!WHOLE_ROWS.test(word) || (word === 'distinct' ? words[at - 1] !== 'select' : words[at + 1] === 'all'))
+      return []
+    // For `in` and `exists` it does not matter how often a value is there.
+    const isInner = around.length > 0 && !/^(?:in|exists)$/.test(around.at(-1) ?? '')
+    return { word, isHidden: isInner || ONE_SIDED.test(word) }
+  })
 }
 
 /** Equal values of one form are written alike. */

@@ -70,6 +70,15 @@ describe('a rewritten statement', () => {
     ],
     ['select n from times where (at, n) > (1769860800000, 1)', [2, 3]],
     ["select ('9.50', 1) = (9.5, 1) as n", [1]],
+    [
+      "select ('9.50', 'a', 7) in (select 9.5, 'a', '007') as n union all select ('9.50', 1) in (select '9.5', 1)",
+      [1, 0],
+    ],
+    ["select max(column1) as n from (values (1.5), ('-Infinity')) union all select 'Infinity' > 1e300", [1.5, 1]],
+    [
+      `select group_concat('[12345678901234.56]'->>0) as n union all select 'x' || ('[0.30000000000000004]'->>0)`,
+      ['12345678901234.56', 'x0.30000000000000004'],
+    ],
     ["select 'MÜN_1' like 'mün!_%' escape '!' as n union all select 'MÜNZ' like 'mün!_%' escape '!'", [1, 0]],
     ["select 'ΟΔΟΣΤΡΩΜΑ' like 'ΟΔΟΣ%' as n union all select 'İzmir' like '_zmir'", [1, 1]],
   ])('%s', (sql, expected) => {
@@ -103,15 +112,21 @@ describe('a rewritten statement', () => {
     expect(rewritten(sql, new Set()).inexactKeys).toEqual(keys)
   })
 
-  it('does not take a field that is called key for the key of a record', () => {
-    const sql = (item: string) => `select 1 from (select ${item} as key from t group by 1) a join u on a.key = u.key`
-    expect(rewritten(sql("value->>'id'"), new Set(['key'])).inexactJoins).toEqual(['key'])
-    expect(rewritten(sql('t.key'), new Set(['key'])).inexactJoins).toEqual([])
+  it('says that JSON has rounded a field', () => {
+    doubts.length = 0
+    rows("select json_array('[0.5]'->>0), json_array('[12345678901234.56]'->0), json_array('[12345678901234.56]'->>0)")
+    expect(doubts).toEqual([expect.stringContaining('keeps 15 digits')])
+  })
+
+  it('does not take a field that is called time for the time of a record', () => {
+    const sql = (item: string) => `select 1 from (select ${item} as time from t group by 1) a join u on a.time = u.time`
+    expect(rewritten(sql("value->>'at'"), new Set(['time'])).inexactJoins).toEqual(['time'])
+    expect(rewritten(sql('t.time'), new Set(['time'])).inexactJoins).toEqual([])
   })
 
   it('leaves a join its index, and says where that is not exact', () => {
-    const sql = "select 1 from a join b on a.key = b.key and a.id = b.id and a.id = 'x'"
-    const found = rewritten(sql, new Set(['key', 'id']))
+    const sql = "select 1 from a join b on a.offset = b.offset and a.id = b.id and a.id = 'x'"
+    const found = rewritten(sql, new Set(['offset', 'id']))
     expect([found.sql.match(/millrace_equal/g)?.length, found.inexactJoins]).toEqual([1, ['id']])
   })
 })
@@ -138,6 +153,13 @@ it('rows that are compared as a whole get a note if a column has numbers and num
   expect(spellings?.notes).toEqual([])
   spellings?.add(['5'])
   expect(spellings?.notes).toMatchObject([{ kind: 'inexact' }])
+})
+
+it('rows that are compared as a whole in a subquery always get a note, unless only "in" looks at them', () => {
+  expect(Spellings.of('select count(*) from (select distinct at from times)')?.notes).toMatchObject([
+    { kind: 'inexact' },
+  ])
+  expect(Spellings.of('select 1 from t where n in (select distinct n from times)')?.notes).toEqual([])
 })
 
 it.each(['except', 'intersect'])('%s always gets a note, because its result does not show both sides', (word) => {

@@ -1,12 +1,14 @@
 import { type Operator, OPERATORS } from '../../comparing/comparison.ts'
 import { heldNumber } from '../../comparing/numbers.ts'
 import type { Cursor } from './cursor.ts'
-import { called, compared, divided, inList, inQuery, onlyJson, same, type Term } from './terms.ts'
+import { asText, called, compared, divided, inList, inQuery, joinKeyOf, onlyJson, same, type Term } from './terms.ts'
 
 /** What an expression needs from the statement around it. */
 export interface Surroundings {
   /** Reads a query, the definition of a window, or other clauses, up to the closing parenthesis. */
   clauses(): string
+  /** Whether one of these has an index of its `joinKeyOf`. */
+  isKeyed(a: Term, b: Term): boolean
   /** Whether SQLite has to compare these itself. */
   isIndexed(a: Term, b: Term): boolean
 }
@@ -56,8 +58,10 @@ export class Expressions {
     const right = this.read(level + 1)
     if (Object.hasOwn(OPERATORS, sign)) return { sql: compared(left, OPERATORS[sign] as Operator, right) }
     if (sign === '/') return { sql: divided(left, right) }
-    if (sign.startsWith('->')) return { sql: `${onlyJson(left)} ${sign} ${right.sql}`, isJson: sign === '->' }
-    return { sql: `${left.sql} ${sign} ${right.sql}`, isCollated: left.isCollated ?? right.isCollated ?? false }
+    if (sign.startsWith('->'))
+      return { sql: `${onlyJson(left)} ${sign} ${right.sql}`, isJson: sign === '->', isField: sign === '->>' }
+    const sql = sign === '||' ? `${asText(left)} || ${asText(right)}` : `${left.sql} ${sign} ${right.sql}`
+    return { sql, isCollated: left.isCollated ?? right.isCollated ?? false }
   }
 
   /** `=` and the operators that bind as much. */
@@ -86,7 +90,10 @@ export class Expressions {
     // In SQL `= null` is never true, which nobody means. The search reads it as `is null`, too.
     if (/^null$/i.test(b.sql)) return `((${a.sql}) is ${sign === '!=' ? 'not ' : ''}null)`
     if (sign !== '!=' && this.around.isIndexed(a, b)) return `((${a.sql}) ${sign} (${b.sql}))`
-    return sign === 'is' ? same(a, b) : compared(a, sign, b)
+    const sql = sign === 'is' ? same(a, b) : compared(a, sign, b)
+    // `is true` is no comparison.
+    const isKeyed = sign !== '!=' && this.around.isKeyed(a, b) && !/^(?:true|false)$/i.test(b.sql)
+    return isKeyed ? `(${joinKeyOf(a)} ${sign} ${joinKeyOf(b)} and ${sql})` : sql
   }
 
   private among(left: Term): string {

@@ -1,6 +1,5 @@
 // SQLite compares text byte by byte, and Node lets nobody give it a collation. So a statement is read once more, and whatever compares, sorts or groups in it
 // is handed to the functions of `functions.ts`. All else is copied, and the values stay as the records have them.
-import { COLUMNS } from '../messages.ts'
 import { Cursor } from './cursor.ts'
 import { Expressions, type Surroundings } from './expressions.ts'
 import { sortKeyOf, type Term } from './terms.ts'
@@ -15,10 +14,14 @@ export interface Rewritten {
 
 /**
  * Rewrites a statement that SQLite has accepted. An equality with one of the `indexed` columns stays, because without its index a join compares each record
- * with each. Throws for what it cannot read.
+ * with each. One with a `keyed` column can use an index and is exact. Throws for what it cannot read.
  */
-export function rewritten(sql: string, indexed: ReadonlySet<string>): Rewritten {
-  const statement = new Statement(sql, indexed)
+export function rewritten(
+  sql: string,
+  indexed: ReadonlySet<string>,
+  keyed: ReadonlySet<string> = new Set(),
+): Rewritten {
+  const statement = new Statement(sql, indexed, keyed)
   return {
     sql: statement.clauses(),
     inexactJoins: [...statement.inexactJoins],
@@ -40,7 +43,7 @@ interface Query {
 const AFTER_ITEM = /^(?:,|from|where|group|having|window|order|limit|union|intersect|except)$/
 const DIRECTION = /^(?:asc|desc|nulls|first|last)$/
 /** Columns of a topic whose values have one spelling. */
-const PLAIN_COLUMNS: readonly string[] = COLUMNS.filter((name) => name !== 'time' && name !== 'value')
+const PLAIN_COLUMNS: readonly string[] = ['partition', 'offset', 'time']
 
 class Statement implements Surroundings {
   readonly inexactJoins = new Set<string>()
@@ -50,18 +53,24 @@ class Statement implements Surroundings {
   private readonly cursor: Cursor
   private readonly expressions: Expressions
   private readonly indexed: ReadonlySet<string>
+  private readonly keyed: ReadonlySet<string>
   private isRecursive = false
 
-  constructor(sql: string, indexed: ReadonlySet<string>) {
+  constructor(sql: string, indexed: ReadonlySet<string>, keyed: ReadonlySet<string>) {
     this.cursor = new Cursor(sql)
     this.expressions = new Expressions(this.cursor, this)
     this.indexed = indexed
+    this.keyed = keyed
+  }
+
+  isKeyed(a: Term, b: Term): boolean {
+    return a.isCollated !== true && b.isCollated !== true && [a, b].some(({ column = '' }) => this.keyed.has(column))
   }
 
   isIndexed(a: Term, b: Term): boolean {
     const column = [a.column, b.column].find((name) => name !== undefined && this.indexed.has(name))
     if (column === undefined || a.literal !== undefined || b.literal !== undefined) return false
-    const isPlain = PLAIN_COLUMNS.includes(column) || (a.column === 'time' && b.column === 'time')
+    const isPlain = PLAIN_COLUMNS.includes(column) && a.column === b.column
     if (!isPlain || this.aliases.has(column)) this.inexactJoins.add(column)
     return true
   }

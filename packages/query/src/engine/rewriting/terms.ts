@@ -15,6 +15,8 @@ export interface Term {
   readonly isCollated?: boolean
   /** It is valid JSON or null. */
   readonly isJson?: boolean
+  /** It is what `->>` gives. */
+  readonly isField?: boolean
 }
 
 const LIST = '"the list"'
@@ -53,11 +55,23 @@ export function same(a: Term, b: Term): string {
   return /^(?:null|true|false)$/i.test(b.sql) ? native : `coalesce(${compared(a, '=', b)}, ${native})`
 }
 
+/** What an index for a join has of a value. */
+export function joinKeyOf({ sql, literal }: Term): string {
+  return `${FUNCTIONS.joinKey}(${literal ?? sql})`
+}
+
+/** A field that becomes text keeps all its digits. */
+export function asText({ sql, isField }: Term): string {
+  return isField === true ? `${FUNCTIONS.text}(${sql})` : sql
+}
+
+type KeyOf = (term: Term, at: number) => string
+
 /** A row, or a query with one. */
-function rowKeys({ sql, parts }: Term, width: number): string {
-  if (parts !== undefined) return `(${parts.map(sortKeyOf).join()})`
+function rowKeys({ sql, parts }: Term, width: number, keyOf: KeyOf = sortKeyOf): string {
+  if (parts !== undefined) return `(${parts.map(keyOf).join()})`
   const names = Array.from({ length: width }, (_, at) => `v${at}`)
-  const keys = names.map((name) => sortKeyOf({ sql: name }))
+  const keys = names.map((name, at) => keyOf({ sql: name }, at))
   return `(with ${LIST}(${names.join()}) as (select * from ${sql}) select ${keys.join()} from ${LIST})`
 }
 
@@ -74,11 +88,27 @@ export function inList(term: Term, list: readonly Term[]): string {
 export function inQuery(term: Term, query: string): string {
   if (term.isCollated === true) return `((${term.sql}) in (${query}))`
   const width = term.parts?.length
-  if (width !== undefined) return `(${rowKeys(term, width)} in ${rowKeys({ sql: `(${query})` }, width)})`
+  if (width !== undefined) return rowInQuery(term, width, query)
   const { sortKey, crossKey } = FUNCTIONS
   const among = (key: string): string => `in (with ${LIST}(v) as (${query}) select ${key} from ${LIST})`
   const value = term.literal ?? term.sql
   return `(${sortKey}(${value}) ${among(`${sortKey}(v)`)} or ${crossKey}(${value}, 1) ${among(`${crossKey}(v, 0)`)})`
+}
+
+const MOST_COLUMNS = 5
+
+/** Each column is equal by its sort key or by its cross key. SQLite only runs the query for these if the keys of a join are equal. */
+function rowInQuery(row: Term, width: number, query: string): string {
+  const among = (left: KeyOf, right = left): string =>
+    `${rowKeys(row, width, left)} in ${rowKeys({ sql: `(${query})` }, width, right)}`
+  if (row.parts?.some(({ isCollated }) => isCollated === true) === true) return `(${among(sortKeyOf)})`
+  if (width > MOST_COLUMNS) throw new Error(`a row before "in" has more than ${MOST_COLUMNS} columns`)
+  const keys =
+    (crossed: number, side: number): KeyOf =>
+    (term, at) =>
+      (crossed >> at) % 2 === 0 ? sortKeyOf(term) : `${FUNCTIONS.crossKey}(${term.literal ?? term.sql}, ${side})`
+  const others = Array.from({ length: 2 ** width - 1 }, (_, at) => among(keys(at + 1, 1), keys(at + 1, 0)))
+  return `(${among(sortKeyOf)} or ${among(joinKeyOf)} and (${others.join(' or ')}))`
 }
 
 /** Accepts JSON as RFC 8259 has it, and SQLite's binary form of it. */
@@ -101,6 +131,9 @@ export interface Call {
 
 const READS_JSON = /^jsonb?_(?:extract|each|tree|type|array_length)$/
 
+const READS_TEXT = /^(?:group_concat|string_agg|concat|concat_ws|replace|substr|substring|instr|length|[lr]?trim)$/
+const WRITES_JSON = /^jsonb?_(?:array|object|group_array|group_object|insert|replace|set|quote)$/
+
 export function called({ name, isDistinct, values, rest, clauses }: Call): string {
   const call = (all: readonly string[]): string =>
     `${name}(${isDistinct ? 'distinct ' : ''}${all.join(', ')} ${rest}) ${clauses}`
@@ -111,5 +144,8 @@ export function called({ name, isDistinct, values, rest, clauses }: Call): strin
     return `${FUNCTIONS.unranked}(${call(values.map(({ sql, literal }) => `${FUNCTIONS.ranked}(${literal ?? sql})`))})`
   if (name === 'count' && isDistinct) return call([sortKeyOf(first)])
   if (name === 'nullif' && second !== undefined) return `iif(${compared(first, '=', second)}, null, ${first.sql})`
+  if (READS_TEXT.test(name) || (name === 'cast' && /text|char|clob/i.test(rest))) return call(values.map(asText))
+  if (WRITES_JSON.test(name))
+    return call(values.map(({ sql, isField }) => (isField === true ? `${FUNCTIONS.forJson}(${sql})` : sql)))
   return call(READS_JSON.test(name) ? [onlyJson(first), ...plain.slice(1)] : plain)
 }

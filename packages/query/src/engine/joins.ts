@@ -1,0 +1,46 @@
+import type { DatabaseSync } from 'node:sqlite'
+import { COLUMNS } from './messages.ts'
+import { quoted, type Rewritten, rewritten } from './rewriting/statement.ts'
+import { joinKeyOf } from './rewriting/terms.ts'
+
+/** The columns of one index. */
+type Index = readonly string[]
+
+/**
+ * Rewrites a statement whose joins must not compare each record with each. Where SQLite would build an index of columns, the topics get one of the keys
+ * that equal values share. A subquery can have no such index, so a join that needs one there stays as it is.
+ */
+export function rewrittenWithIndexes(db: DatabaseSync, sql: string, topics: readonly string[]): Rewritten {
+  const needed = stepsOf(db, sql).flatMap((step): readonly Index[] => {
+    const terms = /AUTOMATIC [A-Z ]*INDEX \((.*)\)/.exec(step)?.[1]?.split(' AND ')
+    return terms === undefined ? [] : [terms.map((term) => term.slice(0, -2).toLowerCase())]
+  })
+  const native = rewritten(sql, new Set(needed.flat()))
+  if (native.inexactJoins.length === 0) return native
+  const possible = needed.filter((index) => index.every((name) => COLUMNS.some((column) => column === name)))
+  for (const index of possible)
+    for (const topic of topics) {
+      const keys = index.map((name) => joinKeyOf({ sql: quoted(name) }))
+      db.exec(`create index if not exists ${quoted(nameOf(index) + topic)} on ${quoted(topic)} (${keys.join()})`)
+    }
+  const withKeys = (keyed: readonly Index[]): Rewritten =>
+    rewritten(sql, new Set(needed.filter((index) => !keyed.includes(index)).flat()), new Set(keyed.flat()))
+  const steps = [...stepsOf(db, withKeys(possible).sql)]
+  const used = possible.filter((index) => {
+    const at = steps.findIndex((step) => step.includes(nameOf(index)) && step.split('=?').length > index.length)
+    return at >= 0 && steps.splice(at, 1).length > 0
+  })
+  return withKeys(used)
+}
+
+function stepsOf(db: DatabaseSync, sql: string): readonly string[] {
+  return db
+    .prepare(`explain query plan ${sql}`)
+    .all()
+    .map(({ detail }) => String(detail))
+}
+
+/** The name of a topic follows. */
+function nameOf(index: Index): string {
+  return `keys of ${index.join()} in `
+}
