@@ -84,8 +84,10 @@ describe('a partition without a leader', () => {
   /** It has none from the first question about a time on, or from the start. */
   function leaderless(isLost: boolean): Client {
     const { admin } = cluster.client
-    const partitionOffsets: typeof admin.partitionOffsets = async (places, at) =>
-      (isLost ||= typeof at === 'object') ? places.map(() => null) : admin.partitionOffsets(places, at)
+    const partitionOffsets: typeof admin.partitionOffsets = async (places, at) => {
+      isLost ||= typeof at === 'object'
+      return isLost ? places.map(() => null) : admin.partitionOffsets(places, at)
+    }
     return {
       admin: { describeTopic: (name: string) => admin.describeTopic(name), partitionOffsets },
       consumer: (options: Parameters<Client['consumer']>[0]) => cluster.client.consumer(options),
