@@ -8,6 +8,7 @@ import {
 } from '@millrace/schema-model'
 import type { Schema, Type } from 'avsc'
 import { type InnerType, RecordField, recordMethods } from './avro-records.ts'
+import { updateEnum } from './avro-resolvers.ts'
 import type { Library, LogicalTypes } from './avro-types.ts'
 import { unionOf } from './avro-unions.ts'
 
@@ -26,6 +27,7 @@ export class AvroCompiler {
   private readonly avsc: Library
   private readonly parts: AvroParts
   private readonly compiled = new WeakMap<AvroType, Type>()
+  private ofDefaults: AvroCompiler | undefined
 
   constructor(avsc: Library, parts: AvroParts) {
     this.avsc = avsc
@@ -65,7 +67,7 @@ export class AvroCompiler {
   private enumeration(type: EnumType): Type {
     const { symbols } = type
     const _indices = Object.setPrototypeOf(Object.fromEntries(symbols.map((one, at) => [one, at])), null) as object
-    const content = { symbols, _indices, default: type.default ?? undefined }
+    const content = { symbols, _indices, default: type.default ?? undefined, _update: updateEnum }
     return onlyFor('string', named(this.avsc.types.EnumType.prototype, type, content))
   }
 
@@ -73,8 +75,21 @@ export class AvroCompiler {
     const record = named(this.avsc.types.RecordType.prototype, type, { _isError: type.type === 'error' })
     // Records may contain themselves.
     this.compiled.set(type, record)
-    const fields = type.fields.map((field) => new RecordField(field, this.type(field.type)))
+    const fields = type.fields.map(
+      (field) => new RecordField(field, this.type(field.type), () => this.typeOfDefault(field.type)),
+    )
     return Object.assign(record, recordMethods(record, fields))
+  }
+
+  /** The type with floats that are read as doubles. */
+  private typeOfDefault(type: AvroType): Type {
+    if (this.ofDefaults === undefined) {
+      const { avsc, parts } = this
+      const _read = { value: (tap: { readDouble(): number }) => tap.readDouble() }
+      const float = Object.create(new avsc.types.FloatType(), { _read }) as Type
+      this.ofDefaults = new AvroCompiler(avsc, { ...parts, primitives: new Map(parts.primitives).set('float', float) })
+    }
+    return this.ofDefaults.type(type)
   }
 
   /** As Avro specifies, a logical type that is unknown or does not fit its type is ignored. */

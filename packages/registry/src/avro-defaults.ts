@@ -7,16 +7,21 @@ const END = Buffer.of(0)
 
 /**
  * The default of a field in Avro's binary form. Null if it has none that fits its type: registries do not check defaults. That of a union belongs to the
- * first branch that it fits, as in Avro 1.12.
+ * first branch that it fits, as in Avro 1.12. `floatsAs` is the type in which floats are written.
  */
-export function defaultBytes(field: AvroField): Buffer | null {
-  return new DefaultWriter().defaultOf(field)
+export function defaultBytes(field: AvroField, floatsAs: 'float' | 'double'): Buffer | null {
+  return new DefaultWriter(floatsAs).defaultOf(field)
 }
 
 class DefaultWriter {
   /** The fields whose defaults are being written. One that needs itself has no end. */
   private readonly open = new Set<AvroField>()
+  private readonly floatsAs: 'float' | 'double'
   private steps = 0
+
+  constructor(floatsAs: 'float' | 'double') {
+    this.floatsAs = floatsAs
+  }
 
   defaultOf(field: AvroField): Buffer | null {
     if (field.default === undefined || this.open.has(field)) return null
@@ -28,6 +33,7 @@ class DefaultWriter {
 
   private bytes(type: AvroType, json: unknown): Buffer | null {
     if (++this.steps > MOST_STEPS) return null
+    if (type.type === 'float') return floating(json, this.floatsAs)
     if (type.type === 'union') return this.branch(type.branches, json)
     if (type.type === 'array') return Array.isArray(json) ? block(json.map((one) => this.bytes(type.items, one))) : null
     if (type.type !== 'map' && !('fields' in type)) return simple(type, json)
@@ -54,7 +60,7 @@ function simple(type: AvroType, json: unknown): Buffer | null {
   if (type.type === 'null') return json === null ? Buffer.alloc(0) : null
   if (type.type === 'boolean') return typeof json === 'boolean' ? Buffer.of(Number(json)) : null
   if (type.type === 'int' || type.type === 'long') return whole(json, type.type === 'int' ? 32 : 64)
-  if (type.type === 'float' || type.type === 'double') return floating(json, type.type)
+  if (type.type === 'double') return floating(json, type.type)
   if (typeof json !== 'string') return null
   if (type.type === 'enum') return type.symbols.includes(json) ? writeLong(type.symbols.indexOf(json)) : null
   if (type.type === 'fixed') return json.length === type.size ? Buffer.from(json, 'latin1') : null

@@ -2,6 +2,7 @@
 import type { AvroField } from '@millrace/schema-model'
 import type { Type } from 'avsc'
 import { defaultBytes } from './avro-defaults.ts'
+import { rememberFailure, resolverOf, type ResolverOptions } from './avro-resolvers.ts'
 
 type Fields = Readonly<Record<string, unknown>>
 type ErrorHook = (value: unknown, type: unknown) => void
@@ -22,9 +23,13 @@ export class RecordField {
   readonly order: string
   readonly _order: number
   private readonly field: AvroField
+  private readonly typeOfDefault: () => Type
   private known: Buffer | null | undefined
+  private declared: Buffer | null | undefined
 
-  constructor(field: AvroField, type: Type) {
+  /** `typeOfDefault` reads floats as doubles. */
+  constructor(field: AvroField, type: Type, typeOfDefault: () => Type) {
+    this.typeOfDefault = typeOfDefault
     this.field = field
     this.name = field.name
     this.type = type as InnerType
@@ -35,13 +40,14 @@ export class RecordField {
   }
 
   private get bytes(): Buffer | null {
-    if (this.known === undefined) this.known = defaultBytes(this.field)
+    if (this.known === undefined) this.known = defaultBytes(this.field, 'float')
     return this.known
   }
 
-  /** Undefined without a default that fits the type. */
+  /** Undefined without a default that fits the type. Floats have the digits with which they are declared. */
   defaultValue(): unknown {
-    return this.bytes === null ? undefined : this.type.fromBuffer(this.bytes)
+    if (this.declared === undefined) this.declared = defaultBytes(this.field, 'double')
+    return this.declared === null ? undefined : this.typeOfDefault().fromBuffer(this.declared)
   }
 
   writeDefault(tap: { writeFixed(bytes: Buffer, length: number): void }): void {
@@ -49,8 +55,16 @@ export class RecordField {
     tap.writeFixed(this.bytes, this.bytes.length)
   }
 
+  /** What every object inherits under a name such as `constructor` is no field. A getter of its class is one. */
+  valueIn(record: Fields): unknown {
+    const { name } = this
+    const value = record[name]
+    const isBuiltIn = name === '__proto__' || (typeof value === 'function' && name in Object.prototype)
+    return isBuiltIn && !Object.hasOwn(record, name) ? undefined : value
+  }
+
   isValidIn(record: Fields, check: (value: unknown) => boolean): boolean {
-    const value = isInherited(this.name) && !Object.hasOwn(record, this.name) ? undefined : record[this.name]
+    const value = this.valueIn(record)
     return (value === undefined && this.bytes !== null) || check(value)
   }
 }
@@ -61,7 +75,7 @@ export function recordMethods(record: Type, fields: readonly RecordField[]): obj
   const each = (line: (at: number, name: string) => string): string =>
     fields.map(({ name }, at) => line(at, name)).join('\n')
   const written = (at: number, name: string): string =>
-    `const v${at} = ${property(name)}; if (v${at} === undefined) f${at}.writeDefault(tap); else t${at}._write(tap, v${at});`
+    `const v${at} = ${name in Object.prototype ? `f${at}.valueIn(value)` : `value[${JSON.stringify(name)}]`}; if (v${at} === undefined) f${at}.writeDefault(tap); else t${at}._write(tap, v${at});`
   return {
     fields,
     _fieldsByName: Object.setPrototypeOf(Object.fromEntries(fields.map((field) => [field.name, field])), null),
@@ -76,7 +90,12 @@ export function recordMethods(record: Type, fields: readonly RecordField[]): obj
     _write: compiled(parts, `if (typeof value !== 'object') throw new Error('a record is no object');${each(written)}`),
     _check: checker(record, fields),
     _update: (resolver: { _read: unknown }, writer: Type, options: ResolverOptions): void => {
-      if (/^(?:record|error)$/.test(writer.typeName)) resolver._read = resolved(record, writer, options)
+      try {
+        if (/^(?:record|error)$/.test(writer.typeName)) resolver._read = resolved(record, writer, options)
+      } catch (error) {
+        rememberFailure(record, writer, options, error)
+        throw error
+      }
     },
   }
 }
@@ -99,14 +118,9 @@ function checker(record: Type, fields: readonly RecordField[]): InnerType['_chec
   }
 }
 
-interface ResolverOptions {
-  readonly ignoreNamespaces?: boolean
-}
-
 /** Reads the records of the writer as those of the reader. */
 function resolved(reader: Type, writer: Type, options: ResolverOptions): unknown {
-  const compared = (name = ''): string =>
-    options.ignoreNamespaces === true ? name.slice(name.lastIndexOf('.') + 1) : name
+  const compared = (name = ''): string => (options.ignoreNamespaces ? name.slice(name.lastIndexOf('.') + 1) : name)
   if (![reader.name, ...(reader.aliases ?? [])].map(compared).includes(compared(writer.name)))
     throw new Error(`no alias found for ${writer.name}`)
   const written = new Map(fieldsOf(writer).map((field) => [field.name, field]))
@@ -129,7 +143,7 @@ function resolved(reader: Type, writer: Type, options: ResolverOptions): unknown
     ({ field, at, source }) => `${key(field.name)}: ${source === undefined ? `r${at}.defaultValue()` : `v${at}`}`,
   )
   const r = targets.map(({ field, source }) =>
-    source === undefined ? field : field.type.createResolver(source.type, options),
+    source === undefined ? field : resolverOf(field.type, source.type, options),
   )
   return compiled({ r, w: fieldsOf(writer).map(({ type }) => type) }, `${steps.join('\n')} return { ${values.join()} }`)
 }
@@ -143,21 +157,11 @@ function compiled(lists: Readonly<Record<string, readonly unknown[]>>, body: str
   const constants = Object.entries(lists).map(
     ([name, list]) => `const [${list.map((_, at) => name + at).join()}] = lists.${name};`,
   )
-  // oxlint-disable-next-line typescript/no-implied-eval -- names get into the code only through `key` and `property`
+  // oxlint-disable-next-line typescript/no-implied-eval -- names get into the code only as JSON strings
   const make = new Function('lists', `${constants.join('\n')} return (tap, value) => { ${body} }`)
   return (make as (lists: object) => unknown)(lists)
 }
 
 function key(name: string): string {
   return name === '__proto__' ? '["__proto__"]' : JSON.stringify(name)
-}
-
-function property(name: string): string {
-  const quoted = JSON.stringify(name)
-  return isInherited(name) ? `Object.hasOwn(value, ${quoted}) ? value[${quoted}] : undefined` : `value[${quoted}]`
-}
-
-/** Every object has something under a name such as `constructor`. */
-function isInherited(name: string): boolean {
-  return name in Object.prototype
 }

@@ -4,6 +4,7 @@ import type * as Avsc from 'avsc'
 import { writeLong } from './avro-bytes.ts'
 import { AvroCompiler } from './avro-compiler.ts'
 import type { InnerType } from './avro-records.ts'
+import { resolverOf, type ResolverOptions } from './avro-resolvers.ts'
 import { withoutMap } from './maps.ts'
 import { resolvedReferences } from './references.ts'
 import type { Schema } from './schemas.ts'
@@ -102,7 +103,20 @@ function eachElement(tap: Tap, next: () => void): void {
   }
 }
 
+/** The method with which an array or a map reads that of a writer. */
+function updating(typeName: string, part: 'itemsType' | 'valuesType'): PropertyDescriptor {
+  type Container = Type & Element & Record<typeof part, Type>
+  return {
+    value(this: Container, resolver: Record<string, unknown>, writer: Container, options: ResolverOptions): void {
+      if (writer.typeName !== typeName) return
+      resolver[part] = resolverOf(this[part], writer[part], options)
+      resolver['_read'] = (this as { readonly _read: unknown })._read
+    },
+  }
+}
+
 const ARRAY = {
+  _update: updating('array', 'itemsType'),
   _read: {
     value(this: { readonly itemsType: Element }, tap: Tap): unknown[] {
       const list: unknown[] = []
@@ -118,6 +132,7 @@ const ARRAY = {
 }
 
 const MAP = {
+  _update: updating('map', 'valuesType'),
   _check: {
     value(this: InnerType, ...[value, ...rest]: Parameters<InnerType['_check']>): boolean {
       return (Object.getPrototypeOf(this) as InnerType)._check(withoutMap(value), ...rest)

@@ -1,6 +1,7 @@
 import { argument } from '@millrace/base'
 import type { Type } from 'avsc'
 import { isBytes, withoutLength, withOptionalLength } from './avro-bytes.ts'
+import { resolverOf } from './avro-resolvers.ts'
 import { type AvroTypes, avroTypes } from './avro-types.ts'
 import { reason, SchemaError } from './errors.ts'
 import type { Decoder, Encoder, SchemaLanguage } from './schema-format.ts'
@@ -101,6 +102,7 @@ function decoder<T>(writer: Type, reader: Type | null): Decoder<T> {
       if (offset === bytes.length) return value as T
       problem = offset < 0 ? 'they end too early' : `${bytes.length - offset} are left over`
     } catch (error) {
+      if (error instanceof SchemaError) throw error
       problem = reason(error)
     }
     throw new SchemaError(`the bytes do not fit their Avro schema: ${problem}`, 'Check the producer of this record.')
@@ -109,7 +111,7 @@ function decoder<T>(writer: Type, reader: Type | null): Decoder<T> {
 
 function resolve(writer: Type, reader: Type): ReturnType<Type['createResolver']> {
   try {
-    return reader.createResolver(writer, { ignoreNamespaces: true })
+    return resolverOf(reader, writer, { ignoreNamespaces: true, registry: {}, problems: new Map() })
   } catch (error) {
     throw new SchemaError(
       `the schema of the record cannot be read as the given one: ${reason(error)}`,

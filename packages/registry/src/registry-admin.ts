@@ -105,9 +105,9 @@ export class RegistryAdmin {
     return found.toSorted(bySubject)
   }
 
-  /** The schema that a record names by its id or GUID, with the schemas that it uses. It is read once. */
-  schemaWithId(id: number | string): Promise<Schema> {
-    return this.schemas.withId(id)
+  /** The schema that a record names by its id or GUID, with the schemas that it uses. It is read once. The id is one of the context of `subject`. */
+  schemaWithId(id: number | string, subject?: string): Promise<Schema> {
+    return this.schemas.withId(id, subject)
   }
 
   /**
@@ -153,7 +153,7 @@ export class RegistryAdmin {
     readonly problems: readonly string[]
     readonly warnings?: readonly SchemaWarning[]
   }> {
-    const body = await this.schemas.request(typed(schema), false)
+    const body = await this.schemas.request(subject, typed(schema), false)
     const answer = await this.http
       .request<{ is_compatible: boolean; messages?: string[]; warnings?: SchemaWarning[] }>(
         `cannot check the schema of ${subject}`,

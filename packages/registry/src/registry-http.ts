@@ -17,7 +17,7 @@ export interface ConnectionOptions {
   readonly tls?: TlsOptions
   /** Additional headers of each request. */
   readonly headers?: Readonly<Record<string, string>>
-  /** How long one request may take. Default 10 s. */
+  /** How long one request may take, and so may the function that fetches its token. Default 10 s. */
   readonly requestTimeoutMs?: number
   /** How often all addresses are tried again after a temporary failure. Default 3. */
   readonly retries?: number
@@ -79,13 +79,13 @@ export class RegistryHttp {
     path: string,
     body: unknown,
   ): Promise<HttpAnswer> {
+    const timeoutMs = this.options.requestTimeoutMs ?? 10_000
     const headers = {
       ...this.options.headers,
       accept: `${MEDIA_TYPE}, application/json`,
       ...(body === undefined ? {} : { 'content-type': MEDIA_TYPE }),
-      ...(await this.authorization(server)),
+      ...(await this.authorization(server, what, timeoutMs)),
     }
-    const timeoutMs = this.options.requestTimeoutMs ?? 10_000
     const request = {
       method,
       headers,
@@ -97,12 +97,27 @@ export class RegistryHttp {
     })
   }
 
-  private async authorization(server: Server): Promise<Record<string, string>> {
+  private async authorization(server: Server, what: string, timeoutMs: number): Promise<Record<string, string>> {
     const { auth } = this.options
     if (auth === undefined) return server.auth === null ? {} : { authorization: server.auth }
     if ('username' in auth) return { authorization: basic(`${auth.username}:${auth.password}`) }
     const { token } = auth
-    return { authorization: `Bearer ${typeof token === 'string' ? token : await token()}` }
+    return { authorization: `Bearer ${typeof token === 'string' ? token : await tokenInTime(token, what, timeoutMs)}` }
+  }
+}
+
+/** All who need a schema wait for the same request, so a token that never comes would stop them for good. */
+async function tokenInTime(token: () => string | Promise<string>, what: string, timeoutMs: number): Promise<string> {
+  const late = Promise.withResolvers<never>()
+  const timer = setTimeout(() => {
+    const problem = `${what}: the function auth.token did not return within ${timeoutMs} ms`
+    const fix = 'Check where it fetches the token, or raise requestTimeoutMs.'
+    late.reject(new MillraceError('TIMED_OUT', problem, { retriable: true, fix }))
+  }, timerMs(timeoutMs))
+  try {
+    return await Promise.race([token(), late.promise])
+  } finally {
+    clearTimeout(timer)
   }
 }
 

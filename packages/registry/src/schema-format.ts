@@ -122,9 +122,12 @@ export class SchemaFormat<T> implements Format<T> {
     const { id, register } = this.options
     if (id !== undefined) return { id, schema: await this.schemas.withId(id) }
     if (given === null) return this.schemas.latest(this.subject(context, null))
-    const schema = await this.schemas.resolve(given)
-    const subject = this.subject(context, (await this.loadLanguage(given.type)).recordName(schema))
-    return { id: await this.schemas.idOf(subject, given, register !== false), schema }
+    const named = await this.schemas.resolve(given)
+    const subject = this.subject(context, (await this.loadLanguage(given.type)).recordName(named))
+    // The id and the encoder must have the same references.
+    const pinned = await this.schemas.pinned(given, subject)
+    const schema = await this.schemas.resolve(pinned, subject)
+    return { id: await this.schemas.idOf(subject, pinned, register !== false), schema }
   }
 
   private get given(): NewSchema | null {

@@ -50,23 +50,29 @@ export interface Stored {
 /** Reads and registers schemas. What an id means is kept, because it never changes. Versions are not: a subject that was deleted begins at 1 again. */
 export class Schemas {
   private readonly http: RegistryHttp
-  private readonly byId = new Loaded<SchemaKey, Schema>()
+  private readonly byId = new Loaded<string, Schema>()
 
   constructor(http: RegistryHttp) {
     this.http = http
   }
 
-  withId(id: SchemaKey): Promise<Schema> {
-    return this.byId.load(id, async () => {
-      const path = `/schemas/${typeof id === 'number' ? 'ids' : 'guids'}/${encodeURIComponent(id)}`
+  /** Each context has ids of its own: `subject` says which is meant. A GUID may be of any. */
+  withId(id: SchemaKey, subject = ''): Promise<Schema> {
+    const context = typeof id === 'number' ? contextOf(subject) : ''
+    return this.byId.load(`${context}${id}`, async () => {
+      const query = context === '' ? '' : `?subject=${encodeURIComponent(subject)}`
+      const path =
+        typeof id === 'number'
+          ? `/schemas/ids/${id}${query}`
+          : `/schemas/guids/${encodeURIComponent(id)}?referenceFormat=qualified`
       const stored = await this.http.request<Stored>(`cannot read schema ${id}`, 'GET', path, undefined, 'schema')
-      return this.complete(stored)
+      return this.complete(stored, context)
     })
   }
 
   async latest(subject: string): Promise<{ readonly id: number; readonly schema: Schema }> {
     const stored = await this.version(subject, 'latest')
-    return { id: stored.id, schema: await this.complete(stored) }
+    return { id: stored.id, schema: await this.complete(stored, subject) }
   }
 
   /** Registers a schema, or with `register: false` finds the id that it has. Registering one that exists returns its id. */
@@ -74,43 +80,57 @@ export class Schemas {
     if (!register) return (await this.find(subject, schema)).id
     const what = `cannot register the schema of ${subject}`
     const path = `/subjects/${encodeURIComponent(subject)}/versions`
-    const body = await this.request(schema, true)
+    const body = await this.request(subject, schema, true)
     return (await this.http.request<{ id: number }>(what, 'POST', path, body, 'id')).id
   }
 
   /** The version of the subject that has this schema. */
   async find(subject: string, schema: NewSchema): Promise<Stored> {
     const what = `cannot find the schema of ${subject}`
-    const body = await this.request(schema, false)
+    const body = await this.request(subject, schema, false)
     return this.http.request<Stored>(what, 'POST', `/subjects/${encodeURIComponent(subject)}`, body, 'id')
   }
 
+  /** The schema of the subject `owner` with a version for each reference that means the latest one, which may be another at the next request. */
+  async pinned(schema: NewSchema, owner: string): Promise<NewSchema> {
+    const pin = (references: readonly SchemaReference[] | undefined, owner: string): Promise<SchemaReference[]> =>
+      Promise.all(
+        (references ?? []).map(async (one) => {
+          const subject = beside(owner, one.subject ?? one.name)
+          if (one.schema !== undefined) return { ...one, references: await pin(one.references, subject) }
+          return { ...one, version: one.version ?? (await this.version(subject, 'latest')).version }
+        }),
+      )
+    return { ...schema, references: await pin(schema.references, owner) }
+  }
+
   /** The schema with the texts of its references, without registering any. */
-  async resolve({ type, schema, references = [] }: NewSchema): Promise<Schema> {
+  async resolve({ type, schema, references = [] }: NewSchema, owner = ''): Promise<Schema> {
     const resolved = references.map(async ({ name, subject = name, version, schema, references }) => ({
       name,
       schema:
         schema === undefined
-          ? await this.complete(await this.version(subject, version ?? 'latest'))
-          : await this.resolve({ type, schema, references }),
+          ? await this.complete(await this.version(beside(owner, subject), version ?? 'latest'), beside(owner, subject))
+          : await this.resolve({ type, schema, references }, beside(owner, subject)),
     }))
     return { type, text: textOf(schema), references: await Promise.all(resolved) }
   }
 
   /** The body of a request that registers a schema or asks about it. */
-  async request({ type, schema, references = [] }: NewSchema, register: boolean): Promise<object> {
+  async request(owner: string, { type, schema, references = [] }: NewSchema, register: boolean): Promise<object> {
     const pins: Pin[] = []
-    for (const reference of references) pins.push(await this.pin(type, reference, register))
+    for (const reference of references) pins.push(await this.pin(owner, type, reference, register))
     return { schema: textOf(schema), schemaType: type, ...(pins.length === 0 ? {} : { references: pins }) }
   }
 
-  private async pin(type: SchemaType, reference: SchemaReference, register: boolean): Promise<Pin> {
+  private async pin(owner: string, type: SchemaType, reference: SchemaReference, register: boolean): Promise<Pin> {
     const { name, subject = name, schema, references } = reference
+    const place = beside(owner, subject)
     if (schema === undefined)
-      return { name, subject, version: reference.version ?? (await this.version(subject, 'latest')).version }
+      return { name, subject, version: reference.version ?? (await this.version(place, 'latest')).version }
     const used = { type, schema, references }
-    if (register) await this.idOf(subject, used, true)
-    return { name, subject, version: (await this.find(subject, used)).version }
+    if (register) await this.idOf(place, used, true)
+    return { name, subject, version: (await this.find(place, used)).version }
   }
 
   private version(subject: string, version: number | 'latest'): Promise<Stored> {
@@ -126,19 +146,57 @@ export class Schemas {
     )
   }
 
-  /** `versions` has the references that were read for the same schema, so that each is read once. */
-  private async complete(
-    { schema, schemaType = 'AVRO', references }: Stored,
-    versions = new Loaded<string, Schema>(),
-  ): Promise<Schema> {
-    const resolved = (references ?? []).map(async ({ name, subject, version }) => ({
-      name,
-      schema: await versions.load(`${version} ${subject}`, async () =>
-        this.complete(await this.version(subject, version), versions),
-      ),
-    }))
-    return { type: schemaType, text: schema, references: await Promise.all(resolved) }
+  /** `owner` is the subject under which the schema was read. Each reference is read once. */
+  private async complete(root: Stored, owner: string): Promise<Schema> {
+    const versions = new Map<string, Stored | null>()
+    const read = async (stored: Stored, owner: string): Promise<void> => {
+      const reads = pinsOf(stored, owner).map(async ({ key, subject, version }) => {
+        if (versions.has(key)) return
+        versions.set(key, null)
+        const used = await this.version(subject, version)
+        versions.set(key, used)
+        await read(used, subject)
+      })
+      await Promise.all(reads)
+    }
+    await read(root, owner)
+    return linked(root, owner, versions as ReadonlyMap<string, Stored>)
   }
+}
+
+/** `:.eu:` of the subject `:.eu:orders`; empty for one in the context of the registry's address. */
+function contextOf(subject: string): string {
+  return /^:\.[^:]*:/.exec(subject)?.[0] ?? ''
+}
+
+/** A reference without a context means that of the subject that has it. */
+function beside(owner: string, subject: string): string {
+  return contextOf(subject) === '' ? contextOf(owner) + subject : subject
+}
+
+function pinsOf({ references }: Stored, owner: string): readonly (Pin & { readonly key: string })[] {
+  return (references ?? []).map(({ name, subject: written, version }) => {
+    const subject = beside(owner, written)
+    return { name, subject, version, key: `version ${version} of ${subject}` }
+  })
+}
+
+/** The schema with its references, which `versions` has by their keys. */
+function linked(root: Stored, owner: string, versions: ReadonlyMap<string, Stored>): Schema {
+  const known = new Map<string, Schema | null>()
+  const link = (stored: Stored, owner: string): Schema => {
+    const references = pinsOf(stored, owner).map(({ name, subject, key }) => {
+      if (!known.has(key)) known.set(key, null).set(key, link(versions.get(key) as Stored, subject))
+      const schema = known.get(key) ?? null
+      if (schema !== null) return { name, schema }
+      throw new SchemaError(
+        `${key} refers to itself through its references`,
+        'Check whether one of their subjects was deleted permanently and created again.',
+      )
+    })
+    return { type: stored.schemaType ?? 'AVRO', text: stored.schema, references }
+  }
+  return link(root, owner)
 }
 
 /** A file from Windows may begin with a byte order mark, which would make it another schema. */

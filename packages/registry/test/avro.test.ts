@@ -221,3 +221,47 @@ test.each(['float', 'double'])('a large long keeps its sign when it is read as a
   const bytes = await encode(registry.avro<bigint>({ schema: '"long"' }), -(2n ** 60n))
   expect(await decode(registry.avro<number>({ schema: JSON.stringify(schema) }), bytes)).toBe(-(2 ** 60))
 })
+
+const status = (...symbols: string[]): object => ({ type: 'enum', name: 'Status', symbols })
+
+test.each([
+  ['symbol', status('A', 'B'), status('A'), 'B', 'lacks the symbol B of'],
+  ['branch', ['null', 'string', 'int'], ['null', 'string'], 7, 'cannot read the branch int'],
+  ['union', ['null', 'string'], 'string', null, 'cannot read the branch null'],
+])('a reader that lacks a %s fails only for the records that use it', async (_, written, read, other, message) => {
+  const places: readonly (readonly [(type: unknown) => unknown, (value: unknown) => unknown])[] = [
+    [(type) => type, (value) => value],
+    [(type) => record({ name: 'a', type }), (a) => ({ a })],
+    [(items) => ['null', { type: 'array', items }], (value) => [value]],
+    [(values) => ({ type: 'map', values }), (a) => ({ a })],
+  ]
+  for (const [typeAt, valueAt] of places) {
+    await using server = await FakeRegistry.start()
+    const registry = schemaRegistry({ url: server.url })
+    const writer = registry.avro({ schema: JSON.stringify(typeAt(written)) })
+    const reader = registry.avro({ schema: JSON.stringify(typeAt(read)) })
+    await expect(decode(reader, await encode(writer, valueAt(other)))).rejects.toMatchObject({
+      message: expect.stringContaining(message),
+      fix: expect.stringContaining('leave `schema` out'),
+    })
+    expect(await decode(reader, await encode(writer, valueAt('A')))).toStrictEqual(valueAt('A'))
+  }
+})
+
+test('a record that cannot be read says why in each place where it is used', async () => {
+  await using server = await FakeRegistry.start()
+  const registry = schemaRegistry({ url: server.url })
+  const schema = (...fields: object[]): object =>
+    record(
+      { name: 'from', type: ['null', { type: 'record', name: 'Address', fields }] },
+      { name: 'to', type: ['null', 'Address'] },
+    )
+  const writer = registry.avro<object>({ schema: schema() })
+  const reader = registry.avro<object>({ schema: schema(id) })
+  const empty = { from: null, to: null }
+  expect(await decode(reader, await encode(writer, empty))).toStrictEqual(empty)
+  for (const place of ['from', 'to'])
+    await expect(decode(reader, await encode(writer, { ...empty, [place]: {} }))).rejects.toThrow(
+      'no matching field for default-less shop.Address.id',
+    )
+})

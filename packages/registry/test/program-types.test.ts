@@ -120,3 +120,34 @@ test('proto2 has text that is not UTF-8, and lacks the unknown numbers of an enu
   const bytes = await encode(format, { e: 7, s: 'a' })
   expect(await decode(format, Buffer.concat([bytes.subarray(0, -1), Buffer.of(0xfc)]))).toStrictEqual({ s: '\uFFFD' })
 })
+
+test('the default of a float is read as it is declared, and written as a float', async () => {
+  await using server = await FakeRegistry.start()
+  const registry = schemaRegistry({ url: server.url })
+  const withFields = (...fields: object[]): Format<object> =>
+    registry.avro<object>({ schema: { type: 'record', name: 'Order', fields } })
+  const rate = { name: 'rate', type: 'float', default: 0.1 }
+  const format = withFields(
+    rate,
+    { name: 'list', type: { type: 'array', items: ['float', 'null'] }, default: [3.14159265] },
+    { name: 'inner', type: { type: 'record', name: 'Inner', fields: [rate] }, default: {} },
+  )
+  const old = await encode(withFields(), {})
+  expect(await decode(format, old)).toStrictEqual({ rate: 0.1, list: [3.14159265], inner: { rate: 0.1 } })
+  expect(await decode(format, await encode(format, {}))).toMatchObject({ rate: Math.fround(0.1) })
+})
+
+test('a getter of a class is a field under any name, and what every object inherits is none', async () => {
+  const value: unknown = Object.create(Object.defineProperty({}, 'valueOf', { get: () => 'given' }))
+  const fields = ['valueOf', 'toString', '__proto__'].map((name) => ({ name, type: 'string', default: 'default' }))
+  const schema = JSON.stringify(['null', { type: 'record', name: 'Order', fields }])
+  const order = (await through((registry) => registry.avro({ schema }), value)) as object
+  expect(Object.values(order)).toStrictEqual(['given', 'default', 'default'])
+})
+
+test.each([
+  'edition = "2024"; export message M { local enum E { A = 0; } export message N { E e = 1; } N n = 1; } local enum F { B = 0; }',
+  'syntax = "proto3"; message M { local n = 1; export message = 2; } message local { export e = 1; } enum export { A = 0; }',
+])('export and local are keywords from edition 2024 on: %s', async (schema) => {
+  expect(await through((registry) => registry.protobuf({ schema }), { n: { e: 'A' } })).toMatchObject({ n: { e: 'A' } })
+})

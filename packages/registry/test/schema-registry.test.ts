@@ -284,3 +284,18 @@ test('no schema is compatible with a version that does not exist', async () => {
   server.failures.push(new Refusal(404, 40402, 'Version 9 not found.'))
   await expect(admin.checkCompatibility('orders-value', { schema }, { version: 9 })).rejects.toThrow('Version 9')
 })
+
+test('a token that never comes is asked for again', async () => {
+  await using server = await FakeRegistry.start()
+  let calls = 0
+  const token = (): Promise<string> => new Promise(() => calls++)
+  const format = schemaRegistry({ url: server.url, auth: { token }, requestTimeoutMs: 10, retries: 0 }).avro()
+  for (const expected of [1, 2]) {
+    await expect(decode(format, Buffer.from('000000000102', 'hex'))).rejects.toMatchObject({
+      code: 'TIMED_OUT',
+      retriable: true,
+      message: expect.stringContaining('auth.token'),
+    })
+    expect(calls).toBe(expected)
+  }
+})

@@ -22,7 +22,7 @@ export async function writeSchemaTypes(
         : await Promise.all([...new Set(subjects)].map((subject) => admin.schema(subject)))
     const schemas: SubjectSchema[] = []
     for (const { subject, id } of latest) {
-      const one = { subject, schema: await admin.schemaWithId(id) }
+      const one = { subject, schema: await admin.schemaWithId(id, subject) }
       if (await isUsable(one)) schemas.push(one)
     }
     return { source: await typeScriptOf(schemas), names: schemas.map(({ subject }) => subject) }

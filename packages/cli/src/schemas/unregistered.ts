@@ -55,7 +55,8 @@ export async function compareUnregistered(
   },
 ): Promise<Readonly<Record<'problems' | 'warnings', readonly Incompatibility[]>>> {
   const { byAge, InvalidSchema, LANGUAGES } = await import('@millrace/registry-server')
-  const stored = version === null ? null : await admin.schemaWithId((await admin.schema(schema.subject, version)).id)
+  const stored =
+    version === null ? null : await admin.schemaWithId((await admin.schema(schema.subject, version)).id, schema.subject)
   try {
     const next = LANGUAGES[schema.type].parse(schema.schema, referencesInFolder(schema, folder))
     if (stored === null) return { problems: [], warnings: [] }

@@ -27,6 +27,11 @@ describe('the text of a .proto file', () => {
     expect(protobuf.parse(text, []).canonical).toBe(text)
   })
 
+  test('keeps export and local', () => {
+    const { canonical } = protobuf.parse('edition = "2024"; export message A { local enum E { X = 0; } }', [])
+    expect(canonical).toMatch(/export message A \{\s+local enum E \{/)
+  })
+
   test('may have the escapes of C', () => {
     const given = String.raw`syntax = "proto3"; option java_package = "\x61\142\u00fc\U0001F600\n";`
     expect(protobuf.parse(given, []).canonical).toContain(String.raw`option java_package = "abü😀\n";`)

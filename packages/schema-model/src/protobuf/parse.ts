@@ -29,6 +29,7 @@ type Changeable<T> = { -readonly [K in keyof T]: T[K] extends readonly (infer E)
 class Parser {
   private readonly tokens: Tokens
   private depth = 0
+  private edition: string | null = null
 
   constructor(tokens: Tokens) {
     this.tokens = tokens
@@ -48,7 +49,7 @@ class Parser {
     }
     const read: Readonly<Record<string, (comment: string) => void>> = {
       syntax: () => (file.syntax = this.assigned('"proto2" or "proto3"')),
-      edition: () => (file.edition = this.assigned('an edition')),
+      edition: () => (file.edition = this.edition = this.assigned('an edition')),
       package: () => (file.package = tokens.word('the name of the package')),
       import: () => file.imports.push(this.import()),
       option: () => file.options.push(parseOptionStatement(tokens)),
@@ -60,9 +61,11 @@ class Parser {
     while (!tokens.isEnd) {
       const { comment, peek } = tokens
       if (tokens.skip(';')) continue
-      if (!Object.hasOwn(read, peek)) throw tokens.error(`one of ${Object.keys(read).join(', ')}`)
+      if (!Object.hasOwn(read, peek) && !this.isVisibility(peek))
+        throw tokens.error(`one of ${Object.keys(read).join(', ')}`)
       tokens.take()
-      read[peek]?.(comment)
+      if (this.isVisibility(peek)) file.types.push(this.visibleType(peek, comment))
+      else read[peek]?.(comment)
     }
     return file
   }
@@ -75,6 +78,16 @@ class Parser {
   private import(): Import {
     const kind = this.tokens.isText ? '' : this.tokens.word('"public", "weak" or the path of the import')
     return { path: this.tokens.text('the path of the import'), kind }
+  }
+
+  private isVisibility(word: string): word is 'export' | 'local' {
+    return (word === 'export' || word === 'local') && Number(this.edition) >= 2024
+  }
+
+  private visibleType(visibility: 'export' | 'local', comment: string): Message | Enum {
+    if (this.tokens.skip('enum')) return { ...this.enumeration(comment), visibility }
+    if (this.tokens.skip('message')) return { ...this.message(comment), visibility }
+    throw this.tokens.error('"message" or "enum"')
   }
 
   private message(comment: string): Message {
@@ -105,6 +118,8 @@ class Parser {
     // These words may also be the type of a field, whose name follows instead.
     if (first === 'message') message.types.push(this.message(comment))
     else if (first === 'enum') message.types.push(this.enumeration(comment))
+    else if (this.isVisibility(first) && ['message', 'enum'].includes(tokens.peek))
+      message.types.push(this.visibleType(first, comment))
     else if (first === 'extend') message.extensions.push(this.extension(comment))
     else if (first === 'oneof') message.oneofs.push({ ...this.oneof(comment), after: message.fields.length })
     else if (first === 'option') message.options.push(parseOptionStatement(tokens))

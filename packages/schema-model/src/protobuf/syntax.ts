@@ -25,7 +25,12 @@ interface Declared {
   readonly options: readonly Option[]
 }
 
-export interface Message extends Declared {
+interface DeclaredType extends Declared {
+  /** Whether other files may use it, from edition 2024 on. */
+  readonly visibility?: 'export' | 'local'
+}
+
+export interface Message extends DeclaredType {
   readonly kind: 'message'
   /** The numbers and names of each statement: `2, 9 to 11`, `"old"`. */
   readonly reserved: readonly string[]
@@ -55,7 +60,7 @@ export interface Oneof extends Declared {
   readonly fields: readonly Field[]
 }
 
-export interface Enum extends Declared {
+export interface Enum extends DeclaredType {
   readonly kind: 'enum'
   readonly reserved: readonly string[]
   readonly values: readonly EnumValue[]

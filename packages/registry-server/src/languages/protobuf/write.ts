@@ -45,7 +45,11 @@ function indented(text: string): string {
 }
 
 function typeText(type: Message | Enum): string {
-  return type.kind === 'enum' ? enumText(type) : commentText(type) + messageText(`message ${type.name}`, type)
+  return type.kind === 'enum' ? enumText(type) : commentText(type) + messageText(headOf(type), type)
+}
+
+function headOf({ visibility, kind, name }: Message | Enum): string {
+  return `${visibility === undefined ? '' : `${visibility} `}${kind} ${name}`
 }
 
 function messageText(head: string, message: Message): string {
@@ -91,7 +95,7 @@ function enumText(type: Enum): string {
       (value) => `${commentText(value)}${value.name} = ${value.number}${optionsText(value.options)};\n`,
     ),
   ]
-  return `${commentText(type)}enum ${type.name} {${members(content, (line) => line)}}\n`
+  return `${commentText(type)}${headOf(type)} {${members(content, (line) => line)}}\n`
 }
 
 function extensionText(extension: Extension): string {

@@ -1,0 +1,85 @@
+// As Avro specifies, a symbol or branch that the reader lacks is an error only for the records that use it. avsc refuses the whole schema.
+import type { Type, types as Types } from 'avsc'
+import { reason, SchemaError } from './errors.ts'
+
+interface Tap {
+  pos: number
+  readLong(): number
+}
+
+/** Reads the values of a writer's type as those of a reader's. */
+export interface Resolver {
+  _read(tap: Tap): unknown
+}
+
+export interface ResolverOptions {
+  readonly ignoreNamespaces: boolean
+  /** avsc's resolvers of records, by `READER:WRITER`. */
+  readonly registry: Record<string, Resolver>
+  /** Why records cannot be read, by the name of the writer's. */
+  readonly problems: Map<string | undefined, unknown>
+}
+
+/** Throws if the reader can read no value of the writer. */
+export function resolverOf(reader: Type, writer: Type, options: ResolverOptions): Resolver {
+  if (!writer.typeName.startsWith('union:')) return reader.createResolver(writer, options) as unknown as Resolver
+  const problems: unknown[] = []
+  const branches = (writer as Types.UnwrappedUnionType).types.map((branch): Resolver => {
+    try {
+      return resolverOf(reader, branch, options)
+    } catch (error) {
+      // A union of the reader does not tell why its branches have failed.
+      const problem = options.problems.get(branch.name) ?? error
+      problems.push(problem)
+      return { _read: () => refuse(`cannot read the branch ${branch.branchName} of a union: ${reason(problem)}`) }
+    }
+  })
+  if (problems.length > 0 && problems.length === branches.length) throw problems[0]
+  const resolver = {
+    _readerType: reader,
+    _peek: (reader as unknown as { readonly _peek: unknown })._peek,
+    _read: (tap: Tap): unknown => {
+      const index = tap.readLong()
+      const branch = branches[index]
+      if (branch === undefined) throw new Error(`invalid union index: ${index}`)
+      return branch._read(tap)
+    },
+  }
+  return resolver
+}
+
+/** avsc keeps the resolver of two records before it is complete, so that later places would take one that has failed for a good one. */
+export function rememberFailure(reader: Type, writer: Type, options: ResolverOptions, error: unknown): void {
+  const key = `${reader.name}:${writer.name}`
+  // Records that contain this one may have its resolver already.
+  ;(options.registry[key] as Resolver)._read = () => refuse(`cannot read ${writer.name}: ${reason(error)}`)
+  options.problems.set(writer.name, error)
+  Object.defineProperty(options.registry, key, {
+    get: () => {
+      throw error
+    },
+  })
+}
+
+/** Replaces `_update` of avsc's enums. */
+export function updateEnum(this: Types.EnumType, resolver: Resolver, writer: Type, options: ResolverOptions): void {
+  const { _update } = this.constructor.prototype as { _update(this: object, ...parts: readonly unknown[]): void }
+  if ((this as { readonly default?: string }).default !== undefined)
+    return _update.call(this, resolver, writer, options)
+  // With a default avsc compares only the names.
+  const probe: Partial<Resolver> = {}
+  _update.call(Object.create(this, { default: { value: null } }) as object, probe, writer, options)
+  if (probe._read === undefined) return
+  const symbols = new Set(this.symbols)
+  resolver._read = (tap) => {
+    const symbol = (writer as unknown as Resolver)._read(tap) as string
+    return symbols.has(symbol) ? symbol : refuse(`lacks the symbol ${symbol} of ${this.name}, which has no default`)
+  }
+}
+
+function refuse(problem: string): never {
+  throw new SchemaError(
+    `the record cannot be read: the given schema ${problem}`,
+    'Add what the given schema lacks, or leave `schema` out to read the record as it was written.',
+  )
+}

@@ -1,0 +1,93 @@
+import { expect, test } from 'vitest'
+import { schemaRegistry } from '../src/index.ts'
+import { FakeRegistry } from './fake-registry.ts'
+import { decode, encode } from './round-trip.ts'
+
+const currency = (...symbols: string[]): string => JSON.stringify({ type: 'enum', name: 'Currency', symbols })
+const holding = (name: string, type: string): string =>
+  JSON.stringify({ type: 'record', name, fields: [{ name: 'a', type }] })
+const pin = (name: string, subject = name): object => ({ name, subject, version: 1 })
+const path = (subject: string, version: number | string = 1): string =>
+  `/subjects/${encodeURIComponent(subject)}/versions/${version}`
+
+/** Two subjects of one name. */
+const CURRENCIES = Object.fromEntries(
+  [1, 'latest'].flatMap((version) => [
+    [path('Currency', version), { version: 1, schema: currency('USD', 'EUR') }],
+    [path(':.eu:Currency', version), { version: 1, schema: currency('EUR', 'USD') }],
+  ]),
+)
+
+test('a reference without a context is in that of the schema that has it', async () => {
+  await using server = await FakeRegistry.start({
+    ...CURRENCIES,
+    '/schemas/ids/1': { schema: holding('Order', 'Money'), references: [pin('Money', ':.eu:Money')] },
+    [path(':.eu:Money')]: { schema: holding('Money', 'Currency'), references: [pin('Currency')] },
+  })
+  const format = schemaRegistry({ url: server.url }).avro()
+  expect(await decode(format, Buffer.from('000000000100', 'hex'))).toStrictEqual({ a: { a: 'EUR' } })
+})
+
+test('a producer takes its references from the context of its subject', async () => {
+  await using server = await FakeRegistry.start(CURRENCIES)
+  const format = schemaRegistry({ url: server.url }).avro({
+    schema: holding('Money', 'Currency'),
+    references: [{ name: 'Currency' }],
+    subjectNameStrategy: ({ topic }) => `:.eu:${topic}-value`,
+  })
+  expect(await encode(format, { a: 'EUR' })).toStrictEqual(Buffer.from('000000000100', 'hex'))
+})
+
+test('references are registered in the context of their subject', async () => {
+  await using server = await FakeRegistry.start()
+  const { admin } = schemaRegistry({ url: server.url })
+  const references = [{ name: 'Currency', schema: currency('EUR') }]
+  await admin.register(':.eu:Money', { schema: holding('Money', 'Currency'), references })
+  expect(await admin.subjects()).toStrictEqual([':.eu:Currency', ':.eu:Money'])
+})
+
+test.each([1, 2])('a producer writes with the reference that it registers, if it changes after read %i', async (at) => {
+  const versions = [currency('USD', 'EUR'), currency('CHF', 'USD', 'EUR')].map((schema, index) => ({
+    version: index + 1,
+    schema,
+  }))
+  let reads = 0
+  await using server = await FakeRegistry.start({
+    [path('Currency', 1)]: versions[0],
+    [path('Currency', 2)]: versions[1],
+    get [path('Currency', 'latest')]() {
+      return versions[reads++ < at ? 0 : 1]
+    },
+  })
+  const registry = schemaRegistry({ url: server.url })
+  const writer = registry.avro({ schema: holding('Money', 'Currency'), references: [{ name: 'Currency' }] })
+  expect(await decode(registry.avro(), await encode(writer, { a: 'EUR' }))).toStrictEqual({ a: 'EUR' })
+})
+
+test('references that form a circle are an error', async () => {
+  await using server = await FakeRegistry.start({
+    '/schemas/ids/1': { schema: '"A"', references: [pin('A'), pin('B')] },
+    [path('A')]: { schema: holding('A', 'B'), references: [pin('B')] },
+    [path('B')]: { schema: holding('B', 'A'), references: [pin('A')] },
+  })
+  await expect(schemaRegistry({ url: server.url }).admin.schemaWithId(1)).rejects.toThrow(
+    'version 1 of A refers to itself',
+  )
+})
+
+test('an id is kept for each context', async () => {
+  let reads = 0
+  await using server = await FakeRegistry.start({
+    get '/schemas/ids/1'() {
+      return { schema: currency(`READ_${++reads}`) }
+    },
+  })
+  const { admin } = schemaRegistry({ url: server.url })
+  for (const [subject, read] of [
+    ['a', 1],
+    [':.eu:a', 2],
+    [':.eu:b', 2],
+    ['b', 1],
+  ] as const)
+    expect((await admin.schemaWithId(1, subject)).text).toBe(currency(`READ_${read}`))
+})
