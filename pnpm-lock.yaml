@@ -240,6 +240,9 @@ importers:
       '@millrace/settings':
         specifier: workspace:*
         version: link:../settings
+      '@millrace/streams':
+        specifier: workspace:*
+        version: link:../streams
       '@millrace/testing':
         specifier: workspace:*
         version: link:../testing

@@ -75,6 +75,7 @@ const MAY_IMPORT: Record<string, readonly string[]> = {
     'query',
     'console',
     'demo',
+    'streams',
     'mirror',
     'registry',
     'registry-server',
