@@ -6,7 +6,8 @@ import { describe, describeAsText, type Description } from '../graph/describe.ts
 import { picture } from '../graph/picture.ts'
 import { buildTopology, type Topology } from '../graph/topology.ts'
 import type { TimeOf } from '../graph/node.ts'
-import type { RunOptions } from '../run/options.ts'
+import { checkApp, type VersionCheck } from '../run/check-version.ts'
+import type { CheckOptions, RunOptions } from '../run/options.ts'
 import { startWorker, type Worker } from '../run/worker.ts'
 import { merge } from '../steps/stateless.ts'
 import { readStore, storeTable } from '../steps/tables.ts'
@@ -137,6 +138,11 @@ export class App {
    */
   run(options: RunOptions): Promise<Worker> {
     return startWorker(this.topology(), this.idleMs, options)
+  }
+
+  /** Tells whether `run` could replace the version that has run on a cluster: for a deployment pipeline. It starts nothing, and changes nothing. */
+  check(options: CheckOptions): Promise<VersionCheck> {
+    return checkApp(this.describe('json'), options)
   }
 
   /** The operator graph. */

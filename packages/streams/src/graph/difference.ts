@@ -1,4 +1,5 @@
 import type { Description, NodeDescription } from './describe.ts'
+import { Lineage } from './lineage.ts'
 
 /** What a new version of an application changes. */
 export interface TopologyDifference {
@@ -6,7 +7,7 @@ export interface TopologyDifference {
   readonly added: readonly string[]
   /** Steps whose state the new version does not use, or cannot use. Starting it means to begin without that state. */
   readonly losesState: readonly LostState[]
-  /** Steps that keep their state and work differently from now on. */
+  /** Steps that keep their state and work differently, or get other records, from now on. */
   readonly changed: readonly string[]
 }
 
@@ -32,18 +33,25 @@ export function structureOf({
 
 /** Compares a topology with the one that has written the present state. Steps without state can come and go. */
 export function compareTopologies(before: Description, after: Description): TopologyDifference {
-  const [old, next] = [statefulSteps(before), statefulSteps(after)]
+  const [old, next] = [new Lineage(before), new Lineage(after)]
   const losesState: LostState[] = []
   const changed: string[] = []
-  for (const [name, step] of old) {
-    const why =
-      before.application === after.application
-        ? lossOf(step, next.get(name))
-        : `the application was named ${before.application}`
-    if (why !== null) losesState.push({ step: name, why })
-    else if (JSON.stringify(step.settings) !== JSON.stringify(next.get(name)?.settings)) changed.push(name)
+  for (const [name, step] of old.steps) {
+    const kept = next.steps.get(name)
+    if (before.application !== after.application)
+      losesState.push({ step: name, why: `the application was named ${before.application}` })
+    else if (kept === undefined) losesState.push({ step: name, why: 'there is no step of this name any more' })
+    else {
+      const why = otherStructure(step, kept) ?? otherInput([old, step], [next, kept])
+      if (why !== null) losesState.push({ step: name, why })
+      else if (workOf(old, step) !== workOf(next, kept)) changed.push(name)
+    }
   }
-  return { added: [...next.keys()].filter((name) => !old.has(name)), losesState, changed }
+  return { added: [...next.steps.keys()].filter((name) => !old.steps.has(name)), losesState, changed }
+}
+
+function workOf(lineage: Lineage, step: NodeDescription): string {
+  return JSON.stringify([step.settings, lineage.originsOf(step).map((topics) => topics.toSorted())])
 }
 
 /** A text that only descriptions of the same program have, whatever version of this library has written them. */
@@ -54,15 +62,9 @@ export function programOf({ parts }: Description): string {
   return JSON.stringify(steps)
 }
 
-function statefulSteps({ parts }: Description): ReadonlyMap<string, NodeDescription> {
-  const steps = parts.flatMap(({ nodes }) => nodes).filter(({ stores }) => stores.length > 0)
-  return new Map(steps.map((step) => [step.name, step]))
-}
-
-function lossOf(before: NodeDescription, after: NodeDescription | undefined): string | null {
-  if (after === undefined) return 'there is no step of this name any more'
+function otherStructure(before: NodeDescription, after: NodeDescription): string | null {
   if (before.type !== after.type) return `it was ${before.type} and is ${after.type} now`
-  for (const setting of STRUCTURE) {
+  for (const setting of [...STRUCTURE, 'zone']) {
     const [old, next] = [before.settings[setting], after.settings[setting]]
     if (old !== next) return `${setting} was ${old ?? 'not set'} and is ${next ?? 'not set'} now`
   }
@@ -70,6 +72,27 @@ function lossOf(before: NodeDescription, after: NodeDescription | undefined): st
     return `it had the aggregates ${before.kinds} and has ${after.kinds} now`
   const lost = before.stores.filter((store) => !after.stores.includes(store))
   return lost.length === 0 ? null : `it no longer has ${lost.join(', ')}`
+}
+
+type StepIn = readonly [Lineage, NodeDescription]
+
+/** State belongs to the partitions of the topics that its task reads. So each input of a step must keep one of them. */
+function otherInput([old, before]: StepIn, [next, after]: StepIn): string | null {
+  const shares = (a: readonly string[] = [], b: readonly string[] = []): boolean => a.some((one) => b.includes(one))
+  const sides = next.sidesOf(after)
+  for (const [at, topics] of old.sidesOf(before).entries())
+    if (!shares(topics, sides[at])) return `it read ${listed(topics)} and reads ${listed(sides[at] ?? [])} now`
+  // Internal topics are named after the side of a join, whatever is written to them.
+  const [[left, right], [nextLeft, nextRight]] = [old.originsOf(before), next.originsOf(after)]
+  if (!shares(left, nextLeft) && shares(left, nextRight) && shares(right, nextLeft)) return 'its sides were swapped'
+  const [tables, nextTables] = [old.groupedTablesOf(before), next.groupedTablesOf(after)].map((all) =>
+    all.length === 0 ? 'a stream' : `the table ${listed(all.map(({ name }) => name))}`,
+  )
+  return tables === nextTables ? null : `it aggregated ${tables} and aggregates ${nextTables} now`
+}
+
+export function listed(names: readonly string[]): string {
+  return names.toSorted().join(' and ')
 }
 
 /** For the log and for errors: a line for each step. */

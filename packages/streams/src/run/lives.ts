@@ -1,8 +1,10 @@
 import { createHash } from 'node:crypto'
-import type { Client } from '@millrace/client'
+import type { Client, NewOffset } from '@millrace/client'
 import { structureOf } from '../graph/difference.ts'
-import { changelogOf, type Part, storesOf } from '../graph/topology.ts'
+import type { History } from '../graph/history.ts'
+import { changelogOf, inputsOf, nameOfPart, type Part, storesOf } from '../graph/topology.ts'
 import type { StoreSpec } from '../task/store.ts'
+import { type About, aboutIn } from './offset-metadata.ts'
 import type { State } from './state.ts'
 
 /**
@@ -16,15 +18,69 @@ export type Begins = Readonly<Record<string, number>>
 /** The store is a table without a changelog, as in earlier versions: its state follows from the topic that it was made from. */
 export const FROM_TOPIC = -1
 
-export interface LivesParts {
+/** Whether the group has offsets that a task has committed, only such that somebody has set for it, only those of others, or none, such as at first or after a long time. */
+export type Committed = 'own' | 'set' | 'others' | 'none'
+
+/** What the last commits of a task say about its stores. */
+export interface CommittedLives {
+  /** Null if an earlier version of this library has committed the offsets, or nobody. */
+  readonly lives: Lives | null
+  /** The stores of steps that these commits did not have. */
+  readonly added?: readonly string[]
+}
+
+export interface LivesParts extends CommittedLives {
   readonly client: Client
   readonly application: string
   readonly part: Part
   readonly partition: number
   readonly state: State
-  /** As they were committed; null if an earlier version has done that, or nothing was committed. */
-  readonly lives: Lives | null
-  readonly committed: 'own' | 'others' | 'none'
+  readonly committed: Committed
+}
+
+/** Each store is looked for on its own, because the topics of a part may have been in several parts. `committed` has the offsets of one partition. */
+export function committedLives(part: Part, committed: readonly NewOffset[], since: History['since']): CommittedLives {
+  const ids = idsOf(part)
+  const commits = committed
+    .map((one) => ({ ...aboutIn(one), topic: one.topic }))
+    .toSorted((a, b) => (b.at ?? 0) - (a.at ?? 0))
+  const lives: Record<string, number> = {}
+  const added: string[] = []
+  for (const step of part.steps)
+    for (const { name } of step.stores) {
+      const id = ids.get(name) ?? ''
+      const last = decidingCommit(part, { step: step.name, id }, commits)
+      const begin = (last?.version ?? Infinity) < (since[step.name] ?? 0) ? undefined : last?.lives?.[id]
+      if (begin !== undefined) lives[id] = begin
+      else if (last !== undefined) added.push(name)
+    }
+  return { lives: Object.keys(lives).length + added.length === 0 ? null : lives, added }
+}
+
+type TopicCommit = About & { readonly topic: string }
+
+/** The commit that has a store, or that would have it if the step had been there. The newest one is the first of `commits`. */
+function decidingCommit(
+  part: Part,
+  { step, id }: { readonly step: string; readonly id: string },
+  commits: readonly TopicCommit[],
+): TopicCommit | undefined {
+  const feeding = topicsBefore(part, step)
+  const has = ({ lives = {} }: TopicCommit): boolean => id in lives
+  // Without a version, the commit of a topic that is no longer read may be of an earlier step with this name.
+  const found = commits.find((one) => has(one) && (one.version !== undefined || feeding.has(one.topic)))
+  const own = part.sources.map(({ topic }) => topic)
+  if (found !== undefined || !commits.some(({ topic }) => own.includes(topic))) return found
+  // Earlier versions of this library have written the lives only with the first topic of the part, which the program may not read any more.
+  const topics = commits.some(({ topic }) => feeding.has(topic)) ? feeding : new Set([nameOfPart(part), ...own])
+  return commits.find((one) => one.lives !== undefined && (has(one) || topics.has(one.topic)))
+}
+
+function topicsBefore({ nodes }: Part, step: string): ReadonlySet<string> {
+  const names = new Set([step])
+  for (const node of nodes.toReversed())
+    if (names.has(node.name)) for (const input of inputsOf(node)) names.add(input.node)
+  return new Set(nodes.flatMap((node) => (node.kind === 'source' && names.has(node.name) ? [node.topic] : [])))
 }
 
 /** Finds out which part of each changelog belongs to the present steps. */
@@ -38,17 +94,23 @@ export async function beginsOf(parts: LivesParts): Promise<Begins> {
 
 /** Where a store begins that the committed offsets do not name. */
 async function beginOfUnknown(
-  { client, application, partition, state, lives, committed }: LivesParts,
+  { client, application, part, partition, state, added = [], committed }: LivesParts,
   store: StoreSpec,
 ): Promise<number> {
-  const { begins = {}, changelogs } = state.position
+  const { begins = {}, changelogs, topicIds } = state.position
   const isHere = changelogs[store.name] !== undefined
+  const topic = changelogOf(application, store)
+  const isAdded = added.includes(store.name)
+  // The topic of a new table may have been read before. Groups would have to take back values that they have not added.
+  if (isAdded && store.seed !== undefined && part.steps.every(({ type }) => type !== 'groupBy')) return FROM_TOPIC
+  // An earlier version of this library has committed.
+  if (committed === 'own' && !isAdded) return store.seed === undefined ? 0 : FROM_TOPIC
+  const { latest } = await client.admin.offsets(topic, partition)
   // The step has committed nothing, so what is in its changelog is that of another one.
-  if (lives !== null || (committed === 'others' && !isHere))
-    return (await client.admin.offsets(changelogOf(application, store), partition)).latest
-  const known = committed === 'own' ? undefined : begins[store.name]
-  const hadNoChangelog = store.seed !== undefined && (committed === 'own' || isHere)
-  return known ?? (hadNoChangelog ? FROM_TOPIC : 0)
+  if (isAdded || (committed === 'others' && !isHere)) return latest
+  const known = topicIds[topic] === (await client.admin.describeTopic(topic)).topicId ? begins[store.name] : undefined
+  if (store.seed === undefined || (known !== undefined && latest > 0)) return known ?? 0
+  return latest === 0 && (committed === 'set' || isHere) ? FROM_TOPIC : 0
 }
 
 /** For the next commit. */

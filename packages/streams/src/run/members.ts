@@ -3,11 +3,13 @@ import { hostname } from 'node:os'
 import { randomUUID } from 'node:crypto'
 import type { WorkGroupMember, WorkPart } from '@millrace/client'
 import { costOfMove, type Member, type MemberData, placeStandbys } from './placement.ts'
+import type { RolloutData } from './rollout.ts'
 
 export interface MembersOptions {
   readonly address: string
   /** Of the program. */
   readonly version: number
+  readonly rollout: () => RolloutData
   readonly folder: string
   readonly standbys: number
   /** The tasks that have state. */
@@ -40,9 +42,9 @@ export class Members {
 
   /** What this worker tells the others. */
   data(): string {
-    const { address, version, copies } = this.options
+    const { address, version, copies, rollout } = this.options
     const { folder, start } = this
-    return JSON.stringify({ address, version, folder, start, copies: copies() } satisfies MemberData)
+    return JSON.stringify({ address, version, folder, start, copies: copies(), ...rollout() } satisfies MemberData)
   }
 
   /** For the leader of the group. */
@@ -58,8 +60,8 @@ export class Members {
     return costOfMove(task, this.decode(data), { members, owner, standbys: this.options.standbys })
   }
 
-  /** The group has divided the tasks. */
-  assigned(members: readonly WorkGroupMember[], ownId: string): void {
+  /** The group has divided the tasks. Returns all workers. */
+  assigned(members: readonly WorkGroupMember[], ownId: string): readonly Member[] {
     this.decoded.clear()
     this.ownId = ownId
     const before = this.all
@@ -68,6 +70,7 @@ export class Members {
       .toSorted((a, b) => (a.id < b.id ? -1 : 1))
     for (const member of before) for (const task of member.tasks) this.moving.set(task, member)
     for (const { tasks } of this.all) for (const task of tasks) this.moving.delete(task)
+    return this.all
   }
 
   /** The tasks of which this worker keeps a copy. `present` has those of now: while a task is between two workers, its copies stay. */

@@ -54,6 +54,9 @@ export interface RunOptions {
   readonly log?: Logger
 }
 
+/** Options of `app.check`. It takes the others of `app.run`, too, and ignores them. */
+export type CheckOptions = Pick<RunOptions, 'brokers' | 'dropState'>
+
 export interface RunSettings extends Required<
   Omit<RunOptions, 'commitInterval' | 'sessionTimeout' | 'closeTimeout' | 'queryTimeout' | 'snapshots'>
 > {
@@ -91,10 +94,8 @@ const CHOICES = {
 
 /** Throws `MillraceError` CONFIG_INVALID for options that are invalid. */
 export function runSettings(options: RunOptions): RunSettings {
-  checkOptions('app.run', RUN, options)
-  const { brokers, stateDir, commitInterval = 100, sessionTimeout = '10s', closeTimeout = '20s' } = options
-  if (!Array.isArray(brokers) || brokers.length === 0)
-    throw invalid('brokers', "a list of addresses, such as ['localhost:9092']", brokers)
+  const { stateDir, commitInterval = 100, sessionTimeout = '10s', closeTimeout = '20s' } = options
+  const { brokers, dropState } = checkSettings(options, 'app.run')
   if (typeof stateDir !== 'string' || stateDir === '') throw invalid('stateDir', 'the path of a folder', stateDir)
   const settings = {
     brokers,
@@ -102,7 +103,7 @@ export function runSettings(options: RunOptions): RunSettings {
     guarantee: options.guarantee ?? 'exactlyOnce',
     onError: options.onError ?? 'fail',
     onOutOfRange: options.onOutOfRange ?? 'fail',
-    dropState: options.dropState ?? [],
+    dropState,
     standbys: options.standbys ?? 0,
     snapshots: options.snapshots === undefined ? null : snapshotSettings(options.snapshots),
     address: options.address ?? '',
@@ -123,6 +124,15 @@ export function runSettings(options: RunOptions): RunSettings {
   return settings
 }
 
+/** Throws as `runSettings` does. */
+export function checkSettings(options: CheckOptions, call = 'app.check'): Required<CheckOptions> {
+  checkOptions(call, RUN, options)
+  const { brokers, dropState = [] } = options
+  if (!Array.isArray(brokers) || brokers.length === 0)
+    throw invalid('brokers', "a list of addresses, such as ['localhost:9092']", brokers, call)
+  return { brokers, dropState: [dropState].flat() }
+}
+
 const MOST_BETWEEN_SNAPSHOTS_MS = 12 * 3_600_000
 
 function snapshotSettings(given: SnapshotOptions): NonNullable<RunSettings['snapshots']> {
@@ -136,8 +146,8 @@ function snapshotSettings(given: SnapshotOptions): NonNullable<RunSettings['snap
   return { storage: typeof to === 'string' ? new FolderStorage(to) : to, everyMs }
 }
 
-function invalid(name: string, expected: string, given: unknown): MillraceError {
-  return new MillraceError('CONFIG_INVALID', `app.run: ${name} must be ${expected}, not ${JSON.stringify(given)}`)
+function invalid(name: string, expected: string, given: unknown, call = 'app.run'): MillraceError {
+  return new MillraceError('CONFIG_INVALID', `${call}: ${name} must be ${expected}, not ${JSON.stringify(given)}`)
 }
 
 const ignore = (): void => undefined

@@ -1,5 +1,7 @@
+import type { RolloutData } from './rollout.ts'
+
 /** What each worker tells the others. */
-export interface MemberData {
+export interface MemberData extends Partial<RolloutData> {
   /** Where other processes reach it. */
   readonly address: string
   /** Of the program. Workers of earlier versions of this library have 0. */

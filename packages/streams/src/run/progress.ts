@@ -1,23 +1,24 @@
-import { deflateRawSync, inflateRawSync } from 'node:zlib'
 import { MillraceError } from '@millrace/base'
-import type { Assignment, Client, CommittedOffset, NewOffset, TopicMetadata } from '@millrace/client'
-import { changelogOf, nameOfPart, type Part } from '../graph/topology.ts'
+import type { Assignment, Client, NewOffset, TopicMetadata } from '@millrace/client'
+import type { History } from '../graph/history.ts'
+import { changelogOf, type Part } from '../graph/topology.ts'
 import type { ChannelTimes } from '../task/event-time.ts'
 import type { TaskCommit } from '../task/task-options.ts'
 import type { InputPlace } from './input.ts'
-import { type Lives, livesOf } from './lives.ts'
+import { type Committed, type CommittedLives, committedLives } from './lives.ts'
+import { aboutIn, metadataOf, timesIn, wasSet } from './offset-metadata.ts'
+import type { ProcessedOffsets } from './processed-offsets.ts'
 import type { State } from './state.ts'
 
 /** Where a task continues. */
-export interface Progress {
+export interface Progress extends CommittedLives {
   readonly offsets: readonly InputPlace[]
   readonly times: TaskCommit['times']
   /** Of the topics that it reads. */
   readonly topicIds: Readonly<Record<string, string>>
-  /** Null if an earlier version has committed the offsets, or nobody. */
-  readonly lives: Lives | null
-  /** Whether the group has offsets of this task, only of others, or none, such as at first or after a long time. */
-  readonly committed: 'own' | 'others' | 'none'
+  /** Of the program that runs the task now. */
+  readonly version?: number
+  readonly committed: Committed
   /** When that was, in milliseconds since 1970; null if an earlier version has done it. */
   readonly committedAt: number | null
   /**
@@ -27,141 +28,55 @@ export interface Progress {
   readonly unchecked: readonly string[]
 }
 
-/** What is in the metadata of an offset beside event time. Earlier versions ignore it. */
-interface About {
-  /** The id of the topic. An offset means nothing in another one with the same name. */
-  readonly id?: string | undefined
-  /** When it was committed, in milliseconds since 1970. */
-  readonly at?: number
-  readonly lives?: Lives | undefined
-  /** Whether the table must still be compared with the topic. */
-  readonly isUnchecked?: true
-}
-
-/** No source has these names. */
-const ABOUT = '@'
-const SHORT = '@short'
-
-/** The default of `offset.metadata.max.bytes`. */
-const MOST_METADATA = 4096
-
-/**
- * The offsets to commit. Their metadata has the event time of each source, so that a record which was late is late for the next worker, too. It is
- * compressed, because it must be shorter than 4096 bytes (`offset.metadata.max.bytes`) for hundreds of tasks that write to a repartition topic.
- */
+/** The offsets to commit. Their metadata has the event time of each source, so that a record which was late is late for the next worker, too. */
 export function committable(
   { sources }: Part,
-  {
-    offsets,
-    times,
-    topicIds = {},
-    lives,
-    unchecked = [],
-  }: Pick<Progress, 'offsets' | 'times'> & Partial<Pick<Progress, 'topicIds' | 'lives' | 'unchecked'>>,
+  progress: Pick<Progress, 'offsets' | 'times'> &
+    Partial<Pick<Progress, 'topicIds' | 'lives' | 'unchecked' | 'version'>>,
 ): NewOffset[] {
+  const { offsets, times, topicIds = {}, lives, unchecked = [], version } = progress
   const at = Date.now()
   return offsets.map(({ topic, partition, offset }) => {
     const own = sources.filter((source) => source.topic === topic).map(({ name }) => [name, times[name] ?? {}] as const)
-    const about: About = {
+    const metadata = metadataOf(own, {
       id: topicIds[topic],
+      version,
+      offset,
       // With each topic, because the next version of the program may read only one of them.
       ...(lives ? { at, lives } : {}),
       ...(unchecked.includes(topic) ? { isUnchecked: true } : {}),
-    }
-    // Earlier versions can read only the first form, which hundreds of partitions may make too long.
-    const forms = [
-      () => own,
-      () => own.map(([name, all]) => [SHORT, [name, shortTimes(all)]]),
-      // The watermark is enough to know what is late. The tasks will tell the rest.
-      () => own.map(([name, { '': reached }]) => [name, reached === undefined ? {} : { '': reached }]),
-    ]
-    let metadata = ''
-    for (const form of forms) {
-      metadata = encodeMetadata([...form(), [ABOUT, about]])
-      if (metadata.length <= MOST_METADATA) break
-    }
+    })
     return { topic, partition, offset, metadata }
   })
-}
-
-function encodeMetadata(entries: readonly unknown[]): string {
-  return deflateRawSync(JSON.stringify(entries)).toString('base64')
-}
-
-/** Times that are near to each other, as differences: the first one, and then the name, the time and the beginning of the silence of each channel. */
-type ShortTimes = readonly [first: number, channels: readonly (string | number | null)[]]
-
-function shortTimes(times: ChannelTimes): ShortTimes {
-  const all = Object.entries(times)
-  const first = Math.min(...all.flatMap(([, [time]]) => time ?? []))
-  const base = Number.isFinite(first) ? first : 0
-  const channels = all.flatMap(([name, [time, idleFrom]]) => [
-    name,
-    time === null ? null : time - base,
-    idleFrom === null ? null : idleFrom - (time ?? base),
-  ])
-  return [base, channels]
-}
-
-function longTimes([base, channels]: ShortTimes): ChannelTimes {
-  const times: Record<string, readonly [number | null, number | null]> = {}
-  for (let at = 0; at < channels.length; at += 3) {
-    const [name, since, silence] = channels.slice(at, at + 3) as [string, number | null, number | null]
-    const time = since === null ? null : base + since
-    times[name] = [time, silence === null ? null : (time ?? base) + silence]
-  }
-  return times
-}
-
-function decodeMetadata({ metadata }: CommittedOffset): [source: string, times: ChannelTimes | About][] {
-  // Somebody else may have set the offset.
-  if (metadata === '') return []
-  try {
-    const entries = JSON.parse(inflateRawSync(Buffer.from(metadata, 'base64')).toString()) as [string, unknown][]
-    return entries.map(([name, value]) => {
-      if (name !== SHORT) return [name, value as ChannelTimes | About]
-      const [source, short] = value as readonly [string, ShortTimes]
-      return [source, longTimes(short)]
-    })
-  } catch {
-    return []
-  }
 }
 
 /** What the offsets of a group say about a task, apart from where it continues. */
 export function committedState(
   part: Part,
   partition: number,
-  committed: readonly CommittedOffset[],
-): Pick<Progress, 'times' | 'lives' | 'committed' | 'committedAt'> {
-  const topics = new Set(part.sources.map(({ topic }) => topic))
-  const own = committed.filter((one) => one.partition === partition && topics.has(one.topic))
-  const times = own.flatMap(decodeMetadata).filter(([name]) => name !== ABOUT)
-  const about = own.length === 0 ? undefined : lastAbout(part, partition, committed)
+  committed: readonly NewOffset[],
+  since: History['since'] = {},
+): Pick<Progress, 'times' | 'committed' | 'committedAt'> & CommittedLives {
+  const here = committed.filter((one) => one.partition === partition)
+  const own = here.filter((one) => part.sources.some(({ topic }) => topic === one.topic))
+  const ats = own.flatMap((one) => aboutIn(one).at ?? [])
   return {
-    times: Object.fromEntries(times) as TaskCommit['times'],
-    lives: about?.lives ?? null,
-    committedAt: about?.at ?? null,
-    committed: own.length > 0 ? 'own' : committed.length > 0 ? 'others' : 'none',
+    ...committedLives(part, here, since),
+    times: Object.fromEntries(own.flatMap((one) => timesOfSources(part, one))),
+    committedAt: ats.length === 0 ? null : Math.max(...ats),
+    committed: own.length > 0 ? (own.every(wasSet) ? 'set' : 'own') : committed.length > 0 ? 'others' : 'none',
   }
 }
 
-/**
- * What the last commit of a task says about its stores. Earlier versions of this library have written it only with the first topic of the part, which the program may not read any more.
- */
-function lastAbout(part: Part, partition: number, committed: readonly CommittedOffset[]): About | undefined {
-  const topics = new Set([nameOfPart(part), ...part.sources.map(({ topic }) => topic)])
-  const stores = Object.keys(livesOf(part, {}))
-  return committed
-    .filter((one) => one.partition === partition)
-    .map((one) => ({ ...aboutIn(one), isOwn: topics.has(one.topic) }))
-    .filter(({ lives, isOwn }) => lives !== undefined && (isOwn || stores.some((store) => store in lives)))
-    .toSorted((a, b) => (b.at ?? 0) - (a.at ?? 0))[0]
-}
-
-function aboutIn(committed: CommittedOffset): About {
-  const [, about = {}] = decodeMetadata(committed).find(([name]) => name === ABOUT) ?? []
-  return about
+/** The sources of a topic are numbered, so their names change when a new version adds or removes one. Such a source gets the earliest event time of the topic. */
+function timesOfSources({ sources }: Part, committed: NewOffset): (readonly [string, ChannelTimes])[] {
+  const all = new Map(timesIn(committed))
+  const watermark = (times: ChannelTimes): number => times['']?.[0] ?? Number.MAX_SAFE_INTEGER
+  const [earliest] = [...all.values()].toSorted((a, b) => watermark(a) - watermark(b))
+  if (earliest === undefined) return []
+  return sources.flatMap(({ name, topic }) =>
+    topic === committed.topic ? [[name, all.get(name) ?? earliest] as const] : [],
+  )
 }
 
 type Offsets = State['position']['offsets']
@@ -176,21 +91,27 @@ export interface Finding {
   readonly partition: number
   readonly state: State
   readonly onOutOfRange: 'fail' | 'earliest' | 'latest'
+  /** The offsets of the group. */
+  readonly all: readonly NewOffset[]
+  readonly since: History['since']
+  readonly processed: ProcessedOffsets
 }
 
 /**
  * Finds where a task continues: with the offsets of its group. If the cluster has forgotten them, because the application did not run for long, those in the
- * state are used. A task without both begins with the first records.
+ * state are used. A task without both begins with the first records. Rejects if records would count twice from there.
  */
 export async function findProgress(finding: Finding): Promise<Progress> {
-  const { client, group, part, partition, state } = finding
+  const { client, part, partition, state, all, since, processed } = finding
   const internal = await internalTopics(finding)
-  const all = await client.admin.groups.offsets(group)
   const committed = all.filter((one) => one.partition === partition)
   const isKnown = part.sources.some(({ topic }) => committed.some((one) => one.topic === topic))
-  // Other tasks may have begun and committed already. A new part of the program has no state here.
-  const isForgotten = !isKnown && (committed.length === 0 || Object.keys(state.position.changelogs).length > 0)
-  const inState = isForgotten ? await offsetsInState(finding, internal) : state.position.offsets
+  // Other tasks may have begun and committed already. Only the changelog of a step that was added can have the state of another one.
+  const mayHaveRun =
+    committed.length === 0 ||
+    Object.keys(state.position.changelogs).length > 0 ||
+    part.steps.some(({ name, stores }) => stores.length > 0 && since[name] === undefined)
+  const inState = !isKnown && mayHaveRun ? await offsetsInState(finding, internal) : state.position.offsets
   const offsets: InputPlace[] = []
   const topicIds = Object.fromEntries(Array.from(internal.values(), (one) => [one.name, one.topicId]))
   const unchecked: string[] = []
@@ -214,7 +135,11 @@ export async function findProgress(finding: Finding): Promise<Progress> {
       }),
     })
   }
-  return { offsets, topicIds, unchecked, ...committedState(part, partition, all) }
+  const isLost = ({ topic }: InputPlace): boolean => committed.every((one) => one.topic !== topic || wasSet(one))
+  const last = await processed.recall(offsets.filter(isLost), { topicIds, position: state.position })
+  const others = all.filter((one) => !last.some(({ topic }) => topic === one.topic && partition === one.partition))
+  const found = committedState(part, partition, [...others, ...last], since)
+  return { offsets, topicIds, unchecked, ...found, committed: committedState(part, partition, all).committed }
 }
 
 /** By name: the internal topics that the part reads or writes. */

@@ -1,64 +1,162 @@
-import { createHash } from 'node:crypto'
 import { type Logger, MillraceError } from '@millrace/base'
 import type { Client } from '@millrace/client'
-import { type Duration, durationMs } from '../duration.ts'
 import { describe, type Description } from '../graph/describe.ts'
-import { compareTopologies, differenceAsText, programOf } from '../graph/difference.ts'
-import { nameOfPart, type Part, type Topology } from '../graph/topology.ts'
+import { compareTopologies, differenceAsText } from '../graph/difference.ts'
+import {
+  earlierVersionOf,
+  type History,
+  historyUntil,
+  nextVersion,
+  NO_HISTORY,
+  type StoredVersion,
+  versionOf,
+  withLates,
+  withNames,
+} from '../graph/history.ts'
+import { abandonedTopics, type Refusal, refusalsOf, refused } from '../graph/refusals.ts'
+import type { Topology } from '../graph/topology.ts'
+import { readMarker } from '../task/event-time.ts'
 import { withSortedKeys } from '../task/sorted-keys.ts'
-import type { Lates } from '../task/task-options.ts'
+import { lastVersionAtWork } from './offset-metadata.ts'
 
 const KEY = 'topology'
 const SUFFIX = '-topology'
-const MOST_EARLIER = 20
+/** In a header, because earlier versions of this library take a description with fields that they do not know for another program. */
+const HISTORY = 'millrace-history'
 
 /** What a worker must know of the other versions of its program. */
 export interface Versions {
-  readonly lates: Lates
   /** The topology, with the names that its parts had before. */
   readonly topology: Topology
   /** Workers of the highest version get the tasks. */
   readonly version: number
+  readonly history: History
 }
 
-export interface VersionCheck {
+export interface StartRules {
   readonly dropState: readonly string[]
   readonly log: Logger
+  /** Called when the program may start. If it rejects, the program does not become the stored one. */
+  readonly prepare?: () => Promise<void>
+}
+
+/** A program beside the one that is stored. */
+export interface Comparison {
+  readonly stored: StoredVersion | null
+  /** The program, with what it inherits. */
+  readonly topology: Topology
+  readonly description: Description
+  readonly isSame: boolean
 }
 
 /**
- * Compares the topology with the one that has written the state, which is in a topic, because other workers may have the state. Rejects if the new one
- * would lose some of it, apart from steps that are named in `dropState`. A worker of an earlier version can start again while those of the new one run.
+ * Compares the topology with the one that has written the state, which is in a topic, because other workers may have the state. Rejects if it cannot go on
+ * with that state, and stores it otherwise. A worker of an earlier version can start again while others run: each of its tasks then decides.
  */
-export async function checkTopology(
+export async function checkTopology(client: Client, given: Topology, rules: StartRules): Promise<Versions> {
+  const { dropState, log, prepare } = rules
+  const comparison = await compareWithStored(client, given)
+  const { stored, topology, description, isSame } = comparison
+  const own = await knownVersion(client, comparison, dropState)
+  if (stored !== null && own !== undefined) {
+    if (!isSame)
+      log.info(
+        { version: own, newest: versionOf(stored) },
+        'a newer version of the application runs, and keeps its tasks',
+      )
+    await prepare?.()
+    return { topology, version: own, history: historyUntil(own, stored.history) }
+  }
+  const refusals = await refusalsAtStart(client, comparison, dropState)
+  if (refusals.length > 0) throw refused(`This version of ${given.name} would lose state`, refusals)
+  await prepare?.()
+  const next = await successorOf(client, comparison)
+  await store(client, next)
+  const changes = stored === null ? '' : differenceAsText(compareTopologies(stored.description, description))
+  log.info({ version: versionOf(next), changes }, 'a new version of the application begins')
+  return { topology, version: versionOf(next), history: next.history }
+}
+
+/** The number of a program that does not replace the stored one. An earlier program does if no worker runs, or if it gives up the state of a newer step. */
+async function knownVersion(
   client: Client,
-  given: Topology,
-  { dropState, log }: VersionCheck,
-): Promise<Versions> {
-  const topic = `${given.name}${SUFFIX}`
-  const stored = await read(client, topic)
-  const isSorted = stored === null || stored.hasSortedKeys === true
-  const topology = withNames(isSorted ? withSortedKeys(given) : given, stored)
-  const present = withLates(describe(topology), stored)
-  const lates = latesOf(present)
-  const { version = 1, earlier = {}, ...before } = stored ?? {}
-  if (JSON.stringify(before) === JSON.stringify(present)) return { lates, topology, version }
-  if (stored !== null) {
-    const own = earlier[idOf(present)]
-    if (own !== undefined && (await isRunning(client, topology.name))) {
-      log.info({ version: own, newest: version }, 'a newer version of the application runs, and keeps its tasks')
-      return { lates, topology, version: own }
-    }
-    checkDifference(stored, present, dropState)
+  { stored, description, isSame }: Comparison,
+  dropState: readonly string[],
+): Promise<number | undefined> {
+  if (stored === null) return undefined
+  if (isSame) return versionOf(stored)
+  const own = earlierVersionOf(description, stored)
+  const goesBack = compareTopologies(stored.description, description).losesState.some(({ step }) =>
+    dropState.includes(step),
+  )
+  return own !== undefined && !goesBack && (await isRunning(client, description.application)) ? own : undefined
+}
+
+export async function compareWithStored(client: Client, given: Topology): Promise<Comparison> {
+  const stored = await storedVersion(client, given.name)
+  const before = stored?.description
+  const isSorted = before === undefined || before.hasSortedKeys === true
+  const topology = withNames(isSorted ? withSortedKeys(given) : given, before)
+  const description = withLates(describe(topology), before)
+  const isSame = JSON.stringify(before?.parts) === JSON.stringify(description.parts)
+  return { stored, topology, description, isSame }
+}
+
+/** What is stored if the program starts. */
+export async function successorOf(client: Client, { stored, description }: Comparison): Promise<StoredVersion> {
+  const offsets = stored === null ? [] : await client.admin.groups.offsets(description.application)
+  return nextVersion(description, stored, (topics) => lastVersionAtWork(offsets, topics))
+}
+
+/** Why the program cannot replace the stored one. */
+export async function refusalsAtStart(
+  client: Client,
+  { stored, description }: Comparison,
+  dropState: readonly string[],
+): Promise<Refusal[]> {
+  if (stored === null) return []
+  const { application } = description
+  const refusals = refusalsOf(stored.description, description, dropState)
+  if (refusals.length > 0) return refusals
+  const topics = abandonedTopics(stored.description, description)
+  const mayGetMore = topics.length > 0 && (await isRunning(client, application))
+  return lostOnTheWay(client, application, { topics, dropState, mayGetMore })
+}
+
+/** A refusal for each of these internal topics that has records left, or may get more. */
+export async function lostOnTheWay(
+  client: Client,
+  application: string,
+  {
+    topics,
+    dropState,
+    mayGetMore,
+  }: { readonly topics: readonly string[]; readonly dropState: readonly string[]; readonly mayGetMore: boolean },
+): Promise<Refusal[]> {
+  const refusals: Refusal[] = []
+  for (const topic of topics) {
+    const step = topic.slice(`${application}-`.length, -'-repartition'.length)
+    if (dropState.includes(step) || !(mayGetMore || (await hasUnread(client, application, topic)))) continue
+    refusals.push({
+      step,
+      why: `${step} loses the records that are on their way through ${topic}, which is no longer read`,
+      fix: `Let the version that has ${step} process them, and stop all of its workers first. To give the records up, add ${step} to dropState.`,
+    })
   }
-  const known = stored === null ? [] : [...Object.entries(earlier), [idOf(stored), version] as const]
-  const next = {
-    version: stored === null ? 1 : version + 1,
-    earlier: Object.fromEntries(known.slice(-MOST_EARLIER)),
-  }
-  await using producer = client.producer({ lingerMs: 0 })
-  await producer.send({ topic, key: KEY, value: JSON.stringify({ ...present, ...next }) })
-  return { lates, topology, version: next.version }
+  return refusals
+}
+
+async function hasUnread(client: Client, group: string, topic: string): Promise<boolean> {
+  const found = (await client.admin.listTopics()).find(({ name }) => name === topic)
+  if (found === undefined) return false
+  const committed = (await client.admin.groups.offsets(group)).filter((one) => one.topic === topic)
+  const assign = found.partitions.map((_, partition) => {
+    const offset = committed.find((one) => one.partition === partition)?.offset
+    return { topic, partition, ...(offset === undefined ? {} : { from: { offset } }) }
+  })
+  for await (const { headers } of client.consumer({ assign, until: 'end' }))
+    if (readMarker(headers) === null) return true
+  return false
 }
 
 /**
@@ -74,7 +172,7 @@ export async function checkNames(client: Client, topology: Topology): Promise<vo
     const canClash = topic === `${other}${SUFFIX}` && [...own].some((name) => name.startsWith(`${other}-`))
     if (!canClash || other === topology.name) continue
     // It may be a topic of something else, or one that this application may not read.
-    const found = await readTopic(client, topic).catch(() => null)
+    const found = (await readTopic(client, topic).catch(() => null))?.description
     const shared = found?.application === other ? namesOf(found, isNew).find((name) => own.has(name)) : undefined
     if (shared === undefined) continue
     throw new MillraceError(
@@ -93,102 +191,35 @@ function namesOf({ application, parts, internalTopics }: Description, hasIds: bo
   return [...internalTopics.map(({ name }) => name), ...(hasIds ? ids.map((id) => `${application}-${id}`) : [])]
 }
 
-function idOf(description: Description): string {
-  return createHash('sha256').update(programOf(description)).digest('base64url').slice(0, 12)
-}
-
 async function isRunning(client: Client, group: string): Promise<boolean> {
   const [found] = await client.admin.groups.describe([group])
   return found !== undefined && found.members.length > 0
 }
 
-/** A part that reads a topic which an earlier one has read is the same: it has its tasks, their state and their transactions. */
-function withNames(topology: Topology, stored: Description | null): Topology {
-  const before = (stored?.parts ?? []).map(({ name, nodes }) => {
-    const topics = nodes.flatMap((node) => (node.type === 'read' ? (node.topic ?? []) : []))
-    return { name: name ?? topics[0], topics }
-  })
-  const inherited = namesFrom(before, topology.parts, new Set())
-  // If a new version divides a part, one half can inherit a name that the other half has by itself, and only one of them would run. Then such a name stays with the half that has it.
-  const isUnique = new Set(inherited).size === inherited.length
-  const names = isUnique ? inherited : namesFrom(before, topology.parts, new Set(topology.parts.map(nameOfPart)))
-  return { ...topology, parts: topology.parts.map((part, at) => ({ ...part, name: names[at] })) }
+/** Null before the first start of the application. */
+export async function storedVersion(client: Client, application: string): Promise<StoredVersion | null> {
+  const topic = `${application}${SUFFIX}`
+  return (await client.admin.listTopics()).some(({ name }) => name === topic) ? readTopic(client, topic) : null
 }
 
-interface NamedTopics {
-  readonly name: string | undefined
-  readonly topics: readonly string[]
-}
-
-/** The name of each part: that of an earlier one with a common topic, or else its own. A name in `reserved` is not inherited by parts that have another name of their own. */
-function namesFrom(before: readonly NamedTopics[], parts: readonly Part[], reserved: ReadonlySet<string>): string[] {
-  const taken = new Set<string>()
-  return parts.map((part) => {
-    const topics = new Set(part.sources.map((source) => source.topic))
-    const own = nameOfPart(part)
-    const same = before.filter(({ name = '', topics: earlier }) => {
-      const isFree = !taken.has(name) && (name === own || !reserved.has(name))
-      return isFree && earlier.some((one) => topics.has(one))
-    })
-    const name = same.some((one) => one.name === own) ? own : (same[0]?.name ?? own)
-    taken.add(name)
-    return name
-  })
-}
-
-/** Adds the values of `late` that timers in the state can have been set with. */
-function withLates(present: Description, stored: Description | null): Description {
-  const before = new Map((stored?.parts ?? []).flatMap(({ nodes }) => nodes.map((node) => [node.name, node] as const)))
-  const parts = present.parts.map((part) => ({
-    ...part,
-    nodes: part.nodes.map((node) => {
-      const { settings, lates = [settings['late']] } = before.get(node.name) ?? node
-      const all = [...new Set([...lates, node.settings['late']])].filter((late) => typeof late === 'string')
-      return all.length > 1 ? { ...node, lates: all } : node
-    }),
-  }))
-  return { ...present, parts }
-}
-
-function latesOf({ parts }: Description): Lates {
-  const nodes = parts.flatMap((part) => part.nodes)
-  const ms = (lates: readonly string[]): number[] => lates.map((late) => durationMs(late as Duration, 'late'))
-  return Object.fromEntries(nodes.flatMap(({ name, lates }) => (lates === undefined ? [] : [[name, ms(lates)]])))
-}
-
-async function read(client: Client, topic: string): Promise<Description | null> {
-  const known = await client.admin.listTopics()
-  if (!known.some(({ name }) => name === topic)) {
-    // Another worker may create it at the same time.
-    await client.admin
-      .createTopic({ name: topic, partitions: 1, configs: { 'cleanup.policy': 'compact' } })
-      .catch(() => client.admin.describeTopic(topic))
-    return null
+async function readTopic(client: Client, topic: string): Promise<StoredVersion | null> {
+  const parse = (bytes: Uint8Array): unknown => JSON.parse(Buffer.from(bytes).toString())
+  let last: StoredVersion | null = null
+  for await (const { value, headers } of client.consumer({ assign: [{ topic }], until: 'end' })) {
+    const history = headers.find(({ key }) => key === HISTORY)?.value
+    if (value !== null)
+      last = { description: parse(value) as Description, history: history ? (parse(history) as History) : NO_HISTORY }
   }
-  return readTopic(client, topic)
-}
-
-async function readTopic(client: Client, topic: string): Promise<Description | null> {
-  let last: Description | null = null
-  for await (const { value } of client.consumer({ assign: [{ topic }], until: 'end' }))
-    if (value !== null) last = JSON.parse(Buffer.from(value).toString()) as Description
   return last
 }
 
-function checkDifference(before: Description, after: Description, dropState: readonly string[]): void {
-  const difference = compareTopologies(before, after)
-  const present = new Set(after.parts.flatMap(({ nodes }) => nodes.map(({ name }) => name)))
-  // A step of the same name would read the old state as its own.
-  const losesState = difference.losesState.filter(({ step }) => present.has(step) || !dropState.includes(step))
-  if (losesState.length === 0) return
-  const isChanged = losesState.some(({ step }) => present.has(step))
-  throw new MillraceError(
-    'CONFIG_INVALID',
-    `This version of ${after.application} would lose state:\n${differenceAsText({ ...difference, losesState })}`,
-    {
-      fix: isChanged
-        ? 'Give a step that works differently another name: it then begins without state.'
-        : `If the state is no longer needed, set dropState to ${JSON.stringify(losesState.map(({ step }) => step))}.`,
-    },
-  )
+async function store(client: Client, { description, history }: StoredVersion): Promise<void> {
+  const topic = `${description.application}${SUFFIX}`
+  // It may exist, or another worker may create it at the same time.
+  await client.admin
+    .createTopic({ name: topic, partitions: 1, configs: { 'cleanup.policy': 'compact' } })
+    .catch(() => client.admin.describeTopic(topic))
+  await using producer = client.producer({ lingerMs: 0 })
+  const headers = [{ key: HISTORY, value: Buffer.from(JSON.stringify(history)) }]
+  await producer.send({ topic, key: KEY, value: JSON.stringify(description), headers })
 }

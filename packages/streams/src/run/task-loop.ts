@@ -24,7 +24,6 @@ export interface TaskSurroundings {
   readonly client: Client
   readonly topology: Topology
   readonly counts: PartitionCounts
-  readonly lates: Lates
   readonly settings: RunSettings
   readonly idleMs: number
   /** A store of a global table. */
@@ -37,6 +36,7 @@ export interface LoopParts extends TaskSurroundings {
   readonly state: State
   readonly outputs: Outputs
   readonly progress: Progress
+  readonly lates: Lates
   /** Default: the topics take everything. */
   readonly written?: WrittenTopics
   /** Makes a snapshot of the state if one is due. */

@@ -2,16 +2,20 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { ErrorCode, doubled, isRetriable } from '@millrace/base'
 import { KafkaError, type WorkGroup } from '@millrace/client'
 import { nameOfPart, type Part } from '../graph/topology.ts'
+import type { Lates } from '../task/task-options.ts'
 import { AtLeastOnce, ExactlyOnce, type Outputs } from './outputs.ts'
 import { beginsOf, livesOf } from './lives.ts'
 import { lostDeletions, uncheckedTopics } from './lost-deletions.ts'
-import { committable, findProgress } from './progress.ts'
+import { ProcessedOffsets } from './processed-offsets.ts'
+import { committable, findProgress, type Progress } from './progress.ts'
 import { isComplete, restore } from './restore.ts'
 import { RestoreLog } from './restore-log.ts'
 import { seedTables } from './seed.ts'
 import type { State } from './state.ts'
+import type { Versions } from './stored-topology.ts'
 import { TaskLoop, type TaskSurroundings } from './task-loop.ts'
 import { openTaskState, type TaskState } from './task-state.ts'
+import { checkTask } from './task-version.ts'
 import { writtenBy, WrittenTopics } from './written-topics.ts'
 
 /** A task of this worker. */
@@ -25,12 +29,14 @@ export interface TaskStatus {
   readonly error: Error | null
 }
 
-export interface RunnerParts extends TaskSurroundings {
+export interface RunnerParts extends TaskSurroundings, Versions {
   readonly part: Part
   readonly partition: number
   readonly group: WorkGroup
   /** Resolves when nothing else in this process uses the state of the task. */
   readonly ready: Promise<void>
+  /** Resolves when no task of another version can read the same partitions, or when the signal is aborted. */
+  readonly turn: (signal: AbortSignal) => Promise<void>
   /** The task cannot go on. */
   readonly failed: (error: Error) => void
 }
@@ -116,6 +122,7 @@ export class TaskRunner {
   private async attempt(): Promise<void> {
     const { settings, topology, client, group, part } = this.parts
     const { id } = this.status
+    await this.parts.turn(this.ending.signal)
     this.restarting = new AbortController()
     await this.written.read()
     // Another worker may have the task by now, and must not be fenced.
@@ -135,18 +142,38 @@ export class TaskRunner {
       this.lastChanges = this.changes
       this.state = null
       this.running = null
+      if (this.restarting.signal.aborted) this.status = { ...this.status, state: 'starting' }
       await outputs.close()
     }
   }
 
-  private async runWith({ state, snapshots }: TaskState, outputs: Outputs): Promise<void> {
+  /** Where the task continues. Rejects if it cannot go on from there with the state that the application has. */
+  private async find(state: State): Promise<{ found: Progress; lates: Lates; processed: ProcessedOffsets }> {
+    const { client, topology, part, partition, settings, version, history } = this.parts
+    const { dropState, onOutOfRange } = settings
+    const { lates, committed } = await checkTask({ ...this.parts, dropState, fence: (task) => this.fence(task) })
+    const place = { client, part, partition, state, since: history.since }
+    const processed = await ProcessedOffsets.open({ ...place, topology })
+    const progress = await findProgress({ ...place, group: topology.name, onOutOfRange, all: committed, processed })
+    const unchecked = await uncheckedTopics({ ...place, progress })
+    return { found: { ...progress, unchecked, version }, lates, processed }
+  }
+
+  private async fence(task: string): Promise<void> {
+    const { client, topology, settings } = this.parts
+    if (settings.guarantee !== 'exactlyOnce') return
+    const outputs = new ExactlyOnce(client, topology.name, task)
+    await outputs.begin().finally(() => outputs.close())
+  }
+
+  private async runWith({ state, snapshots }: TaskState, given: Outputs): Promise<void> {
     const { client, topology, part, partition, settings } = this.parts
     const { signal } = this.ending
-    const { onOutOfRange, log } = settings
+    const { log } = settings
     const isTransactional = settings.guarantee === 'exactlyOnce'
     const place = { client, part, partition, state }
-    const known = await findProgress({ ...place, group: topology.name, onOutOfRange })
-    const found = { ...known, unchecked: await uncheckedTopics({ client, part, state, progress: known }) }
+    const { found, lates, processed } = await this.find(state)
+    const outputs = processed.writingTo(given)
     const offsets = new Map(found.offsets.map(({ topic, offset }) => [topic, offset]))
     const named = { ...place, application: topology.name, isTransactional }
     const before = await beginsOf({ ...named, ...found })
@@ -176,6 +203,7 @@ export class TaskRunner {
     const loop = await TaskLoop.create({
       ...this.parts,
       written: this.written,
+      lates,
       state,
       saveState,
       outputs,

@@ -2,23 +2,33 @@ import { ErrorCode, MillraceError } from '@millrace/base'
 import { BatchError, type Client, KafkaError, type NewTopic } from '@millrace/client'
 import { ANY_TIME, describe, LARGE } from '../graph/describe.ts'
 import type { RunSettings } from './options.ts'
+import { processedTopic } from './processed-offsets.ts'
 import { changelogOf, joinedTopics, type Part, type Topology, writersOf } from '../graph/topology.ts'
 
 /** How many partitions each topic of the application has. */
 export type PartitionCounts = ReadonlyMap<string, number>
 
-/**
- * Creates the topics that are missing: the internal ones, and those of results and failed records. Rejects if an input does not exist, or if inputs of a join are partitioned
- * differently.
- */
-export async function prepareTopics(
-  { admin }: Client,
-  topology: Topology,
-  { onError }: Pick<RunSettings, 'onError'>,
-): Promise<Map<string, number>> {
+interface TopicCounts {
+  readonly existing: PartitionCounts
+  /** As the application needs them. */
+  readonly counts: Map<string, number>
+}
+
+/** Rejects if an input does not exist, or is partitioned differently from the state or from the other inputs of a join. */
+export async function checkTopics({ admin }: Client, topology: Topology): Promise<TopicCounts> {
   const existing = new Map((await admin.listTopics()).map(({ name, partitions }) => [name, partitions.length]))
   const counts = partitionCounts(topology, existing)
   for (const part of topology.parts) checkState(topology, part, { existing, counts })
+  return { existing, counts }
+}
+
+/** Creates the topics that are missing: the internal ones, and those of results and failed records. Rejects as `checkTopics` does. */
+export async function prepareTopics(
+  client: Client,
+  topology: Topology,
+  { onError }: Pick<RunSettings, 'onError'>,
+): Promise<Map<string, number>> {
+  const { existing, counts } = await checkTopics(client, topology)
   const deadLetters =
     typeof onError === 'object' ? [{ name: onError.deadLetter, configs: { ...ANY_TIME, ...LARGE } }] : []
   const missing = [...internalTopics(topology, counts), ...resultTopics(topology), ...deadLetters].filter(
@@ -26,7 +36,7 @@ export async function prepareTopics(
   )
   if (missing.length === 0) return counts
   // Another worker may create them at the same time.
-  await admin.createTopics(missing).catch((error: unknown) => {
+  await client.admin.createTopics(missing).catch((error: unknown) => {
     const errors = error instanceof BatchError ? error.outcomes.filter((one) => one instanceof Error) : [error]
     const failure = errors.find((one) => !(one instanceof KafkaError && one.code === ErrorCode.TOPIC_ALREADY_EXISTS))
     if (failure !== undefined) throw failure
@@ -60,11 +70,12 @@ function internalTopics(topology: Topology, counts: PartitionCounts): NewTopic[]
       part.stores.map((store) => [changelogOf(topology.name, store), tasksOf(part, counts)] as const),
     ),
   )
-  return describe(topology).internalTopics.map(({ name, config }) => ({
+  const described = describe(topology).internalTopics.map(({ name, config }) => ({
     name,
     partitions: counts.get(name) ?? changelogs.get(name) ?? 1,
     configs: config,
   }))
+  return changelogs.size === 0 ? described : [...described, processedTopic(topology.name)]
 }
 
 function resultTopics({ nodes }: Topology): NewTopic[] {
@@ -111,11 +122,7 @@ function knownCounts({ name, nodes }: Topology, existing: PartitionCounts): Map<
 }
 
 /** A key belongs to another partition when there are more of them, and its state would be missing there. */
-function checkState(
-  { name }: Topology,
-  part: Part,
-  { existing, counts }: { readonly existing: PartitionCounts; readonly counts: PartitionCounts },
-): void {
+function checkState({ name }: Topology, part: Part, { existing, counts }: TopicCounts): void {
   const tasks = tasksOf(part, counts)
   for (const store of part.stores) {
     const topic = changelogOf(name, store)

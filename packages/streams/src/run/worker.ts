@@ -9,9 +9,10 @@ import { Members, taskName } from './members.ts'
 import { metricsAsText, type StreamsMetrics, workerMetrics } from './metrics.ts'
 import { type RunOptions, runSettings } from './options.ts'
 import { Queries } from './queries.ts'
+import { Rollout } from './rollout.ts'
 import { Standby } from './standby.ts'
 import { Standbys } from './standbys.ts'
-import { checkNames, checkTopology } from './stored-topology.ts'
+import { checkNames, checkTopology, type Versions } from './stored-topology.ts'
 import { StorePlaces } from './store-places.ts'
 import type { TaskSurroundings } from './task-loop.ts'
 import { TaskRunner, type TaskStatus } from './task-runner.ts'
@@ -19,11 +20,7 @@ import { folderOf } from './task-state.ts'
 import { completeConfigs, prepareTopics, tasksOf } from './topics.ts'
 import type { WorkerStore } from './worker-store.ts'
 
-type WorkerParts = Omit<TaskSurroundings, 'global' | 'counts'> & {
-  readonly counts: Map<string, number>
-  /** Of the program. */
-  readonly version: number
-}
+type WorkerParts = Omit<TaskSurroundings, 'global' | 'counts'> & Versions & { readonly counts: Map<string, number> }
 
 /** Starts a worker of an application. See `app.run`. */
 export async function startWorker(given: Topology, idleMs: number, options: RunOptions): Promise<Worker> {
@@ -32,15 +29,16 @@ export async function startWorker(given: Topology, idleMs: number, options: RunO
   let worker: Worker | null = null
   try {
     await checkNames(client, given)
-    const counts = await prepareTopics(client, given, settings)
+    let counts = new Map<string, number>()
+    const prepare = async (): Promise<void> => void (counts = await prepareTopics(client, given, settings))
+    const versions = await checkTopology(client, given, { ...settings, prepare })
     await completeConfigs(client, given).catch((error: unknown) =>
       settings.log.warn({ error }, 'the settings of internal topics cannot be completed'),
     )
-    const { topology, lates, version } = await checkTopology(client, given, settings)
-    const folder = folderOf(settings, topology.name)
+    const folder = folderOf(settings, given.name)
     await mkdir(folder, { recursive: true })
     const copies = await LocalCopies.open(folder, settings.log)
-    worker = new Worker({ client, topology, version, counts, lates, settings, idleMs }, copies)
+    worker = new Worker({ ...versions, client, counts, settings, idleMs }, copies)
     await worker.join()
     return worker
   } catch (error) {
@@ -54,6 +52,7 @@ export class Worker implements AsyncDisposable {
   private readonly parts: WorkerParts
   private readonly group: WorkGroup
   private readonly members: Members
+  private readonly rollout: Rollout
   private readonly copies: LocalCopies
   private readonly standbys: Standbys
   private readonly queries: Queries
@@ -72,9 +71,17 @@ export class Worker implements AsyncDisposable {
     const { address, standbys } = settings
     this.copies = copies
     this.standbys = new Standbys({ copies, create: (task) => this.follow(task) })
+    this.rollout = new Rollout({
+      ...parts,
+      log: settings.log,
+      hasTasks: () => this.group.parts.length > 0,
+      share: () => this.group.share(this.works),
+      pause: () => this.runners.forEach((runner) => runner.restart()),
+    })
     this.members = new Members({
       address,
       version,
+      rollout: () => this.rollout.data(),
       folder: folderOf(settings, topology.name),
       standbys,
       stateful: () => [...this.stateful.keys()],
@@ -156,15 +163,16 @@ export class Worker implements AsyncDisposable {
       group: topology.name,
       protocolType: 'streams',
       sessionTimeoutMs: settings.sessionTimeoutMs,
-      countOf: (work) => this.countOf(work),
+      countOf: (work) => this.rollout.countOf(work),
       costOf: (task, data, all) => members.costOf(task, data, all),
       memberData: () => members.data(),
       start: (tasks) => tasks.forEach((task) => this.start(task)),
       stop: async (tasks) => void (await Promise.all(tasks.map((task) => this.take(task, (runner) => runner.stop())))),
       drop: (tasks) => tasks.forEach((task) => void this.take(task, (runner) => runner.drop())),
       onAssigned: (all, { memberId }) => {
-        members.assigned(all, memberId)
+        const workers = members.assigned(all, memberId)
         if (all.length === 0 || this.closing !== null) return
+        this.rollout.assigned(workers)
         this.standbys.place(members.standbys(this.standbys.all.map(({ id }) => id)))
         this.assigned.resolve()
         this.watch.look()
@@ -180,7 +188,7 @@ export class Worker implements AsyncDisposable {
   }
 
   private get works(): string[] {
-    return this.parts.topology.parts.map(nameOfPart)
+    return this.rollout.works
   }
 
   /** The tasks with state, by name. */
@@ -244,6 +252,7 @@ export class Worker implements AsyncDisposable {
         partition: task.part,
         group: this.group,
         ready,
+        turn: (signal) => this.rollout.turn(signal),
         global: (store) => globals.store(store),
         failed: (error) => this.fail(error),
       }),
@@ -272,13 +281,6 @@ export class Worker implements AsyncDisposable {
         if (this.closing === null && this.members.hasTooMany(task)) this.group.share(this.works)
       },
     })
-  }
-
-  /** Workers of a newer version can have parts that this one does not know. They get their tasks when one of them leads the group. */
-  private countOf(work: string): number {
-    const { topology, counts } = this.parts
-    const part = topology.parts.find((one) => nameOfPart(one) === work)
-    return part === undefined ? 0 : tasksOf(part, counts)
   }
 
   private partOf(work: string): Part {

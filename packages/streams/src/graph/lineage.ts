@@ -1,0 +1,85 @@
+import type { Description, NodeDescription } from './describe.ts'
+
+/** Tells what the state of each step of a program is computed from. */
+export class Lineage {
+  /** The steps with state, by name. */
+  readonly steps: ReadonlyMap<string, NodeDescription>
+  readonly repartitions: ReadonlySet<string>
+  private readonly nodes: ReadonlyMap<string, NodeDescription>
+
+  constructor({ parts, internalTopics }: Description) {
+    const all = parts.flatMap(({ nodes }) => nodes)
+    this.nodes = new Map(all.map((node) => [node.name, node]))
+    this.steps = new Map(all.filter(({ stores }) => stores.length > 0).map((step) => [step.name, step]))
+    this.repartitions = new Set(internalTopics.filter(({ kind }) => kind === 'repartition').map(({ name }) => name))
+  }
+
+  /** All topics that are read, apart from those of global tables. */
+  get topics(): string[] {
+    return topicsIn([...this.nodes.values()])
+  }
+
+  /** For each input of a step: the topics from which its task reads the rows. Their partitions are those of its state. */
+  sidesOf(step: NodeDescription): string[][] {
+    return step.inputs.map(({ node }) => topicsIn(this.upFrom([node], ({ type }) => type !== 'read')))
+  }
+
+  /** For each input of a step: the topics of the program from which its rows come, also through internal ones. */
+  originsOf(step: NodeDescription): string[][] {
+    return step.inputs.map(({ node }) => topicsIn(this.upFrom([node])).filter((topic) => !this.repartitions.has(topic)))
+  }
+
+  /** The tables whose old values a step takes back, because it aggregates their groups. Empty for other steps. */
+  groupedTablesOf(step: NodeDescription): NodeDescription[] {
+    const way = this.upFrom(this.before(step), ({ type }) => type === 'read' || type === 'write')
+    const grouping = way.filter(({ type }) => type === 'groupBy').map(({ name }) => name)
+    return this.upFrom(grouping, ({ stores }) => stores.length === 0).filter(({ stores }) => stores.length > 0)
+  }
+
+  /** The steps with state that the records of these topics reach, also through internal topics. */
+  fedBy(topics: readonly string[]): NodeDescription[] {
+    return this.downFrom(topics).filter(({ stores }) => stores.length > 0)
+  }
+
+  /** The steps whose state is wrong if records of a topic come again. A table just ends with the same values, and so does what follows its changes. */
+  countingFrom(topic: string): NodeDescription[] {
+    const isTable = ({ type }: NodeDescription): boolean => type === 'table'
+    const asStreams = this.downFrom([topic], (node) => !isTable(node))
+    const changes = this.downFrom([topic]).filter(({ type }) => type === 'changes')
+    const reached = new Set([...asStreams, ...this.walk(changes, (node) => (isTable(node) ? [] : this.after(node)))])
+    return [...reached].filter((node) => node.stores.length > 0 && !isTable(node))
+  }
+
+  /** The nodes that the records of these topics reach. They end at a node that does not pass them. */
+  downFrom(topics: readonly string[], passes: (node: NodeDescription) => boolean = () => true): NodeDescription[] {
+    const sources = [...this.nodes.values()].filter(({ type, topic = '' }) => type === 'read' && topics.includes(topic))
+    return this.walk(sources, (node) => (passes(node) ? this.after(node) : []))
+  }
+
+  private upFrom(names: readonly string[], passes: (node: NodeDescription) => boolean = () => true): NodeDescription[] {
+    const named = (all: readonly string[]): NodeDescription[] => all.flatMap((name) => this.nodes.get(name) ?? [])
+    return this.walk(named(names), (node) => (passes(node) ? named(this.before(node)) : []))
+  }
+
+  private before({ type, topic = '', inputs }: NodeDescription): string[] {
+    return type === 'read' && this.repartitions.has(topic) ? [`write ${topic}`] : inputs.map(({ node }) => node)
+  }
+
+  private after({ name }: NodeDescription): NodeDescription[] {
+    return [...this.nodes.values()].filter((node) => this.before(node).includes(name))
+  }
+
+  private walk(
+    first: readonly NodeDescription[],
+    next: (node: NodeDescription) => readonly NodeDescription[],
+  ): NodeDescription[] {
+    const found = new Set(first)
+    for (const node of found) for (const other of next(node)) found.add(other)
+    return [...found]
+  }
+}
+
+/** The topics that these nodes read. */
+export function topicsIn(nodes: readonly NodeDescription[]): string[] {
+  return [...new Set(nodes.flatMap(({ type, topic }) => (type === 'read' ? (topic ?? []) : [])))]
+}

@@ -1,0 +1,42 @@
+import { text } from '@millrace/client'
+import { plainKeys } from '../task/keys.ts'
+import type { StoreSpec } from '../task/store.ts'
+import type { Description, NodeDescription } from './describe.ts'
+import type { Node, SourceNode } from './node.ts'
+import { buildTopology, type Topology } from './topology.ts'
+
+const FORMATS = { key: text, value: text } as Pick<SourceNode, 'key' | 'value'>
+
+/** The topology that a description is of, without the functions and formats of the program. It can be checked, and cannot run. */
+export function outlineOf({ application, parts, globalTables, internalTopics }: Description): Topology {
+  const internal = new Map(internalTopics.map((topic) => [topic.name, topic]))
+  const nodeOf = ({ topic, stores, ...node }: NodeDescription): Node => {
+    if (topic === undefined)
+      return { ...node, kind: 'step', stores: stores.map(storeOf), delayMs: 0, create: () => () => {} }
+    const { kind, partitions } = internal.get(topic) ?? {}
+    const role = kind === 'repartition' ? kind : undefined
+    const common = { name: node.name, topic, ...FORMATS }
+    const [input] = node.inputs
+    if (input === undefined) return { ...common, kind: 'source', role: role ?? 'stream', at: 'timestamp' }
+    return {
+      ...common,
+      kind: 'sink',
+      role: role ?? 'topic',
+      inputs: [input],
+      ...(partitions === undefined ? {} : { partitions }),
+    }
+  }
+  const globals = globalTables.map((topic): Node => ({
+    kind: 'source',
+    name: `global ${topic}`,
+    topic,
+    role: 'global',
+    at: 'timestamp',
+    ...FORMATS,
+  }))
+  return buildTopology(application, [...globals, ...parts.flatMap(({ nodes }) => nodes.map(nodeOf))])
+}
+
+function storeOf(name: string): StoreSpec {
+  return { name, keys: plainKeys(text), value: text, role: 'internal' }
+}

@@ -1,0 +1,64 @@
+import { MillraceError } from '@millrace/base'
+import type { Description } from './describe.ts'
+import { compareTopologies, listed } from './difference.ts'
+import { Lineage } from './lineage.ts'
+
+/** Why a version of a program cannot go on with what another one has stored. */
+export interface Refusal {
+  /** Null if it is about the application as a whole. */
+  readonly step: string | null
+  readonly why: string
+  /** What to do. */
+  readonly fix: string
+}
+
+/** The steps whose results would be wrong if `after` went on with the state of `before`. The state of those in `dropState` may be given up. */
+export function refusalsOf(before: Description, after: Description, dropState: readonly string[]): Refusal[] {
+  const [old, next] = [new Lineage(before), new Lineage(after)]
+  const { losesState, added } = compareTopologies(before, after)
+  const gone = losesState.map(({ step }) => step).filter((step) => !next.steps.has(step))
+  const lost = losesState.flatMap(({ step, why }): Refusal[] => {
+    // A step of the same name would read the old state as its own.
+    const isKept = next.steps.has(step)
+    if (!isKept && dropState.includes(step)) return []
+    const fix = isKept
+      ? `Undo that change, or give ${step} another name and add ${step} to dropState: it then begins without state.`
+      : `If the state is no longer needed, set dropState to ${JSON.stringify(gone)}.`
+    return [{ step, why: `${step} loses its state: ${why}`, fix }]
+  })
+  const incomplete = [...next.steps.values()].flatMap((step): Refusal[] => {
+    const tables = next.groupedTablesOf(step).flatMap(({ name }) => (old.steps.has(name) ? [name] : []))
+    if (!added.includes(step.name) || tables.length === 0) return []
+    const why = `${step.name} is new, and would take back values of the table ${listed(tables)} that it has never added`
+    return [
+      {
+        step: step.name,
+        why,
+        fix: `Compute ${step.name} in an application of its own, which reads the table from its beginning.`,
+      },
+    ]
+  })
+  return [...lost, ...incomplete]
+}
+
+/** The internal topics that `after` does not read any more, although it still has something that their records are on the way to. */
+export function abandonedTopics(before: Description, after: Description): string[] {
+  const [old, next] = [new Lineage(before), new Lineage(after)]
+  const written = new Set(
+    after.parts.flatMap(({ nodes }) => nodes.filter(({ type }) => type === 'write').map(({ topic }) => topic)),
+  )
+  return [...old.repartitions].filter((topic) => {
+    const reached = old.downFrom([topic], ({ stores }) => stores.length === 0)
+    const isNeeded = reached.some(
+      (node) => next.steps.has(node.name) || (node.type === 'write' && written.has(node.topic)),
+    )
+    return isNeeded && !next.repartitions.has(topic)
+  })
+}
+
+/** `what` is the first line of the message, and `fix` comes before those of the steps. */
+export function refused(what: string, refusals: readonly Refusal[], fix = ''): MillraceError {
+  return new MillraceError('CONFIG_INVALID', [`${what}:`, ...refusals.map(({ why }) => why)].join('\n'), {
+    fix: [...new Set([fix, ...refusals.map((one) => one.fix)])].join(' ').trim(),
+  })
+}

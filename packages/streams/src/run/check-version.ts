@@ -1,0 +1,83 @@
+import { MillraceError } from '@millrace/base'
+import { type Client, createClient } from '@millrace/client'
+import type { Description } from '../graph/describe.ts'
+import { compareTopologies, differenceAsText, programOf } from '../graph/difference.ts'
+import { versionOf } from '../graph/history.ts'
+import { outlineOf } from '../graph/outline.ts'
+import type { Refusal } from '../graph/refusals.ts'
+import type { Topology } from '../graph/topology.ts'
+import { type CheckOptions, checkSettings } from './options.ts'
+import { checkNames, type Comparison, compareWithStored, refusalsAtStart, successorOf } from './stored-topology.ts'
+import { checkTopics } from './topics.ts'
+
+/** What would happen if a program replaced the one that a cluster has stored. */
+export interface VersionCheck {
+  readonly application: string
+  /**
+   * - `go-on`: all steps with state stay as they are.
+   * - `migrate`: it starts, with `changes`.
+   * - `refuse`: it does not start, because of `refusals`.
+   */
+  readonly outcome: 'go-on' | 'migrate' | 'refuse'
+  /** The number of the version that was started last; null if the application has never run. */
+  readonly storedVersion: number | null
+  /** A sentence for each step that is added, changed or given up, and for tasks that are divided differently. */
+  readonly changes: readonly string[]
+  readonly refusals: readonly Refusal[]
+}
+
+/**
+ * Compares a result of `app.describe('json')` with the version that has run on a cluster, by the rules of `app.run`. It only reads. Rejects if the cluster does not
+ * answer.
+ */
+export async function checkVersion(
+  client: Client,
+  program: Description,
+  { dropState = [] }: Pick<CheckOptions, 'dropState'> = {},
+): Promise<VersionCheck> {
+  const topology = outlineOf(program)
+  const comparison = await compareWithStored(client, topology)
+  const { stored } = comparison
+  const ofSteps = await refusalsAtStart(client, comparison, dropState)
+  const refusals = ofSteps.length > 0 ? ofSteps : await refusalsOfTopics(client, topology)
+  const changes = refusals.length > 0 ? [] : await changesOf(client, comparison)
+  return {
+    application: program.application,
+    outcome: refusals.length > 0 ? 'refuse' : changes.length > 0 ? 'migrate' : 'go-on',
+    storedVersion: stored === null ? null : versionOf(stored),
+    changes,
+    refusals,
+  }
+}
+
+/** See `app.check`. */
+export async function checkApp(program: Description, options: CheckOptions): Promise<VersionCheck> {
+  const { brokers, dropState } = checkSettings(options)
+  await using client = createClient({ bootstrap: brokers, clientId: program.application })
+  return await checkVersion(client, program, { dropState })
+}
+
+async function refusalsOfTopics(client: Client, topology: Topology): Promise<Refusal[]> {
+  try {
+    await checkNames(client, topology)
+    await checkTopics(client, topology)
+    return []
+  } catch (error) {
+    if (!(error instanceof MillraceError && error.code === 'CONFIG_INVALID')) throw error
+    return [{ step: null, why: error.message, fix: error.fix ?? '' }]
+  }
+}
+
+async function changesOf(client: Client, comparison: Comparison): Promise<string[]> {
+  const { stored, description } = comparison
+  if (stored === null || programOf(stored.description) === programOf(description)) return []
+  const next = await successorOf(client, comparison)
+  const difference = compareTopologies(stored.description, description)
+  const added = difference.added.filter((step) => next.history.since[step] === versionOf(next))
+  const lines = differenceAsText({ ...difference, added }).split('\n')
+  for (const step of difference.added)
+    if (!added.includes(step)) lines.push(`${step} is back, and goes on with its state`)
+  if (next.history.sharesTasksFrom === versionOf(next))
+    lines.push('the inputs are divided into other tasks, so all of them move to the new version at once')
+  return lines.filter((line) => line !== '')
+}

@@ -1,0 +1,168 @@
+import { MillraceError } from '@millrace/base'
+import type { Client, NewOffset, NewTopic } from '@millrace/client'
+import { ANY_TIME, describe, type NodeDescription } from '../graph/describe.ts'
+import { listed } from '../graph/difference.ts'
+import type { History } from '../graph/history.ts'
+import { Lineage } from '../graph/lineage.ts'
+import type { Part, Topology } from '../graph/topology.ts'
+import type { InputPlace } from './input.ts'
+import { aboutIn, metadataOf } from './offset-metadata.ts'
+import type { CommitRecord, Outputs } from './outputs.ts'
+import type { StatePosition } from './state.ts'
+
+/** The topic that has a copy of each committed offset whose records reach a state. A task may have to read all of it, so its segments are small. */
+export function processedTopic(application: string): NewTopic {
+  const configs = { 'cleanup.policy': 'compact', 'segment.bytes': String(8 * 1024 * 1024), ...ANY_TIME }
+  return { name: `${application}-topology-offsets`, partitions: 1, configs }
+}
+
+interface Processed extends NewOffset {
+  /** The ids of the changelogs that the records before the offset have reached. It says nothing about those that were created since. */
+  readonly states: readonly string[]
+}
+
+export interface ProcessedParts {
+  readonly client: Client
+  readonly topology: Topology
+  readonly part: Part
+  readonly partition: number
+  readonly since: History['since']
+}
+
+/**
+ * Which records of its inputs a task has put into the state of the application: into its own, or through internal topics into that of other tasks. The offsets of the
+ * group say the same, until somebody sets or deletes them, or they expire.
+ *
+ * Workers of earlier versions of this library commit without it. So a task must not continue before these offsets, but they do not tell where it has to.
+ */
+export class ProcessedOffsets {
+  private readonly parts: ProcessedParts
+  private readonly lineage: Lineage
+  /** By step that the task feeds: the id of its first changelog. */
+  private readonly ids: ReadonlyMap<string, string>
+  private readonly topic: string
+
+  private constructor(parts: ProcessedParts, lineage: Lineage, ids: ReadonlyMap<string, string>) {
+    this.parts = parts
+    this.lineage = lineage
+    this.ids = ids
+    this.topic = processedTopic(parts.topology.name).name
+  }
+
+  static async open(parts: ProcessedParts): Promise<ProcessedOffsets> {
+    const { client, topology, part } = parts
+    const lineage = new Lineage(describe(topology))
+    const steps = lineage.fedBy(part.sources.map(({ topic }) => topic))
+    const changelogs = steps.map(({ stores: [first] }) => `${topology.name}-${first}-changelog`)
+    const found = steps.length === 0 ? [] : await client.admin.describeTopics(changelogs)
+    const ids = new Map(found.map(({ name, topicId }) => [name, topicId]))
+    return new ProcessedOffsets(
+      parts,
+      lineage,
+      new Map(steps.map(({ name }, at) => [name, ids.get(changelogs[at] ?? '') ?? ''])),
+    )
+  }
+
+  /** The same outputs, which write the offsets of each commit after its changes. */
+  writingTo(outputs: Outputs): Outputs {
+    if (this.ids.size === 0) return outputs
+    const { topic, parts, lineage } = this
+    const states = new Map(
+      parts.part.sources.map((source) => [source.topic, this.idsOf(lineage.fedBy([source.topic]))]),
+    )
+    const recordOf = (offset: NewOffset): CommitRecord => ({
+      topic,
+      partition: 0,
+      key: Buffer.from(`${offset.topic}-${offset.partition}`),
+      timestamp: Date.now(),
+      value: Buffer.from(JSON.stringify({ ...offset, states: states.get(offset.topic) ?? [] } satisfies Processed)),
+    })
+    return {
+      begin: () => outputs.begin(),
+      close: () => outputs.close(),
+      commit: async (commit) => {
+        const sent = await outputs.commit({ ...commit, changes: [...commit.changes, commit.offsets.map(recordOf)] })
+        return sent.filter((one) => one.topic !== topic)
+      },
+    }
+  }
+
+  /**
+   * The last commits of the inputs for which the group has none, because their offsets were set or have expired. `places` are where the task would continue in them.
+   * Rejects if a step has already counted records from there on.
+   */
+  async recall(
+    places: readonly InputPlace[],
+    { topicIds, position }: { readonly topicIds: Readonly<Record<string, string>>; readonly position: StatePosition },
+  ): Promise<NewOffset[]> {
+    if (this.ids.size === 0 || places.length === 0) return []
+    const written = await this.read()
+    return places.flatMap((place) => {
+      const last = written.get(place.topic) ?? onDisk(place, position)
+      if (last === null || aboutIn(last).id !== topicIds[place.topic]) return []
+      const counting = this.containing(last, this.lineage.countingFrom(place.topic))
+      if (place.offset < last.offset && counting.length > 0) throw countsTwice(place, last, counting)
+      if (!written.has(place.topic) || !this.isOfPresentState(last)) return []
+      // With the event time of then, the records that come again would be late.
+      return [place.offset < last.offset ? { ...last, metadata: metadataOf([], aboutIn(last)) } : last]
+    })
+  }
+
+  /** False if the changelogs were deleted since: those of the task, or if it has none, those behind it. */
+  private isOfPresentState({ topic, states }: Processed): boolean {
+    const fed = this.lineage.fedBy([topic])
+    const own = fed.filter(({ name }) => this.parts.part.steps.some((step) => step.name === name))
+    return this.idsOf(own.length > 0 ? own : fed).some((id) => states.includes(id))
+  }
+
+  /** Those of the steps whose present state has the records. */
+  private containing(last: Processed, steps: readonly NodeDescription[]): string[] {
+    const { version = 0 } = aboutIn(last)
+    const has = (step: string): boolean =>
+      last.states.includes(this.ids.get(step) ?? '') && (this.parts.since[step] ?? 0) <= version
+    return steps.map(({ name }) => name).filter(has)
+  }
+
+  private idsOf(steps: readonly NodeDescription[]): string[] {
+    return steps.flatMap(({ name }) => this.ids.get(name) ?? [])
+  }
+
+  /** By topic. */
+  private async read(): Promise<ReadonlyMap<string, Processed>> {
+    const { client, partition } = this.parts
+    const found = new Map<string, Processed>()
+    for await (const { key, value } of client.consumer({ assign: [{ topic: this.topic }], until: 'end' })) {
+      if (key === null || value === null || !Buffer.from(key).toString().endsWith(`-${partition}`)) continue
+      const last = JSON.parse(Buffer.from(value).toString()) as Processed
+      found.set(last.topic, last)
+    }
+    return found
+  }
+}
+
+/** Earlier versions of this library have written it only into the state itself. */
+function onDisk({ topic, partition }: InputPlace, { offsets, topicIds }: StatePosition): Processed | null {
+  const offset = offsets[topic]
+  if (offset === undefined) return null
+  return {
+    topic,
+    partition,
+    offset,
+    metadata: metadataOf([], { id: topicIds[topic] }),
+    states: Object.values(topicIds),
+  }
+}
+
+function countsTwice(
+  { topic, partition, offset }: InputPlace,
+  last: NewOffset,
+  steps: readonly string[],
+): MillraceError {
+  return new MillraceError(
+    'REQUEST_REFUSED',
+    `The offsets of the group were set or have expired. The task would continue at offset ${offset} of topic ${topic} partition ${partition}, but the state of ${listed(steps)} contains the records before offset ${last.offset}. They would count twice.`,
+    {
+      fix: `Set the offset of the group to ${last.offset} or more. To compute a step again from earlier records, give it another name and add the old one to dropState.`,
+    },
+  )
+}

@@ -1,0 +1,92 @@
+import { EventEmitter, once } from 'node:events'
+import type { Logger } from '@millrace/base'
+import { nameOfPart } from '../graph/topology.ts'
+import type { Member } from './placement.ts'
+import type { Versions } from './stored-topology.ts'
+import { type PartitionCounts, tasksOf } from './topics.ts'
+
+/** What a worker tells those of other versions of the program. Earlier versions of this library do not. */
+export interface RolloutData {
+  /** As in `History`. */
+  readonly sharesTasksFrom: number
+  /** By part: the number of its tasks. */
+  readonly tasksOf: Readonly<Record<string, number>>
+  /** Whether it has ended all of its tasks for a newer version, and takes no more. */
+  readonly hasYielded: boolean
+}
+
+export interface RolloutParts extends Versions {
+  readonly counts: PartitionCounts
+  readonly log: Logger
+  /** Also while it ends them. */
+  readonly hasTasks: () => boolean
+  /** Tells the group that `works` has changed. */
+  readonly share: () => void
+  /** Lets all tasks commit, and wait for their `turn` again. */
+  readonly pause: () => void
+}
+
+/**
+ * Keeps tasks from running beside those of a version that gives the same topics to other tasks: both would process the same records, and neither would fence the other.
+ *
+ * The old workers go on until a new one gets a task. Then all of them yield their tasks, and the new ones wait for that. When the last new worker has ended, the old ones take
+ * the tasks back.
+ */
+export class Rollout {
+  private readonly parts: RolloutParts
+  private readonly changes = new EventEmitter().setMaxListeners(0)
+  /** The worker of the newest version to which this one yields. */
+  private successor: Member | undefined
+  private isWaiting = false
+
+  constructor(parts: RolloutParts) {
+    this.parts = parts
+  }
+
+  /** The parts of which this worker takes tasks. */
+  get works(): string[] {
+    return this.successor === undefined ? Object.keys(this.tasksOf) : []
+  }
+
+  data(): RolloutData {
+    const { history, hasTasks } = this.parts
+    const hasYielded = this.successor !== undefined && !hasTasks()
+    return { sharesTasksFrom: history.sharesTasksFrom, tasksOf: this.tasksOf, hasYielded }
+  }
+
+  /** For the leader of the group. Parts that only a newer version has get their tasks when one of its workers leads, or when this one has yielded. */
+  countOf(work: string): number {
+    return (this.successor?.tasksOf ?? this.tasksOf)[work] ?? 0
+  }
+
+  /** The group has divided the tasks, and none of them has been started yet. */
+  assigned(members: readonly Member[]): void {
+    const { version, history, log, share, pause } = this.parts
+    const [before, wasWaiting] = [this.successor, this.isWaiting]
+    const newer = members
+      .filter(({ sharesTasksFrom = 0 }) => sharesTasksFrom > version)
+      .toSorted((a, b) => b.version - a.version)
+    this.successor = before !== undefined || newer.some(({ tasks }) => tasks.length > 0) ? newer[0] : undefined
+    const older = members.filter((one) => one.version < history.sharesTasksFrom && one.hasYielded !== true)
+    this.isWaiting = this.successor !== undefined || older.length > 0
+    if (this.isWaiting && !wasWaiting) {
+      log.info(
+        { version },
+        'workers of another version have other tasks for the same topics, so the tasks of this one wait',
+      )
+      pause()
+    }
+    if (before?.version !== this.successor?.version) share()
+    this.changes.emit('change')
+  }
+
+  /** Resolves when the tasks of this worker may run, or when the signal is aborted. */
+  async turn(signal: AbortSignal): Promise<void> {
+    while (this.isWaiting && !signal.aborted) await once(this.changes, 'change', { signal }).catch(() => undefined)
+  }
+
+  private get tasksOf(): Record<string, number> {
+    const { topology, counts } = this.parts
+    return Object.fromEntries(topology.parts.map((part) => [nameOfPart(part), tasksOf(part, counts)]))
+  }
+}
