@@ -22,6 +22,7 @@ import { addGroup, addTransaction, addQuota, addAcl, addUser } from './command-l
 import { addCluster, addQuorum, addHealth, addDoctor, addChanges } from './command-line/cluster.ts'
 import { addMigrate } from './command-line/migrate.ts'
 import { addSchema } from './command-line/schemas.ts'
+import { addStreams } from './command-line/streams.ts'
 import { addConnect, addConnector } from './command-line/connectors.ts'
 
 /** Runs one command. If it fails the process prints the reason on standard error and ends with exit code 1, or 2 for wrong arguments. */
@@ -57,6 +58,7 @@ export async function runCommandLine(argv: readonly string[]): Promise<void> {
   addConnector(program)
   addRegistry(program)
   addSchema(program)
+  addStreams(program)
   addChaos(program)
   for (const command of [program, ...program.commands]) if (command.commands.length > 0) explainUnknownCommands(command)
   pointToHelp(program, 'millrace')

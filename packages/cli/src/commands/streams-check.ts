@@ -1,0 +1,67 @@
+import { readFile } from 'node:fs/promises'
+import { pathToFileURL } from 'node:url'
+import { type App, checkVersion, type Description, type VersionCheck } from '@millrace/streams'
+import { commandProcess } from '../command-process.ts'
+import { type ClusterOptions, withClient } from '../connect.ts'
+import { UsageError } from '../failure.ts'
+import { print, printJson } from '../output.ts'
+
+interface CheckOptions extends ClusterOptions {
+  readonly dropState?: readonly string[]
+}
+
+const FIX =
+  "Give a module that exports the result of streams(), or a .json file with the result of app.describe('json')."
+
+/** Says whether the applications of a file could start. The exit code is 1 if one could not. */
+export async function checkStreams(file: string, options: CheckOptions): Promise<void> {
+  const programs = await programsIn(file)
+  await withClient(
+    options,
+    async (client) => {
+      for (const program of programs) {
+        const check = await checkVersion(client, program, { dropState: options.dropState ?? [] })
+        if (check.outcome === 'refuse') commandProcess().exitCode = 1
+        if (options.json === true) printJson(check)
+        else print(`${linesOf(check).join('\n')}\n`)
+      }
+    },
+    { outlivesReader: true },
+  )
+}
+
+async function programsIn(file: string): Promise<Description[]> {
+  let found: unknown[]
+  try {
+    found = file.endsWith('.json')
+      ? [JSON.parse((await readFile(file, 'utf8')).replace(/^\uFEFF/, ''))]
+      : [...new Set(Object.values((await import(pathToFileURL(file).href)) as object))].map((one) =>
+          isApp(one) ? one.describe('json') : null,
+        )
+  } catch (error) {
+    throw new UsageError(`${file} cannot be read: ${(error as Error).message}`, FIX)
+  }
+  const programs = found.filter(isDescription)
+  if (programs.length === 0) throw new UsageError(`${file} has no stream application.`, FIX)
+  return programs
+}
+
+/** The program has its own copy of the library, so its class is another one. */
+function isApp(value: unknown): value is App {
+  const { describe, topology } = (value ?? {}) as Partial<App>
+  return typeof describe === 'function' && typeof topology === 'function'
+}
+
+function isDescription(value: unknown): value is Description {
+  const { application, parts, globalTables, internalTopics } = (value ?? {}) as Partial<Description>
+  return typeof application === 'string' && [parts, globalTables, internalTopics].every(Array.isArray)
+}
+
+function linesOf({ application, outcome, storedVersion, changes, refusals }: VersionCheck): string[] {
+  if (outcome === 'refuse')
+    return [`${application} would be refused:`, ...refusals.flatMap(({ why, fix }) => [`- ${why}`, `  ${fix}`])]
+  if (storedVersion === null)
+    return [`${application} can start. It has not run on this cluster, and begins without state.`]
+  const goesOn = `${application} can go on with the state of version ${storedVersion}`
+  return outcome === 'go-on' ? [`${goesOn}.`] : [`${goesOn}, with changes:`, ...changes.map((change) => `- ${change}`)]
+}
