@@ -1,0 +1,78 @@
+// The model: which records each step must have processed, and which it may have.
+import { hasState, type InputName, type Program, type Result, type Step } from './programs.ts'
+
+export interface Sent {
+  readonly id: number
+  readonly input: InputName
+  readonly key: string
+  readonly timestamp: number
+  /** Whether a window may leave it out: it is late, or its window is still open at the end. */
+  readonly isOutside: boolean
+}
+
+interface Account {
+  readonly step: Step
+  readonly must: Set<number>
+  readonly may: Set<number>
+  /** Its inputs were read again, which only a step without state may show. */
+  mayRepeat: boolean
+}
+
+export interface KeyedResult {
+  readonly key: string | null
+  readonly value: Result | null
+}
+
+export class Ledger {
+  private readonly accounts = new Map<number, Account>()
+
+  /** A record comes while workers of these versions run. Any of them can process it. */
+  add({ id, input, isOutside }: Sent, versions: readonly Program[]): void {
+    const readers = versions.map((program) => program.filter(({ inputs }) => inputs.includes(input)))
+    for (const step of readers.flat()) {
+      const { must, may } = this.accountOf(step)
+      may.add(id)
+      const isInAll = readers.every((steps) => steps.some(({ life }) => life === step.life))
+      if (isInAll && !(isOutside && step.kind === 'window')) must.add(id)
+    }
+  }
+
+  /** These records may be read again, because the offsets were reset or have expired. A step that is new can count them. */
+  repeat(records: readonly Sent[], program: Program): void {
+    for (const step of program) {
+      const account = this.accountOf(step)
+      for (const { id, input } of records) if (step.inputs.includes(input)) account.may.add(id)
+      account.mayRepeat = !hasState(step)
+    }
+  }
+
+  /** What is wrong with the results. Only the steps of `last` had the time to finish. */
+  faultsOf(results: readonly KeyedResult[], last: Program): string[] {
+    return [...this.accounts.values()].flatMap(({ step, must, may, mayRepeat }) => {
+      const own = results.filter(({ value }) => value?.life === step.life)
+      const final = step.kind === 'total' ? [...new Map(own.map((one) => [one.key, one])).values()] : own
+      const ids = final.flatMap(({ value }) => value?.ids ?? [])
+      const windows = step.kind === 'window' ? own.map(({ key, value }) => `${key} at ${value?.start}`) : []
+      const found = {
+        missing: last.some(({ life }) => life === step.life) ? [...must].filter((id) => !ids.includes(id)) : [],
+        extra: ids.filter((id) => !may.has(id)),
+        twice: mayRepeat ? [] : repeated(ids),
+        'second result of the window': repeated(windows),
+        'no value in the table for': own.flatMap(({ value }) => (value?.user === null ? value.ids : [])),
+      }
+      return Object.entries(found).flatMap(([what, all]) =>
+        all.length === 0 ? [] : [`${step.name} (${step.kind}): ${what} ${all.join(', ')}`],
+      )
+    })
+  }
+
+  private accountOf(step: Step): Account {
+    const account = this.accounts.get(step.life) ?? { step, must: new Set(), may: new Set(), mayRepeat: false }
+    this.accounts.set(step.life, account)
+    return account
+  }
+}
+
+function repeated<T>(list: readonly T[]): T[] {
+  return list.filter((one, at) => list.indexOf(one) !== at)
+}

@@ -1,0 +1,227 @@
+// The results of a program equal those of the model, or a start is refused. A seed makes a program, and what an operator does to it between its runs.
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { createTestCluster, type TestCluster } from '@millrace/testing'
+import { Random } from '../random.ts'
+import { Deployment, KEYS } from './deployment.ts'
+import { Ledger, type Sent } from './ledger.ts'
+import { type Change, Changes, INPUTS, NAMES, type Program, programAsText } from './programs.ts'
+
+export interface Report {
+  /** What was done, and what came of it. */
+  readonly story: string[]
+  /** Empty if nothing is wrong. */
+  readonly faults: string[]
+  /** How often the application went on after a change, and how often a start was refused. */
+  accepted: number
+  refused: number
+}
+
+const EVENTS = 3
+const FIRST_TIME = 6_000_000
+const BETWEEN_BATCHES_MS = 600_000
+const REFUSAL = /would lose state|would count twice/
+
+/** A cluster for any number of seeds, one after the other. */
+export function clusterForChanges(): Promise<TestCluster> {
+  return createTestCluster({
+    properties: { 'offsets.topic.num.partitions': '1', 'transaction.state.log.num.partitions': '1' },
+  })
+}
+
+export async function lifetimeOf(cluster: TestCluster, seed: number): Promise<Report> {
+  const folder = await mkdtemp(join(tmpdir(), 'millrace-changes-'))
+  try {
+    await using deployment = new Deployment(cluster, `app${seed}`, folder)
+    return await new Lifetime(deployment, new Random(seed)).live()
+  } finally {
+    await rm(folder, { recursive: true, force: true })
+  }
+}
+
+/** Something has happened after which the story cannot go on. */
+class Fault extends Error {}
+
+class Lifetime {
+  private readonly report: Report = { story: [], faults: [], accepted: 0, refused: 0 }
+  private readonly deployment: Deployment
+  private readonly random: Random
+  private readonly changes: Changes
+  private readonly ledger = new Ledger()
+  private readonly sent: Sent[] = []
+  private program: Program
+  /** The version that was started last, which may have been taken back. */
+  private stored: Program
+  private time = FIRST_TIME
+  /** That of the one worker which runs between two events. */
+  private disk = 0
+  private disks = 0
+
+  constructor(deployment: Deployment, random: Random) {
+    this.deployment = deployment
+    this.random = random
+    this.changes = new Changes(random)
+    this.program = this.changes.first()
+    this.stored = this.program
+  }
+
+  async live(): Promise<Report> {
+    const { deployment, report } = this
+    report.story.push(programAsText(this.program))
+    try {
+      await deployment.create()
+      await this.resume()
+      await this.work()
+      await deployment.forgetUsers()
+      for (let left = EVENTS; left > 0; left--) {
+        await this.random.pick([() => this.replace(), () => this.rollOut(), () => this.changeOffsets()])()
+        await this.work({ isLast: left === 1 })
+      }
+      report.faults.push(...this.ledger.faultsOf(await deployment.results(), this.program))
+    } catch (error) {
+      if (!(error instanceof Fault)) throw error
+      report.faults.push(error.message)
+    }
+    return report
+  }
+
+  /** Stops the worker, and starts the next version. */
+  private async replace(): Promise<void> {
+    const change = this.changes.next(this.program)
+    await this.deployment.stop()
+    this.report.story.push(`${change.kind}, after a stop, ${this.chooseDisk()}: ${programAsText(change.program)}`)
+    if (await this.deploy(change, this.disk)) this.program = change.program
+    else await this.resume()
+  }
+
+  /** Workers of both versions run side by side. In the end the new version has replaced the old one, or is taken back. */
+  private async rollOut(): Promise<void> {
+    const { deployment, report } = this
+    const change = this.changes.next(this.program)
+    const isTakenBack = this.random.chance(0.5)
+    report.story.push(
+      `${change.kind}, side by side${isTakenBack ? ', taken back' : ''}: ${programAsText(change.program)}`,
+    )
+    const first = deployment.running
+    const [newDisk, oldDisk] = [++this.disks, ++this.disks]
+    if (!(await this.deploy(change, newDisk))) return
+    const next = deployment.running.slice(-1)
+    const old = await this.start(this.program, { disk: oldDisk, dropState: [] })
+    if (old !== null) throw new Fault(`a worker of the old version is refused: ${old.message}`)
+    await this.settle()
+    await deployment.stop(first)
+    await this.work()
+    await deployment.stop(isTakenBack ? next : deployment.running.slice(-1))
+    this.disk = isTakenBack ? oldDisk : newDisk
+    if (isTakenBack && !this.isRefused(await deployment.settle())) return
+    this.program = change.program
+    if (!isTakenBack) return
+    // As the error advises.
+    await deployment.stop()
+    await this.resume()
+  }
+
+  /** Stops the worker, does something to the offsets of its group, and starts it again. */
+  private async changeOffsets(): Promise<void> {
+    const { deployment, report } = this
+    await deployment.stop()
+    const how = this.random.pick(['set to where they were', 'reset to the beginning', 'expired'] as const)
+    report.story.push(`offsets ${how}, ${this.chooseDisk()}`)
+    const before = await deployment.offsets()
+    const isInput = (topic: string): boolean => INPUTS.some((input) => topic.endsWith(`.${input}`))
+    if (how === 'expired') await deployment.expireOffsets()
+    else if (how === 'set to where they were') await deployment.setOffsets(before)
+    else await deployment.setOffsets(before.filter(({ topic }) => isInput(topic)).map((one) => ({ ...one, offset: 0 })))
+    if (how !== 'set to where they were') this.ledger.repeat(this.sent, this.program)
+    await this.resume()
+    await this.send()
+    const error = await deployment.settle()
+    if (!this.isRefused(error)) return void report.accepted++
+    if (how === 'set to where they were') throw new Fault(`nothing has changed, but: ${error?.message}`)
+    // As the error advises. Other tasks may have gone on meanwhile.
+    await deployment.stop()
+    const now = await deployment.offsets()
+    const isBehind = ({ topic, partition, offset }: (typeof before)[number]): boolean =>
+      now.every((one) => one.topic !== topic || one.partition !== partition || one.offset < offset)
+    await deployment.setOffsets(before.filter(isBehind))
+    await this.resume()
+  }
+
+  /** Starts a worker of the next version. Returns whether it was accepted. */
+  private async deploy({ kind, program, isSafe }: Change, disk: number): Promise<boolean> {
+    const forgets = (kind === 'remove' || kind === 'rename') && this.random.chance(0.25)
+    const mustGoOn = isSafe && !forgets && this.stored === this.program
+    const error = await this.start(program, { disk, dropState: forgets ? [] : givenUpBy(program) })
+    if (!this.isRefused(error)) return ++this.report.accepted > 0
+    if (mustGoOn) throw new Fault(`a safe change is refused: ${error?.message}`)
+    return false
+  }
+
+  /** Starts the version that ran last. */
+  private async resume(): Promise<void> {
+    const error = await this.start(this.program, { disk: this.disk, dropState: givenUpBy(this.program) })
+    if (error !== null) throw new Fault(`the program that ran last is refused: ${error.message}`)
+  }
+
+  private async start(program: Program, options: Parameters<Deployment['start']>[1]): Promise<Error | null> {
+    const isRestart = program === this.program && this.deployment.running.length > 0
+    try {
+      await this.deployment.start(program, options)
+      if (!isRestart) this.stored = program
+      return null
+    } catch (error) {
+      return error as Error
+    }
+  }
+
+  private isRefused(error: Error | null): boolean {
+    if (error === null) return false
+    if (!REFUSAL.test(error.message)) throw new Fault(error.message)
+    this.report.story.push(`  refused: ${error.message.replaceAll('\n', ' ')}`)
+    this.report.refused++
+    return true
+  }
+
+  private chooseDisk(): string {
+    if (this.random.chance(0.5)) return 'on the same disk'
+    this.disk = ++this.disks
+    return 'on another disk'
+  }
+
+  /** After the last records, others close their windows. */
+  private async work({ isLast = false } = {}): Promise<void> {
+    await this.settle()
+    await this.send()
+    await this.settle()
+    if (!isLast) return
+    await this.send({ isOutside: true })
+    await this.settle()
+  }
+
+  private async settle(): Promise<void> {
+    const error = await this.deployment.settle()
+    if (error !== null) throw new Fault(error.message)
+  }
+
+  /** A record for each input and key, and before it one whose window was closed long ago. */
+  private async send({ isOutside = false } = {}): Promise<void> {
+    const { deployment, sent } = this
+    const times = this.time > FIRST_TIME + BETWEEN_BATCHES_MS ? [FIRST_TIME, this.time] : [this.time]
+    const records = times
+      .flatMap((timestamp) => INPUTS.flatMap((input) => KEYS.map((key) => ({ input, key, timestamp }))))
+      .map((one, at): Sent => ({ ...one, id: sent.length + at, isOutside: isOutside || one.timestamp < this.time }))
+    this.time += BETWEEN_BATCHES_MS
+    sent.push(...records)
+    for (const record of records)
+      this.ledger.add(
+        record,
+        deployment.running.map(({ program }) => program),
+      )
+    await deployment.send(records)
+  }
+}
+
+function givenUpBy(program: Program): string[] {
+  return NAMES.filter((name) => program.every((step) => step.name !== name))
+}

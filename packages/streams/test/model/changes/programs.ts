@@ -1,0 +1,148 @@
+// Small programs, and changes of them. Each result has the ids of the records that it was made of.
+import { json } from '@millrace/client'
+import { type App, collect, type Stream, streams, type Table } from '@millrace/streams'
+import type { Random } from '../random.ts'
+
+export const INPUTS = ['a', 'b'] as const
+export type InputName = (typeof INPUTS)[number]
+
+/** A way from some inputs to the topic `out`. */
+export interface Step {
+  readonly name: string
+  /** Another one for each step that is added, also if an earlier one had its name. */
+  readonly life: number
+  readonly kind: 'total' | 'window' | 'lookup' | 'copy'
+  readonly inputs: readonly InputName[]
+  readonly via: 'direct' | 'keyBy' | 'repartition'
+  readonly late: number
+}
+
+export type Program = readonly Step[]
+
+export interface Result {
+  readonly life: number
+  readonly ids: readonly number[]
+  /** Of a window. */
+  readonly start?: number
+  /** What a lookup has found. */
+  readonly user?: string | null
+}
+
+export function hasState({ kind }: Step): boolean {
+  return kind === 'total' || kind === 'window'
+}
+
+export function programAsText(program: Program): string {
+  const stepAsText = ({ name, kind, inputs, via, late }: Step): string =>
+    `${name}: ${inputs.join('+')} ${via} ${kind}${kind === 'window' ? ` late ${late}` : ''}`
+  return program.map(stepAsText).join('; ')
+}
+
+/** The names of its topics begin with that of the application. */
+export function appOf(name: string, program: Program): App {
+  const app = streams(name, { idle: '1h' })
+  const read = (inputs: readonly InputName[]): Stream<string, number> =>
+    app.stream(
+      inputs.map((input) => `${name}.${input}`),
+      { value: json<number>() },
+    ) as Stream<string, number>
+  const users = app.table(`${name}.users`, { value: json<string>() })
+  for (const step of program) resultsOf(step, read(step.inputs), users).to(`${name}.out`)
+  // Each version reads all inputs, so that a record belongs to the steps of the version that runs when it comes.
+  for (const input of INPUTS) read([input]).filter(() => false)
+  return app
+}
+
+function resultsOf(
+  { name, life, kind, via, late }: Step,
+  input: Stream<string, number>,
+  users: Table<string, string>,
+): Stream<string, Result> | Table<string, Result> {
+  const ids = via === 'direct' ? input : via === 'keyBy' ? input.keyBy((_, { key }) => key) : input.repartition(name)
+  const aggregates = { ids: collect<number>() }
+  if (kind === 'copy') return ids.map((id): Result => ({ life, ids: [id] }))
+  if (kind === 'lookup')
+    return ids.join(name, users, { kind: 'left' }, (id, user): Result => ({ life, ids: [id], user }))
+  if (kind === 'total') return ids.aggregate(name, aggregates).map((total): Result => ({ life, ...total }))
+  const windows = ids.window({ tumbling: '1m', late }).aggregate(name, aggregates, { emit: 'onClose' })
+  return windows.map((window): Result => ({ life, ids: window.ids, start: window.start }))
+}
+
+export interface Change {
+  readonly kind: 'none' | 'add' | 'remove' | 'rename' | 'reorder' | 'move' | 'input' | 'late'
+  readonly program: Program
+  /** Whether the manual promises that it is accepted, with the right `dropState`. */
+  readonly isSafe: boolean
+}
+
+/** So few that names of steps that were given up are used again. */
+export const NAMES = ['p', 'q', 'r', 's', 't']
+
+/** Draws programs and their next versions. */
+export class Changes {
+  private readonly random: Random
+  private lives = 0
+
+  constructor(random: Random) {
+    this.random = random
+  }
+
+  first(): Program {
+    const one = [this.step([])]
+    return this.random.chance(0.5) ? one : [...one, this.step(one)]
+  }
+
+  next(program: Program): Change {
+    const { random } = this
+    const step = random.pick(program)
+    const changed = (change: Partial<Step>): Program =>
+      program.map((one) => (one === step ? { ...one, ...change } : one))
+    const kind = random.pick([
+      ...(['none', 'rename', 'reorder', 'move', 'input', 'input', 'input'] as const),
+      ...(program.length < 4 ? (['add', 'add'] as const) : []),
+      ...(program.length > 1 ? (['remove', 'remove'] as const) : []),
+      ...(step.kind === 'window' ? (['late', 'late', 'late', 'late'] as const) : []),
+    ])
+    const programs: Record<Change['kind'], () => Program> = {
+      none: () => program,
+      add: () => program.toSpliced(random.int(0, program.length), 0, this.step(program)),
+      remove: () => program.filter((one) => one !== step),
+      rename: () => changed({ name: this.freeName(program), life: ++this.lives }),
+      reorder: () => program.toReversed(),
+      move: () =>
+        changed({ via: random.pick((['direct', 'keyBy', 'repartition'] as const).filter((via) => via !== step.via)) }),
+      input: () =>
+        changed({
+          inputs: random.pick(
+            SETS.filter(
+              (inputs) => inputs.length !== step.inputs.length || !inputs.every((one) => step.inputs.includes(one)),
+            ),
+          ),
+        }),
+      late: () => changed({ late: step.late + random.pick([5000, 10_000]) }),
+    }
+    const next = programs[kind]()
+    const keepsInput = next.some(
+      ({ life, inputs }) => life === step.life && inputs.some((one) => step.inputs.includes(one)),
+    )
+    return { kind, program: next, isSafe: kind !== 'move' && (kind !== 'input' || keepsInput || !hasState(step)) }
+  }
+
+  private step(others: Program): Step {
+    const { random } = this
+    return {
+      name: this.freeName(others),
+      life: ++this.lives,
+      kind: random.pick(['total', 'total', 'window', 'window', 'lookup', 'copy']),
+      inputs: random.pick(SETS),
+      via: random.pick(['direct', 'direct', 'direct', 'keyBy', 'repartition']),
+      late: random.pick([0, 10_000]),
+    }
+  }
+
+  private freeName(program: Program): string {
+    return this.random.pick(NAMES.filter((name) => program.every((step) => step.name !== name)).slice(0, 2))
+  }
+}
+
+const SETS: readonly (readonly InputName[])[] = [['a'], ['b'], ['a', 'b'], ['b', 'a']]
