@@ -1,5 +1,8 @@
 import { Idiomorph } from 'idiomorph'
 
+/** A connection can break without a sign, and the page would never be asked for again. */
+const TIMEOUT_MS = 60_000
+
 /** Ends the answers that nobody waits for any more. */
 let asking = new AbortController()
 /** The address that a person has asked for, until it is shown. */
@@ -17,7 +20,8 @@ export async function visit(address: string, how: 'push' | 'open' | 'replace' | 
   const { signal } = asking
   awaited = how === 'refresh' ? null : signal
   try {
-    const answer = await fetch(address, { headers: { accept: 'text/html' }, signal })
+    const limit = AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)])
+    const answer = await fetch(address, { headers: { accept: 'text/html' }, signal: limit })
     const page = new DOMParser().parseFromString(await answer.text(), 'text/html')
     if (signal.aborted) return false
     // Such as the login, which has another frame.

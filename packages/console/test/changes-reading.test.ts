@@ -1,7 +1,11 @@
 import { createTestCluster } from '@millrace/testing'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { readChanges } from '../src/pages/changes/change-reading.ts'
 import { changeText } from '../src/pages/changes/change-text.ts'
+import { changesPage } from '../src/pages/changes/changes-page.ts'
+import { Visitor } from '../src/visitors/visitor.ts'
+import { requestFor, textOf } from './pages.ts'
+import { snapshot } from './snapshot.ts'
 
 const NEVER = new AbortController().signal
 
@@ -30,4 +34,22 @@ test('the console reads what the nodes write about changes, the newest first and
   await expect.poll(async () => (await read(10)).texts).toEqual(texts)
   expect(await read(2)).toMatchObject({ texts: texts.slice(0, 2), hasEarlier: true, unreadable: 0 })
   expect((await read(10, Date.now() - 3_600_000)).texts).toEqual([])
+})
+
+test('the page leads past many changes of one time, and does not take a lost leader for no changes', async () => {
+  await using cluster = await createTestCluster({ properties: { 'changes.topic.enable': 'true' } })
+  const { client } = cluster
+  const quotas = { producer_byte_rate: 1_000 }
+  await client.admin.quotas.alter(Array.from({ length: 1_010 }, (_, at) => ({ entity: { user: `u${at}` }, quotas })))
+  await expect
+    .poll(() => client.admin.partitionOffsets([{ topic: '__changes', partition: 0 }], 'latest'))
+    .toEqual([1_010])
+  const visitor = new Visitor({ name: null, client, mayChange: true })
+  const open = (query = {}) => changesPage.show(requestFor(snapshot(), { visitor, query }))
+  const [, link = ''] = /href="\/changes\?([^"]*)">Earlier ones/.exec((await open()).main.text) ?? []
+  const earlier = await open(Object.fromEntries(new URLSearchParams(link.replaceAll('&amp;', '&'))))
+  expect.soft(textOf(earlier)).toMatch(/ 10 of 10 changes$/)
+  expect.soft(textOf(await open({ before: '1969-01-01' }))).toContain('0 of 0 changes')
+  vi.spyOn(client.admin, 'partitionOffsets').mockResolvedValue([null])
+  expect.soft(textOf(await open())).toContain('has no leader')
 })

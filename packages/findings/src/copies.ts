@@ -33,6 +33,11 @@ export interface LeadersView {
   readonly warnings: readonly string[]
 }
 
+/** Whether an answer at `/migration` tells anything. That of a node that is starting is `{}`. */
+export function tellsCopies(answer: Partial<NodeCopies> | null): answer is NodeCopies {
+  return answer?.copies !== undefined
+}
+
 export function leadersViews(nodes: readonly NodeCopies[]): (name: string, partitions: number) => LeadersView {
   const byTopic = Map.groupBy(
     nodes.flatMap(({ copies }) => copies),

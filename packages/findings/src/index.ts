@@ -1,4 +1,4 @@
-export { leadersViews, nodeProblems } from './copies.ts'
+export { leadersViews, nodeProblems, tellsCopies } from './copies.ts'
 export type { LeadersView, NodeCopies } from './copies.ts'
 export { checkAddresses } from './doctor/addresses.ts'
 export { checkCertificates, endingCertificates } from './doctor/certificates.ts'

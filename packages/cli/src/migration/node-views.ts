@@ -1,5 +1,5 @@
 import type { Client } from '@millrace/client'
-import type { NodeCopies } from '@millrace/findings'
+import { type NodeCopies, tellsCopies } from '@millrace/findings'
 import type { ConnectionSettings } from '../client-settings.ts'
 import { httpAccess } from '../http-access.ts'
 import { getJson, httpEndpoints, namedEndpoints } from '../http-endpoints.ts'
@@ -15,5 +15,5 @@ export async function nodeViews(
   const views = await Promise.all(
     endpoints.map((endpoint) => getJson<NodeCopies>(endpoint, '/migration').catch(() => null)),
   )
-  return views.filter((view) => view !== null)
+  return views.filter(tellsCopies)
 }

@@ -1,4 +1,5 @@
 import { type ClusterSnapshot, findingsAbout, type GroupState } from '@millrace/findings'
+import { groupsGap } from '../pages/groups/unknown-groups.ts'
 
 /** What a person may see. */
 export interface Rights {
@@ -21,6 +22,8 @@ export function visibleTo(snapshot: ClusterSnapshot, rights: Rights): ClusterSna
       .filter(([name]) => rights.groups.has(name))
       .map(([name, group]) => [name, visibleGroup(group, rights)]),
   )
+  const gap = groupsGap(snapshot)
+  const gaps = gap === null ? [] : [{ ...gap, why: 'The console cannot read them.' }]
   return {
     ...snapshot,
     brokers: seesCluster ? snapshot.brokers : [],
@@ -28,7 +31,7 @@ export function visibleTo(snapshot: ClusterSnapshot, rights: Rights): ClusterSna
     groups,
     // A finding about many topics names some that this person may not see, and must not be missing where it is about visible ones.
     findings: seesCluster ? snapshot.findings : findingsAbout({ topics, groups }),
-    gaps: seesCluster ? snapshot.gaps : [],
+    gaps: seesCluster ? snapshot.gaps : gaps,
   }
 }
 

@@ -32,6 +32,7 @@ describe.skipIf(!hasBrowser)('a page that is refreshed', () => {
   let page: Page
   let count = 0
   let isStarting = false
+  let isSilent = false
   let tookMs = 0
   let answeredMs = 0
   const pausesMs: number[] = []
@@ -39,6 +40,7 @@ describe.skipIf(!hasBrowser)('a page that is refreshed', () => {
   const server = fastify({ forceCloseConnections: true })
   assets.serve(server)
   server.get('/', async (_, reply) => {
+    if (isSilent) return reply.hijack()
     reply.type('text/html')
     pausesMs.push(performance.now() - answeredMs)
     if (tookMs > 0) await sleep(tookMs)
@@ -94,6 +96,19 @@ describe.skipIf(!hasBrowser)('a page that is refreshed', () => {
     isStarting = false
     await refreshed()
     expect(await page.locator('h1').count()).toBe(0)
+  })
+
+  it('gives up an answer that never comes, and goes on afterwards', async () => {
+    await page.evaluate(
+      '{ const { timeout } = AbortSignal; AbortSignal.timeout = () => (window.limit = timeout.call(AbortSignal, 200)) }',
+    )
+    await page.waitForFunction('window.limit !== undefined')
+    isSilent = true
+    await page.waitForSelector('#count.warn')
+    isSilent = false
+    await page.evaluate('AbortSignal.timeout = () => new AbortController().signal')
+    await refreshed()
+    expect(await page.locator('#count.warn').count()).toBe(0)
   })
 
   it('is asked for less often if it takes long', async () => {

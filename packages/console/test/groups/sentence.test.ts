@@ -85,3 +85,18 @@ test('a chart says in words what it shows, and a group without a past has none',
   const unknown = { ...NO_HISTORY, behindOf: () => none, unreadOf: () => none }
   expect(groupCharts(details({}), { ...request, history: unknown }).text).toContain('not known yet')
 })
+
+test('a group has not read all records of a partition whose end is unknown', () => {
+  const lost = { ...place(1, 50), end: null, lag: null }
+  for (const members of [[], [MEMBER]])
+    for (const partitions of [[lost], [place(0, 0), lost]])
+      expect
+        .soft(sentenceOf(details({ members, partitions }), NOTHING))
+        .toBe('How far billing is behind is unknown: 1 partition is deleted or without a leader.')
+})
+
+test('a chart does not take the last known value for the present one', () => {
+  const old = () => ({ startMs: NOW_MS - 120_000, stepMs: 60_000, values: [0, 0, Number.NaN] })
+  const history = { ...NO_HISTORY, behindOf: old, unreadOf: old }
+  expect(groupCharts(details({}), { history, snapshot: snapshot() }).text).not.toContain('now 0')
+})

@@ -60,3 +60,11 @@ it('does not call a copy behind if its leader has told nothing', async () => {
   const inStep = { state: 'in step', endOffset: 70, sourceEnd: 70 }
   expect(await ask([inStep], ['orders', 'prices'])).toMatch(/^The state of 1 copy of 2 is unknown\./)
 })
+
+it('does not know the copies of a node that is starting', async () => {
+  const request = requestFor(snapshot({ brokers: [broker(1)], topics: [copied('orders')] }))
+  const nodes = { get: async () => '{}' }
+  const view = await migrationPage.show({ ...request, cluster: { ...request.cluster, nodes } })
+  expect(textOf(view)).toMatch(/^The state of 1 copy of 1 is unknown\./)
+  expect(view.data).toMatchObject({ problems: [] })
+})

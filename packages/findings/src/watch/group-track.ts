@@ -39,6 +39,8 @@ export class GroupTrack {
   private places: Map<string, Place> | null = null
   /** What was known last. Since when a group stands still must not be forgotten when its offsets cannot be read once. */
   private lastPlaces: ReadonlyMap<string, Place> = new Map()
+  /** Topics with a partition whose end is unknown. `unread` and `behindMs` are those of the other partitions. */
+  private withoutEnd = new Set<string>()
   private unread: number | null = null
   private behindMs: number | null = null
   private emptySinceMs: number | null = null
@@ -75,35 +77,37 @@ export class GroupTrack {
     const lookAtMs = atMs + LOOK_AGAIN_MS[state]
     this.places?.set(keyOf(place), { ...place, offset, unread, stillSinceMs, lookAtMs })
     this.unread = (this.unread ?? 0) - place.unread + unread
-    this.unreadSamples.add(atMs, this.unread)
+    this.unreadSamples.add(atMs, this.ofAll(this.unread))
   }
 
   rosterAt(roster: GroupRoster, atMs: number): void {
     this.roster = roster
     this.hadMembers ||= roster.members > 0
     if (roster.members > 0) this.emptySinceMs = null
-    else if (this.hadMembers) this.emptySinceMs ??= atMs
+    else if (this.hadMembers) this.emptySinceMs = since(this.emptySinceMs, atMs)
   }
 
   /** Takes over the committed offsets; null if they cannot be read. */
   offsetsAt(offsets: readonly CommittedOffset[] | null, topics: ReadonlyMap<string, TopicTrack>, atMs: number): void {
     const places = new Map<string, Place>()
+    this.withoutEnd = new Set()
     for (const offset of offsets ?? []) {
       const track = topics.get(offset.topic)
       const place = track === undefined ? null : this.placeOf(offset, track, atMs)
       if (place !== null) places.set(keyOf(place), place)
+      else if (track !== undefined && hasPartition(track, offset.partition)) this.withoutEnd.add(offset.topic)
     }
     this.places = offsets === null ? null : places
     this.lastPlaces = this.places ?? this.lastPlaces
     this.unread = offsets === null ? null : sum([...places.values()].map(({ unread }) => unread))
     this.trend(atMs)
-    this.unreadSamples.add(atMs, this.unread)
+    this.unreadSamples.add(atMs, this.ofAll(this.unread))
   }
 
   /** Tells how old the first unread record is. */
   ageAt(topics: ReadonlyMap<string, TopicTrack>, atMs: number): void {
     this.behindMs = this.places === null ? null : this.behindAt(topics, atMs)
-    this.behindSamples.add(atMs, this.behindMs)
+    this.behindSamples.add(atMs, this.ofAll(this.behindMs))
   }
 
   state(because: string | null): Omit<GroupState, 'risk'> {
@@ -116,15 +120,16 @@ export class GroupTrack {
       members: this.members,
       coordinator: this.roster?.coordinator ?? null,
       topics: this.topics(),
-      unread: this.unread,
-      behindMs: this.behindMs,
+      unread: this.ofAll(this.unread),
+      behindMs: this.ofAll(this.behindMs),
       because,
     }
   }
 
   /** Sorted. */
   topics(): readonly string[] {
-    return [...new Set(Array.from(this.places?.values() ?? [], ({ topic }) => topic))].toSorted()
+    const known = Array.from(this.places?.values() ?? [], ({ topic }) => topic)
+    return [...new Set([...known, ...this.withoutEnd])].toSorted()
   }
 
   judged(): JudgedGroup {
@@ -140,6 +145,11 @@ export class GroupTrack {
     }
   }
 
+  /** What is known of some partitions only is unknown of the group. */
+  private ofAll(value: number | null): number | null {
+    return this.withoutEnd.size === 0 ? value : null
+  }
+
   private placeOf(committed: CommittedOffset, track: TopicTrack, atMs: number): Place | null {
     const { topic, partition } = committed
     const end = track.ends[partition] ?? null
@@ -151,7 +161,7 @@ export class GroupTrack {
     const offset = before?.offset ?? committed.offset
     // The offsets were read after the ends, and records before the start were deleted.
     const unread = Math.max(0, end - Math.max(offset, track.starts[partition] ?? 0))
-    const stillSinceMs = unread === 0 ? null : (before?.stillSinceMs ?? atMs)
+    const stillSinceMs = unread === 0 ? null : since(before?.stillSinceMs ?? null, atMs)
     const search = { committed: committed.offset, hasStayed: before !== null, lookAtMs: before?.lookAtMs ?? 0 }
     return { topic, topicId, partition, offset, end, unread, stillSinceMs, ...search }
   }
@@ -165,13 +175,23 @@ export class GroupTrack {
   }
 
   private trend(atMs: number): void {
-    const { before, unread } = this
+    const { before } = this
+    const unread = this.ofAll(this.unread)
     if (unread === null) return
     // After a clock was set back, too, the trend begins anew.
     if (before !== null && Math.abs(atMs - before.atMs) < TREND_MS) return
     this.growth = before === null ? null : unread - before.unread
     this.before = { atMs, unread }
   }
+}
+
+/** Nothing has begun in the future, also if the clock was set back. */
+function since(knownMs: number | null, atMs: number): number {
+  return Math.min(knownMs ?? atMs, atMs)
+}
+
+function hasPartition({ ends, metadata }: TopicTrack, partition: number): boolean {
+  return partition < ends.length || partition < metadata.partitions.length
 }
 
 function keyOf({ topic, partition }: Pick<Position, 'topic' | 'partition'>): string {

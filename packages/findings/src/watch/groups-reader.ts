@@ -1,4 +1,4 @@
-import type { GroupListing } from '@millrace/client'
+import type { GroupListing, TopicPartition } from '@millrace/client'
 import { findFirstRecords } from './first-records.ts'
 import { GroupTrack } from './group-track.ts'
 import type { Mark } from './offset-trail.ts'
@@ -102,31 +102,45 @@ export class GroupsReader {
   }
 
   /** The trails of the partitions begin with this watch. For groups that were behind before, the brokers tell where the log was at some earlier times. */
-  private async readAges({ admin, limits, slices, world }: Reading, topics: Topics): Promise<void> {
-    const asked = new Map<string, { readonly topic: string; readonly partition: number }>()
+  private async readAges(reading: Reading, topics: Topics): Promise<void> {
+    const { slices, world } = reading
+    const asked = new Map<string, TopicPartition & { readonly marks: Mark[] }>()
     for (const track of this.tracks.values()) {
       for (const { topic, partition, offset } of track.waiting) {
         const trail = topics.get(topic)?.trail(partition)
         if (trail?.covers(offset) === false && !trail.hasOlder && asked.size < MOST_AGES)
-          asked.set(`${topic}/${partition}`, { topic, partition })
+          asked.set(`${topic}/${partition}`, { topic, partition, marks: [] })
       }
       await slices.pause()
     }
-    const partitions = [...asked.values()]
-    if (partitions.length === 0) return
-    const marks = partitions.map((): Mark[] => [])
+    let partitions = [...asked.values()]
     for (const age of AGES_MS) {
+      if (partitions.length === 0) return
       const timeMs = world.wallMs() - age
-      const offsets = await admin.partitionOffsets(partitions, { timestamp: timeMs }, limits)
-      // Without a record since then, the end was where it is now.
-      for (const [at, { topic, partition }] of partitions.entries())
-        marks[at]?.push({ timeMs, offset: offsets[at] ?? topics.get(topic)?.ends[partition] ?? 0 })
+      const offsets = await endsAt(reading, partitions, timeMs)
+      // One without a leader is asked again at the next refresh.
+      partitions = partitions.filter((one, at) => {
+        const offset = offsets[at] ?? null
+        if (offset !== null) one.marks.push({ timeMs, offset })
+        return offset !== null
+      })
       await slices.rest()
     }
-    for (const [at, { topic, partition }] of partitions.entries())
-      topics
-        .get(topic)
-        ?.trail(partition)
-        .addOlder(marks[at] ?? [])
+    for (const { topic, partition, marks } of partitions) topics.get(topic)?.trail(partition).addOlder(marks)
   }
+}
+
+/** Where the ends were at a time; null without a leader. */
+async function endsAt(
+  { admin, limits }: Reading,
+  partitions: readonly TopicPartition[],
+  timestamp: number,
+): Promise<readonly (number | null)[]> {
+  const places = partitions.map(({ topic, partition }) => ({ topic, partition }))
+  const found = await admin.partitionOffsets(places, { timestamp }, limits)
+  if (!found.includes(null)) return found
+  // Null is the answer without a record since then, but also without a leader. It counts if it comes before and after a leader has answered.
+  const ends = await admin.partitionOffsets(places, 'latest', limits)
+  const again = await admin.partitionOffsets(places, { timestamp }, limits)
+  return found.map((offset, at) => offset ?? again[at] ?? ends[at] ?? null)
 }

@@ -71,6 +71,34 @@ describe('a group', () => {
     expect(judgeGroup(group.judged(), 32 * MINUTE).finding).toMatchObject({ sinceMs: 11 * MINUTE })
   })
 
+  it('has not read everything because a partition has no leader, and is still judged by the others', () => {
+    const { group } = life(30, () => false)
+    const track = topic()
+    const topics = new Map([['t', track]])
+    track.endsAt([3_000, null], 31 * MINUTE)
+    group.offsetsAt([committed(0, 0), committed(1, 0)], topics, 31 * MINUTE)
+    group.ageAt(topics, 31 * MINUTE)
+    expect(judgeGroup(group.judged(), 31 * MINUTE).finding).toMatchObject({ kind: 'group-stands-still' })
+    group.offsetsAt([committed(1, 0)], topics, 32 * MINUTE)
+    group.ageAt(topics, 32 * MINUTE)
+    expect(group.state(null)).toMatchObject({ unread: null, behindMs: null, topics: ['t'] })
+    // The topic has no such partition.
+    group.offsetsAt([committed(2, 0)], topics, 33 * MINUTE)
+    expect(group.state(null).unread).toBe(0)
+  })
+
+  it.each([
+    [2, 'group-stands-still'],
+    [0, 'group-behind'],
+  ])('with %i members that reads nothing is found after the clock was set back', (members, kind) => {
+    const { group, topics } = life(30, () => false)
+    for (const atMs of [1_000 * HOUR, -HOUR, -HOUR + 6 * MINUTE]) {
+      group.rosterAt({ members, coordinator: 1 }, atMs)
+      group.offsetsAt([committed(0, 1)], topics, atMs)
+    }
+    expect(judgeGroup(group.judged(), -HOUR + 6 * MINUTE).finding).toMatchObject({ kind })
+  })
+
   it('that reads every four minutes does not stand still', () => {
     expect(life(31, (_, minute) => minute % 4 === 0).judged.finding).toBeNull()
   })

@@ -160,7 +160,7 @@ function directoriesTable(directories: readonly DirectoryState[]): Markup {
 interface Stored {
   readonly topic: string
   readonly partition: number
-  readonly bytes: number
+  readonly bytes: number | null
   readonly isLed: boolean
 }
 
@@ -169,10 +169,10 @@ function largestOn({ topics }: ClusterSnapshot, broker: number): readonly Stored
   const storedOf = ({ name, partitions }: TopicState): readonly Stored[] =>
     partitions
       .filter(({ replicas }) => replicas.includes(broker))
-      .map(({ partition, bytes, leader }) => ({ topic: name, partition, bytes: bytes ?? 0, isLed: leader === broker }))
+      .map(({ partition, bytes, leader }) => ({ topic: name, partition, bytes, isLed: leader === broker }))
   return [...topics.values()]
     .flatMap(storedOf)
-    .toSorted((a, b) => b.bytes - a.bytes)
+    .toSorted((a, b) => (b.bytes ?? 0) - (a.bytes ?? 0))
     .slice(0, MOST_PARTITIONS)
 }
 
@@ -197,7 +197,7 @@ function partitionsTable(partitions: readonly Stored[], broker: number): Markup 
           html`<tr>
             <th scope="row"><a href="${addressOf(['topics', topic])}">${topic}</a> ${partition}</th>
             <td>${isLed ? 'leader' : 'follower'}</td>
-            <td class="r">${sizeText(bytes)}</td>
+            <td class="r">${bytes === null ? 'unknown' : sizeText(bytes)}</td>
           </tr>`,
       )}
     </tbody>

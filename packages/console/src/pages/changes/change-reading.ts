@@ -40,6 +40,8 @@ export interface ReadChanges {
   /** The newest first. */
   readonly changes: readonly ChangeRecord[]
   readonly hasEarlier: boolean
+  /** By partition: the offsets at which the earlier ones end. */
+  readonly earlierEnds?: readonly number[]
   /** Records that no node has written. */
   readonly unreadable: number
 }
@@ -49,6 +51,8 @@ export interface ReadOptions {
   readonly most: number
   /** Only older ones; null for all. */
   readonly beforeMs: number | null
+  /** `earlierEnds` of a page before, instead of `beforeMs`: many changes can have one time, and clocks can be wrong. */
+  readonly ends?: readonly number[] | undefined
   readonly signal: AbortSignal
 }
 
@@ -77,18 +81,23 @@ const REASONS = new Map<ErrorCode, string>([
   ],
 ])
 
-async function read(client: Client, { most, beforeMs, signal }: ReadOptions): Promise<ReadChanges> {
+async function read(
+  client: Client,
+  { most, beforeMs, ends, signal }: ReadOptions,
+): Promise<ReadChanges | { readonly why: string }> {
   const { partitions } = await client.admin.describeTopic(TOPIC)
   const places = partitions.map(({ partition }) => ({ topic: TOPIC, partition }))
   const [first, last, before] = await Promise.all([
     client.admin.partitionOffsets(places, 'earliest'),
     client.admin.partitionOffsets(places, 'latest'),
-    beforeMs === null ? [] : client.admin.offsetsAt(TOPIC, beforeMs),
+    beforeMs === null || ends !== undefined ? [] : client.admin.offsetsAt(TOPIC, Math.max(0, beforeMs)),
   ])
+  if ([...first, ...last].includes(null))
+    return { why: `A partition of ${TOPIC} has no leader. Check which brokers are down.` }
   const share = Math.ceil(most / places.length)
   const parts = places.flatMap((place, at) => {
-    const [start, end] = [first[at] ?? null, before[at]?.offset ?? last[at] ?? null]
-    if (start === null || end === null || start >= end) return []
+    const [start, end] = [first[at] ?? 0, Math.min(last[at] ?? 0, ends?.[at] ?? before[at]?.offset ?? Infinity)]
+    if (start >= end) return []
     return [{ ...place, start, from: { offset: Math.max(start, end - share) }, to: end }]
   })
   const records = parts.length === 0 ? [] : await recordsOf(client, parts, signal)
@@ -96,6 +105,7 @@ async function read(client: Client, { most, beforeMs, signal }: ReadOptions): Pr
   return {
     changes: known.toSorted((a, b) => b.atMs - a.atMs),
     hasEarlier: parts.some(({ start, from }) => from.offset > start),
+    earlierEnds: places.map(({ partition }) => parts.find((one) => one.partition === partition)?.from.offset ?? 0),
     unreadable: records.filter((record) => changesIn(record) === null).length,
   }
 }

@@ -28,7 +28,9 @@ export const changesPage: Page = {
   show: async (request) => {
     const before = timeIn(request.query['before'] ?? '')
     const beforeMs = Number.isNaN(before) ? null : before
-    const read = await readChanges(request.visitor.client, { most: MOST, beforeMs, signal: request.signal })
+    const { ends: given = '' } = request.query
+    const ends = /^\d+(?:,\d+)*$/.test(given) ? given.split(',').map(Number) : undefined
+    const read = await readChanges(request.visitor.client, { most: MOST, beforeMs, ends, signal: request.signal })
     return viewOf(read, request)
   },
 }
@@ -123,16 +125,16 @@ export function changesTable(
 }
 
 function earlierPart(
-  { changes, hasEarlier, unreadable }: ReadChanges,
+  { changes, hasEarlier, earlierEnds, unreadable }: ReadChanges,
   found: readonly ChangeRecord[],
   query: PageRequest['query'],
 ): Markup {
   const last = changes.at(-1)
-  // Others may have the same time, so the last one is also the first one of the next page.
+  // The time is for the form. Others may have the same one.
   const before = last === undefined ? '' : new Date(last.atMs + 1).toISOString().replace('T', ' ').replace('Z', '')
   return html`<p class="foot">
     ${countText(found.length)} of ${countOf(changes.length, 'change')}
-    ${hasEarlier && html`<a href="${addressOf(['changes'], { ...query, before, rows: null })}">Earlier ones</a>`}
+    ${hasEarlier && html`<a href="${addressOf(['changes'], { ...query, before, ends: earlierEnds?.join(), rows: null })}">Earlier ones</a>`}
     ${unreadable > 0 && ` ${countOf(unreadable, 'record')} could not be read.`}
   </p>`
 }

@@ -36,6 +36,8 @@ export function groupCharts(
     .filter(({ startedMs, causes }) => startedMs > fromMs && startedMs < toMs && causes.some(isTimeout))
     .map(({ startedMs }) => ({ atMs: startedMs, text: '' }))
   const range = { fromMs, toMs, nowMs: toMs, marks }
+  const isOld = Number.isNaN(Array.from(unread.values).at(-1))
+  const now = (text: string): string => (isOld ? 'unknown' : text)
   const tone = (behindMs ?? 0) >= PROBLEM_MS ? 'e' : 'a'
   return html`<h2>
       Behind <small>age of the oldest unread record${marks.length > 0 && '; dotted: a member timed out'}</small>
@@ -44,18 +46,18 @@ export function groupCharts(
       behindMs !== null &&
       lineChart({
         ...range,
-        says: `Age of the oldest unread record in the ${past}: now ${durationText(behindMs)}, at most ${durationText(mostOf(behind))}`,
+        says: `Age of the oldest unread record in the ${past}: now ${now(durationText(behindMs))}, at most ${durationText(mostOf(behind))}`,
         scale: timeScale(mostOf(behind)),
-        lines: [{ series: behind, text: durationText(behindMs), tone }],
+        lines: [{ series: behind, text: now(durationText(behindMs)), tone }],
       })
     }
     ${
       count !== null &&
       lineChart({
         ...range,
-        says: `Unread records in the ${past}: now ${countText(count)}, at most ${countText(mostOf(unread))}`,
+        says: `Unread records in the ${past}: now ${now(countText(count))}, at most ${countText(mostOf(unread))}`,
         scale: countScale(mostOf(unread)),
-        lines: [{ series: unread, text: countOf(count, 'record'), tone }],
+        lines: [{ series: unread, text: now(countOf(count, 'record')), tone }],
       })
     }`
 }

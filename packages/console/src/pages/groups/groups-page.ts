@@ -5,6 +5,7 @@ import { countOf, countText } from '../../text/numbers.ts'
 import { durationText } from '../../text/times.ts'
 import { choiceOf, footOf, matching, rowsIn } from '../lists.ts'
 import { addressOf, type Page, type PageRequest, type PageView } from '../page.ts'
+import { knowsAllGroups, UNKNOWN_GROUPS } from './unknown-groups.ts'
 
 /** Consumers commit every few seconds, so all groups are a little behind. */
 const BEHIND_MS = 10_000
@@ -56,7 +57,7 @@ function view(request: PageRequest): PageView {
   const rows = found.slice(0, rowsIn(query))
   return {
     title: 'Groups',
-    main: html`<h1>${headingOf(all)}</h1>
+    main: html`<h1>${headingOf(all, knowsAllGroups(snapshot))}</h1>
       ${filterForm(all, given)} ${tableOf(rows, request)}
       ${footOf('groups', query, { found: found.length, shown: rows.length })}`,
     data: { total: all.length, found: found.length, groups: rows },
@@ -69,8 +70,9 @@ export function kindOf({ type, protocolType }: Pick<GroupState, 'type' | 'protoc
   return protocolType === 'consumer' || protocolType === '' || type !== 'classic' ? type : 'work'
 }
 
-function headingOf(all: readonly GroupState[]): string {
+function headingOf(all: readonly GroupState[], isKnown: boolean): string {
   const behind = all.filter(SHOWN.behind.has).length
+  if (behind === 0 && !isKnown) return UNKNOWN_GROUPS
   if (all.length === 0) return 'There are no groups yet.'
   if (behind > 0)
     return `${countText(behind)} of ${countOf(all.length, 'group')} ${behind === 1 ? 'is' : 'are'} behind.`

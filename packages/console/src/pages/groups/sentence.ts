@@ -18,9 +18,12 @@ export interface GroupJudgement {
 /** Who is behind, since when and why. */
 export function sentenceOf({ name, members, partitions }: GroupDetails, { finding, state }: GroupJudgement): string {
   if (finding !== null) return finding.message.split(/(?<=[.!?]) (?=[A-Z])/)[0] ?? finding.message
+  const behindMs = state?.behindMs ?? 0
+  const lost = partitions.filter(({ offset, end }) => offset !== null && end === null).length
+  if (lost > 0 && behindMs < BEHIND_MS)
+    return `How far ${name} is behind is unknown: ${countOf(lost, 'partition')} ${lost === 1 ? 'is' : 'are'} deleted or without a leader.`
   const known = partitions.flatMap(({ lag }) => lag ?? [])
   const unread = known.reduce((sum, lag) => sum + lag, 0)
-  const behindMs = state?.behindMs ?? 0
   if (known.length === 0)
     return members.length === 0
       ? `${name} has neither members nor offsets.`

@@ -1,5 +1,12 @@
 import { html, type Markup } from '@millrace/base'
-import { type LeadersView, leadersViews, type NodeCopies, nodeProblems, type TopicState } from '@millrace/findings'
+import {
+  type LeadersView,
+  leadersViews,
+  type NodeCopies,
+  nodeProblems,
+  tellsCopies,
+  type TopicState,
+} from '@millrace/findings'
 import { countOf, countText } from '../../text/numbers.ts'
 import { durationText } from '../../text/times.ts'
 import { footOf, matching, rowsIn } from '../lists.ts'
@@ -63,7 +70,7 @@ async function nodesOf({ cluster, snapshot }: PageRequest): Promise<readonly Nod
         ),
       ),
   )
-  return answers.filter((answer) => answer !== null)
+  return answers.filter(tellsCopies)
 }
 
 function copyOf({ name, settings }: TopicState, leaders: LeadersView): Copy {

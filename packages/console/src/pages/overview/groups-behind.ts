@@ -3,6 +3,7 @@ import type { GroupState } from '@millrace/findings'
 import { spark } from '../../charts/spark.ts'
 import { countOf, countText } from '../../text/numbers.ts'
 import { durationText } from '../../text/times.ts'
+import { groupsGap } from '../groups/unknown-groups.ts'
 import { addressOf, type PageRequest } from '../page.ts'
 
 const ROWS = 5
@@ -18,8 +19,8 @@ export function groupsBehind({ snapshot }: Pick<PageRequest, 'snapshot'>): reado
 
 export function groupsPart(request: PageRequest): Markup {
   const { snapshot, history } = request
-  const gap = snapshot.gaps.find(({ what }) => what === 'Groups' || what === 'Offsets of groups')
-  if (gap !== undefined)
+  const gap = groupsGap(snapshot)
+  if (gap !== null)
     return html`<h2>Groups that fall behind</h2>
       <p class="foot warn">How far groups are behind is not known now. ${gap.why}</p>`
   const behind = groupsBehind(request)

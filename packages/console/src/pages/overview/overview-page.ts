@@ -3,7 +3,9 @@ import { type BrokerState, type ClusterSnapshot, type Finding, type Overview, ov
 import { countOf, countText } from '../../text/numbers.ts'
 import { endsPart } from '../access/access-page.ts'
 import { brokerTable } from '../brokers/broker-table.ts'
+import { knowsAllGroups, UNKNOWN_GROUPS } from '../groups/unknown-groups.ts'
 import type { Page, PageRequest, PageView } from '../page.ts'
+import { knowsAllConnectors, UNKNOWN_CONNECTORS } from '../pipeline/connectors.ts'
 import { diskChart, throughput } from './charts.ts'
 import { fixText, linked, remedyOf, whenText } from './finding-line.ts'
 import { groupsBehind, groupsPart } from './groups-behind.ts'
@@ -25,10 +27,7 @@ export function viewOf(newest: Newest, request: PageRequest): PageView {
   const { snapshot, nowMs } = request
   const overview = overviewOf(snapshot)
   const { finding, others } = overview
-  const headline =
-    finding === null && snapshot.brokers.length === 0
-      ? 'All that you may see is well.'
-      : firstSentence(overview.sentence)
+  const headline = finding === null ? allClear(overview, request) : firstSentence(overview.sentence)
   const ends = snapshot.findings.filter(({ kind }) => kind === 'expires')
   return {
     title: 'Overview',
@@ -53,6 +52,14 @@ export function viewOf(newest: Newest, request: PageRequest): PageView {
     },
     ...(isIncomplete(newest, snapshot) && { refreshMs: INCOMPLETE_MS }),
   }
+}
+
+/** The headline without findings. What could not be read may have some. */
+function allClear({ sentence }: Overview, request: PageRequest): string {
+  const seesCluster = request.snapshot.brokers.length > 0
+  if (!knowsAllGroups(request.snapshot)) return UNKNOWN_GROUPS
+  if (!knowsAllConnectors(request, seesCluster)) return UNKNOWN_CONNECTORS
+  return seesCluster ? sentence : 'All that you may see is well.'
 }
 
 /** What the first sentence leaves out: the rest of the message, and what to do. */

@@ -149,7 +149,9 @@ function deadLetters({ deadLetters: name }: ConnectorState, { snapshot }: PageRe
     (sum, { startOffset, endOffset }) => sum + (endOffset ?? 0) - (startOffset ?? 0),
     0,
   )
+  const isCounted = topic.partitions.every(({ startOffset, endOffset }) => startOffset !== null && endOffset !== null)
+  const records = isCounted ? countOf(count, 'record') : 'An unknown number of records'
   return html`<p class="foot">
-    <a href="${addressOf(['topics', topic.name])}">${countOf(count, 'record')} in dead letters</a>
+    <a href="${addressOf(['topics', topic.name])}">${records} in dead letters</a>
   </p>`
 }

@@ -22,6 +22,16 @@ export async function connectorsFor({ programs, visitor, snapshot }: PageRequest
     )
 }
 
+export const UNKNOWN_CONNECTORS = 'The state of some connectors is unknown.'
+
+/** Whether all workers that concern this person were found and have answered. */
+export function knowsAllConnectors({ programs, snapshot }: PageRequest, seesCluster: boolean): boolean {
+  if (snapshot.gaps.some(({ what }) => what === 'Groups')) return false
+  const seesWorkers =
+    seesCluster || [...snapshot.groups.values()].some(({ protocolType }) => protocolType === 'connect')
+  return !seesWorkers || programs.connect.gaps.length === 0
+}
+
 /** Without the names of topics that the person may not see. */
 function visible(connector: ConnectorState, { topics }: PageRequest['snapshot']): ConnectorState {
   const { deadLetters } = connector

@@ -6,7 +6,7 @@ import { footOf, rowsIn } from '../lists.ts'
 import type { Page, PageRequest, PageView } from '../page.ts'
 import { actionPanel } from './connector-actions.ts'
 import { connectorPane } from './connector-pane.ts'
-import { type Chosen, chosenIn, connectorsFor } from './connectors.ts'
+import { type Chosen, chosenIn, connectorsFor, knowsAllConnectors, UNKNOWN_CONNECTORS } from './connectors.ts'
 import { MOST_BOXES, type Part, partOf, pictureOf } from './picture.ts'
 import { type Program, programsFor } from './programs.ts'
 
@@ -33,8 +33,7 @@ async function view(request: PageRequest, chosen: Chosen | null): Promise<PageVi
   const part = partOf(programs)
   const seesAll = await request.visitor.seesCluster()
   const { gaps } = seesAll ? watches.connect : { gaps: [] }
-  const seesWorkers = seesAll || [...snapshot.groups.values()].some(({ protocolType }) => protocolType === 'connect')
-  const isWhole = !seesWorkers || watches.connect.gaps.length === 0
+  const isWhole = knowsAllConnectors(request, seesAll)
   const content = html`${part.programs.length > 0 && pictureOf(part.programs, snapshot)} ${leftOut(part, programs)}
   ${tableOf(rows, { snapshot, chosen })}
   ${main.length > rows.length && footOf('pipeline', query, { found: main.length, shown: rows.length })}
@@ -63,7 +62,7 @@ export function sentenceOf(all: readonly Program[], isWhole = true): string {
   const programs = all.filter(({ kind }) => kind !== 'readers')
   const failed = programs.filter(({ tone }) => tone === 'err')
   const [first] = failed
-  if (first === undefined && !isWhole) return 'The state of some connectors is unknown.'
+  if (first === undefined && !isWhole) return UNKNOWN_CONNECTORS
   if (programs.length === 0) return 'There are no connectors or stream applications.'
   if (first === undefined) {
     const resting = programs.filter(({ tone }) => tone === 'warn').length

@@ -118,7 +118,7 @@ function groupProgram(group: GroupState, { topics, isApplication }: GroupFacts):
     id: `group ${name}`,
     name,
     kind: isApplication ? 'application' : 'readers',
-    tone: isTroubled ? 'err' : '',
+    tone: isTroubled ? 'err' : isApplication && members === 0 ? 'warn' : '',
     tasks: isTroubled && behindMs !== null ? `${durationText(behindMs)} behind` : people,
     about: isApplication ? 'stream' : 'program',
     address: addressOf(['groups', name]),

@@ -138,8 +138,8 @@ async function estimateText(request: PageRequest, sql: string): Promise<Markup> 
 
 /** The size of one replica of all partitions. */
 function bytesOf({ snapshot }: PageRequest, topic: string): number | null {
-  const partitions = snapshot.topics.get(topic)?.partitions ?? []
-  return partitions.some(({ bytes }) => bytes === null)
+  const partitions = snapshot.topics.get(topic)?.partitions
+  return partitions === undefined || partitions.some(({ bytes }) => bytes === null)
     ? null
     : partitions.reduce((sum, { bytes }) => sum + (bytes ?? 0), 0)
 }

@@ -47,9 +47,11 @@ export function effectOf(
 ): string {
   const copied = moves.filter(isCopied)
   const led = moves.length - copied.length
+  const unknown = copied.filter(({ bytes }) => bytes === null).length
   const parts = [
     copied.length > 0 &&
       `${countOf(copied.length, 'partition')} ${copied.length === 1 ? 'moves' : 'move'}, ${sizeText(copiedBytes)} to copy. At ${bytesPerSecond / MB} MB/s for each broker that takes at least ${durationText(1_000 * Math.max(1, busiestBytes(moves) / bytesPerSecond))}.`,
+    unknown > 0 && `The size of ${countOf(unknown, 'partition')} is unknown and not counted.`,
     led > 0 && `${countOf(led, 'partition')} only ${led === 1 ? 'gets' : 'get'} another preferred leader.`,
     purpose.kind === 'drain' && `Broker ${purpose.broker} gets no new partitions any more. ${afterwards}`,
   ]
@@ -118,12 +120,12 @@ function movesTable(moves: readonly PlannedMove[]): Markup {
     </thead>
     <tbody>
       ${copied.slice(0, MOST_ROWS).map(
-        ({ topic, partition, replicas, to, copiedBytes }) =>
+        ({ topic, partition, replicas, to, bytes, copiedBytes }) =>
           html`<tr>
             <th scope="row"><a href="${addressOf(['topics', topic])}">${topic}</a> ${partition}</th>
             <td>${replicas.filter((id) => !to.includes(id)).join(', ')}</td>
             <td>${to.filter((id) => !replicas.includes(id)).join(', ')}</td>
-            <td class="r">${sizeText(copiedBytes)}</td>
+            <td class="r">${bytes === null ? 'unknown' : sizeText(copiedBytes)}</td>
           </tr>`,
       )}
     </tbody>

@@ -2,6 +2,7 @@ import { html, type Markup } from '@millrace/base'
 import type { GroupState, TopicState } from '@millrace/findings'
 import { countText } from '../../../text/numbers.ts'
 import { durationText } from '../../../text/times.ts'
+import { knowsAllGroups, UNKNOWN_GROUPS } from '../../groups/unknown-groups.ts'
 import { footOf, rowsIn } from '../../lists.ts'
 import { addressOf, type Page, type PageRequest, type PageView } from '../../page.ts'
 import { topicOf, topicView } from '../topic-frame.ts'
@@ -19,13 +20,14 @@ async function view(request: PageRequest): Promise<PageView> {
   const counts = { found: groups.length, shown: rows.length }
   return topicView(topic, request, {
     tab: 'consumers',
-    main: html`${groups.length === 0 ? noneText(topic) : tableOf(topic, rows)}
+    main: html`${groups.length === 0 ? noneText(topic, knowsAllGroups(snapshot)) : tableOf(topic, rows)}
     ${rows.length < groups.length && footOf(['topics', topic.name, 'consumers'], query, counts)}`,
     data: { topic: topic.name, total: groups.length, groups: rows },
   })
 }
 
-function noneText({ name }: TopicState): Markup {
+function noneText({ name }: TopicState, isKnown: boolean): Markup {
+  if (!isKnown) return html`<p class="none">No group is known to read ${name}. ${UNKNOWN_GROUPS}</p>`
   return html`<p class="none">
     No group reads ${name}. Programs that read without a group are not listed, because the cluster does not store their
     offsets.
