@@ -15,6 +15,9 @@ export interface TopicRules {
 /** The size is what a request can have. */
 export const NO_RULES: TopicRules = { mostBytes: 100e6, isCompacted: false, beforeMs: Infinity, afterMs: Infinity }
 
+/** A producer writes the differences between the timestamps of a batch, and larger ones would be rounded. */
+const LAST_TIMESTAMP = 2 ** 52
+
 /** A topic would refuse a record. */
 export class RefusedError extends RangeError {}
 
@@ -39,6 +42,7 @@ export function refusal(rules: TopicRules, record: Written, now: number): string
 
 export function timeRefusal(rules: TopicRules, time: number, now: number): string | null {
   const timestamp = timestampOf(time)
+  if (timestamp > LAST_TIMESTAMP) return `has the timestamp ${timestamp}, which is too far ahead for a record`
   if (timestamp > now + rules.afterMs)
     return `has the timestamp ${timestamp}, more than ${rules.afterMs} ms after the clock of this machine (message.timestamp.after.max.ms)`
   if (timestamp < now - rules.beforeMs)

@@ -3,7 +3,7 @@ import { RecordBuffer } from '../../../client/src/records/batch-writer.ts'
 import { deadLetter } from '../../src/run/dead-letter.ts'
 import { rulesOf } from '../../src/run/written-topics.ts'
 import { StepError } from '../../src/task/step-error.ts'
-import { batchBytes, NO_RULES, refusal, type TopicRules } from '../../src/task/topic-rules.ts'
+import { batchBytes, NO_RULES, ownTime, refusal, type TopicRules, withAnyTime } from '../../src/task/topic-rules.ts'
 
 it('knows the size of a batch to the byte', () => {
   for (const length of [0, 1, 50, 57, 63, 64, 8185, 8191, 8192, 1 << 20]) {
@@ -27,6 +27,14 @@ it('reads the rules from the settings of a topic, also from those of old brokers
   expect(read({ 'max.message.bytes': '9000000', 'segment.bytes': '2000000' }).mostBytes).toBe(2_000_000)
   expect(read({ 'message.timestamp.difference.max.ms': '5' })).toMatchObject({ beforeMs: 5, afterMs: 5 })
   expect(read({ 'message.timestamp.after.max.ms': '5', 'message.timestamp.type': 'LogAppendTime' })).toEqual(NO_RULES)
+})
+
+it('an internal topic keeps times that no timestamp can have', () => {
+  for (const timestamp of [-5, 8.64e15]) {
+    const record = withAnyTime({ key: null, value: null, headers: [], timestamp }, NO_RULES, 1000)
+    expect([0, 1000]).toContain(record.timestamp)
+    expect(ownTime(record)).toEqual({ timestamp, headers: [] })
+  }
 })
 
 const NOW = 1_000_000
