@@ -1,5 +1,6 @@
 import type { ConsumedRecord } from '@millrace/client'
 import type { RecordPart } from './decoding/record-decoder.ts'
+import type { OffsetRange } from './reading/ranges.ts'
 
 /** Something that a result has left out, or that may not be exact in it. */
 export interface ResultNote {
@@ -73,4 +74,28 @@ export function leaderNotes(topic: string, partitions: readonly number[]): reado
       ? `Partition ${partitions.join()} has no leader, so its records cannot be read now.`
       : `Partitions ${partitions.join(', ')} have no leader, so their records cannot be read now.`
   return [{ kind: 'without-leader', message, topic, count: partitions.length }]
+}
+
+/** One note for these partitions of a topic, or none. */
+export function partitionNotes(
+  kind: ResultNote['kind'],
+  ranges: readonly OffsetRange[],
+  what: string,
+): readonly ResultNote[] {
+  const topic = ranges[0]?.topic
+  const where = `partition${ranges.length === 1 ? '' : 's'} ${ranges.map(({ partition }) => partition).join(', ')}`
+  return topic === undefined ? [] : [{ kind, message: `In ${where} of ${topic} ${what}`, topic, count: ranges.length }]
+}
+
+/** Names the ranges that end at an open transaction. `written` are the ends of their partitions, and `stables` their last stable offsets after that. */
+export function transactionNotes(
+  ranges: readonly OffsetRange[],
+  written: readonly (number | null)[],
+  stables: readonly (number | null)[],
+): readonly ResultNote[] {
+  const held = ranges.filter(({ end }, at) => {
+    const stable = stables[at] ?? Number.POSITIVE_INFINITY
+    return stable <= end && stable < (written[at] ?? 0)
+  })
+  return partitionNotes('open-transaction', held, 'a transaction is open. No record from its first one on was read.')
 }

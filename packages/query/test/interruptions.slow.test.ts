@@ -80,6 +80,22 @@ describe('a query', () => {
   })
 })
 
+it('a search says that records are behind an open transaction, until it has ended', async () => {
+  const { client } = cluster
+  await fill('waiting', 'before')
+  const search = new TopicSearch({ client, topic: 'waiting', filter: compileFilter('behind'), decode, mostFound: 5 })
+  await using plain = client.producer()
+  await using producer = client.producer({ transactionalId: 'waiting' })
+  await producer.transaction(async (transaction) => {
+    await transaction.send({ topic: 'waiting', value: 'open' })
+    await plain.send({ topic: 'waiting', value: 'behind' })
+    await search.run(new AbortController().signal)
+    expect(search.state).toMatchObject({ found: [], isDone: true, notes: [{ kind: 'open-transaction', count: 1 }] })
+  })
+  await expect.poll(() => search.extend(), { timeout: 30_000 }).toBe(true)
+  expect(search.state.notes).toEqual([])
+})
+
 describe('a partition without a leader', () => {
   /** It has none from the first question about a time on, or from the start. */
   function leaderless(isLost: boolean): Client {

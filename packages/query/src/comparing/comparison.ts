@@ -20,7 +20,10 @@ export const OPERATORS: Readonly<Record<string, Operator>> = {
 }
 
 /** Told about a comparison that is probably not what its author meant. The sentence is only made if it is needed. */
-export type OnDoubt = (sentence: () => string) => void
+export type OnDoubt = (
+  sentence: () => string,
+  kind: 'no-number' | 'no-time' | 'seconds' | 'division' | 'digits',
+) => void
 
 /**
  * - Two times are compared as instants, and two numbers with all their digits, also if they are text. But two spellings of a number, such as the versions
@@ -66,9 +69,12 @@ const MOST_SECONDS = 1e11
 function orderBeside(text: string, number: number | bigint, { onDoubt, isEquality }: Doubts): number {
   const key = keyBesideNumber(text)
   if (key === null && !isEquality)
-    onDoubt(() => `${shown(text)} is no number, so it is neither less nor greater than ${number}.`)
+    onDoubt(() => `${shown(text)} is no number, so it is neither less nor greater than ${number}.`, 'no-number')
   if (number > 0 && number < MOST_SECONDS && timeKey(text) !== null)
-    onDoubt(() => `A time was compared with ${number}, which counts as milliseconds since 1970, not as seconds.`)
+    onDoubt(
+      () => `A time was compared with ${number}, which counts as milliseconds since 1970, not as seconds.`,
+      'seconds',
+    )
   return key === null ? Number.NaN : orderOfKeys(key, numberKey(number) as string)
 }
 
@@ -87,7 +93,7 @@ function orderOfTexts(a: string, b: string, { onDoubt, isEquality }: Doubts): nu
   if (first !== null || second !== null) {
     const other = first === null ? a : b
     if (!isEquality || /^\d{4}-\d/.test(other))
-      onDoubt(() => `${shown(other)} is no time, so it was compared with times as text.`)
+      onDoubt(() => `${shown(other)} is no time, so it was compared with times as text.`, 'no-time')
   }
   const left = spelledKey(a)
   const right = left === null ? null : spelledKey(b)

@@ -1,13 +1,16 @@
 // The JSON that SQLite gets differs from the JSON that people see in some quotation marks. A decimal loses them, so that it is a number in every part of a
-// statement, and a number that SQLite would round gets them. White space marks these places, so that a result can show the record as it is.
+// statement, and a number that SQLite would round gets them. These places are marked, so that a result can show the record as it is: a
+// decimal by white space, and a long number by an escape for its first character, which SQLite keeps in the parts that it takes out of a value.
 import { heldNumber } from './numbers.ts'
 
 const MARK = '\r\t\r'
 const NUMBER = String.raw`-?\d[\d.]*(?:[eE][+-]?\d+)?`
 const MAY_BE_LONG = /[:,[]\s*-?(?:[\d.]{16}|[\d.]+[eE][+-]?\d{3})/
 const STRING_OR_NUMBER = new RegExp(String.raw`"[^"\\]*(?:\\.[^"\\]*)*"|${NUMBER}`, 'g')
-const MARKED = new RegExp(`${MARK}(?:"(${NUMBER})"|(${NUMBER}))`, 'g')
-const MARKED_FIELD = new RegExp(String.raw`"([^"]{1,200})"\s*:[\s[]*?${MARK}`, 'g')
+const ESCAPED = String.raw`"\\u00(?:2d|3\d)`
+const MARKED_DECIMAL = new RegExp(`${MARK}(${NUMBER})`, 'g')
+const MARKED_NUMBER = new RegExp(String.raw`${ESCAPED}[\d.eE+-]+"`, 'g')
+const MARKED_FIELD = new RegExp(String.raw`"([^"]{1,200})"\s*:[\s[]*?(?:${MARK}|${ESCAPED})`, 'g')
 
 /** A decimal that people see in quotation marks. A long one keeps them: its two marks cancel each other. */
 export function markedDecimal(text: string): string {
@@ -18,19 +21,29 @@ export function markedDecimal(text: string): string {
 export function withLongNumbersMarked(json: string): string {
   if (!MAY_BE_LONG.test(json)) return json
   return json.replaceAll(STRING_OR_NUMBER, (token) =>
-    token.startsWith('"') || typeof heldNumber(token) !== 'string' ? token : `${MARK}"${token}"`,
+    token.startsWith('"') || typeof heldNumber(token) !== 'string'
+      ? token
+      : `"\\u00${token.charCodeAt(0).toString(16)}${token.slice(1)}"`,
   )
 }
 
 /** The text that people see. */
 export function unmarked(text: string): string {
-  if (!text.includes(MARK)) return text
+  if (!hasMarks(text)) return text
   return text
     .replaceAll(MARK + MARK, '')
-    .replaceAll(MARKED, (_, long: string | undefined, decimal: string) => long ?? `"${decimal}"`)
+    .replaceAll(MARKED_DECIMAL, '"$1"')
+    .replaceAll(MARKED_NUMBER, (token) => {
+      const number = JSON.parse(token) as string
+      return typeof heldNumber(number) === 'string' ? number : token
+    })
+}
+
+function hasMarks(text: string): boolean {
+  return text.includes(MARK) || text.includes('"\\u00')
 }
 
 /** The names of the fields that have decimals or long numbers. */
 export function markedFields(json: string): readonly string[] {
-  return json.includes(MARK) ? Array.from(json.matchAll(MARKED_FIELD), ([, name]) => name as string) : []
+  return hasMarks(json) ? Array.from(json.matchAll(MARKED_FIELD), ([, name]) => name as string) : []
 }

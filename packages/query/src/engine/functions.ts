@@ -52,22 +52,32 @@ export function addFunctions(db: DatabaseSync, onDoubt: OnDoubt): void {
       : truth(isLike(textOf(text), textOf(pattern), textOf(escape))),
   )
   add(FUNCTIONS.dividend, (a, b) => {
-    if (typeof a === 'bigint' && typeof b === 'bigint' && b !== 0n && a % b !== 0n)
-      onDoubt(() => `${a} / ${b} is ${a / b}, because both are whole numbers. For the fraction write 1.0 * a / b.`)
+    if (typeof a === 'bigint' && typeof b === 'bigint' && b !== 0n && a % b !== 0n && !isTimeUnit(a, b))
+      onDoubt(
+        () => `${a} / ${b} is ${a / b}, because both are whole numbers. For the fraction write 1.0 * a / b.`,
+        'division',
+      )
     return a
   })
   add(FUNCTIONS.sortKey, (value) => (typeof value === 'object' ? value : sortKey(value)))
   add(FUNCTIONS.crossKey, (value, side) => (typeof value === 'object' ? value : crossKey(value, side === 1n)))
   // Equal values have the same one, but "007" and "7" have, too.
   add(FUNCTIONS.joinKey, (value) => (typeof value === 'object' ? value : (keyBesideNumber(value) ?? `t${seen(value)}`)))
-  add(FUNCTIONS.text, (value) => (isRoundedAsText(value) ? String(value) : value))
+  add(FUNCTIONS.text, (value) =>
+    typeof value === 'string' ? unmarked(value) : isRoundedAsText(value) ? String(value) : value,
+  )
   add(FUNCTIONS.forJson, (value) => {
     if (isRoundedAsText(value))
-      onDoubt(() => `${String(value)} keeps 15 digits in JSON. With -> instead of ->> it keeps all.`)
+      onDoubt(() => `${String(value)} keeps 15 digits in JSON. With -> instead of ->> it keeps all.`, 'digits')
     return value
   })
   add(FUNCTIONS.ranked, (value) => (typeof value === 'object' ? value : ranked(value)))
   add(FUNCTIONS.unranked, (value) => (typeof value === 'string' ? unranked(value) : value))
+}
+
+/** Who turns the milliseconds since 1970 into seconds or minutes wants no fraction. */
+function isTimeUnit(dividend: bigint, divisor: bigint): boolean {
+  return dividend >= 10n ** 12n && divisor % 1_000n === 0n
 }
 
 /** SQLite writes a double with 15 digits. */

@@ -11,13 +11,18 @@ type Index = readonly string[]
  * that equal values share. A subquery can have no such index, so a join that needs one there stays as it is.
  */
 export function rewrittenWithIndexes(db: DatabaseSync, sql: string, topics: readonly string[]): Rewritten {
-  const needed = stepsOf(db, sql).flatMap((step): readonly Index[] => {
+  const plain = stepsOf(db, sql)
+  const needed = plain.flatMap((step): readonly Index[] => {
     const terms = /AUTOMATIC [A-Z ]*INDEX \((.*)\)/.exec(step)?.[1]?.split(' AND ')
     return terms === undefined ? [] : [terms.map((term) => term.slice(0, -2).toLowerCase())]
   })
   const native = rewritten(sql, new Set(needed.flat()))
-  if (native.inexactJoins.length === 0) return native
-  const possible = needed.filter((index) => index.every((name) => COLUMNS.some((column) => column === name)))
+  // SQLite builds none for a subquery that runs for each record, such as that for the last record of its key.
+  const helpful = plain.some((step) => step.startsWith('CORRELATED')) && !needed.flat().includes('key') ? [['key']] : []
+  if (native.inexactJoins.length === 0 && helpful.length === 0) return native
+  const possible = [...(native.inexactJoins.length === 0 ? [] : needed), ...helpful].filter((index) =>
+    index.every((name) => COLUMNS.some((column) => column === name)),
+  )
   for (const index of possible)
     for (const topic of topics) {
       const keys = index.map((name) => joinKeyOf({ sql: quoted(name) }))

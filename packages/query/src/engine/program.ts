@@ -85,14 +85,15 @@ class Program {
   private mostRowBytes = LARGEST_ROW
   private spellings: Spellings | null = null
   private notes: ResultNote[] = []
-  private isDoubted = false
+  /** The kinds of doubt that have a note. A harmless one must not hide another. */
+  private readonly doubted = new Set<string>()
 
   constructor() {
     // Large sorts stay in memory, whose size is watched, and do not fill the disk.
     this.db.exec('pragma temp_store = memory; pragma journal_mode = off')
-    addFunctions(this.db, (sentence) => {
-      if (!this.isDoubted) this.inexact(sentence())
-      this.isDoubted = true
+    addFunctions(this.db, (sentence, kind) => {
+      if (!this.doubted.has(kind)) this.inexact(sentence())
+      this.doubted.add(kind)
     })
   }
 
@@ -196,7 +197,7 @@ class Program {
   private run(sql: string): readonly string[] {
     this.rows?.return?.()
     this.notes = []
-    this.isDoubted = false
+    this.doubted.clear()
     this.spellings = Spellings.of(sql)
     this.db.exec(`drop view if exists ${quoted(RESULT)}`)
     this.db.prepare(asView(this.withRules(sql))).run()

@@ -2,7 +2,7 @@ import { BUDGETS, MillraceError } from '@millrace/base'
 import type { Client, ConsumedRecord, StartPosition } from '@millrace/client'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { RecordDecoder } from '../decoding/record-decoder.ts'
-import { type Gap, Gaps, leaderNotes, type ResultNote } from '../notes.ts'
+import { type Gap, Gaps, leaderNotes, type ResultNote, transactionNotes } from '../notes.ts'
 import { checkSameTopic, type OffsetRange, offsetsIn, rangesOf, readRanges } from '../reading/ranges.ts'
 import type { Offsets } from '../reading/read-page.ts'
 import type { RecordFilter } from './filter.ts'
@@ -74,6 +74,8 @@ export class TopicSearch {
   /** Up to where the stretches reach, by partition. */
   private readonly ends = new Map<number, number>()
   private withoutLeader: readonly number[] = []
+  /** About the transactions that were open at the last `extend`. */
+  private held: readonly ResultNote[] = []
   private total = 0
   private readBytes = 0
   private bytesOf = 0
@@ -102,7 +104,7 @@ export class TopicSearch {
       position: first === undefined ? null : { topicId, before: Object.fromEntries(ends) },
       isDone: first !== undefined && readRecords === total,
       withoutLeader,
-      notes: [...leaderNotes(this.options.topic, withoutLeader), ...this.gaps.notes],
+      notes: [...leaderNotes(this.options.topic, withoutLeader), ...this.held, ...this.gaps.notes],
     }
   }
 
@@ -137,6 +139,8 @@ export class TopicSearch {
     const known = await this.partitionsOfSameTopic()
     const all = await rangesOf(client, topic, { from, to, partitions, onlyLed: true })
     await this.forgetDeleted(all)
+    const written = await client.admin.partitionOffsets(all, 'latest')
+    this.held = transactionNotes(all, written, await client.admin.partitionOffsets(all, 'last-stable'))
     this.withoutLeader = (partitions ?? known).filter((one) => !all.some(({ partition }) => partition === one))
     const added = all.map((range) => {
       const start = Math.max(range.start, this.ends.get(range.partition) ?? 0)

@@ -1,5 +1,5 @@
 import type { Client } from '@millrace/client'
-import type { ResultNote } from '../notes.ts'
+import { partitionNotes, type ResultNote, transactionNotes } from '../notes.ts'
 import { checkSameTopic, type OffsetRange, offsetsIn } from '../reading/ranges.ts'
 import type { TopicPlan } from './plan.ts'
 
@@ -23,21 +23,13 @@ export async function missedNotes(
   const shortened = ranges.filter(
     ({ start, end }, at) => end > start && ((firsts[at] ?? start) > start || (stables[at] ?? end) < end),
   )
-  // A transaction that has ended meanwhile counts as written while the query ran.
-  const held = ranges.filter(({ end }, at) => {
-    const stable = stables[at] ?? Number.POSITIVE_INFINITY
-    return stable <= end && stable < (written[at] ?? 0)
-  })
-  const note = (kind: ResultNote['kind'], own: readonly OffsetRange[], what: string): readonly ResultNote[] => {
-    const where = `partition${own.length === 1 ? '' : 's'} ${own.map(({ partition }) => partition).join(', ')}`
-    return own.length === 0 ? [] : [{ kind, message: `In ${where} of ${topic} ${what}`, topic, count: own.length }]
-  }
   return [
-    ...note(
+    ...partitionNotes(
       'deleted',
       records < offsetsIn(ranges) ? shortened : [],
       'records were deleted while the query ran, so some may be missing.',
     ),
-    ...note('open-transaction', held, 'a transaction is open. No record from its first one on was read.'),
+    // A transaction that has ended meanwhile counts as written while the query ran.
+    ...transactionNotes(ranges, written, stables),
   ]
 }

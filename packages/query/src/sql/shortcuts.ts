@@ -80,11 +80,11 @@ function isPlainValue({ kind, text }: Token): boolean {
   return kind === 'string' || (kind === 'number' && /^\d{1,15}$/.test(text))
 }
 
-/** All columns that the statement may use: those that it names anywhere, and all if it has a star that does not only count. */
+/** All columns that the statement may use: those that it names anywhere, and all if it has a star that neither counts nor multiplies. */
 function columnsOf(tokens: readonly Token[]): ReadonlySet<Column> {
-  const hasAll = tokens.some(({ text }, at) => {
+  const hasAll = tokens.some(({ kind, text }, at) => {
     if (text === 'natural' || text === 'using') return true
-    return text === '*' && !(tokens[at - 1]?.text === '(' && tokens[at + 1]?.text === ')')
+    return text === '*' && /^(?:,|from)$/.test(tokens[at + 1]?.text ?? '') && kind === 'sign'
   })
   const named = new Set(tokens.map(({ text }) => text.toLowerCase()))
   return new Set(COLUMNS.filter((column) => hasAll || named.has(column)))

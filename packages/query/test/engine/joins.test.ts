@@ -60,3 +60,15 @@ it('a join that needs an index of a subquery keeps that of SQLite, and says so',
   expect(found.inexactJoins).toEqual(['key'])
   expect(JSON.stringify(db.prepare(`explain query plan ${found.sql}`).all())).toContain('AUTOMATIC')
 })
+
+it.each([
+  'offset = (select max(offset) from b where b.key = a.key)',
+  "not exists (select 1 from b where b.key = a.value->>'id' and b.offset != a.offset)",
+])('a subquery that looks for the key of each record has an index: %s', (condition) => {
+  using db = database()
+  const sql = `select offset from a where ${condition}`
+  const expected = db.prepare(rewritten(sql, new Set()).sql).all()
+  const found = rewrittenWithIndexes(db, sql, ['a', 'b'])
+  expect([found.inexactJoins, db.prepare(found.sql).all()]).toEqual([[], expected])
+  expect(JSON.stringify(db.prepare(`explain query plan ${found.sql}`).all())).toContain('INDEX keys of')
+})

@@ -1,6 +1,6 @@
 import { DatabaseSync } from 'node:sqlite'
 import { afterAll, describe, expect, it } from 'vitest'
-import { unmarked, withLongNumbersMarked } from '../../src/comparing/marked-json.ts'
+import { markedDecimal, unmarked, withLongNumbersMarked } from '../../src/comparing/marked-json.ts'
 import { addFunctions } from '../../src/engine/functions.ts'
 import { rewritten } from '../../src/engine/rewriting/statement.ts'
 import { Spellings } from '../../src/engine/spellings.ts'
@@ -136,6 +136,20 @@ it('long numbers are text for SQLite, and numbers again for people', () => {
   const marked = withLongNumbersMarked(json)
   expect(JSON.parse(marked)).toMatchObject({ a: ['1.123456789012345678', 2 ** 63, '18446744073709551615'] })
   expect(unmarked(marked)).toBe(json)
+})
+
+it('long numbers stay numbers in the parts of a value, and functions for text see what people see', () => {
+  const place = '{"lon":-13.404954000000001,"id":18446744073709551615,"text":"18446744073709551615","zip":"\\u00312"}'
+  const json = withLongNumbersMarked(`{"total":${markedDecimal('12.50')},"place":${place}}`)
+  const [row = {}] = rows(
+    `select value->'place', value->'place'->'id', substr(value, 1, 12), instr(value, '"12.50"') from (select '${json}' as value)`,
+  )
+  expect(Object.values(row).map((one) => unmarked(String(one)))).toEqual([
+    place,
+    '18446744073709551615',
+    '{"total":"12',
+    '10',
+  ])
 })
 
 it('rows that are compared as a whole get a note if a column spells times in several ways', () => {

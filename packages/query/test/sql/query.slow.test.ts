@@ -64,6 +64,15 @@ async function rows(sql: string, options?: Partial<QueryOptions>): Promise<Query
 }
 
 describe('a query', () => {
+  it('has a note for each kind of doubt, and none for milliseconds that become seconds', async () => {
+    const seconds = await query("select datetime((1769860800001 + (value->>'id')) / 1000, 'unixepoch') from orders")
+    expect(seconds.notes).toEqual([])
+    const { notes } = await query("select value->>'id' / 2, time > 1769860800 from orders")
+    expect(notes.map(({ message }) => /whole numbers|not as seconds/.exec(message)?.[0] ?? message).toSorted()).toEqual(
+      ['not as seconds', 'whole numbers'],
+    )
+  })
+
   it('finds fields of JSON, counts, and says what it has read', async () => {
     const result = await query("select value->>'status' as status, count(*) from orders group by 1 order by 1")
     expect(result).toMatchObject({

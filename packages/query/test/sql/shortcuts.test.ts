@@ -68,6 +68,8 @@ describe('conditions that make a query read less', () => {
     const columns = (sql: string) => [...shortcutsOf(sql).columns]
     expect(columns('select count(*) from t')).toEqual([])
     expect(columns('select Key, "VALUE" from t')).toEqual(['key', 'value'])
+    expect(columns("select 1.0 * offset, '*' from t")).toEqual(['offset'])
+    expect(columns('select 1, * from t')).toHaveLength(7)
     expect(columns('select t.* from t')).toHaveLength(7)
     expect(columns('select 1 from t natural join u')).toHaveLength(7)
   })

@@ -60,9 +60,9 @@ export function joinKeyOf({ sql, literal }: Term): string {
   return `${FUNCTIONS.joinKey}(${literal ?? sql})`
 }
 
-/** A field that becomes text keeps all its digits. */
-export function asText({ sql, isField }: Term): string {
-  return isField === true ? `${FUNCTIONS.text}(${sql})` : sql
+/** A field that becomes text keeps all its digits, and a value is the text that people see. */
+export function asText({ sql, isField, column }: Term): string {
+  return isField === true || column === 'value' ? `${FUNCTIONS.text}(${sql})` : sql
 }
 
 type KeyOf = (term: Term, at: number) => string
