@@ -51,6 +51,18 @@ export function sortedJson(value: unknown): string {
   return JSON.stringify(sorted(value))
 }
 
+/** The text with sorted members, and with numbers in their shortest form unless that has another value. */
+export function normalizedJson(text: string): string {
+  const exact = (source: string, value: number): unknown =>
+    digitsOf(source) === digitsOf(String(value)) ? exactInteger(source, value) : rawJSON(source)
+  return sortedJson(parseJson(text, exact))
+}
+
+/** Without sign, point and exponent, and without the zeros at both ends. */
+function digitsOf(number: string): string {
+  return /[1-9](?:\d*[1-9])?/.exec(number.replace(/e.*/i, '').replace('.', ''))?.[0] ?? ''
+}
+
 export function sorted(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(sorted)
   if (typeof value !== 'object' || value === null || isExact(value)) return value

@@ -45,6 +45,17 @@ describe('the text of a schema', () => {
     expect(schema.name).toBe('R')
   })
 
+  test('keeps names without a namespace apart from those in the namespace around them', () => {
+    const fields = [
+      { name: 'a', type: { type: 'fixed', name: 'F', namespace: '', size: 1 } },
+      { name: 'b', type: 'F' },
+      { name: 'c', type: { type: 'fixed', name: 'F', size: 2 } },
+      { name: 'd', type: '.F' },
+    ]
+    const schema = { ...record(...fields), namespace: 'n', aliases: ['.Old'] }
+    expect(JSON.parse(parse(schema).canonical)).toEqual(schema)
+  })
+
   test('is the same for properties in another order, if it is normalized', () => {
     const [one, other] = [
       parse({ type: 'int', b: 1, a: { d: 1, c: 2 } }),
@@ -160,6 +171,12 @@ describe('a change of a logical type is compatible, as in Confluent’s registry
     scale,
   })
   const long = (logicalType: string): object => ({ type: 'long', logicalType })
+
+  test('and has a warning if the scale is written with a fraction', () => {
+    const writer = avro.parse('{"type":"bytes","logicalType":"decimal","precision":10.0,"scale":2.0}', [])
+    expect(parse(decimal(10, 2)).warnings(writer)).toEqual([])
+    expect(parse(decimal(10, 4)).warnings(writer)).toMatchObject([{ type: 'DECIMAL_SCALE_CHANGED' }])
+  })
 
   test.each([
     [decimal(10, 2), decimal(10, 4), ['DECIMAL_SCALE_CHANGED /a']],

@@ -15,6 +15,13 @@ const closed = (properties: object, others = {}): object => open(properties, { a
 const event = (kind: string): object => open({ kind: { const: kind } }, { required: ['kind'] })
 const PLACED = open({ id: TEXT, item: TEXT }, { required: ['id', 'item'] })
 const ADDRESS = { allOf: [open({ street: TEXT }), open({ city: TEXT })] }
+const DRAFT_2020 = { $schema: 'https://json-schema.org/draft/2020-12/schema' }
+const SEALED = { unevaluatedProperties: false }
+const extending = (base: object): object => ({
+  ...DRAFT_2020,
+  ...open({ a: { allOf: [{ $ref: '#/$defs/base' }], ...SEALED } }),
+  $defs: { base },
+})
 
 describe('the text of a schema', () => {
   test('loses only white space', () => {
@@ -26,6 +33,18 @@ describe('the text of a schema', () => {
     const one = jsonSchema.parse('{"type":"number","maximum":1.0}', [])
     const other = jsonSchema.parse('{"maximum":1,"type":"number"}', [])
     expect(one.normalized).toBe(other.normalized)
+  })
+
+  test.each([
+    ['9999999999999999.99', '9999999999999999.99'],
+    ['1.79769313486232E+308', '1.79769313486232E+308'],
+    ['1e-400', '1e-400'],
+    ['1.7976931348623157E308', '1.7976931348623157e+308'],
+    ['0.50000000000000000000', '0.5'],
+    ['1.5e3', '1500'],
+    ['0.0', '0'],
+  ])('keeps the value of %s, if it is normalized', (given, expected) => {
+    expect(jsonSchema.parse(`{"maximum":${given}}`, []).normalized).toBe(`{"maximum":${expected}}`)
   })
 
   test.each([
@@ -97,6 +116,7 @@ describe('a reader', () => {
     [NUMBER, { type: 'integer' }, ['TYPE_NARROWED #/']],
     [TEXT, { ...TEXT, maxLength: 6 }, ['MAX_LENGTH_ADDED #/maxLength']],
     [{ minimum: 1 }, { minimum: 2 }, ['MINIMUM_INCREASED #/minimum']],
+    [{ multipleOf: 1_000_000_001 }, { multipleOf: 2 }, ['MULTIPLE_OF_CHANGED #/multipleOf']],
     [{ multipleOf: 3 }, { multipleOf: 6 }, ['MULTIPLE_OF_EXPANDED #/multipleOf']],
     [{ enum: ['a', 'b'] }, { enum: ['a'] }, ['ENUM_ARRAY_NARROWED #/enum']],
     [{ anyOf: [NUMBER, TEXT] }, { anyOf: [TEXT] }, ['SUM_TYPE_NARROWED #/']],
@@ -148,6 +168,12 @@ describe('a reader', () => {
     [{ $ref: 'https://example.com/a.json' }, { $ref: 'https://example.com/b.json' }, 'CONDITION_CHANGED #/$ref'],
     [{ type: 'integer' }, { oneOf: [{ type: 'integer' }, NUMBER] }, 'ONE_OF_OVERLAPS #/oneOf/1'],
     [{ minLength: 1 }, TEXT, 'TYPE_CHANGED #/'],
+    [{ ...TEXT, nullable: true }, TEXT, 'TYPE_CHANGED #/'],
+    [extending(open({ b: TEXT })), extending(open({})), 'CONDITION_CHANGED #/properties/a/unevaluatedProperties'],
+    [{}, SEALED, 'TYPE_CHANGED #/'],
+    [open({}), open({ a: { $recursiveRef: '#' } }), 'PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL #/properties/a'],
+    [open({}, SEALED), open({}, { ...DRAFT_2020, ...SEALED }), 'ADDITIONAL_PROPERTIES_REMOVED #/additionalProperties'],
+    [open({}, SEALED), open({ a: TEXT }, SEALED), 'PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL #/properties/a'],
   ])('of %j may have %j as in Confluent’s registry, but gets a warning', (before, now, warning) => {
     const [writer, reader] = [jsonSchema.parse(JSON.stringify(before), []), jsonSchema.parse(JSON.stringify(now), [])]
     expect(reader.problems(writer)).toEqual([])

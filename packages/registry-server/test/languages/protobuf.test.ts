@@ -37,6 +37,15 @@ describe('the text of a .proto file', () => {
     expect(protobuf.parse(given, []).canonical).toContain(String.raw`option java_package = "abü😀\n";`)
   })
 
+  test.each([
+    ['string', '"a\u2028b"'],
+    ['double', '-0'],
+    ['int32', '09'],
+  ])('keeps the %s default %j', (type, value) => {
+    const schema = protobuf.parse(`message A { optional ${type} a = 1 [default = ${value}]; }`, [])
+    for (const text of [schema.canonical, schema.normalized]) expect(text).toContain(`[default = ${value}]`)
+  })
+
   test('gets the form of the original registry', () => {
     const given = `
       // Not part of a declaration.
@@ -132,6 +141,20 @@ describe('the compiled form', () => {
     // The parser of Go refuses the messages of which a map consists.
     expect(compiled.canonical).toMatch(/\n {2}map<string, [\w.]+> items_by_name = 3;\n/)
     expect(compiled.canonical).not.toContain('Entry')
+  })
+
+  test.each(['A B MEntry', 'A MEntry B', 'MEntry A B'])('keeps the indexes of the nested messages %s', (order) => {
+    const { FileDescriptorProto } = descriptor
+    const field = ['key', 'value'].map((name, at) => ({ name, number: at + 1, type: 9, label: 1 }))
+    const nestedType = order
+      .split(' ')
+      .map((name) => (name === 'MEntry' ? { name, field, options: { mapEntry: true } } : { name }))
+    const map = { name: 'm', number: 1, type: 11, label: 3, typeName: '.Outer.MEntry' }
+    const file = { syntax: 'proto3', messageType: [{ name: 'Outer', field: [map], nestedType }] }
+    const given = Buffer.from(FileDescriptorProto.encode(FileDescriptorProto.fromObject(file)).finish())
+    const stored = protobuf.parse(protobuf.parse(given.toString('base64'), []).canonical, [])
+    const returned = FileDescriptorProto.decode(Buffer.from(stored.formatted('serialized') ?? '', 'base64'))
+    expect(returned).toMatchObject({ messageType: [{ nestedType: nestedType.map(({ name }) => ({ name })) }] })
   })
 
   test('keeps the tags by which clients encrypt fields, in the text as well', () => {

@@ -36,7 +36,7 @@ class Writer {
     if (type.type === 'map') return { type: 'map', values: this.type(type.values, namespace), ...extras }
     if (!isNamed(type)) return Object.keys(extras).length === 0 ? type.type : { type: type.type, ...extras }
     if (this.written.has(fullName(type)) || (this.options.shallow === true && this.written.size > 0))
-      return relative(type, namespace)
+      return relative(type, namespace, this.written.has(`${namespace}.${type.name}`))
     this.written.add(fullName(type))
     // Types of other schemas can be nested deeper than those of one text.
     checkNesting(++this.depth)
@@ -53,7 +53,9 @@ class Writer {
       ...(type.doc === null ? {} : { doc: type.doc }),
       ...this.content(type),
       ...extras,
-      ...(type.aliases.length === 0 ? {} : { aliases: type.aliases.map((alias) => relative(alias, type.namespace)) }),
+      ...(type.aliases.length === 0
+        ? {}
+        : { aliases: type.aliases.map((alias) => relative(alias, type.namespace, true)) }),
     }
   }
 
@@ -81,7 +83,8 @@ class Writer {
   }
 }
 
-/** Where the namespace is clear the name is enough, unless it means a type of Avro. */
-function relative(name: Name, namespace: string): string {
+/** Where the namespace is clear the name is enough, unless it means a type of Avro. A name without a namespace gets a dot if it would mean one in that around it. */
+function relative(name: Name, namespace: string, isAmbiguous: boolean): string {
+  if (isAmbiguous && name.namespace === '' && namespace !== '') return `.${name.name}`
   return name.namespace === namespace && !isPrimitive(name.name) ? name.name : fullName(name)
 }

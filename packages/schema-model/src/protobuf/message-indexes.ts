@@ -1,5 +1,5 @@
 // A record names its message by its index in the file, and a nested one by an index on each level. In a compiled file each map and group is a nested message,
-// too, whose position the text does not tell. So the text of a compiled file notes the index of a message in a comment wherever counting would give another.
+// too, whose position the text does not tell. So the text of a compiled file notes the index of a message in a comment wherever counting may give another.
 import { type Enum, fieldsOf, mapTypes, type Message, type ProtoFile } from './syntax.ts'
 
 const NOTE = /^Message index: (\d+)$/m
@@ -46,8 +46,9 @@ export function withIndexes(types: readonly (Message | Enum)[]): readonly (Messa
   })
 }
 
-/** The message without the notes that counting makes needless. */
+/** The message without the notes that counting makes needless. Beside maps none is, because these may be counted or not. */
 export function withNeededIndexes(message: Message): Message {
+  if (fieldsOf(message).some(({ type }) => mapTypes(type) !== null)) return message
   let index = groupsOf(message).length
   const types = message.types.map((type) =>
     type.kind === 'message' && notedIndex(type) === index++ ? { ...type, comment: plainComment(type.comment) } : type,
@@ -65,7 +66,8 @@ export function withoutIndexes(text: string): string {
   return text.replaceAll(NOTE_IN_TEXT, '')
 }
 
-function notedIndex({ comment }: Message): number | null {
+/** Null without a note. */
+export function notedIndex({ comment }: Message): number | null {
   const index = NOTE.exec(comment)?.[1]
   return index === undefined ? null : Number(index)
 }

@@ -1,4 +1,4 @@
-import type { AvroType } from '@millrace/schema-model'
+import { type AvroType, integerOf } from '@millrace/schema-model'
 import { Comparison, joined, NONE, type Problems } from '../comparison.ts'
 import { branchFor, problem, resolution, sourcesOf } from './compatibility.ts'
 
@@ -39,7 +39,8 @@ function compareMeanings(reader: Extras, writer: Extras, path: string): Problems
 }
 
 function compareDecimals(reader: Extras, writer: Extras, path: string): Problems {
-  const both = (name: string): readonly [number, number] => [Number(reader[name] ?? 0), Number(writer[name] ?? 0)]
+  const numberOf = (value: unknown): number => Number(integerOf(value ?? 0))
+  const both = (name: string): readonly [number, number] => [numberOf(reader[name]), numberOf(writer[name])]
   const [scale, oldScale] = both('scale')
   if (!Object.is(scale, oldScale)) {
     const what = `a decimal has scale ${scale} in the reader and ${oldScale} in the writer, so a program that takes the scale from its own schema reads values that are wrong by a factor of 1e${Math.abs(scale - oldScale)}`

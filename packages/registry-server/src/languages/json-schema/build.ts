@@ -1,6 +1,7 @@
 import { integerOf, sortedJson } from '@millrace/schema-model'
 import { InvalidSchema } from '../parsed-schema.ts'
 import { absolute, type Documents, idOf, type Place } from './documents.ts'
+import { inDraftOf } from './drafts.ts'
 import {
   ANYTHING,
   type Arrays,
@@ -46,8 +47,8 @@ const UNCOMPARED = {
   format: { schemas: [], values: ['format'] },
 } as const
 
-/** Who reads a schema. Confluent's registry overlooks some of what a validator demands, and takes a schema without `type` for one with it. */
-export type Reading = 'registry' | 'validator'
+/** Who reads a schema. Confluent's registry overlooks some of what a validator demands, and takes a schema without `type` for one with it. Some validators know all keywords, others only those of the draft that a schema names. */
+export type Reading = 'registry' | 'validator' | 'validator of its draft'
 
 /**
  * Turns JSON into parts. It refuses only what it can't understand. Unknown keywords are ignored, and so are limits and patterns whose value has the wrong type,
@@ -56,11 +57,13 @@ export type Reading = 'registry' | 'validator'
 export class PartBuilder {
   private readonly documents: Documents
   private readonly isExact: boolean
+  private readonly isByDraft: boolean
   private readonly built = new Map<object, Part>()
 
   constructor(documents: Documents, reading: Reading) {
     this.documents = documents
-    this.isExact = reading === 'validator'
+    this.isExact = reading !== 'registry'
+    this.isByDraft = reading === 'validator of its draft'
   }
 
   part(place: Place): Part {
@@ -73,7 +76,7 @@ export class PartBuilder {
       )
     let part = this.built.get(schema)
     if (part === undefined) {
-      part = this.read(schema as Json, place)
+      part = this.read(this.isByDraft ? inDraftOf(place.document.root, schema) : (schema as Json), place)
       this.built.set(schema, part)
     }
     return part
@@ -92,7 +95,7 @@ export class PartBuilder {
   }
 
   private references(schema: Json, place: Place): readonly Part[] {
-    const reference = schema['$ref'] ?? schema['$dynamicRef']
+    const reference = schema['$ref'] ?? schema['$dynamicRef'] ?? (this.isExact && schema['$recursiveRef'])
     if (typeof reference !== 'string') return []
     const found = this.documents.find(reference, place)
     if (found !== null) return [{ kind: 'reference', target: () => this.part(found) }]
@@ -103,11 +106,15 @@ export class PartBuilder {
     const { type } = schema
     if (type === undefined) {
       const signs = Object.entries(SIGNS).filter(([, keywords]) => keywords.some((keyword) => keyword in schema))
-      if (!this.isExact || signs.length === 0) return signs.map(([type]) => this.ofType(type, schema, place))
+      const isSealed = UNEVALUATED.some((keyword) => keyword in schema)
+      if (!this.isExact || (signs.length === 0 && !isSealed))
+        return signs.map(([type]) => this.ofType(type, schema, place))
       return [{ kind: 'anyOf', parts: TYPES.map((one) => this.ofType(one, schema, place)) }]
     }
-    if (!Array.isArray(type)) return [this.ofType(type, schema, place)]
-    return [{ kind: 'anyOf', parts: type.map((one) => this.ofType(one, schema, place)) }]
+    // A keyword of OpenAPI, which ajv knows.
+    const types = this.isExact && schema['nullable'] === true ? [type, 'null'].flat() : type
+    if (!Array.isArray(types)) return [this.ofType(types, schema, place)]
+    return [{ kind: 'anyOf', parts: Array.from(new Set(types), (one) => this.ofType(one, schema, place)) }]
   }
 
   private ofType(type: unknown, schema: Json, place: Place): Part {
@@ -163,9 +170,14 @@ export class PartBuilder {
           parts,
         )
       })
-    // What these demand depends on all other keywords.
+    // What these demand depends on all other keywords, and on the schemas that those refer to.
     const open = UNEVALUATED.filter((keyword) => keyword in schema && unevaluated(schema, keyword) === undefined)
-    return [...uncompared, ...open.map((keyword) => condition(keyword, schema))]
+    const beside = (): readonly Part[] => [
+      ...this.references(schema, place),
+      ...this.combined(schema, place).flatMap(within),
+      ...this.named(schema, 'dependentSchemas', place).values(),
+    ]
+    return [...uncompared, ...open.map((keyword) => condition(keyword, schema, beside()))]
   }
 
   private objects(schema: Json, place: Place): Objects {

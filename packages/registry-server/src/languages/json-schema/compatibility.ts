@@ -18,8 +18,7 @@ export function jsonProblems(reader: Part, writer: Part): Problems {
 function compareParts(parts: Parts, reader: Part, writer: Part, path: string): Problems {
   if (reader.kind === 'anything' || reader.kind === 'elsewhere') return NONE
   if (writer.kind === 'nothing' || writer.kind === 'elsewhere') return NONE
-  if (writer.kind === 'enumeration' && [...writer.values].every((value) => fits(parts, JSON.parse(value), reader)))
-    return NONE
+  if (writer.kind === 'enumeration' && allFit(parts, writer, reader)) return NONE
   if (isCombination(reader) || isCombination(writer)) return compareCombined(parts, reader, writer, path)
   if (reader.kind === 'condition') return compareCondition(parts, reader, writer, path)
   return comparePlain(parts, reader, writer, path)
@@ -55,6 +54,12 @@ function compareCondition(parts: Parts, { keyword, text, schemas }: Condition, w
       `the reader has a new or changed "${keyword}", which may refuse values of the writer`,
     ),
   ]
+}
+
+/** Without a copy of the values, because a long list may be compared with each of many branches. */
+function allFit(parts: Parts, { values }: Enumeration, part: Part): boolean {
+  for (const value of values) if (!fits(parts, JSON.parse(value), part)) return false
+  return true
 }
 
 /** Whether the part surely allows this value. */

@@ -1,4 +1,4 @@
-import { compactJson, parseExactJson, sortedJson } from '@millrace/schema-model'
+import { compactJson, normalizedJson, parseExactJson } from '@millrace/schema-model'
 import type { Incompatibility, Language, ParsedSchema, ResolvedReference } from '../parsed-schema.ts'
 import { checkReferences, PartBuilder, type Reading } from './build.ts'
 import { jsonProblems } from './compatibility.ts'
@@ -24,7 +24,7 @@ class JsonSchema implements ParsedSchema {
   }
 
   get normalized(): string {
-    return sortedJson(parseExactJson(this.canonical))
+    return normalizedJson(this.canonical)
   }
 
   problems(writer: ParsedSchema): readonly Incompatibility[] {
@@ -32,7 +32,10 @@ class JsonSchema implements ParsedSchema {
   }
 
   warnings(writer: ParsedSchema): readonly Incompatibility[] {
-    return jsonProblems(this.readBy('validator'), (writer as JsonSchema).readBy('validator'))
+    const by = (reading: Reading): readonly Incompatibility[] =>
+      jsonProblems(this.readBy(reading), (writer as JsonSchema).readBy(reading))
+    const found = by('validator')
+    return found.length > 0 ? found : by('validator of its draft')
   }
 
   private readBy(reading: Reading): Part {

@@ -31,7 +31,7 @@ function compareMultiples(reader: Numbers, writer: Numbers, path: string): Probl
 /** Fractions such as 0.1 have no exact quotient. */
 function isMultiple(large: number, small: number): boolean {
   const quotient = large / small
-  return Math.abs(quotient - Math.round(quotient)) < 1e-9 * Math.abs(quotient)
+  return Math.abs(quotient - Math.round(quotient)) < 4 * Number.EPSILON * Math.abs(quotient)
 }
 
 /** A reader's limit must not be tighter than that of the writer, which may have none. */

@@ -11,6 +11,7 @@ import {
   LAST_VALUE,
   mapTypes,
   type Message,
+  notedIndex,
   numbersOf,
   optionOf,
   type ProtoFile,
@@ -69,13 +70,14 @@ class Compiler {
   private message(message: Message, around: string): IDescriptorProto {
     const scope = join(around, message.name)
     const fields = this.placed(message)
+    const nestedType = fields.flatMap(({ field }) => this.declaredBy(field, scope))
+    // Records name a message by its index, so that it must stand where the producer's file has it.
+    for (const one of messages(message))
+      nestedType.splice(notedIndex(one) ?? nestedType.length, 0, this.message(one, scope))
     return {
       name: message.name,
       field: fields.map(({ field, place }) => ({ ...this.field(field, scope), ...place })),
-      nestedType: [
-        ...fields.flatMap(({ field }) => this.declaredBy(field, scope)),
-        ...messages(message).map((one) => this.message(one, scope)),
-      ],
+      nestedType,
       enumType: enums(message).map(enumeration),
       extension: this.extensions(message.extensions, scope),
       extensionRange: numbersOf(message.ranges, LAST_FIELD).map(exclusive),
@@ -184,8 +186,11 @@ class Compiler {
 /** A default as compiled files have it: numbers in decimal, and bytes with the escapes of C. */
 export function defaultOf(type: string, value: string): string {
   if (type === 'bytes') return escaped(value, /[^ -~]|["'\\]/g)
-  if (type === 'float' || type === 'double') return /\d/.test(value) ? String(Number(value)) : value
-  const [, sign = '', digits] = /^(-?)(0[xX][\da-fA-F]+|\d+)$/.exec(value) ?? []
+  if (type === 'float' || type === 'double') {
+    const number = Number(value)
+    return Object.is(number, -0) ? '-0' : Number.isFinite(number) ? String(number) : value
+  }
+  const [, sign = '', digits] = /^(-?)(0[xX][\da-fA-F]+|0[0-7]*|[1-9]\d*)$/.exec(value) ?? []
   if (digits === undefined || !isScalar(type) || type === 'string') return value
   return sign + String(BigInt(/^0\d/.test(digits) ? `0o${digits}` : digits))
 }

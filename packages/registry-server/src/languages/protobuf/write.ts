@@ -39,9 +39,9 @@ function members<T>(parts: readonly T[], text: (part: T) => string): string {
   return parts.length === 0 ? '' : `\n${indented(parts.map(text).join(''))}`
 }
 
-/** Also indents the empty lines, as the original does. */
+/** Also indents the empty lines, as the original does. Unicode's separators of lines may stand within quotes, and don't count. */
 function indented(text: string): string {
-  return text.replaceAll(/^(?=[^])/gm, '  ')
+  return text.replaceAll(/(?<![^\n\r])(?=[^])/g, '  ')
 }
 
 function typeText(type: Message | Enum): string {
