@@ -94,6 +94,12 @@ function simulations(seed: number): readonly Search[] {
       seconds: 60,
       args: timed('packages/streams/test/model/search.ts'),
     },
+    {
+      name: 'random changes of stream programs',
+      parts: ['streams'],
+      seconds: 60,
+      args: timed('packages/streams/test/model/changes/search.ts'),
+    },
   ]
 }
 

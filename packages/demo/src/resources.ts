@@ -10,6 +10,7 @@ const INTERNAL = [
     .describe('json')
     .internalTopics.map(({ name }) => name),
   'surge-topology',
+  'surge-topology-offsets',
 ]
 const PARTITIONS = 6
 /** Old positions are of no use, and there are about 500 KB of them a second. */

@@ -27,9 +27,13 @@ export function refusalsOf(before: Description, after: Description, dropState: r
     return [{ step, why: `${step} loses its state: ${why}`, fix }]
   })
   const incomplete = [...next.steps.values()].flatMap((step): Refusal[] => {
-    const tables = next.groupedTablesOf(step).flatMap(({ name }) => (old.steps.has(name) ? [name] : []))
+    // A table of a topic has the name of that topic.
+    const tables = next
+      .groupedTablesOf(step)
+      .map(({ name }) => name)
+      .filter((name) => old.steps.has(name) || old.topics.includes(name))
     if (!added.includes(step.name) || tables.length === 0) return []
-    const why = `${step.name} is new, and would take back values of the table ${listed(tables)} that it has never added`
+    const why = `${step.name} is new, and would lack the values that the table ${listed(tables)} has had so far`
     return [
       {
         step: step.name,

@@ -15,7 +15,7 @@ export type Lives = Readonly<Record<string, number>>
 /** By store: where its changes begin in the changelog. */
 export type Begins = Readonly<Record<string, number>>
 
-/** The store is a table without a changelog, as in earlier versions: its state follows from the topic that it was made from. */
+/** The store is a table that is new, or has no changelog as in earlier versions: its state follows from the topic that it was made from. */
 export const FROM_TOPIC = -1
 
 /** Whether the group has offsets that a task has committed, only such that somebody has set for it, only those of others, or none, such as at first or after a long time. */
@@ -101,8 +101,8 @@ async function beginOfUnknown(
   const isHere = changelogs[store.name] !== undefined
   const topic = changelogOf(application, store)
   const isAdded = added.includes(store.name)
-  // The topic of a new table may have been read before. Groups would have to take back values that they have not added.
-  if (isAdded && store.seed !== undefined && part.steps.every(({ type }) => type !== 'groupBy')) return FROM_TOPIC
+  // The topic of a new table may have been read before.
+  if (isAdded && store.topic !== undefined && !isGrouped(part, store.topic)) return FROM_TOPIC
   // An earlier version of this library has committed.
   if (committed === 'own' && !isAdded) return store.seed === undefined ? 0 : FROM_TOPIC
   const { latest } = await client.admin.offsets(topic, partition)
@@ -111,6 +111,11 @@ async function beginOfUnknown(
   const known = topicIds[topic] === (await client.admin.describeTopic(topic)).topicId ? begins[store.name] : undefined
   if (store.seed === undefined || (known !== undefined && latest > 0)) return known ?? 0
   return latest === 0 && (committed === 'set' || isHere) ? FROM_TOPIC : 0
+}
+
+/** Such a table must get its values together with its groups, or these would take back what they have not added. */
+function isGrouped(part: Part, topic: string): boolean {
+  return part.steps.some(({ type, name }) => type === 'groupBy' && topicsBefore(part, name).has(topic))
 }
 
 /** For the next commit. */

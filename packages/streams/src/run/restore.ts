@@ -126,8 +126,8 @@ async function changelogsOf({
 }: Pick<Restoring, 'client' | 'application' | 'part' | 'partition' | 'offsets' | 'begins'>): Promise<Changelog[]> {
   const beginOf = ({ name }: StoreSpec): number => begins[name] ?? 0
   const places = part.stores.map((store) => {
-    const isTopic = beginOf(store) === FROM_TOPIC && store.seed !== undefined
-    return { topic: isTopic ? store.seed : changelogOf(application, store), partition }
+    const isTopic = beginOf(store) === FROM_TOPIC && store.topic !== undefined
+    return { topic: isTopic ? store.topic : changelogOf(application, store), partition }
   })
   const topics = await client.admin.describeTopics([...new Set(places.map(({ topic }) => topic))])
   const ids = new Map(topics.map(({ name, topicId }) => [name, topicId]))
@@ -180,7 +180,7 @@ function changeOf({ name: store }: StoreSpec): ReadChange {
 }
 
 /** The records of a topic that is a table. Those that the task has skipped are skipped again. */
-function tableChange({ sources }: Part, { name: store, seed: topic = '', keys, value: format }: StoreSpec): ReadChange {
+function tableChange({ sources }: Part, { name: store, topic = '', keys, value: format }: StoreSpec): ReadChange {
   const source = sources.find((one) => one.topic === topic)
   if (source === undefined) throw new Error(`no source reads the table ${topic}`)
   return async (record) => {

@@ -20,7 +20,7 @@ export interface Seeding {
 }
 
 /**
- * Writes tables of earlier versions, which had no changelog, into theirs. Until the last commit, which says where they begin there, the task goes on from the topic of the table
+ * Writes tables that were read from their topics into their changelogs: new ones, and those of earlier versions, which had none. Until the last commit, which says where they begin there, the task goes on from the topic of the table
  * after a crash.
  */
 export async function seedTables(seeding: Seeding): Promise<Begins> {

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, json } from '@millrace/client'
-import { type App, type Stream, streams } from '@millrace/streams'
+import { type App, count, type Duration, type Stream, streams, type Worker } from '@millrace/streams'
+import type { TestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
 import type { Topology } from '../../src/graph/topology.ts'
 import { runSettings } from '../../src/run/options.ts'
@@ -101,4 +102,107 @@ it('a new version that separates two inputs reads both', async () => {
   for (const topic of ['orders', 'refunds']) await cluster.send(topic, [{ value: topic }])
   const all = await cluster.records('all', { count: 2, timeoutMs: 60_000 })
   expect(new Set(all.map(({ value }) => value))).toEqual(new Set(['orders', 'refunds']))
+})
+
+it.each(['separates', 'joins'])(
+  'a new version that %s two inputs doubles no result beside an old worker',
+  async (change) => {
+    await using cluster = await startCluster({ topics: { orders: { partitions: 2 }, refunds: { partitions: 2 } } })
+    const start = async (isNext: boolean): Promise<Worker> => {
+      const app = streams('shop')
+      if (isNext === (change === 'joins')) app.stream(['orders', 'refunds']).to('all')
+      else for (const topic of ['orders', 'refunds']) app.stream(topic).to('all')
+      return startWorker(cluster, app, { stateDir: await stateFolder() })
+    }
+    const running = ({ tasks }: Worker): number => tasks.filter(({ state }) => state === 'running').length
+    const [oldTasks, newTasks] = change === 'joins' ? [4, 2] : [2, 4]
+    const send = (...values: string[]) =>
+      cluster.send(
+        'refunds',
+        values.map((value, partition) => ({ partition, value })),
+      )
+    await using first = await start(false)
+    await using second = await start(false)
+    await expect.poll(() => [running(first), running(second)]).toEqual([oldTasks / 2, oldTasks / 2])
+    // One ends whose task the new version has, too. If it can, the leader of the group stays.
+    const [old, replaced] = second.tasks.some(({ id }) => id.startsWith('orders')) ? [first, second] : [second, first]
+    await using next = await start(true)
+    await replaced.close()
+    await expect.poll(() => [old.tasks.length, running(next)]).toEqual([0, newTasks])
+    await send('a', 'b')
+    await cluster.records('all', { count: 2, timeoutMs: 60_000 })
+    await next.close()
+    await send('c', 'd')
+    await expect.poll(() => running(old)).toBe(oldTasks)
+    await cluster.caughtUp('shop', { timeoutMs: 60_000 })
+    const all = await cluster.records('all', { count: 4, timeoutMs: 60_000 })
+    expect(all.map(({ value }) => value ?? '').toSorted()).toEqual(['a', 'b', 'c', 'd'])
+  },
+)
+
+/** Lets a new version process a record while a worker of the old one stands by, and takes it back. Returns that worker. */
+async function tried(cluster: TestCluster, [before, after]: readonly [App, App]): Promise<Worker> {
+  await using replaced = await startWorker(cluster, before, { stateDir: await stateFolder() })
+  const old = await startWorker(cluster, before, { stateDir: await stateFolder() })
+  old.finished.catch(() => undefined)
+  await using next = await startWorker(cluster, after, { stateDir: await stateFolder() })
+  await replaced.close()
+  await expect.poll(() => next.tasks).toMatchObject([{ state: 'running' }])
+  await cluster.send('events', [eventAt(60_000)])
+  await cluster.caughtUp('windows', { timeoutMs: 60_000 })
+  return old
+}
+
+const eventAt = (timestamp: number) => ({ key: 'ada', value: '1', timestamp })
+
+function minutes(late: Duration, ...names: string[]): App {
+  const app = streams('windows', { idle: '1h' })
+  const windows = app.stream('events').window({ tumbling: '1m', late })
+  for (const name of names) windows.aggregate(name, { n: count() }, { emit: 'onClose' }).to('closed')
+  return app
+}
+
+it('an old worker closes the windows that a version with another `late` has opened', async () => {
+  await using cluster = await startCluster({ topics: { events: {} } })
+  await using _ = await tried(cluster, [minutes('10s', 'all'), minutes('20s', 'all')])
+  await cluster.send('events', [eventAt(600_000), eventAt(1_200_000)])
+  const closed = await cluster.records('closed', { count: 2, timeoutMs: 60_000, value: json<{ start: number }>() })
+  expect(closed.map(({ value }) => value?.start)).toEqual([60_000, 600_000])
+})
+
+it('an old worker refuses a task in which a newer version has state that it would lose', async () => {
+  await using cluster = await startCluster({ topics: { events: {} } })
+  await using old = await tried(cluster, [minutes(0, 'all'), minutes(0, 'all', 'added')])
+  await expect(old.finished).rejects.toThrow('added loses its state')
+})
+
+it('a check says what a start would do, and neither changes anything if it refuses', async () => {
+  await using cluster = await startCluster({ topics: { orders: {}, refunds: {} } })
+  const version = (topic: string, step = 'totals'): App => {
+    const app = streams('shop')
+    app.stream(topic).aggregate(step, { n: count() }).to(`${step}-of-${topic}`)
+    return app
+  }
+  const options = { brokers: cluster.bootstrap, stateDir: await stateFolder() }
+  const topics = async (): Promise<string[]> =>
+    (await cluster.client.admin.listTopics())
+      .map(({ name }) => name)
+      .filter((name) => !name.startsWith('__'))
+      .toSorted()
+  expect(await version('orders').check(options)).toMatchObject({ outcome: 'go-on', storedVersion: null })
+  expect(await version('sales').check(options)).toMatchObject({ outcome: 'refuse', refusals: [{ step: null }] })
+  expect(await topics()).toEqual(['orders', 'refunds'])
+  await (await startWorker(cluster, version('orders'), options)).close()
+  const before = await topics()
+  const why = 'totals loses its state: it read orders and reads refunds now'
+  expect(await version('refunds').check(options)).toMatchObject({
+    outcome: 'refuse',
+    refusals: [{ step: 'totals', why }],
+  })
+  await expect(startWorker(cluster, version('refunds'), options)).rejects.toThrow(why)
+  expect(await version('refunds', 'sums').check({ ...options, dropState: ['totals'] })).toMatchObject({
+    outcome: 'migrate',
+  })
+  expect(await version('orders').check(options)).toMatchObject({ outcome: 'go-on', storedVersion: 1 })
+  expect(await topics()).toEqual(before)
 })

@@ -141,7 +141,7 @@ function remarksOf({ name, members }: GroupDetails, { plan }: Rewind, { snapshot
   const connector = programs.connect.clusters
     .flatMap(({ connectors }) => connectors)
     .find(({ group }) => group === name)
-  return html`${isRead && hasState && html`<p class="note warn">${name} is a stream application and keeps its state, so the records that it reads again count twice.</p>`}
+  return html`${isRead && hasState && html`<p class="note warn">${name} is a stream application and keeps its state, so the records that it reads again would count twice. It may refuse to start.</p>`}
   ${connector !== undefined && members.length > 0 && html`<p class="foot">It is the group of a connector. This ends its tasks: <code>millrace connector stop ${commandText(connector.name)}</code></p>`}`
 }
 

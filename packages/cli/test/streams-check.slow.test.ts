@@ -1,0 +1,45 @@
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { count, streams } from '@millrace/streams'
+import { createTestCluster } from '@millrace/testing'
+import { expect, it, onTestFinished } from 'vitest'
+import { type Ended, jsonLines, run } from './command.ts'
+
+const EXAMPLE = fileURLToPath(new URL('../../streams/test/example/revenue.ts', import.meta.url))
+
+it('says whether a program can go on with the state of its application', async () => {
+  await using cluster = await createTestCluster({ topics: { orders: {} } })
+  const folder = await mkdtemp(join(tmpdir(), 'millrace-check-'))
+  onTestFinished(() => rm(folder, { recursive: true, force: true }))
+  const check = (...args: string[]): Promise<Ended> =>
+    run(['streams', 'check', ...args, '-b', cluster.bootstrap.join(',')])
+  expect(await check(EXAMPLE)).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining('revenue can start.') as string,
+  })
+
+  const app = streams('revenue')
+  app.stream('orders').aggregate('totals', { n: count() })
+  await (await app.run({ brokers: cluster.bootstrap, stateDir: folder })).close()
+  const file = join(folder, 'app.json')
+  await writeFile(file, JSON.stringify(app.describe('json')))
+  expect(await check(file)).toMatchObject({ code: 0, stdout: 'revenue can go on with the state of version 1.\n' })
+
+  const refused = await check(EXAMPLE, '--json')
+  expect(refused.code).toBe(1)
+  expect(jsonLines(refused)).toMatchObject([{ outcome: 'refuse', refusals: [{ step: 'totals' }] }])
+  expect((await check(EXAMPLE)).stdout).toContain('set dropState to ["totals"]')
+  expect(await check(EXAMPLE, '--drop-state', 'totals')).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining('- hourly is new and begins without state') as string,
+  })
+
+  await writeFile(file, '{}')
+  expect(await check(file)).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('has no stream application') as string,
+  })
+  expect((await check(join(folder, 'missing.ts'))).code).toBe(2)
+})
