@@ -18,11 +18,10 @@ import {
 import { addTopic, addProduce, addConsume } from './command-line/topics.ts'
 import { Program } from './command-line/program.ts'
 import { addQuery } from './command-line/query.ts'
-import { addGroup, addTransaction, addQuota, addAcl, addUser } from './command-line/clients.ts'
+import { addGroup, addTransaction, addQuota, addAcl, addUser, addStreams } from './command-line/clients.ts'
 import { addCluster, addQuorum, addHealth, addDoctor, addChanges } from './command-line/cluster.ts'
 import { addMigrate } from './command-line/migrate.ts'
 import { addSchema } from './command-line/schemas.ts'
-import { addStreams } from './command-line/streams.ts'
 import { addConnect, addConnector } from './command-line/connectors.ts'
 
 /** Runs one command. If it fails the process prints the reason on standard error and ends with exit code 1, or 2 for wrong arguments. */

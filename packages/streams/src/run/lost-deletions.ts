@@ -24,7 +24,7 @@ export async function uncheckedTopics(parts: Omit<LostDeletionsParts, 'partition
   const found: string[] = []
   for (const topic of new Set(part.stores.flatMap((store) => store.topic ?? []))) {
     // The cluster forgets the offsets of a group after days.
-    const isForgotten = committed === 'none' && state.position.offsets[topic] !== undefined
+    const isForgotten = (committed === 'none' || committed === 'others') && state.position.offsets[topic] !== undefined
     const wasAway = isForgotten || (committedAt !== null && isOld(committedAt, Date.now()))
     if (unchecked.includes(topic) || (wasAway && (await isCompacted(parts, topic)))) found.push(topic)
   }

@@ -163,7 +163,11 @@ export class TaskRunner {
     const { client, topology, settings } = this.parts
     if (settings.guarantee !== 'exactlyOnce') return
     const outputs = new ExactlyOnce(client, topology.name, task)
-    await outputs.begin().finally(() => outputs.close())
+    try {
+      await outputs.begin()
+    } finally {
+      await outputs.close()
+    }
   }
 
   private async runWith({ state, snapshots }: TaskState, given: Outputs): Promise<void> {
@@ -191,7 +195,9 @@ export class TaskRunner {
     const begins = await seedTables({ ...named, outputs, progress: found, begins: before, endOf, signal })
     const progress = { ...found, lives: livesOf(part, begins) }
     // Without transactions, the first changes can be written without offsets. They must not look like those of a group that the cluster has forgotten.
-    if (!isTransactional && part.stores.length > 0 && found.committed !== 'own')
+    // And if it has forgotten them, the next worker of the task must not depend on this disk.
+    const mustCommit = (!isTransactional && part.stores.length > 0) || found.offsets.some(({ offset }) => offset > 0)
+    if (mustCommit && found.committed !== 'own')
       await outputs.commit({ records: [], changes: [], offsets: committable(part, progress) })
     void snapshots?.begin()
     const hasAll = (): Promise<boolean> => isComplete({ ...restoring, begins })

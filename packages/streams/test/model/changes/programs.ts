@@ -15,6 +15,8 @@ export interface Step {
   readonly inputs: readonly InputName[]
   readonly via: 'direct' | 'keyBy' | 'repartition'
   readonly late: number
+  /** Whether a direct copy reads each input on its own, so that they can be in different parts. */
+  readonly isApart?: boolean
 }
 
 export type Program = readonly Step[]
@@ -33,8 +35,8 @@ export function hasState({ kind }: Step): boolean {
 }
 
 export function programAsText(program: Program): string {
-  const stepAsText = ({ name, kind, inputs, via, late }: Step): string =>
-    `${name}: ${inputs.join('+')} ${via} ${kind}${kind === 'window' ? ` late ${late}` : ''}`
+  const stepAsText = ({ name, kind, inputs, via, late, isApart }: Step): string =>
+    `${name}: ${inputs.join(isApart === true ? '|' : '+')} ${via} ${kind}${kind === 'window' ? ` late ${late}` : ''}`
   return program.map(stepAsText).join('; ')
 }
 
@@ -47,7 +49,11 @@ export function appOf(name: string, program: Program): App {
       { value: json<number>() },
     ) as Stream<string, number>
   const users = app.table(`${name}.users`, { value: json<string>() })
-  for (const step of program) resultsOf(step, read(step.inputs), users).to(`${name}.out`)
+  for (const step of program)
+    for (const inputs of step.isApart === true && step.via === 'direct'
+      ? step.inputs.map((one) => [one])
+      : [step.inputs])
+      resultsOf(step, read(inputs), users).to(`${name}.out`)
   // Each version reads all inputs, so that a record belongs to the steps of the version that runs when it comes.
   for (const input of INPUTS) read([input]).filter(() => false)
   return app
@@ -69,7 +75,7 @@ function resultsOf(
 }
 
 export interface Change {
-  readonly kind: 'none' | 'add' | 'remove' | 'rename' | 'reorder' | 'move' | 'input' | 'late'
+  readonly kind: 'none' | 'add' | 'remove' | 'rename' | 'reorder' | 'move' | 'input' | 'late' | 'parts'
   readonly program: Program
   /** Whether the manual promises that it is accepted, with the right `dropState`. */
   readonly isSafe: boolean
@@ -101,6 +107,9 @@ export class Changes {
       ...(['none', 'rename', 'reorder', 'move', 'input', 'input', 'input'] as const),
       ...(program.length < 4 ? (['add', 'add'] as const) : []),
       ...(program.length > 1 ? (['remove', 'remove'] as const) : []),
+      ...(step.kind === 'copy' && step.via === 'direct' && step.inputs.length > 1
+        ? Array.from({ length: 8 }, () => 'parts' as const)
+        : []),
       ...(step.kind === 'window' ? (['late', 'late', 'late', 'late'] as const) : []),
     ])
     const programs: Record<Change['kind'], () => Program> = {
@@ -119,6 +128,7 @@ export class Changes {
             ),
           ),
         }),
+      parts: () => changed({ isApart: step.isApart !== true }),
       late: () => changed({ late: step.late + random.pick([5000, 10_000]) }),
     }
     const next = programs[kind]()
