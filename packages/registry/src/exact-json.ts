@@ -1,4 +1,5 @@
 import { reason } from './errors.ts'
+import { withoutMap } from './maps.ts'
 
 /** So many digits may be an integer that a number does not hold exactly. */
 const LONG_NUMBER = /\d{16}/
@@ -21,6 +22,11 @@ export function stringifyExactly(value: unknown): string {
     if (!/BigInt/.test(reason(error))) throw error
     return JSON.stringify(value, (_key, part: unknown) => (typeof part === 'bigint' ? rawJson(part) : part))
   }
+}
+
+/** As `stringifyExactly`, which is faster, but writes each `Map` as `{}`. */
+export function stringifyWithMaps(value: unknown): string {
+  return JSON.stringify(value, (_key, part: unknown) => (typeof part === 'bigint' ? rawJson(part) : withoutMap(part)))
 }
 
 /** `JSON.rawJSON`, which TypeScript does not know yet. */

@@ -1,7 +1,7 @@
 import type { Ajv, ValidateFunction } from 'ajv'
 import type { FormatName } from 'ajv-formats'
 import { reason, SchemaError } from './errors.ts'
-import { parseExactly, stringifyExactly } from './exact-json.ts'
+import { parseExactly, stringifyExactly, stringifyWithMaps } from './exact-json.ts'
 import { knownDraft } from './json-drafts.ts'
 import type { Decoder, Encoder, SchemaLanguage } from './schema-format.ts'
 import { parseJson, type Schema } from './schemas.ts'
@@ -81,22 +81,33 @@ regExp.code = 'regExp'
  * means another schema: files that were copied or generated often have the same one.
  */
 function addReferences(ajv: Ajv, main: Schema, mainId: string | undefined): void {
-  const byOwnId: (readonly [string, Schema])[] = []
+  const others: (readonly [string, Schema])[] = []
   const add = (uri: string, schema: Schema, isName: boolean): void => {
     const key = withoutFragment(uri)
     if (key === '' || ajv.schemas[key] !== undefined || ajv.refs[key] !== undefined) return
     const { $id, ...content } = knownDraft(parseJson(schema)).schema
     ajv.addSchema(content, key)
-    if (typeof $id === 'string' && isName) byOwnId.push([URL.parse($id, key)?.href ?? $id, schema])
+    if (typeof $id === 'string' && isName) others.push([URL.parse($id, key)?.href ?? $id, schema])
     addAll(schema, key)
   }
-  const addAll = ({ references }: Schema, base: string | undefined): void => {
-    for (const { name, schema } of references) add(URL.parse(name, base)?.href ?? name, schema, true)
+  const addAll = ({ references }: Schema, base = ''): void => {
+    for (const { name, schema } of references) {
+      const isPath = !URL.canParse(name) && !URL.canParse(base)
+      add(
+        isPath
+          ? ajv.opts.uriResolver.resolve(base, name)
+          : (URL.parse(name, URL.canParse(base) ? base : undefined)?.href ?? name),
+        schema,
+        true,
+      )
+      // It may also be the path from the outermost schema.
+      if (isPath) others.push([name, schema])
+    }
   }
   addAll(main, mainId)
   const taken = withoutFragment(URL.parse(mainId ?? '')?.href ?? mainId ?? '')
   // The list grows meanwhile.
-  for (const [uri, schema] of byOwnId) if (withoutFragment(uri) !== taken) add(uri, schema, false)
+  for (const [uri, schema] of others) if (withoutFragment(uri) !== taken) add(uri, schema, false)
 }
 
 function withoutFragment(uri: string): string {
@@ -105,9 +116,11 @@ function withoutFragment(uri: string): string {
 
 function encoder<T>(validate: ValidateFunction, id: number): Encoder<T> {
   return (value) => {
-    const text = stringifyExactly(value)
-    // A value such as a Date fits only as the text that it becomes.
-    if (!validate(value) && !validate(JSON.parse(text))) throw misfit('the value does not fit its', validate)
+    const plain = stringifyExactly(value)
+    const text = plain.includes('{}') ? stringifyWithMaps(value) : plain
+    // A value such as a Date or a Map fits only as the text that it becomes.
+    if ((text !== plain || !validate(value)) && !validate(JSON.parse(text)))
+      throw misfit('the value does not fit its', validate)
     const bytes = Buffer.allocUnsafe(PREFIX_BYTES + Buffer.byteLength(text))
     writePrefix(bytes, id)
     bytes.write(text, PREFIX_BYTES)

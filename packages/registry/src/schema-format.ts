@@ -6,7 +6,7 @@ import { framed, SCHEMA_HEADERS, type SchemaKey, schemaKeyOf } from './wire-form
 
 /**
  * The subject under which a schema is registered: `topic` is `orders-value`, `record` the full name of the record, such as `shop.Order`, and
- * `topic-record` is `orders-shop.Order`. A function may return any other name.
+ * `topic-record` is `orders-shop.Order`. A function may return any other name; if that begins with a context such as `:.eu:`, ids are read there.
  */
 export type SubjectNameStrategy =
   | 'topic'
@@ -62,6 +62,11 @@ export class SchemaFormat<T> implements Format<T> {
   private readonly loadLanguage: (type: SchemaType) => Promise<SchemaLanguage<T>>
   private readonly encoders = { key: new Loaded<string, Encoder<T>>(), value: new Loaded<string, Encoder<T>>() }
   private readonly decoders = new Loaded<SchemaKey, Decoder<T>>()
+  /** A function can name another context for each topic, in which the same ids mean other schemas. */
+  private readonly decodersOfTopics = {
+    key: new Map<string, Loaded<SchemaKey, Decoder<T>>>(),
+    value: new Map<string, Loaded<SchemaKey, Decoder<T>>>(),
+  }
 
   /** Without a type each record may have another one. */
   constructor(
@@ -91,15 +96,23 @@ export class SchemaFormat<T> implements Format<T> {
   prepareDecode(bytes: Uint8Array, context: FormatContext = NO_HEADERS): Promise<void> | undefined {
     const key = schemaKeyOf(bytes, context)
     // Without a schema `decode` throws, for this record.
-    if (key === null || this.decoders.get(key) !== undefined) return undefined
-    return settled(this.decoders.load(key, () => this.newDecoder(key)))
+    const decoders = this.decodersOf(context)
+    if (key === null || decoders.get(key) !== undefined) return undefined
+    return settled(decoders.load(key, () => this.newDecoder(key, context)))
   }
 
   decode(given: Uint8Array, context: FormatContext = NO_HEADERS): T {
     const { key, bytes } = framed(given, context)
-    const decoder = this.decoders.get(key)
+    const decoder = this.decodersOf(context).get(key)
     if (decoder === undefined) throw notLoaded(`schema ${key}`, 'prepareDecode')
     return decoder(bytes)
+  }
+
+  private decodersOf({ topic, part }: FormatContext): Loaded<SchemaKey, Decoder<T>> {
+    if (typeof this.options.subjectNameStrategy !== 'function') return this.decoders
+    const topics = this.decodersOfTopics[part]
+    if (!topics.has(topic)) topics.set(topic, new Loaded())
+    return topics.get(topic) as Loaded<SchemaKey, Decoder<T>>
   }
 
   private async newEncoder(context: FormatContext): Promise<Encoder<T>> {
@@ -108,10 +121,11 @@ export class SchemaFormat<T> implements Format<T> {
     return (await this.loadLanguage(schema.type)).encoder(schema, id)
   }
 
-  private async newDecoder(id: SchemaKey): Promise<Decoder<T>> {
+  private async newDecoder(id: SchemaKey, context: FormatContext): Promise<Decoder<T>> {
+    const subject = await this.subjectOfIds(context)
     const [writer, reader] = await Promise.all([
-      this.schemas.withId(id),
-      this.given === null ? null : this.schemas.resolve(this.given),
+      this.schemas.withId(id, subject),
+      this.given === null ? null : this.schemas.resolve(this.given, subject),
     ])
     this.checkType(id, writer)
     return (await this.loadLanguage(writer.type)).decoder(writer, reader)
@@ -120,14 +134,35 @@ export class SchemaFormat<T> implements Format<T> {
   private async schemaToWrite(context: FormatContext): Promise<{ readonly id: number; readonly schema: Schema }> {
     const { given } = this
     const { id, register } = this.options
-    if (id !== undefined) return { id, schema: await this.schemas.withId(id) }
+    if (id !== undefined) return { id, schema: await this.schemas.withId(id, await this.subjectOfIds(context)) }
     if (given === null) return this.schemas.latest(this.subject(context, null))
-    const named = await this.schemas.resolve(given)
-    const subject = this.subject(context, (await this.loadLanguage(given.type)).recordName(named))
+    const subject = this.subject(context, await this.recordName(given, context))
     // The id and the encoder must have the same references.
     const pinned = await this.schemas.pinned(given, subject)
     const schema = await this.schemas.resolve(pinned, subject)
     return { id: await this.schemas.idOf(subject, pinned, register !== false), schema }
+  }
+
+  private async recordName(given: NewSchema, context: FormatContext): Promise<string | null> {
+    const schema = await this.schemas.resolve(given, this.ownSubject(context, null))
+    return (await this.loadLanguage(given.type)).recordName(schema)
+  }
+
+  /** The subject in whose context ids are looked up. */
+  private async subjectOfIds(context: FormatContext): Promise<string> {
+    const { given } = this
+    const needsName = given !== null && typeof this.options.subjectNameStrategy === 'function'
+    return this.ownSubject(context, needsName ? await this.recordName(given, context) : null)
+  }
+
+  /** What a function names, as only that can add a context. Empty without one, and if it throws: it may need a name that only producers know. */
+  private ownSubject(context: FormatContext, recordName: string | null): string {
+    const strategy = this.options.subjectNameStrategy
+    try {
+      return typeof strategy === 'function' ? strategy(context, recordName) : ''
+    } catch {
+      return ''
+    }
   }
 
   private get given(): NewSchema | null {

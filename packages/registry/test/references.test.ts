@@ -1,3 +1,4 @@
+import type { FormatContext } from '@millrace/client'
 import { expect, test } from 'vitest'
 import { schemaRegistry } from '../src/index.ts'
 import { FakeRegistry } from './fake-registry.ts'
@@ -90,4 +91,68 @@ test('an id is kept for each context', async () => {
     ['b', 1],
   ] as const)
     expect((await admin.schemaWithId(1, subject)).text).toBe(currency(`READ_${read}`))
+})
+
+test('a reference need only be in the context of the subject', async () => {
+  const inContext = Object.entries(CURRENCIES).filter(([place]) => place.includes('.eu'))
+  await using server = await FakeRegistry.start(Object.fromEntries(inContext))
+  const format = schemaRegistry({ url: server.url }).avro({
+    schema: holding('Money', 'Currency'),
+    references: [{ name: 'Currency' }],
+    subjectNameStrategy: ({ topic }) => `:.eu:${topic}-value`,
+  })
+  expect(await encode(format, { a: 'EUR' })).toStrictEqual(Buffer.from('000000000100', 'hex'))
+})
+
+test('an id is one of the context that the subject of its topic names', async () => {
+  let reads = 0
+  await using server = await FakeRegistry.start({
+    get '/schemas/ids/1'() {
+      return { schema: ++reads === 1 ? currency('EUR', 'USD') : currency('USD', 'EUR') }
+    },
+  })
+  const registry = schemaRegistry({
+    url: server.url,
+    subjectNameStrategy: ({ topic }) => (topic === 'orders' ? ':.eu:orders-value' : `${topic}-value`),
+  })
+  const [format, bytes] = [registry.avro(), Buffer.from('000000000100', 'hex')]
+  expect(await decode(format, bytes)).toBe('EUR')
+  expect(await decode(format, bytes, { topic: 'carts', part: 'value' })).toBe('USD')
+  expect(await decode(format, bytes)).toBe('EUR')
+  expect(await encode(registry.avro({ id: 1 }), 'EUR')).toStrictEqual(bytes)
+})
+
+test('a strategy that needs the name of the record gets that of the given schema, and else names no context', async () => {
+  let reads = 0
+  await using server = await FakeRegistry.start({
+    get '/schemas/ids/1'() {
+      return { schema: ++reads === 1 ? currency('USD', 'EUR') : currency('EUR', 'USD') }
+    },
+  })
+  const subjectNameStrategy = (_: FormatContext, name: string | null): string => {
+    if (name === null) throw new Error('no name')
+    return `:.eu:${name}`
+  }
+  const registry = schemaRegistry({ url: server.url, subjectNameStrategy })
+  const bytes = Buffer.from('000000000100', 'hex')
+  expect(await decode(registry.avro(), bytes)).toBe('USD')
+  expect(await decode(registry.avro({ schema: currency('EUR', 'USD') }), bytes)).toBe('EUR')
+})
+
+test('the names of JSON references are relative paths', async () => {
+  await using server = await FakeRegistry.start()
+  const pair = (a: string, b: string): object => ({ properties: { a: { $ref: a }, b: { $ref: b } } })
+  const format = schemaRegistry({ url: server.url }).json<object>({
+    schema: pair('shop/money.json', './unit.json'),
+    references: [
+      {
+        name: 'shop/money.json',
+        schema: pair('unit.json', 'unit.json'),
+        references: [{ name: 'unit.json', subject: 'currency', schema: { type: 'string' } }],
+      },
+      { name: './unit.json', subject: 'weight', schema: { type: 'number' } },
+    ],
+  })
+  expect(await decode(format, await encode(format, { a: { a: 'EUR' }, b: 1 }))).toStrictEqual({ a: { a: 'EUR' }, b: 1 })
+  await expect(encode(format, { a: { a: 1 } })).rejects.toThrow('a.a must be string')
 })

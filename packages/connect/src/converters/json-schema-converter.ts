@@ -78,8 +78,8 @@ export class JsonSchemaConverter implements Converter {
     return { schema: reader.schema, value: reader.read(parseExactly(buffer.toString('utf8', PREFIX_BYTES))) }
   }
 
-  private async reader(id: SchemaKey): Promise<JsonReader> {
-    const schema = await this.ids.registry.admin.schemaWithId(id)
+  private async reader(id: SchemaKey, subject?: string): Promise<JsonReader> {
+    const schema = await this.ids.registry.admin.schemaWithId(id, subject)
     if (schema.type !== 'JSON') throw new DataError(`schema ${id} has the type ${schema.type}, not JSON`)
     return jsonReader(jsonDocument(schema), { optionalForNonRequired: this.config['use.optional.for.nonrequired'] })
   }
@@ -91,7 +91,7 @@ export class JsonSchemaConverter implements Converter {
     const subject = this.ids.subject(topic, schema.name ?? null)
     const chosen = await this.ids.chosen(subject)
     if (chosen !== null) {
-      checkFields(schema, (await this.reader(chosen.id)).schema, (fields) => fields.map(({ name }) => name))
+      checkFields(schema, (await this.reader(chosen.id, subject)).schema, (fields) => fields.map(({ name }) => name))
       return chosen.id
     }
     // Another converter may have written the same schema with its properties in another order.

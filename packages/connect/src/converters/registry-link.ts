@@ -120,7 +120,7 @@ export class SchemaIds {
     const given = config['use.schema.id']
     if (given < 0 && (config['auto.register.schemas'] || !config['use.latest.version'])) return null
     const id = given >= 0 ? given : (await registry.admin.schema(subject)).id
-    return { id, schema: await registry.admin.schemaWithId(id) }
+    return { id, schema: await registry.admin.schemaWithId(id, subject) }
   }
 
   /** The latest schema of a subject; null if it has none. */
@@ -130,7 +130,7 @@ export class SchemaIds {
       if (error instanceof RegistryError && error.status === 404) return null
       throw error
     })
-    return latest === null ? null : { id: latest.id, schema: await admin.schemaWithId(latest.id) }
+    return latest === null ? null : { id: latest.id, schema: await admin.schemaWithId(latest.id, subject) }
   }
 
   async has(subject: string, schema: SchemaToRegister): Promise<boolean> {

@@ -99,3 +99,20 @@ describe.each<[string, SchemaType, string | object]>([
     expect(server.requests).toContain('POST /subjects/orders-shop.Order/versions')
   })
 })
+
+it('looks an id up in the context of its subject', async () => {
+  const { admin } = schemaRegistry({ url: registry.url })
+  const json = (name: string): object => ({ type: 'object', properties: { [name]: { type: 'string' } } })
+  await admin.register('without-context', { type: 'JSON', schema: json('other') })
+  await admin.register(':.eu:Order', { type: 'JSON', schema: json('note') })
+  const latest = converter('JsonSchemaConverter', {
+    'value.subject.name.strategy': 'RecordNameStrategy',
+    'auto.register.schemas': 'false',
+    'use.latest.version': 'true',
+  })
+  const bytes = await latest.encode('orders', {
+    schema: { ...order('note'), name: ':.eu:Order' },
+    value: { note: 'a' },
+  })
+  expect(Buffer.from(bytes as Uint8Array).toString()).toBe('\0\0\0\0\u0001{"note":"a"}')
+})
