@@ -61,3 +61,9 @@ export function writeLong(value: number | bigint): Buffer {
   bytes.push(Number(rest))
   return Buffer.from(bytes)
 }
+
+/** A `Uint8Array` as a `Buffer`, which alone avsc takes for bytes. Anything else as it is. */
+export function withBuffer(value: unknown): unknown {
+  if (!(value instanceof Uint8Array) || Buffer.isBuffer(value)) return value
+  return Buffer.from(value.buffer, value.byteOffset, value.byteLength)
+}

@@ -7,6 +7,7 @@ import {
   type RecordType,
 } from '@millrace/schema-model'
 import type { Schema, Type } from 'avsc'
+import { withBuffer } from './avro-bytes.ts'
 import { type InnerType, RecordField, recordMethods } from './avro-records.ts'
 import { updateEnum } from './avro-resolvers.ts'
 import type { Library, LogicalTypes } from './avro-types.ts'
@@ -57,10 +58,11 @@ export class AvroCompiler {
       ) as Type
     if (type.type === 'map')
       return Object.create(new MapType({ values: this.type(type.values) } as unknown as Schema, {}), parts.map) as Type
-    if (type.type === 'fixed') return named(FixedType.prototype, type, { size: type.size })
+    if (type.type === 'fixed') return writingAnyBytes(named(FixedType.prototype, type, { size: type.size }))
     if (type.type === 'enum') return this.enumeration(type)
     const primitive = parts.primitives.get(type.type) ?? avsc.Type.forSchema(type.type)
     if (type.type === 'float' || type.type === 'double') return readingLongs(primitive)
+    if (type.type === 'bytes') return writingAnyBytes(primitive)
     return type.type === 'int' ? onlyFor('number', primitive) : primitive
   }
 
@@ -114,6 +116,13 @@ function onlyFor(kind: 'number' | 'string', type: Type): Type {
     return false
   }
   return Object.create(type, { _check: { value: check } }) as Type
+}
+
+function writingAnyBytes(type: Type): Type {
+  const inner = type as InnerType
+  const check: InnerType['_check'] = (value, flags, hook, path) => inner._check(withBuffer(value), flags, hook, path)
+  const write: InnerType['_write'] = (tap, value) => inner._write(tap, withBuffer(value))
+  return Object.create(type, { _check: { value: check }, _write: { value: write } }) as Type
 }
 
 /** Where avsc reads a long as a float or double, one below -2^52 loses its sign. */

@@ -1,6 +1,7 @@
 import type { UnionType } from '@millrace/schema-model'
 import type { Type } from 'avsc'
 import { isDeepStrictEqual } from 'node:util'
+import { withBuffer } from './avro-bytes.ts'
 import type { InnerType } from './avro-records.ts'
 import type { Library } from './avro-types.ts'
 
@@ -31,7 +32,10 @@ export function unionOf(avsc: Library, { branches }: UnionType, types: readonly 
   )
   const isWrapped = numbers.length > 1 || new Map(kinds).size < kinds.length
   const { prototype } = isWrapped ? avsc.types.WrappedUnionType : avsc.types.UnwrappedUnionType
-  const { _update } = prototype as unknown as { _update(this: object, ...parts: readonly unknown[]): void }
+  const { _update, _getIndex } = prototype as unknown as {
+    _update(this: object, ...parts: readonly unknown[]): void
+    _getIndex(this: object, value: unknown): number | undefined
+  }
   return Object.assign(Object.create(prototype) as Type, {
     types,
     _hash: {},
@@ -41,6 +45,9 @@ export function unionOf(avsc: Library, { branches }: UnionType, types: readonly 
     ) as object,
     _bucketIndices: Object.fromEntries(kinds),
     _dynamicBranches: dynamic.length === 0 ? null : dynamic,
+    _getIndex(value: unknown): number | undefined {
+      return _getIndex.call(this, withBuffer(value))
+    },
     _getBranchIndex(value: unknown, ofKind: number | undefined): number | undefined {
       let found = ofKind
       for (const { type, index } of dynamic)

@@ -23,7 +23,33 @@ export function programForm({ dates }: { readonly dates: boolean }): ProtobufFor
   const special: typeof JSON_MESSAGES = dates
     ? { ...JSON_MESSAGES, '.google.protobuf.Timestamp': timestamp }
     : JSON_MESSAGES
-  return { scalar, namesOf: ({ name }) => [name], message: ({ fullName }, plain) => special[fullName] ?? plain }
+  return {
+    scalar,
+    namesOf: ({ name }) => [name],
+    message: (type, plain) => special[type.fullName] ?? keepingNulls(type, plain),
+  }
+}
+
+/** Whether null is a value of the field. For others it means that they are not set. */
+export function holdsNull({ resolvedType, repeated, map }: Field): boolean {
+  return resolvedType?.fullName === '.google.protobuf.Value' && !repeated && !map
+}
+
+/** Writes the nulls that are values, unless one would replace another field of its `oneof`. */
+function keepingNulls(type: Type, plain: Mapping): Mapping {
+  const fields = type.fieldsArray.filter(holdsNull)
+  if (fields.length === 0) return plain
+  return {
+    read: (message) => plain.read(message),
+    write: (value) => {
+      const message = plain.write(value) as Record<string, unknown>
+      const given = withoutMap(value) as Record<string, unknown>
+      for (const { name, partOf } of fields)
+        if (given[name] === null && partOf?.oneof.some((one) => Object.hasOwn(message, one)) !== true)
+          message[name] = { nullValue: 0 }
+      return message
+    },
+  }
 }
 
 interface FieldMapping extends Mapping {

@@ -151,3 +151,34 @@ test.each([
 ])('export and local are keywords from edition 2024 on: %s', async (schema) => {
   expect(await through((registry) => registry.protobuf({ schema }), { n: { e: 'A' } })).toMatchObject({ n: { e: 'A' } })
 })
+
+test('Avro writes any Uint8Array, in which the state of streams returns bytes', async () => {
+  const [bytes, buffer] = [Uint8Array.of(0, 1, 2).subarray(1), Buffer.of(1, 2)]
+  const rows: Rows<unknown> = [
+    ['plain', 'bytes', bytes, buffer],
+    ['hash', { type: 'fixed', name: 'Hash', size: 2 }, bytes, buffer],
+    ['optional', ['null', 'Hash'], bytes, buffer],
+    ['either', [{ type: 'map', values: 'int' }, 'bytes'], bytes, buffer],
+  ]
+  const schema = { type: 'record', name: 'File', fields: rows.map(([name, type]) => ({ name, type })) }
+  expect(await through((registry) => registry.avro({ schema: JSON.stringify(schema) }), written(rows))).toStrictEqual(
+    read(rows),
+  )
+})
+
+test('null is a value of google.protobuf.Value, unless its oneof has another one', async () => {
+  const schema = `syntax = "proto3"; import "google/protobuf/struct.proto";
+    message Change { google.protobuf.Value to = 1; oneof from { int32 count = 2; google.protobuf.Value other = 3; } }`
+  const again = (value: object): Promise<unknown> => through((registry) => registry.protobuf({ schema }), value)
+  expect(await again({})).toStrictEqual({})
+  expect(await again({ to: null, other: null })).toStrictEqual({ to: null, other: null })
+  expect(await again({ count: 1, other: null })).toStrictEqual({ count: 1 })
+})
+
+test('JSON Schema writes and checks the entries of a Map', async () => {
+  const schema = JSON.stringify({ properties: { counts: { additionalProperties: { type: 'integer' } } } })
+  const again = (count: unknown): Promise<unknown> =>
+    through((registry) => registry.json({ schema }), { counts: new Map([['a', count]]) })
+  expect(await again(2n ** 60n)).toStrictEqual({ counts: { a: 2n ** 60n } })
+  await expect(again('1')).rejects.toThrow('counts.a must be integer')
+})

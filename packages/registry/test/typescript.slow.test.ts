@@ -145,6 +145,7 @@ const cases: readonly (readonly [string, Schema, unknown])[] = [
     },
   ],
   ['json-least', jsonParts, { kind: null, size: null, place: 'X' }],
+  ['json-tree', schema('JSON', { type: ['string', 'object'], additionalProperties: { $ref: '#' } }), { a: { b: 'c' } }],
 ]
 
 test('all decoded values fit their types', async () => {

@@ -1,7 +1,7 @@
 import type { Field, NamespaceBase, Type } from 'protobufjs'
 import { Misfit, misfit } from '../misfit.ts'
 import { type Mapping, scalar } from '../protobuf-parts.ts'
-import type { MessageMappings, ProtobufForm } from '../protobuf-values.ts'
+import { holdsNull, type MessageMappings, type ProtobufForm } from '../protobuf-values.ts'
 import { JSON_MESSAGES } from '../protobuf-well-known.ts'
 import { Decimal } from '../values/decimal.ts'
 import { Instant } from '../values/instant.ts'
@@ -51,7 +51,7 @@ function wholeMessage(type: Type, plain: Mapping): Mapping {
     write: (value) => {
       const message = plain.write(value) as Record<string, unknown>
       for (const field of type.fieldsArray) {
-        if (field.resolvedType?.fullName !== '.google.protobuf.Value' || field.repeated || field.map) continue
+        if (!holdsNull(field)) continue
         if (namesOf(field).some((name) => (value as RecordFields)[name] === null))
           message[field.name] = { nullValue: 0 }
       }

@@ -19,6 +19,10 @@ export function reference(key: string): TypeText {
   return `\0${key}\0`
 }
 
+export function hasReference(text: TypeText): boolean {
+  return text.includes('\0')
+}
+
 const REFERENCE = /\0([^\0]*)\0/g
 
 export interface Property {

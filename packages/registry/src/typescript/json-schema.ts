@@ -3,6 +3,7 @@ import {
   arrayType,
   type Declaration,
   type Description,
+  hasReference,
   literal,
   objectType,
   pascalCase,
@@ -97,7 +98,9 @@ class JsonDescriber {
     const missing = [...required].filter((name) => !known.some(([one]) => one === name))
     if (known.length + missing.length === 0) {
       const isMap = typeof others === 'object' && !('patternProperties' in schema)
-      return `Record<string, ${isMap ? this.typeOf(others, document) : 'unknown'}>`
+      const values = isMap ? this.typeOf(others, document) : 'unknown'
+      // A type cannot contain itself through `Record`.
+      return hasReference(values) ? `{ [key: string]: ${values} }` : `Record<string, ${values}>`
     }
     return objectType([
       ...known.map(([name, part]) => {
