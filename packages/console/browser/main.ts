@@ -6,6 +6,7 @@ import { visit } from './visit.ts'
 
 const TYPING_MS = 250
 let typing = 0
+let nearEnd: IntersectionObserver | null = null
 
 addEventListener('click', (event) => {
   const { target, button, ctrlKey, metaKey, shiftKey } = event
@@ -53,15 +54,17 @@ function addressOf(form: HTMLFormElement, submitter: HTMLElement | null): string
 
 /** Further rows come when the end of the list gets near. */
 function watchEnd(): void {
+  // The link stays the same element when the page comes again.
+  nearEnd?.disconnect()
   const more = document.querySelector<HTMLAnchorElement>('main a[data-more]')
   if (more === null) return
-  const near = new IntersectionObserver(
-    ([entry]) => {
-      if (entry?.isIntersecting !== true) return
-      near.disconnect()
+  nearEnd = new IntersectionObserver(
+    (entries, observer) => {
+      if (observer !== nearEnd || !entries.some(({ isIntersecting }) => isIntersecting)) return
+      observer.disconnect()
       void visit(more.href, 'replace')
     },
     { rootMargin: '600px' },
   )
-  near.observe(more)
+  nearEnd.observe(more)
 }

@@ -5,7 +5,7 @@ const PAUSE = 4
 
 let timer = 0
 
-/** Asks again as often as the page wants it, while somebody looks at it and does not fill in a form. */
+/** Asks again as often as the page wants it, while somebody looks at it and does not fill in the form of a change. */
 export function refreshAgain(tookMs = 0): void {
   clearTimeout(timer)
   const every = Number(document.getElementById('main')?.dataset['refresh'])
@@ -18,6 +18,8 @@ async function refresh(): Promise<void> {
   refreshAgain(performance.now() - begunMs)
 }
 
+/** What a change will do must stay as the person has seen it. */
 function isBusy(): boolean {
-  return document.querySelector('main form:focus-within[method=post], main :popover-open') !== null
+  const change = 'main form:focus-within[method=post]:not([data-changes-nothing])'
+  return document.querySelector(`${change}, main :popover-open`) !== null
 }

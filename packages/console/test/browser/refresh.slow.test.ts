@@ -15,7 +15,7 @@ const hasBrowser = (() => {
 })()
 
 /** A page that the browser asks for again all the time, with the number of answers so far. */
-const pageOf = (count: number, script: string): string => `<!doctype html>
+const pageOf = (count: number, script: string, end: string): string => `<!doctype html>
   <html><body>
     <nav id="nav"></nav>
     <main id="main" data-refresh="20">
@@ -23,6 +23,8 @@ const pageOf = (count: number, script: string): string => `<!doctype html>
       <form><input id="time" name="at" value=""><input id="filter" name="filter" value="old"></form>
       <a id="clear" href="/?clear">Clear</a>
       <button id="address" data-copy-address="/query?sql=1">Copy address</button>
+      <form method="post" data-changes-nothing><textarea id="sql">select 1</textarea></form>
+      ${end}
     </main>
     <script type="module" src="${script}"></script>
   </body></html>`
@@ -33,20 +35,21 @@ describe.skipIf(!hasBrowser)('a page that is refreshed', () => {
   let count = 0
   let isStarting = false
   let isSilent = false
+  let end = ''
   let tookMs = 0
   let answeredMs = 0
   const pausesMs: number[] = []
   const assets = new Assets()
   const server = fastify({ forceCloseConnections: true })
   assets.serve(server)
-  server.get('/', async (_, reply) => {
+  server.get('/', async ({ url }, reply) => {
     if (isSilent) return reply.hijack()
     reply.type('text/html')
     pausesMs.push(performance.now() - answeredMs)
     if (tookMs > 0) await sleep(tookMs)
     answeredMs = performance.now()
     if (isStarting) return reply.code(502).send('<h1>Bad gateway</h1>')
-    return reply.send(pageOf(++count, await assets.scriptAddress()))
+    return reply.send(pageOf(++count, await assets.scriptAddress(), url === '/?more' ? '' : end))
   })
 
   beforeAll(async () => {
@@ -75,6 +78,31 @@ describe.skipIf(!hasBrowser)('a page that is refreshed', () => {
     await page.click('#clear')
     await page.waitForURL('**/?clear')
     expect([await page.inputValue('#time'), await page.inputValue('#filter')]).toEqual(['', 'old'])
+  })
+
+  it('goes on while a person edits a statement, because a query that nobody asks for is stopped', async () => {
+    await page.fill('#sql', 'select 2')
+    await refreshed()
+    await refreshed()
+    await page.keyboard.type('3')
+    await page.locator('#sql').blur()
+    await refreshed()
+    expect(await page.inputValue('#sql')).toBe('select 23')
+  })
+
+  it('asks for further rows once, however often it was refreshed before', async () => {
+    end = '<p style="height: 10000px"></p><a id="more" data-more href="/?more">More</a>'
+    for (let times = 0; times < 3; times++) await refreshed()
+    await page.evaluate(`{
+      const { replaceState } = history, ask = fetch
+      let isShown = false
+      window.asked = 0
+      history.replaceState = (...given) => ((isShown = true), replaceState.apply(history, given))
+      window.fetch = (address, how) => ((asked += Number(!isShown && address.endsWith('?more'))), ask(address, how))
+      document.getElementById('more').scrollIntoView()
+    }`)
+    await page.waitForURL('**/?more')
+    expect(await page.evaluate('asked')).toBe(1)
   })
 
   it('copies addresses that others can open, also without HTTPS', async () => {

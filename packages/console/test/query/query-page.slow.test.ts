@@ -46,6 +46,10 @@ function resultOf(query: Fields): Promise<PageView> {
 const BY_COUNTRY = "select value->>'country' as country, count(*) as orders from orders group by 1 order by 1"
 
 describe('the page of queries', () => {
+  it('lets the browser ask again while a person is in its form', async () => {
+    expect((await queryPage.show(requestOf({}))).main.text).toContain('action="/query" data-changes-nothing>')
+  })
+
   it('says what a statement would read, and does not run it when it is opened', async () => {
     const page = textOf(await queryPage.show(requestOf({ sql: BY_COUNTRY })))
     expect(page).toContain('Will read all 30 records of orders, 3 kB.')

@@ -83,7 +83,7 @@ function queryForm(sql: string, max: keyof typeof MOST_READ): Markup {
   const sizes = Object.keys(MOST_READ).map(
     (name) => html`<option value="${name}" ${name === max && html`selected`}>${name.replace('GB', ' GB')}</option>`,
   )
-  return html`<form method="post" action="/query">
+  return html`<form method="post" action="/query" data-changes-nothing>
     <label class="sr" for="sql">Question in SQL</label>
     <textarea
       id="sql"
