@@ -94,8 +94,8 @@ const CHOICES = {
 
 /** Throws `MillraceError` CONFIG_INVALID for options that are invalid. */
 export function runSettings(options: RunOptions): RunSettings {
-  const { stateDir, commitInterval = 100, sessionTimeout = '10s', closeTimeout = '20s' } = options
   const { brokers, dropState } = checkSettings(options, 'app.run')
+  const { stateDir, commitInterval = 100, sessionTimeout = '10s', closeTimeout = '20s' } = options
   if (typeof stateDir !== 'string' || stateDir === '') throw invalid('stateDir', 'the path of a folder', stateDir)
   const settings = {
     brokers,
