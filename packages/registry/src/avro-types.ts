@@ -220,10 +220,7 @@ function dateTypes(avsc: Library): Record<string, LogicalClass> {
         if (typeof value === 'number') return new Date(Math.floor(unitMs < 1 ? value / 1000 : value * unitMs))
         // As a number, the last microsecond of 9999 would be in the year 10000.
         const ms = unitMs < 1 ? value / 1000n - (value % 1000n < 0n ? 1n : 0n) : value
-        const date = new Date(Number(ms))
-        if (Number.isNaN(date.getTime()))
-          throw new Error(`no Date holds the time ${value}; read it with \`dates: false\``)
-        return date
+        return new Date(Number(ms))
       }
       protected override _toValue(date: unknown): number | bigint | undefined {
         if (!(date instanceof Date) || Number.isNaN(date.getTime())) return undefined

@@ -202,7 +202,7 @@ test('a default belongs to the first branch that it fits, and one that fits noth
   await expect(decode(format, old)).rejects.toThrow('no matching field for default-less shop.Order.city')
 })
 
-test('the first and last times of databases are dates, and a time that no Date holds is an error', async () => {
+test('the first and last times of databases are dates, and a time that means never does not stop a consumer', async () => {
   await using server = await FakeRegistry.start()
   const registry = schemaRegistry({ url: server.url })
   const schema = { type: 'long', logicalType: 'timestamp-micros' } as const
@@ -212,7 +212,7 @@ test('the first and last times of databases are dates, and a time that no Date h
     expect(await decode(dates, await encode(numbers, micros + 999n))).toStrictEqual(new Date(text))
     expect(await decode(numbers, await encode(dates, new Date(text)))).toBe(micros)
   }
-  await expect(decode(dates, await encode(numbers, 2n ** 63n - 1n))).rejects.toThrow('read it with `dates: false`')
+  expect(String(await decode(dates, await encode(numbers, 2n ** 63n - 1n)))).toBe('Invalid Date')
 })
 
 test.each(['float', 'double'])('a large long keeps its sign when it is read as a %s', async (schema) => {
