@@ -154,7 +154,10 @@ export async function faultsOnCluster(cluster: TestCluster, seed: number, timeou
     const isLost = (order: Order): boolean => internal !== undefined && order.flaw === 'large' && refuses(inner, order)
     const good = orders.filter((order) => order.flaw !== 'throws' && !refuses(out, order) && !isLost(order))
     const letters = onError === 'skip' ? 0 : orders.length - good.length
-    await until(() => difference(cluster, { name, good, letters, mayRepeat: guarantee === 'atLeastOnce' }))
+    const mayRepeat = guarantee === 'atLeastOnce'
+    // Without a transaction, a result is written before a changelog with new settings refuses its state.
+    const unsure = mayRepeat && internal?.kind === 'changelog' ? orders.filter(isLost) : []
+    await until(() => difference(cluster, { name, good, unsure, letters, mayRepeat }))
     return []
   } catch (error) {
     return [`${shape}, ${guarantee}, ${JSON.stringify(onError)}: ${(error as Error).message}`]
@@ -181,11 +184,21 @@ async function change({ client: { admin } }: TestCluster, topic: string, configs
     await sleep(10)
 }
 
+interface Expected {
+  readonly name: string
+  readonly good: readonly Order[]
+  /** These may have a result, or none. */
+  readonly unsure: readonly Order[]
+  readonly letters: number
+  readonly mayRepeat: boolean
+}
+
 async function difference(
   cluster: TestCluster,
-  { name, good, letters, mayRepeat }: { name: string; good: readonly Order[]; letters: number; mayRepeat: boolean },
+  { name, good, unsure, letters, mayRepeat }: Expected,
 ): Promise<string | null> {
-  const all = (await cluster.records(`${name}-out`, { value: json<Order>() })).map(({ value }) => value?.id ?? -1)
+  const results = await cluster.records(`${name}-out`, { value: json<Order>() })
+  const all = results.map(({ value }) => value?.id ?? -1).filter((id) => !unsure.some((order) => order.id === id))
   const found = (mayRepeat ? [...new Set(all)] : all).sort((a, b) => a - b).join()
   const expected = good.map(({ id }) => id).join()
   if (found !== expected) return `the results are [${found}], not [${expected}]`

@@ -35,7 +35,8 @@ do {
   if (seed === first || seed % ON_CLUSTER_EVERY === 0) {
     const properties = { 'offsets.topic.num.partitions': '1', 'transaction.state.log.num.partitions': '1' }
     const cluster = await createTestCluster({ properties })
-    const faults = await faultsOnCluster(cluster, seed).finally(() => cluster[Symbol.asyncDispose]())
+    const faults = await faultsOnCluster(cluster, seed)
+    await cluster[Symbol.asyncDispose]()
     if (faults.length > 0) report(seed, ', on a cluster:', faults)
   }
   const incomplete = incompleteWindows(seed)

@@ -26,7 +26,7 @@ it.each([
 ])('a value of a table counts as missing in its group if $why', ({ total, bad }) => {
   const app = streams('bank')
   app
-    .table('accounts', { value: json<unknown>() })
+    .table('accounts', { value: json() })
     .map((value) => (value === 'bigint' ? 1n : value) as number)
     .groupBy(() => 'all')
     .aggregate('totals', { n: count(), total })
