@@ -32,9 +32,11 @@ export async function estimateQuery(
   await using engine = new Engine({ mostMemoryBytes: options.mostMemoryBytes ?? DEFAULTS.mostMemoryBytes, signal })
   const { topics } = await planQuery(client, engine, sql, options)
   const bytesOf = options.bytesOf ?? (topics.length === 0 ? () => null : await storedBytes(client, topics))
-  return topics.map(({ topic, ranges, mostRecords, ofRecords }) => {
+  return topics.map(({ topic, ranges, mostRecords, ofRecords, ofPartitions }) => {
     const records = Math.min(mostRecords, offsetsIn(ranges))
-    const ofBytes = bytesOf(topic)
+    const stored = bytesOf(topic)
+    // Like `ofRecords` it is only about the partitions that are read.
+    const ofBytes = stored === null ? null : Math.round((stored * ranges.length) / ofPartitions)
     const bytes = ofBytes === null ? null : Math.round((records / Math.max(1, ofRecords)) * ofBytes)
     return { topic, records, ofRecords, bytes, ofBytes }
   })

@@ -16,6 +16,8 @@ export interface TopicPlan {
   readonly written: readonly (number | null)[]
   /** The offsets of the partitions as a whole. */
   readonly ofRecords: number
+  /** How many partitions the topic has, also those that are not read. */
+  readonly ofPartitions: number
   readonly mostRecords: number
   readonly isFromStart: boolean
 }
@@ -125,6 +127,7 @@ async function planTopic(client: Client, topic: string, { bounds, shortcuts, fro
     ranges,
     written: await client.admin.partitionOffsets(ranges, 'latest'),
     ofRecords: offsetsIn(all),
+    ofPartitions: known.length,
     mostRecords: mostRecords ?? (isBounded ? Number.POSITIVE_INFINITY : DEFAULTS.mostRecords),
     isFromStart: bounds.from !== undefined,
   }

@@ -36,6 +36,14 @@ describe('what a query reads', () => {
     expect(cluster.client.metrics().bytesRead - before).toBeLessThan(0.02 * 4_000_000)
   })
 
+  it('are estimated for the partitions that it names', async () => {
+    await cluster.client.admin.createTopic({ name: 'wide', partitions: 4 })
+    await using producer = cluster.client.producer()
+    await producer.sendAll([0, 1, 2, 3].map((partition) => ({ topic: 'wide', partition, value: 'tea' })))
+    const sql = 'select 1 from wide where partition = 2'
+    expect(await estimateQuery(cluster.client, sql, { bytesOf: () => 400 })).toMatchObject([{ records: 1, bytes: 100 }])
+  })
+
   it('are the records that were there at its start', async () => {
     const producer = cluster.client.producer()
     await producer.send({ topic: 'busy', value: 'early' })
