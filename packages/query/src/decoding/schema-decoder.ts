@@ -24,6 +24,8 @@ type Answer =
 
 /** Binary data can look as if each record named another schema. After so many that do not exist, the registry is not asked for further ones. */
 const MOST_MISSING = 200
+/** A missing schema may be imported later, or the right to read it given. */
+const ASK_AGAIN_MS = 60_000
 
 /** A number of 64 bits and a UUID. Those that begin with a zero look as if they named a schema: all numbers from 2^24 to 2^56 do. */
 const BINARY_LENGTHS: readonly number[] = [8, 16]
@@ -40,7 +42,8 @@ export class SchemaDecoder {
   private readonly options: SchemaDecoderOptions
   private readonly format: Format<RecordValue> | null
   private readonly answers = new Map<SchemaKey, Answer>()
-  private missing = 0
+  /** When the registry was last asked for each schema that is missing. */
+  private readonly missing = new Map<SchemaKey, number>()
   /** Why the registry could not be asked the last time. */
   private failure: string | null = null
 
@@ -53,31 +56,41 @@ export class SchemaDecoder {
   /** Loads the schemas that are missing; undefined if there are none. Rejects only if the registry cannot be asked. */
   prepare(records: readonly ConsumedRecord[]): Promise<void> | undefined {
     const { registry, part } = this.options
-    if (registry === null || this.missing >= MOST_MISSING) return undefined
+    if (registry === null) return undefined
     const open = new Map<SchemaKey, ConsumedRecord>()
     for (const record of records) {
       const bytes = record[part]
       const key = bytes === null ? null : schemaKeyOf(bytes, this.contextOf(record))
-      if (key !== null && !this.answers.has(key)) open.set(key, record)
+      if (key !== null && this.isOpen(key)) open.set(key, record)
     }
     return open.size === 0 ? undefined : this.load(registry, open)
   }
 
+  private isOpen(key: SchemaKey): boolean {
+    const askedMs = this.missing.get(key)
+    if (askedMs !== undefined) return performance.now() - askedMs >= ASK_AGAIN_MS
+    return !this.answers.has(key) && this.missing.size < MOST_MISSING
+  }
+
   private async load(registry: SchemaRegistry, open: ReadonlyMap<SchemaKey, ConsumedRecord>): Promise<void> {
     for (const [key, record] of open) {
-      if (this.missing >= MOST_MISSING) return
+      if (!this.isOpen(key)) continue
       try {
         await this.format?.prepareDecode?.(record[this.options.part] as Uint8Array, this.contextOf(record))
         const { type } = await registry.admin.schemaWithId(key)
         this.answers.set(key, { type, isOnlyForValues: await this.isOnlyForValues(registry, key) })
+        this.missing.delete(key)
       } catch (error) {
         const { message } = error as Error
         if (isRetriable(error)) {
           this.failure = message
-          throw error
+          if (!this.missing.has(key)) throw error
+          // The earlier answers hold until the registry is back.
+          for (const one of this.missing.keys()) this.missing.set(one, performance.now())
+          continue
         }
         this.answers.set(key, { missing: message, isUnknown: error instanceof RegistryError && error.status === 404 })
-        this.missing++
+        this.missing.set(key, performance.now())
       }
     }
   }
@@ -124,7 +137,8 @@ export class SchemaDecoder {
   private notAsked(key: SchemaKey): Answer {
     if (this.format === null)
       return { missing: `it was written with schema ${key}, and no schema registry is given`, isUnknown: false }
-    if (this.missing < MOST_MISSING) return { missing: this.failure ?? `schema ${key} is not loaded`, isUnknown: false }
+    if (this.missing.size < MOST_MISSING)
+      return { missing: this.failure ?? `schema ${key} is not loaded`, isUnknown: false }
     const missing = `the registry was not asked for schema ${key}, because it does not have ${MOST_MISSING} others`
     return { missing, isUnknown: true }
   }

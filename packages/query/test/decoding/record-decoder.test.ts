@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net'
 import type { ConsumedRecord } from '@millrace/client'
 import { Decimal, type SchemaRegistry, schemaRegistry } from '@millrace/registry'
 import { createTestCluster, freePorts } from '@millrace/testing'
-import { expect, it, vi } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { readPage, RecordDecoder, valueOf } from '../../src/index.ts'
 
 function record(value: string | Uint8Array | null, key: string | Uint8Array | null = null): ConsumedRecord {
@@ -134,4 +134,24 @@ it('does not decode a binary key with the schema of values because the registry 
   const records = [record(null, Buffer.from('0000000001808001', 'hex'))]
   await decoder.decodeAll(records)
   expect(await decoder.decodeAll(records)).toMatchObject([{ decoded: { key: { decoder: 'hex', error: null } } }])
+})
+
+it('asks again for a schema that was missing, after a while and also after an outage of the registry', async () => {
+  const schemaWithId = vi
+    .fn<() => Promise<unknown>>()
+    .mockRejectedValueOnce(new Error('no schema'))
+    .mockRejectedValueOnce(Object.assign(new Error('away'), { retriable: true }))
+    .mockResolvedValue({ type: 'AVRO' })
+  const registry = { admin: { schemaWithId }, values: () => ({ decode: () => 1 }) } as unknown as SchemaRegistry
+  const decoder = new RecordDecoder({ registry })
+  const written = record(Buffer.of(0, 0, 0, 0, 1, 2))
+  const errors: (string | null)[] = []
+  vi.useFakeTimers({ toFake: ['performance'] })
+  onTestFinished(() => void vi.useRealTimers())
+  for (const ms of [0, 1_000, 60_000, 1_000, 60_000]) {
+    vi.advanceTimersByTime(ms)
+    await decoder.prepare([written])
+    errors.push(decoder.read(written, 'value').error)
+  }
+  expect(errors).toEqual(['no schema', 'no schema', 'no schema', 'no schema', null])
 })
