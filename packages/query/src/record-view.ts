@@ -1,5 +1,5 @@
 import type { ConsumedRecord } from '@millrace/client'
-import { Decimal, hasFields, Instant, type RecordValue, valueText } from '@millrace/registry'
+import { Decimal, hasFields, Instant, type RecordValue, shownNamesOf, valueText } from '@millrace/registry'
 import type { Scalar } from './comparing/comparison.ts'
 import { markedDecimal, withLongNumbersMarked } from './comparing/marked-json.ts'
 import { heldNumber } from './comparing/numbers.ts'
@@ -121,12 +121,14 @@ function isCompound(value: RecordValue): boolean {
   return Array.isArray(value) || hasFields(value)
 }
 
-/** Only own fields count, not those that all objects have. */
+/** Only own fields count, not those that all objects have. Those of Protobuf are also found by their declared names. */
 function partOf(value: RecordValue, step: string | number): RecordValue {
   if (value instanceof Uint8Array) return step === 'base64' ? Buffer.from(value).toString('base64') : null
   if (Array.isArray(value) && typeof step === 'number') return (value as readonly RecordValue[]).at(step) ?? null
-  if (!isCompound(value) || !Object.hasOwn(value as object, step)) return null
-  return (value as Readonly<Record<string | number, RecordValue>>)[step] ?? null
+  if (!isCompound(value)) return null
+  const fields = value as Readonly<Record<string | number, RecordValue>>
+  const name = Object.hasOwn(fields, step) ? step : shownNamesOf(fields)?.get(String(step))
+  return name !== undefined && Object.hasOwn(fields, name) ? (fields[name] ?? null) : null
 }
 
 function scalarOf(value: RecordValue): Scalar | null {

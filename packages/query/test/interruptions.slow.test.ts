@@ -1,7 +1,7 @@
 import type { Client } from '@millrace/client'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { compileFilter, readPage, RecordDecoder, runQuery, TopicSearch } from '../src/index.ts'
+import { compileFilter, followQuery, readPage, RecordDecoder, runQuery, TopicSearch } from '../src/index.ts'
 
 let cluster: TestCluster
 
@@ -76,7 +76,33 @@ describe('a query', () => {
         notes: [{ kind: 'open-transaction', count: 1 }],
       })
       expect((await runQuery(cluster.client, 'select 1 from held where offset < 5', { decode })).notes).toEqual([])
+      const page = (at: 'newest' | 'oldest') => readPage(cluster.client, { topic: 'held', at, count: 5 })
+      expect((await page('newest')).notes).toMatchObject([{ kind: 'open-transaction', count: 1 }])
+      expect((await page('oldest')).notes).toEqual([])
     })
+  })
+
+  it.each([
+    [0, []],
+    [6, ['deleted']],
+  ])('that follows a topic which begins at offset %d after a gap has the notes %j', async (start, expected) => {
+    const topic = `followed_${start}`
+    await fill(topic, 'tea')
+    const { admin } = cluster.client
+    const { records } = await readPage(cluster.client, { topic, at: 'oldest', count: 10 })
+    async function* batches(): AsyncGenerator {
+      yield records.slice(0, 2)
+      await admin.deleteRecords(topic, 0, start)
+      yield records.slice(6)
+    }
+    const kinds: string[] = []
+    await followQuery({ admin, consumer: () => ({ batches }) } as unknown as Client, `select offset from ${topic}`, {
+      decode,
+      signal: new AbortController().signal,
+      onRows: async () => {},
+      onNote: ({ kind }) => kinds.push(kind),
+    })
+    expect(kinds).toEqual(expected)
   })
 })
 

@@ -1,5 +1,5 @@
 import type { DatabaseSync } from 'node:sqlite'
-import { COLUMNS } from './messages.ts'
+import { COLUMNS, type ShownNames } from './messages.ts'
 import { quoted, type Rewritten, rewritten } from './rewriting/statement.ts'
 import { joinKeyOf } from './rewriting/terms.ts'
 
@@ -10,13 +10,18 @@ type Index = readonly string[]
  * Rewrites a statement whose joins must not compare each record with each. Where SQLite would build an index of columns, the topics get one of the keys
  * that equal values share. A subquery can have no such index, so a join that needs one there stays as it is.
  */
-export function rewrittenWithIndexes(db: DatabaseSync, sql: string, topics: readonly string[]): Rewritten {
+export function rewrittenWithIndexes(
+  db: DatabaseSync,
+  sql: string,
+  topics: readonly string[],
+  names?: ShownNames,
+): Rewritten {
   const plain = stepsOf(db, sql)
   const needed = plain.flatMap((step): readonly Index[] => {
     const terms = /AUTOMATIC [A-Z ]*INDEX \((.*)\)/.exec(step)?.[1]?.split(' AND ')
     return terms === undefined ? [] : [terms.map((term) => term.slice(0, -2).toLowerCase())]
   })
-  const native = rewritten(sql, new Set(needed.flat()))
+  const native = rewritten(sql, new Set(needed.flat()), new Set(), names)
   // SQLite builds none for a subquery that runs for each record, such as that for the last record of its key.
   const helpful = plain.some((step) => step.startsWith('CORRELATED')) && !needed.flat().includes('key') ? [['key']] : []
   if (native.inexactJoins.length === 0 && helpful.length === 0) return native
@@ -29,7 +34,7 @@ export function rewrittenWithIndexes(db: DatabaseSync, sql: string, topics: read
       db.exec(`create index if not exists ${quoted(nameOf(index) + topic)} on ${quoted(topic)} (${keys.join()})`)
     }
   const withKeys = (keyed: readonly Index[]): Rewritten =>
-    rewritten(sql, new Set(needed.filter((index) => !keyed.includes(index)).flat()), new Set(keyed.flat()))
+    rewritten(sql, new Set(needed.filter((index) => !keyed.includes(index)).flat()), new Set(keyed.flat()), names)
   const steps = [...stepsOf(db, withKeys(possible).sql)]
   const used = possible.filter((index) => {
     const at = steps.findIndex((step) => step.includes(nameOf(index)) && step.split('=?').length > index.length)

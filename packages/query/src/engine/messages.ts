@@ -17,6 +17,9 @@ export type Column = (typeof COLUMNS)[number]
 
 export type TopicRow = readonly (string | number | null)[]
 
+/** For the declared name of a field, its other names in the records that were read. */
+export type ShownNames = ReadonlyMap<string, ReadonlySet<string>>
+
 /** What the process that has SQLite is asked for. It answers each request, in their order. */
 export interface Requests {
   /** Compiles a statement without running it. */
@@ -26,7 +29,7 @@ export interface Requests {
   insert: { readonly ask: { readonly topic: string; readonly rows: readonly TopicRow[] }; readonly answer: null }
   /** Begins to run a statement that was checked. Its result ends before a row that has more than `mostRowBytes`. */
   run: {
-    readonly ask: { readonly sql: string; readonly mostRowBytes?: number }
+    readonly ask: { readonly sql: string; readonly mostRowBytes?: number; readonly names?: ShownNames }
     readonly answer: { readonly columns: readonly string[] }
   }
   /** The next rows of the statement, at most `most`. None are left after an empty answer. */

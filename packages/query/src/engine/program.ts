@@ -15,6 +15,7 @@ import {
   COLUMNS,
   type RequestName,
   type Requests,
+  type ShownNames,
   sizeOfRow,
   type SqlValue,
   type TopicRow,
@@ -112,9 +113,9 @@ class Program {
       this.insert(topic, rows)
       return null
     },
-    run: ({ sql, mostRowBytes = LARGEST_ROW }) => {
+    run: ({ sql, mostRowBytes = LARGEST_ROW, names = new Map() }) => {
       this.mostRowBytes = mostRowBytes
-      return { columns: this.run(sql) }
+      return { columns: this.run(sql, names) }
     },
     next: ({ most }) => this.next(most),
     notes: () => [...this.notes, ...(this.spellings?.notes ?? [])],
@@ -171,10 +172,12 @@ class Program {
   }
 
   /** The statement with the rules of `comparing/`. */
-  private withRules(sql: string): string {
+  private withRules(sql: string, names: ShownNames): string {
     try {
       const found =
-        this.inserted > MOST_WITHOUT_INDEX ? rewrittenWithIndexes(this.db, sql, this.topics) : rewritten(sql, new Set())
+        this.inserted > MOST_WITHOUT_INDEX
+          ? rewrittenWithIndexes(this.db, sql, this.topics, names)
+          : rewritten(sql, new Set(), new Set(), names)
       this.db.prepare(found.sql)
       for (const column of found.inexactJoins)
         this.inexact(
@@ -194,13 +197,13 @@ class Program {
   }
 
   /** The view gives each column a name of its own. */
-  private run(sql: string): readonly string[] {
+  private run(sql: string, names: ShownNames): readonly string[] {
     this.rows?.return?.()
     this.notes = []
     this.doubted.clear()
     this.spellings = Spellings.of(sql)
     this.db.exec(`drop view if exists ${quoted(RESULT)}`)
-    this.db.prepare(asView(this.withRules(sql))).run()
+    this.db.prepare(asView(this.withRules(sql, names))).run()
     const columns = this.db.prepare(`pragma table_info(${quoted(RESULT)})`).all()
     this.columns = columns.map(({ name }) => String(name))
     this.statement = this.db.prepare(`select * from ${quoted(RESULT)}`)

@@ -1,5 +1,6 @@
 import { BUDGETS } from '@millrace/base'
 import type { Client, ConsumedRecord } from '@millrace/client'
+import { type ResultNote, transactionNotes } from '../notes.ts'
 import { type MergedRecords, mergedRecords, type Side } from './merged-records.ts'
 import { checkSameTopic, type OffsetRange, offsetsIn, rangesOf } from './ranges.ts'
 
@@ -41,6 +42,8 @@ export interface RecordPage {
   readonly isFull: boolean
   /** Partitions whose records are missing, because they have no leader. */
   readonly withoutLeader: readonly number[]
+  /** About open transactions that hide the records after those of the page. */
+  readonly notes: readonly ResultNote[]
 }
 
 /** The place of a partition that had no leader: its end, as soon as that is known. */
@@ -60,6 +63,10 @@ export async function readPage(client: Client, request: PageRequest): Promise<Re
   const wanted = partitions ?? description.partitions.map(({ partition }) => partition)
   const withoutLeader = wanted.filter((one) => !all.some(({ partition }) => partition === one))
   const { records, older, newer, isFull } = await readAt(client, { ...request, at }, { all, starts })
+  const notes = await heldNotes(
+    client,
+    newer.filter(({ start, end }) => start === end),
+  )
   await checkSameTopic(client, topic, topicId)
   const left = placesWithoutLeader(withoutLeader, at)
   return {
@@ -71,7 +78,14 @@ export async function readPage(client: Client, request: PageRequest): Promise<Re
     hasNewer: offsetsIn(newer) > 0,
     isFull,
     withoutLeader,
+    notes,
   }
+}
+
+async function heldNotes({ admin }: Client, ranges: readonly OffsetRange[]): Promise<readonly ResultNote[]> {
+  const written = ranges.length === 0 ? [] : await admin.partitionOffsets(ranges, 'latest')
+  if (ranges.every(({ end }, at) => (written[at] ?? end) <= end)) return []
+  return transactionNotes(ranges, written, await admin.partitionOffsets(ranges, 'last-stable'))
 }
 
 /** The offsets of a deleted topic say nothing about the one that has its name now. */

@@ -6,6 +6,7 @@ import type { ResultNote } from '../notes.ts'
 import { piecesOf } from '../reading/sizes.ts'
 import { type Token, tokensOf } from '../tokens.ts'
 import { DEFAULTS } from './bounds.ts'
+import { Skips } from './missed.ts'
 import { planQuery, type QueryPlan, withAdvice } from './plan.ts'
 import { type QueryRow, rowsOf } from './query.ts'
 import { RowWriter } from './rows.ts'
@@ -33,7 +34,8 @@ export async function followQuery(client: Client, sql: string, options: FollowOp
     await using engine = new Engine({ mostMemoryBytes: DEFAULTS.mostMemoryBytes, signal })
     const plan = await planQuery(client, engine, sql, { partitions: options.partitions })
     const topic = await topicToFollow(engine, plan)
-    const writer = new RowWriter(decode, plan)
+    const names = new Map<string, Set<string>>()
+    const writer = new RowWriter(decode, plan, names)
     await onRows((await engine.ask('run', { sql: plan.sql })).columns, [])
     const told = new Set<ResultNote['kind']>()
     const tell = (notes: readonly ResultNote[]): void => {
@@ -44,17 +46,20 @@ export async function followQuery(client: Client, sql: string, options: FollowOp
         options.onNote?.(note)
       }
     }
-    for await (const records of recordsOf(client, topic, options))
+    const skips = new Skips(client)
+    for await (const records of recordsOf(client, topic, options)) {
+      if (!told.has('deleted')) tell(await skips.before(records))
       for await (const piece of piecesOf([records])) {
         const rows = await writer.write(piece)
         tell(writer.gaps.notes)
         if (rows.length === 0) continue
         await engine.ask('insert', { topic, rows })
-        const { columns } = await engine.ask('run', { sql })
+        const { columns } = await engine.ask('run', { sql, names })
         for await (const found of rowsOf(engine)) await onRows(columns, found)
         tell(await engine.ask('notes', {}))
         await engine.ask('clear', { topic })
       }
+    }
   } catch (error) {
     if (!signal.aborted) throw withAdvice(error as Error)
   }

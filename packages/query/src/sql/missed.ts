@@ -1,7 +1,9 @@
-import type { Client } from '@millrace/client'
+import type { Client, ConsumedRecord } from '@millrace/client'
 import { partitionNotes, type ResultNote, transactionNotes } from '../notes.ts'
 import { checkSameTopic, type OffsetRange, offsetsIn } from '../reading/ranges.ts'
 import type { TopicPlan } from './plan.ts'
+
+const DELETED = 'records were deleted while the query ran, so some may be missing.'
 
 /** The ranges that were read, in the order of those of the plan, and how many records they had. */
 interface Read {
@@ -24,12 +26,32 @@ export async function missedNotes(
     ({ start, end }, at) => end > start && ((firsts[at] ?? start) > start || (stables[at] ?? end) < end),
   )
   return [
-    ...partitionNotes(
-      'deleted',
-      records < offsetsIn(ranges) ? shortened : [],
-      'records were deleted while the query ran, so some may be missing.',
-    ),
+    ...partitionNotes('deleted', records < offsetsIn(ranges) ? shortened : [], DELETED),
     // A transaction that has ended meanwhile counts as written while the query ran.
     ...transactionNotes(ranges, written, stables),
   ]
+}
+
+/** Notices records that were deleted before a follower of their topic has read them. */
+export class Skips {
+  private readonly client: Client
+  /** The offset after the last record, by partition. */
+  private readonly ends = new Map<number, number>()
+
+  constructor(client: Client) {
+    this.client = client
+  }
+
+  /** Takes each batch of a partition. Compaction and transactions leave gaps too, but do not move its start. */
+  async before(records: readonly ConsumedRecord[]): Promise<readonly ResultNote[]> {
+    const [first, last] = [records[0], records.at(-1)]
+    if (first === undefined || last === undefined) return []
+    const { topic, partition, offset: end } = first
+    const start = this.ends.get(partition) ?? end
+    this.ends.set(partition, last.offset + 1)
+    if (end <= start) return []
+    const gap = { topic, partition, start, end }
+    const [earliest] = await this.client.admin.partitionOffsets([gap], 'earliest').catch(() => [])
+    return partitionNotes('deleted', (earliest ?? start) > start ? [gap] : [], DELETED)
+  }
 }

@@ -50,13 +50,14 @@ export async function withQuery<T>(
     const { mostBytes = DEFAULTS.mostBytes, mostRowBytes = Number.POSITIVE_INFINITY, onProgress = () => {} } = options
     const seen: TopicSeen[] = []
     const ofRecords: ResultNote[] = []
+    const names = new Map<string, Set<string>>()
     for (const topic of plan.topics) {
-      const writer = new RowWriter(options.decode, plan)
+      const writer = new RowWriter(options.decode, plan, names)
       const own = await loadTopic(topic, { client, engine, writer, mostBytes, signal, onProgress })
       seen.push(own.seen)
       ofRecords.push(...(own.seen.isCut ? [cutNote(topic)] : []), ...own.notes, ...writer.gaps.notes)
     }
-    const { columns } = await engine.ask('run', { sql, mostRowBytes })
+    const { columns } = await engine.ask('run', { sql, mostRowBytes, names })
     const notes = async (): Promise<readonly ResultNote[]> => [...ofRecords, ...(await engine.ask('notes', {}))]
     return await use({ columns, seen, rows: rowsOf(engine), notes })
   } catch (error) {

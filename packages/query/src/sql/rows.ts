@@ -1,4 +1,5 @@
 import type { ConsumedRecord } from '@millrace/client'
+import { hasFields, type RecordValue, shownNamesOf } from '@millrace/registry'
 import { comparison } from '../comparing/comparison.ts'
 import { markedFields } from '../comparing/marked-json.ts'
 import { sqlTime } from '../comparing/times.ts'
@@ -19,9 +20,18 @@ export class RowWriter {
   private readonly shortcuts: Shortcuts
   private readonly uses: Uses
   private readonly parts: readonly RecordPart[]
+  private readonly names: Map<string, Set<string>>
+  /** The types of messages whose names are in `names`. */
+  private readonly named = new WeakSet<object>()
   private isRounding = false
 
-  constructor(decoder: RecordDecoder, { shortcuts, uses }: { readonly shortcuts: Shortcuts; readonly uses: Uses }) {
+  /** `names` gets the `ShownNames` of the records. */
+  constructor(
+    decoder: RecordDecoder,
+    { shortcuts, uses }: { readonly shortcuts: Shortcuts; readonly uses: Uses },
+    names: Map<string, Set<string>>,
+  ) {
+    this.names = names
     const { columns } = shortcuts
     this.decoder = decoder
     this.shortcuts = shortcuts
@@ -64,7 +74,21 @@ export class RowWriter {
     // The view notices what has no fields when it is asked for them.
     if (this.uses.fieldsOf.has(part)) view.fields(part)
     if (text !== null && this.uses.computesWith !== null && !this.isRounding) this.checkRounding(view, text)
+    if (this.uses.fieldsOf.size > 0 && view.read(part).form === 'schema') this.addNames(view.read(part).value)
     return text
+  }
+
+  private addNames(whole: RecordValue): void {
+    const open = [whole]
+    for (const value of open) {
+      if (Array.isArray(value)) for (const part of value as readonly RecordValue[]) open.push(part)
+      if (!hasFields(value)) continue
+      for (const part of Object.values(value)) if (typeof part === 'object') open.push(part)
+      const own = shownNamesOf(value)
+      if (own === undefined || this.named.has(own)) continue
+      this.named.add(own)
+      for (const [declared, shown] of own) this.names.set(declared, (this.names.get(declared) ?? new Set()).add(shown))
+    }
   }
 
   private checkRounding(view: RecordView, json: string): void {

@@ -13,6 +13,8 @@ for (const one of [db, plain])
   one.exec(`
     create table t (n integer, key text, value text, "a b" text);
     insert into t values (1, 'b', '{"a":3,"l":[1,2]}', 'x'), (2, 'a', '{"a":1.5,"l":[]}', null), (3, 'b', '{"b":{"c":7}}', 'Y'), (4, null, null, 'y');
+    create table topic (offset integer, time text);
+    insert into topic values (0, '2026-01-31 12:00:00.000'), (1, '2026-01-31 13:00:00.000'), (2, '2026-01-31 11:00:00.000');
     create table times (n integer, at text);
     insert into times values (1, '2026-01-31T13:00:00+01:00'), (2, '2026-01-31 12:30:00.000'), (3, '2026-01-31T12:00:00Z'), (4, '2026-01-31T11:59:59.999999999Z')`)
 afterAll(() => [db, plain].forEach((one) => one.close()))
@@ -39,6 +41,9 @@ describe('a rewritten statement', () => {
     'select "max(n)", m from (select max(n), min(key) m from t) a left join (t join t u using (n)) on a.m = t.key',
     'select -n as n, n as m from t order by n, t.n',
     'values (1 < 2, 2), (3, 4)',
+    `select column1->>'a' collate nocase, column1->>'a' collate nocase = 'tea', column1->>'a' collate nocase in ('TEA', 'x') from (values ('{"a":"Tea"}'))`,
+    'select n in ((select n from t where n > 1)), n not in ((select n from t where n > 2)) from t',
+    'select a.* from topic a join topic b on a.offset < b.offset order by time desc',
     "select (key, n) < ('b', 3), (key, n) >= ('b', 3), (key, n) = (null, 1), (key, n) != (null, 1), (key, n) is (null, 4) from t",
     "select 12 / (value->>'a') / 2, 2 * (value->>'a') / 4, value->>'a' / 0, value->>'l' / 2 from t",
     `select column1 like 'a!%!_!!%' escape '!', column1 like 'aA%%' escape 'A', column1 like '_%' escape null from (values ('a%_!z'), ('ab_!'), ('a%x!'))`,
@@ -53,6 +58,7 @@ describe('a rewritten statement', () => {
     ['select n from times where at in (select 1769860800000)', [1, 3]],
     ['select n from times order by at, n', [4, 1, 3, 2]],
     ['select n, at from times union all select 0, null order by 2, 1', [0, 4, 1, 3, 2]],
+    ['with c(n, time) as (select * from times) select * from c order by time, n', [4, 1, 3, 2]],
     ['select n, max(at) from times', [2]],
     ['select count(distinct at) as n from times', [3]],
     ['select count(*) as n from times group by at order by min(at)', [1, 2, 1]],
@@ -83,6 +89,15 @@ describe('a rewritten statement', () => {
     ["select 'ΟΔΟΣΤΡΩΜΑ' like 'ΟΔΟΣ%' as n union all select 'İzmir' like '_zmir'", [1, 1]],
   ])('%s', (sql, expected) => {
     expect(rows(sql).map(({ n }) => n)).toEqual(expected)
+  })
+
+  it.each([
+    'case abs(random() % 2) when 0 then 1 when 1 then 1 end',
+    'abs(random() % 2) in (0, 1)',
+    'abs(random() % 2) * 10 not between 4 and 6',
+  ])('draws a random number once: %s', (always) => {
+    const sql = `with recursive c(x) as (select 1 union all select x + 1 from c where x < 200) select sum(${always}) as n from c`
+    expect(rows(sql)).toEqual([{ n: 200 }])
   })
 
   it('doubts comparisons that cannot be meant', () => {

@@ -7,6 +7,7 @@ import { Decimal } from '../values/decimal.ts'
 import { Instant } from '../values/instant.ts'
 import { floatIn, shortestFloat, wholeIn } from '../values/numbers.ts'
 import { hasFields, type RecordFields } from '../values/record-value.ts'
+import { shownNamesOf, withShownNames } from '../values/shown-names.ts'
 import { instantText, instantUnits } from '../values/times.ts'
 import { bytesIn } from './bytes.ts'
 
@@ -46,8 +47,10 @@ function namesOf(field: Field): readonly [string, ...string[]] {
 
 /** Refuses what the bytes would lose: all but one field of a `oneof`. Null is a value only for `google.protobuf.Value`. */
 function wholeMessage(type: Type, plain: Mapping): Mapping {
+  const pairs = type.fieldsArray.map((field) => [field.protoName, namesOf(field)[0]] as const)
+  const names = new Map(pairs.filter(([declared, shown]) => declared !== shown))
   return {
-    read: (message) => plain.read(message),
+    read: (message) => withShownNames(plain.read(message) as RecordFields, names),
     write: (value) => {
       const message = plain.write(value) as Record<string, unknown>
       for (const field of type.fieldsArray) {
@@ -119,8 +122,9 @@ function any(type: Type, plain: Mapping, mappings: MessageMappings): Mapping {
       const inner = typeAt(typeUrl)
       try {
         if (inner !== undefined) {
-          const content = mappings.of(inner).read(inner.decode(value)) as object
-          return { '@type': typeUrl, ...(isGoogles(inner) ? { value: content } : content) }
+          const content = mappings.of(inner).read(inner.decode(value)) as RecordFields
+          if (isGoogles(inner)) return { '@type': typeUrl, value: content }
+          return withShownNames({ '@type': typeUrl, ...content }, shownNamesOf(content))
         }
       } catch {
         // The bytes are shown instead.

@@ -1,10 +1,26 @@
 import { type Operator, OPERATORS } from '../../comparing/comparison.ts'
 import { heldNumber } from '../../comparing/numbers.ts'
+import type { ShownNames } from '../messages.ts'
 import type { Cursor } from './cursor.ts'
-import { asText, called, compared, divided, inList, inQuery, joinKeyOf, onlyJson, same, type Term } from './terms.ts'
+import { pathInto } from './paths.ts'
+import {
+  asText,
+  called,
+  compared,
+  divided,
+  inList,
+  inQuery,
+  isRandom,
+  joinKeyOf,
+  onlyJson,
+  READS_JSON,
+  same,
+  type Term,
+} from './terms.ts'
 
 /** What an expression needs from the statement around it. */
 export interface Surroundings {
+  readonly names: ShownNames
   /** Reads a query, the definition of a window, or other clauses, up to the closing parenthesis. */
   clauses(): string
   /** Whether one of these has an index of its `joinKeyOf`. */
@@ -58,10 +74,18 @@ export class Expressions {
     const right = this.read(level + 1)
     if (Object.hasOwn(OPERATORS, sign)) return { sql: compared(left, OPERATORS[sign] as Operator, right) }
     if (sign === '/') return { sql: divided(left, right) }
-    if (sign.startsWith('->'))
-      return { sql: `${onlyJson(left)} ${sign} ${right.sql}`, isJson: sign === '->', isField: sign === '->>' }
+    const isCollated = left.isCollated === true || right.isCollated === true
+    if (sign.startsWith('->')) {
+      const path = pathInto(left, right, this.around.names)
+      return {
+        sql: `${onlyJson(left)} ${sign} ${path.sql}`,
+        isJson: sign === '->',
+        isField: sign === '->>',
+        isCollated,
+      }
+    }
     const sql = sign === '||' ? `${asText(left)} || ${asText(right)}` : `${left.sql} ${sign} ${right.sql}`
-    return { sql, isCollated: left.isCollated ?? right.isCollated ?? false }
+    return { sql, isCollated }
   }
 
   /** `=` and the operators that bind as much. */
@@ -78,9 +102,10 @@ export class Expressions {
       return `(${isNegated ? 'not ' : ''}${this.equality(left, right(), 'is')})`
     }
     if (sign === 'between') {
-      const least = compared(left, '>=', this.read(EQUALITY))
+      const least = this.read(EQUALITY)
       cursor.needs('and')
-      return `(${least} and ${compared(left, '<=', right())})`
+      if (isRandom(left)) return `((${left.sql}) between (${least.sql}) and (${right().sql}))`
+      return `(${compared(left, '>=', least)} and ${compared(left, '<=', right())})`
     }
     if (!Object.hasOwn(OPERATORS, sign)) return `(${left.sql} ${sign} ${right().sql})`
     return this.equality(left, right(), OPERATORS[sign] as '=' | '!=')
@@ -126,7 +151,7 @@ export class Expressions {
 
   /** After an opening parenthesis. */
   private enclosed(): Term {
-    const parts = QUERY.test(this.cursor.word()) ? [{ sql: this.around.clauses() }] : this.values()
+    const parts = QUERY.test(this.cursor.word()) ? [{ sql: this.around.clauses(), isQuery: true }] : this.values()
     this.cursor.needs(')')
     const sql = `(${parts.map((part) => part.sql).join(', ')})`
     return parts.length === 1 ? { ...parts[0], sql } : { sql, parts }
@@ -136,11 +161,12 @@ export class Expressions {
   private choice(): string {
     const { cursor } = this
     const subject = cursor.word() === 'when' ? null : this.read()
-    let sql = '(case'
+    const isNative = subject === null || isRandom(subject)
+    let sql = `(case ${isNative ? (subject?.sql ?? '') : ''}`
     while (cursor.takes('when')) {
       const condition = this.read()
       cursor.needs('then')
-      sql += ` when ${subject === null ? condition.sql : compared(subject, '=', condition)} then ${this.read().sql}`
+      sql += ` when ${isNative ? condition.sql : compared(subject, '=', condition)} then ${this.read().sql}`
     }
     if (cursor.takes('else')) sql += ` else ${this.read().sql}`
     cursor.needs('end')
@@ -163,7 +189,10 @@ export class Expressions {
   private call(name: string): string {
     const { cursor, around } = this
     const isDistinct = !cursor.takes('all') && cursor.takes('distinct')
-    const values = cursor.word() === '*' || QUERY.test(cursor.word()) ? [] : this.values()
+    const given = cursor.word() === '*' || QUERY.test(cursor.word()) ? [] : this.values()
+    const values = given.map((one, at) =>
+      at > 0 && READS_JSON.test(name) ? pathInto(given[0] as Term, one, around.names) : one,
+    )
     const rest = around.clauses()
     cursor.needs(')')
     let clauses = ''

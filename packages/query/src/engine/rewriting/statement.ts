@@ -1,8 +1,9 @@
 // SQLite compares text byte by byte, and Node lets nobody give it a collation. So a statement is read once more, and whatever compares, sorts or groups in it
 // is handed to the functions of `functions.ts`. All else is copied, and the values stay as the records have them.
+import type { ShownNames } from '../messages.ts'
 import { Cursor } from './cursor.ts'
 import { Expressions, type Surroundings } from './expressions.ts'
-import { sortKeyOf, type Term } from './terms.ts'
+import { isRandom, sortKeyOf, type Term } from './terms.ts'
 
 export interface Rewritten {
   readonly sql: string
@@ -20,8 +21,9 @@ export function rewritten(
   sql: string,
   indexed: ReadonlySet<string>,
   keyed: ReadonlySet<string> = new Set(),
+  names: ShownNames = new Map(),
 ): Rewritten {
-  const statement = new Statement(sql, indexed, keyed)
+  const statement = new Statement(sql, indexed, keyed, names)
   return {
     sql: statement.clauses(),
     inexactJoins: [...statement.inexactJoins],
@@ -48,6 +50,7 @@ const PLAIN_COLUMNS: readonly string[] = ['partition', 'offset', 'time']
 class Statement implements Surroundings {
   readonly inexactJoins = new Set<string>()
   readonly inexactKeys = new Set<string>()
+  readonly names: ShownNames
   /** The names that the statement has given to other values so far. */
   private readonly aliases = new Set<string>()
   private readonly cursor: Cursor
@@ -55,8 +58,11 @@ class Statement implements Surroundings {
   private readonly indexed: ReadonlySet<string>
   private readonly keyed: ReadonlySet<string>
   private isRecursive = false
+  /** A column of a subquery can have any values, whatever it is called. */
+  private readsOnlyTopics = true
 
-  constructor(sql: string, indexed: ReadonlySet<string>, keyed: ReadonlySet<string>) {
+  constructor(sql: string, indexed: ReadonlySet<string>, keyed: ReadonlySet<string>, names: ShownNames) {
+    this.names = names
     this.cursor = new Cursor(sql)
     this.expressions = new Expressions(this.cursor, this)
     this.indexed = indexed
@@ -96,6 +102,7 @@ class Statement implements Surroundings {
       return `partition by ${cursor.list(() => sortKeyOf(expressions.read())).join()}`
     if (/^jsonb?_(?:each|tree)$/.test(word) && cursor.word(1) === '(') return expressions.named().sql
     if (cursor.takes('(')) {
+      this.readsOnlyTopics = false
       const inner = this.clauses()
       cursor.needs(')')
       return `(${inner})`
@@ -128,7 +135,7 @@ class Statement implements Surroundings {
       return { sql: `${term.sql} as ${cursor.take()}`, item: { term, name, isNamed: true } }
     }
     const name = term.column ?? cursor.since(start)
-    const keepsName = term.column !== undefined || term.isCollated === true
+    const keepsName = term.column !== undefined || (term.isCollated === true && !term.sql.includes('('))
     return { sql: keepsName ? term.sql : `${term.sql} as ${quoted(name)}`, item: { term, name, isNamed: false } }
   }
 
@@ -165,6 +172,9 @@ class Statement implements Surroundings {
   /** Only here the name of a result's column wins over that of a table's column. */
   private orderKey(term: Term, query: Query): string {
     const named = query.last.find((item) => item?.isNamed === true && item.name === term.column)
+    // A star names its columns, too. In a call SQLite would not know of which table of a join they are.
+    const isPlain = this.readsOnlyTopics && PLAIN_COLUMNS.includes(term.column ?? '')
+    if (named === undefined && isPlain && query.last.includes(null)) return term.sql
     return named === undefined || term.sql.includes('.') ? this.groupKey(term, query) : keyOfItem(term, named)
   }
 }
@@ -183,8 +193,8 @@ function itemAt(items: readonly Item[], number: string): Item | undefined {
 
 /** The key of a column of the result that `term` names. Its expression is evaluated again, so it must have the same value again. */
 function keyOfItem(term: Term, item: Item | undefined): string {
-  const isRepeatable = item?.term.isCollated !== true && !/\brandom(?:blob)?\(/.test(item?.term.sql ?? '')
-  return item !== undefined && item !== null && isRepeatable ? sortKeyOf(item.term) : term.sql
+  if (item === undefined || item === null) return term.sql
+  return item.term.isCollated === true || isRandom(item.term) ? term.sql : sortKeyOf(item.term)
 }
 
 /** The name of the column that a term stands for; null if no name tells it. */

@@ -17,9 +17,16 @@ export interface Term {
   readonly isJson?: boolean
   /** It is what `->>` gives. */
   readonly isField?: boolean
+  /** It is a query in parentheses. */
+  readonly isQuery?: boolean
 }
 
 const LIST = '"the list"'
+
+/** Whether it has another value each time, so that it must not be written twice. */
+export function isRandom({ sql }: Term): boolean {
+  return /\brandom(?:blob)?\(/.test(sql)
+}
 
 export function sortKeyOf(term: Term): string {
   return term.isCollated === true ? term.sql : `${FUNCTIONS.sortKey}(${term.literal ?? term.sql})`
@@ -79,14 +86,17 @@ function rowKeys({ sql, parts }: Term, width: number, keyOf: KeyOf = sortKeyOf):
 const MOST_COMPARED = 8
 
 export function inList(term: Term, list: readonly Term[]): string {
-  if (list.length === 0) return '0'
+  const [first, second] = list
+  if (first === undefined) return '0'
+  if (first.isQuery === true && second === undefined) return inQuery(term, `select * from ${first.sql}`)
+  if (isRandom(term)) return `((${term.sql}) in (${list.map(({ sql }) => sql).join(', ')}))`
   if (list.length > MOST_COMPARED && list.every(({ literal }) => literal !== undefined))
     return inQuery(term, `values ${list.map(({ literal }) => `(${literal})`).join()}`)
   return `(${list.map((one) => compared(term, '=', one)).join(' or ')})`
 }
 
 export function inQuery(term: Term, query: string): string {
-  if (term.isCollated === true) return `((${term.sql}) in (${query}))`
+  if (term.isCollated === true || isRandom(term)) return `((${term.sql}) in (${query}))`
   const width = term.parts?.length
   if (width !== undefined) return rowInQuery(term, width, query)
   const { sortKey, crossKey } = FUNCTIONS
@@ -129,7 +139,7 @@ export interface Call {
   readonly clauses: string
 }
 
-const READS_JSON = /^jsonb?_(?:extract|each|tree|type|array_length)$/
+export const READS_JSON = /^jsonb?_(?:extract|each|tree|type|array_length)$/
 
 const READS_TEXT = /^(?:group_concat|string_agg|concat|concat_ws|replace|substr|substring|instr|length|[lr]?trim)$/
 const WRITES_JSON = /^jsonb?_(?:array|object|group_array|group_object|insert|replace|set|quote)$/
@@ -143,7 +153,8 @@ export function called({ name, isDistinct, values, rest, clauses }: Call): strin
   if (name === 'min' || name === 'max')
     return `${FUNCTIONS.unranked}(${call(values.map(({ sql, literal }) => `${FUNCTIONS.ranked}(${literal ?? sql})`))})`
   if (name === 'count' && isDistinct) return call([sortKeyOf(first)])
-  if (name === 'nullif' && second !== undefined) return `iif(${compared(first, '=', second)}, null, ${first.sql})`
+  if (name === 'nullif' && second !== undefined && !isRandom(first))
+    return `iif(${compared(first, '=', second)}, null, ${first.sql})`
   if (READS_TEXT.test(name) || (name === 'cast' && /text|char|clob/i.test(rest))) return call(values.map(asText))
   if (WRITES_JSON.test(name))
     return call(values.map(({ sql, isField }) => (isField === true ? `${FUNCTIONS.forJson}(${sql})` : sql)))

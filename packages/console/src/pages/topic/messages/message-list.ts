@@ -1,7 +1,7 @@
 import { BUDGETS } from '@millrace/base'
 import type { Client, ConsumedRecord } from '@millrace/client'
 import type { TopicState } from '@millrace/findings'
-import { bytesOf, rangesOf, readPage, type RecordPage } from '@millrace/query'
+import { bytesOf, rangesOf, readPage, type RecordPage, type ResultNote } from '@millrace/query'
 import type { Visitor } from '../../../visitors/visitor.ts'
 import type { Start } from './messages-address.ts'
 
@@ -22,6 +22,7 @@ export interface MessageList {
   readonly isFull: boolean
   /** Partitions that cannot be read now. */
   readonly withoutLeader: readonly number[]
+  readonly notes: readonly ResultNote[]
 }
 
 /** Reads what a list shows: the newest record first, or from the oldest one or a time on in the order of time. */
@@ -31,8 +32,9 @@ export async function readMessages({ client }: Pick<Visitor, 'client'>, wanted: 
   const request = { topic: topic.name, partitions, count, signal }
   // The snapshot can be some seconds old, so the page may have found further partitions without a leader.
   const skipped = topic.partitions.map((one) => one.partition).filter((one) => partitions?.includes(one) === false)
-  const factsOf = ({ isFull, withoutLeader }: RecordPage): Pick<MessageList, 'isFull' | 'withoutLeader'> => ({
+  const factsOf = ({ isFull, withoutLeader, notes }: RecordPage): Omit<MessageList, 'records' | 'hasMore'> => ({
     isFull,
+    notes,
     withoutLeader: [...(partition === null ? skipped : []), ...withoutLeader].toSorted((a, b) => a - b),
   })
   if (start === 'newest' || start === 'live') {

@@ -91,7 +91,7 @@ async function listOf(topic: TopicState, address: MessagesAddress, { request, de
       ? emptyText(topic, address)
       : html`${recordRows(records, { address, nowMs, caption: captionOf(address, nowMs) })}
         ${footOf(records, list, address)}`
-  const notes = leaderNotes(topic.name, list.withoutLeader)
+  const notes = [...leaderNotes(topic.name, list.withoutLeader), ...list.notes]
   return {
     shown: html`${notesOf(notes)} ${shown}`,
     data: { records: records.map(recordData), isFull: list.isFull, notes },
