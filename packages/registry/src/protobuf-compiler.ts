@@ -1,6 +1,7 @@
 import {
   compiledMeta,
   type Declared,
+  defaultText,
   type Field,
   isScalar,
   join,
@@ -190,7 +191,7 @@ function docOf({ comment }: { readonly comment: string }): string | null {
 /** The options of a field that change how it is written or read. */
 function optionsOf({ type, options, group }: Field, forced: Options): Options {
   const packed = optionOf(options, 'packed')
-  const value = optionOf(options, 'default')
+  const value = defaultText({ type, options })
   return {
     features: { ...featuresOf(options), ...(group !== null && { message_encoding: 'DELIMITED' }), ...forced },
     ...(packed !== null && { packed: packed === 'true' }),

@@ -18,6 +18,7 @@ export type { Declared } from './protobuf/schema.ts'
 export { standardFile } from './protobuf/standard-files.ts'
 export {
   camelCase,
+  defaultText,
   fieldsOf,
   isScalar,
   LAST_FIELD,

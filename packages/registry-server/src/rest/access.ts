@@ -134,8 +134,9 @@ export class Rights {
     const open = new Set<Place>([asked])
     for (const { subject, version } of open) {
       if (this.sees(subject)) return true
-      const written =
-        schemas.version(subject, version)?.offset ?? (schemas.referenced(subject, version) ? -1 : Infinity)
+      const own = schemas.version(subject, version)
+      const isMeant = own === null ? schemas.referenced(subject, version) !== null : own.isMeant === true
+      const written = isMeant ? -1 : (own?.offset ?? Infinity)
       for (const referrer of schemas.referrersOf(subject, version))
         if (!referrer.deleted || referrer.offset > written) open.add(referrer)
     }

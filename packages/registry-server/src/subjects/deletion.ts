@@ -63,9 +63,11 @@ export function deleteVersion(state: RegistryState, request: VersionDeletion): D
   if (!permanent && version.deleted) throw refusals.versionDeleted(subject, version.version)
   checkWritable(state, subject)
   checkReferences(state, [version])
+  const referrers = state.schemas.referrersOf(subject, version.version)
+  const isMeant = referrers.length > 0 && referrers.every(({ offset }) => offset > version.offset)
   const records = permanent
     ? permanentDeletion(state, [version])
-    : [schemaRecord({ ...version, deleted: true }), ...meaningRecords(state.schemas, [version])]
+    : [schemaRecord({ ...version, deleted: true, isMeant }), ...meaningRecords(state.schemas, [version])]
   return { records, answer: version.version }
 }
 

@@ -34,6 +34,8 @@ export interface ReadSchema {
   /** What was found out about other schemas. */
   readonly problems: Map<string, readonly Incompatibility[]>
   readonly forms: Map<Form, string | null>
+  /** See `ParsedSchema.former`. */
+  readonly former: Map<boolean, string>
 }
 
 /** The schema of a request. It is read again if another request has changed what its references mean. */
@@ -72,7 +74,7 @@ export class Draft {
         return this.last
       yield
       const parsed = LANGUAGES[schemaType].parse(schema, this.schemas.resolved(this.context, references))
-      return (this.last = { parsed, references, targets, problems: new Map(), forms: new Map() })
+      return (this.last = { parsed, references, targets, problems: new Map(), forms: new Map(), former: new Map() })
     } catch (error) {
       throw error instanceof InvalidSchema ? refusals.invalidSchema(`Invalid schema: ${error.message}`) : error
     }
@@ -103,6 +105,15 @@ export function* formOfDraft(read: ReadSchema, form: Form): Work<string | null> 
   const hash = hashOfForm(read.parsed, form)
   read.forms.set(form, hash)
   return hash
+}
+
+export function* formerText(read: ReadSchema, isNormalized: boolean): Work<string> {
+  const known = read.former.get(isNormalized)
+  if (known !== undefined) return known
+  yield
+  const text = read.parsed.former(isNormalized)
+  read.former.set(isNormalized, text)
+  return text
 }
 
 export interface Question {

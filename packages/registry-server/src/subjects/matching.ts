@@ -1,7 +1,6 @@
-import { withoutIndexes } from '@millrace/schema-model'
 import { hash } from 'node:crypto'
 import { type Contract, partsOfContract, VERSION_PROPERTY, withVersion } from './contract.ts'
-import { type Draft, formOfDraft, type ReadSchema } from './draft.ts'
+import { type Draft, formerText, formOfDraft, type ReadSchema } from './draft.ts'
 import { subjectOfReference } from './names.ts'
 import type { ParsedSchemas } from './parsed-schemas.ts'
 import type { Reference, StoredSchema, Version } from './stored-schema.ts'
@@ -42,12 +41,17 @@ function* matching(versions: readonly Version[], search: Search): Work<Version |
   const { draft } = search
   const read = yield* draft.read()
   const candidates = versions.toReversed()
-  const isSame = ({ schema }: Version): boolean =>
-    schema.schema === read.parsed.canonical && sameReferences(read.references, schema.references, draft.context)
+  const hasReferences = ({ schema }: Version): boolean =>
+    sameReferences(read.references, schema.references, draft.context)
+  const isSame = (version: Version): boolean =>
+    version.schema.schema === read.parsed.canonical && hasReferences(version)
   // First without reading them, which is enough for most requests.
   const same = candidates.find(isSame)
   if (same !== undefined) return same
   for (const version of candidates) if (yield* meansTheSame(version.schema, read, search)) return version
+  for (const isNormalized of search.normalize ? [false, true] : [false])
+    for (const version of candidates)
+      if (hasReferences(version) && version.schema.schema === (yield* formerText(read, isNormalized))) return version
   return null
 }
 
@@ -60,8 +64,6 @@ function isNamedBy(contract: Contract, { version, schema }: Version): boolean {
 function* meansTheSame(schema: StoredSchema, read: ReadSchema, search: Search): Work<boolean> {
   const { draft, schemas, normalize } = search
   if (sameReferences(read.references, schema.references, draft.context)) {
-    // Earlier versions stored compiled files without the indexes of their messages.
-    if (schema.schemaType === 'PROTOBUF' && schema.schema === withoutIndexes(read.parsed.canonical)) return true
     // Another registry may have written it in another way.
     if ((yield* formOfDraft(read, 'canonical')) === (yield* schemas.formOf(schema, 'canonical'))) return true
     // Karapace stores JSON schemas with the members of objects sorted by name.

@@ -6,7 +6,7 @@ import type { RegistryState } from './state.ts'
 import type { NewVersion, Version } from './stored-schema.ts'
 
 /** A record as Confluent's registry writes it: without a type for Avro, and without what is empty. */
-export function schemaRecord({ subject, version, deleted, schema: stored }: NewVersion): NewRecord {
+export function schemaRecord({ subject, version, deleted, isMeant, schema: stored }: NewVersion): NewRecord {
   const { id, schemaType, references, metadata, ruleSet, schema } = stored
   const value = {
     subject,
@@ -18,6 +18,7 @@ export function schemaRecord({ subject, version, deleted, schema: stored }: NewV
     ...(ruleSet !== null && { ruleSet }),
     schema,
     deleted,
+    ...(isMeant === true && { meant: true }),
   }
   return { key: { keytype: 'SCHEMA', subject, version, magic: 1 }, value }
 }

@@ -151,13 +151,14 @@ export class RegistryState {
     value: Record<string, unknown> | null,
   ): void {
     if (value === null) return this.schemas.remove(subject, version)
-    const { id, deleted, retained } = value
+    const { id, deleted, retained, meant } = value
     if (!Number.isSafeInteger(id)) throw new Error(`version ${version} of subject '${subject}' has no id`)
     if (retained === true)
       return this.schemas.retain({ subject, version, offset, deleted: true }, id as number, contentOf(value))
     // Also if the rest can't be used, so that no other schema gets this id.
     this.schemas.raiseHighestId(parseSubject(subject).context, id as number)
-    this.schemas.put({ subject, version, offset, deleted: deleted === true }, id as number, contentOf(value))
+    const place = { subject, version, offset, deleted: deleted === true, ...(meant === true && { isMeant: true }) }
+    this.schemas.put(place, id as number, contentOf(value))
   }
 }
 

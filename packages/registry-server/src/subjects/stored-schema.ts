@@ -39,6 +39,8 @@ export interface NewVersion {
   readonly version: number
   readonly schema: StoredSchema
   readonly deleted: boolean
+  /** Whether all that refer to it mean this one, although its record was written again after theirs. */
+  readonly isMeant?: boolean
 }
 
 export interface Version extends NewVersion {

@@ -113,6 +113,11 @@ describe('a schema is refused', () => {
     ['deep JSON', 'JSON', '{"not":'.repeat(100_000) + '{}' + '}'.repeat(100_000)],
     ['messages in messages', 'PROTOBUF', 'message A {'.repeat(50_000)],
     ['options in options', 'PROTOBUF', `option a = ${'{ a '.repeat(50_000)}`],
+    [
+      'many indented lines',
+      'PROTOBUF',
+      `${'message A {'.repeat(55)}\n/*a${'\n'.repeat(50_000)}b*/ int32 a = 1;${'}'.repeat(55)}`,
+    ],
     ['much text', 'AVRO', `"${'a'.repeat(1_100_000)}"`],
     ['text without an end', 'JSON', `"${'\\"'.repeat(400_000)}`],
     ['a long name that is used often', 'PROTOBUF', `package ${'a'.repeat(2000)}; message M { M a = 1; }`],

@@ -259,3 +259,19 @@ test('a field has the comments before it and after it in the same line', () => {
   const [type] = parseProto('message A {\n  // before\n  int32 a = 1; // behind\n\n  int32 b = 2;\n}').types
   expect(type?.kind === 'message' ? type.fields.map(({ comment }) => comment) : []).toEqual(['before\nbehind', ''])
 })
+
+test.each([
+  ['bytes', String.raw`"\xff"`, String.raw`\377`],
+  ['bytes', '"ÿ"', String.raw`\303\277`],
+  ['bytes', String.raw`"\\377\u00ff" '\377'`, String.raw`\\377\303\277\377`],
+  ['string', String.raw`"\303" "\xa9é"`, 'éé'],
+  ['string', String.raw`"é\ud83d\ude00"`, 'é😀'],
+])('the default of %s %s is that of protoc, also after compiling', (type, written, defaultValue) => {
+  const { canonical } = protobuf.parse(`message A { optional ${type} a = 1 [default = ${written}]; }`, [])
+  const compiled = (text: string): string => protobuf.parse(text, []).formatted('serialized') ?? ''
+  const again = compiled(protobuf.parse(compiled(canonical), []).canonical)
+  for (const file of [compiled(canonical), again])
+    expect(descriptor.FileDescriptorProto.decode(Buffer.from(file, 'base64'))).toMatchObject({
+      messageType: [{ field: [{ defaultValue }] }],
+    })
+})

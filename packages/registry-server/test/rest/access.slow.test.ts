@@ -9,6 +9,7 @@ import { DEFAULT_LIMITS } from '../../src/subjects/limits.ts'
 import { RegistryRefusal } from '../../src/subjects/refusal.ts'
 import { RegistryState } from '../../src/subjects/state.ts'
 import { MemoryTopic } from '../../src/topic/memory-log.ts'
+import { encodeKey } from '../../src/topic/schema-key.ts'
 import { record, TestRegistry } from './registry.ts'
 
 /** Users log in with their name, and rules read `alice WRITE orders`, `deny alice READ orders` or `alice READ orders*`. */
@@ -206,6 +207,32 @@ test('the right to read a schema includes the versions that it refers to', async
   for (const version of ['2', 'latest']) expect(await as('bob', `GET /subjects/money/versions/${version}`)).toBe(DENIED)
   expect(await as('bob', 'GET /subjects/money/versions')).toBe(DENIED)
   expect(await as('bob', 'GET /subjects')).toStrictEqual(['orders-value'])
+})
+
+test('a deleted schema still shows what it refers to when that is deleted after it', async () => {
+  await using cluster = await opened('bob READ orders')
+  const { as } = cluster
+  const order = { type: 'record', name: 'O', fields: [{ name: 'm', type: 'M' }] }
+  await cluster.register('money', record('M', 'x'))
+  await cluster.register('orders-value', order, [{ name: 'M', subject: 'money', version: 1 }])
+  for (const path of ['orders-value/versions/1', 'money/versions/1', 'money/versions/1?permanent=true']) {
+    expect(await as('admin', `DELETE /subjects/${path}`)).toBe(1)
+    expect(await as('bob', 'GET /subjects/money/versions/1?deleted=true')).toMatchObject({ id: 1 })
+  }
+})
+
+test('a deleted schema does not show a later version that has taken the place of its reference', async () => {
+  await using cluster = await opened('bob READ orders')
+  const references = [{ name: 'M', subject: 'money', version: 1 }]
+  for (const value of [
+    { subject: 'orders-value', version: 1, id: 2, references, schema: '"M"', deleted: true },
+    { subject: 'money', version: 1, id: 3, schema: '"int"', deleted: false },
+  ]) {
+    const key = encodeKey({ keytype: 'SCHEMA', subject: value.subject, version: 1, magic: 1 })
+    cluster.registry.topic.append(key, JSON.stringify(value))
+  }
+  expect(await cluster.as('admin', 'DELETE /subjects/money/versions/1')).toBe(1)
+  expect(await cluster.as('bob', 'GET /subjects/money/versions/1?deleted=true')).toBe(DENIED)
 })
 
 test('an alias gives no right to the subject behind it', async () => {

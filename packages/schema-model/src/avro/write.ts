@@ -9,6 +9,8 @@ interface Options {
   readonly sorted?: boolean
   /** Whether all named types within the outermost one are written by name. */
   readonly shallow?: boolean
+  /** Whether aliases without a namespace lose their dot, as in texts that were stored earlier. */
+  readonly plainAliases?: boolean
 }
 
 /**
@@ -55,7 +57,9 @@ class Writer {
       ...extras,
       ...(type.aliases.length === 0
         ? {}
-        : { aliases: type.aliases.map((alias) => relative(alias, type.namespace, true)) }),
+        : {
+            aliases: type.aliases.map((alias) => relative(alias, type.namespace, this.options.plainAliases !== true)),
+          }),
     }
   }
 

@@ -24,7 +24,7 @@ import {
   type ProtoFile,
   type Service,
 } from './syntax.ts'
-import { unescaped } from './tokens.ts'
+import { textValue } from './tokens.ts'
 
 /** Reads a compiled file, which some clients register in Base64 instead of its text. Null if the text is no such file. */
 export function fromBase64(text: string, descriptor: () => Type): ProtoFile | null {
@@ -157,9 +157,8 @@ class Reader {
 function ownOptions({ name, defaultValue, jsonName }: IFieldDescriptorProto, scalar: string): readonly Option[] {
   const options: Option[] = []
   if (typeof defaultValue === 'string') {
-    const text = scalar === 'bytes' ? unescaped(defaultValue) : defaultValue
-    const isText = scalar === 'string' || scalar === 'bytes'
-    options.push({ name: 'default', value: { kind: isText ? 'text' : 'word', text } })
+    const plain: OptionValue = { kind: scalar === 'string' ? 'text' : 'word', text: defaultValue }
+    options.push({ name: 'default', value: scalar === 'bytes' ? textValue([defaultValue]) : plain })
   }
   if (typeof jsonName === 'string' && jsonName !== camelCase(name ?? ''))
     options.push({ name: 'json_name', value: { kind: 'text', text: jsonName } })

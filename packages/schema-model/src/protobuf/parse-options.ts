@@ -1,6 +1,6 @@
 import { checkNesting } from '../limits.ts'
 import { MOST_MESSAGES_INSIDE, type Option, type OptionValue } from './syntax.ts'
-import type { Tokens } from './tokens.ts'
+import { textValue, type Tokens } from './tokens.ts'
 
 /** `java_package = "com.example";`, after the word `option`. */
 export function parseOptionStatement(tokens: Tokens): Option {
@@ -34,7 +34,7 @@ function parseOption(tokens: Tokens): Option {
 
 function parseValue(tokens: Tokens, depth: number): OptionValue {
   checkNesting(depth, MOST_MESSAGES_INSIDE)
-  if (tokens.isText) return { kind: 'text', text: tokens.text('text') }
+  if (tokens.isText) return textValue(tokens.parts('text'))
   if (tokens.skip('[')) return { kind: 'list', values: parseList(tokens, depth) }
   for (const [open, close] of BRACKETS) if (tokens.skip(open)) return parseMessage(tokens, close, depth)
   const sign = tokens.skip('-') ? '-' : ''

@@ -14,7 +14,7 @@ import {
   type ProtoFile,
   type Service,
 } from './syntax.ts'
-import { Tokens } from './tokens.ts'
+import { ofBytes, Tokens } from './tokens.ts'
 
 /**
  * Reads a .proto file. Only its form must be right: as Confluent's registry does, it takes types that are unknown and numbers that are used twice.
@@ -147,7 +147,7 @@ class Parser {
       label,
       type: isGroup ? name : type,
       number,
-      options,
+      options: type === 'bytes' ? options.map(ofBytes) : options,
       group,
     }
   }

@@ -97,7 +97,8 @@ export interface Option {
 /** A number or name as written, text in quotes, a list, or a message. */
 export type OptionValue =
   | { readonly kind: 'word'; readonly text: string }
-  | { readonly kind: 'text'; readonly text: string }
+  /** `bytes` has a character for each byte, where these are not the UTF-8 of `text` or are the default of a field of bytes. */
+  | { readonly kind: 'text'; readonly text: string; readonly bytes?: string }
   | { readonly kind: 'list'; readonly values: readonly OptionValue[] }
   | { readonly kind: 'message'; readonly members: readonly Option[] }
 
@@ -112,6 +113,15 @@ export function isScalar(type: string): boolean {
 export function optionOf(options: readonly Option[], name: string): string | null {
   const value = options.find((option) => option.name === name)?.value
   return value?.kind === 'word' || value?.kind === 'text' ? value.text : null
+}
+
+/** Null without one. That of bytes has a character for each byte, which is also how registries have stored it. */
+export function defaultText({ type, options }: Pick<Field, 'type' | 'options'>): string | null {
+  const value = options.find(({ name }) => name === 'default')?.value
+  if (type !== 'string' || value?.kind !== 'text' || value.bytes === undefined) return optionOf(options, 'default')
+  return new TextDecoder('utf-8', { ignoreBOM: true }).decode(
+    Uint8Array.from(value.bytes, (byte) => byte.charCodeAt(0)),
+  )
 }
 
 /** All fields of a message, with those of its oneofs. */

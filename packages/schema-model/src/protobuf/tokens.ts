@@ -1,10 +1,12 @@
 import { InvalidSchema } from '../limits.ts'
+import type { Option, OptionValue } from './syntax.ts'
 
 const TOKEN =
   /(\s+|\/\/[^\n]*|\/\*[^]*?\*\/)|([A-Za-z_][\w.]*|\.[A-Za-z_][\w.]*)|((?:\d[\w.]*(?:(?<=[eE])[+-]\d+)?|\.\d[\w]*(?:(?<=[eE])[+-]\d+)?))|"([^"\\\n]*(?:\\[^][^"\\\n]*)*)"|'([^'\\\n]*(?:\\[^][^'\\\n]*)*)'|([{}[\]()<>=;,:+\-/])/y
 
 interface Token {
   readonly kind: 'word' | 'number' | 'text' | 'symbol' | 'end'
+  /** Text in quotes still has its escapes. */
   readonly text: string
   readonly at: number
   /** The comments before it. */
@@ -85,10 +87,15 @@ export class Tokens {
 
   /** Text in quotes. Neighbouring parts are one text. */
   text(what: string): string {
+    return this.parts(what).map(unescaped).join('')
+  }
+
+  /** The neighbouring parts of a text in quotes, with their escapes. */
+  parts(what: string): readonly string[] {
     if (!this.isText) throw this.error(what)
-    let text = ''
-    while (this.isText) text += this.take()
-    return text
+    const parts: string[] = []
+    while (this.isText) parts.push(this.take())
+    return parts
   }
 
   error(expected: string): InvalidSchema {
@@ -136,9 +143,7 @@ export class Tokens {
 function contentOf([, , word, number, double, single, symbol]: RegExpExecArray): Pick<Token, 'kind' | 'text'> {
   if (word !== undefined) return { kind: 'word', text: word }
   if (number !== undefined) return { kind: 'number', text: number }
-  return symbol === undefined
-    ? { kind: 'text', text: unescaped(double ?? single ?? '') }
-    : { kind: 'symbol', text: symbol }
+  return symbol === undefined ? { kind: 'text', text: double ?? single ?? '' } : { kind: 'symbol', text: symbol }
 }
 
 function commentOf(comment: string): string {
@@ -163,6 +168,34 @@ export function unescaped(text: string): string {
       return UNESCAPED[other as string] ?? (other as string)
     },
   )
+}
+
+/** The bytes that a text with escapes means, one character for each: letters in UTF-8, and `\xff` and `\377` as they are. */
+function bytesOf(text: string): string {
+  return text.replaceAll(/\\(?:x[\da-fA-F]{1,2}|[0-7]{1,3})|(?:[^\\]+|\\(?!x[\da-fA-F]|[0-7])[^])+/g, (part) =>
+    /^\\(?:x[\da-fA-F]|[0-7])/.test(part)
+      ? String.fromCharCode(unescaped(part).charCodeAt(0) & 0xff)
+      : utf8(unescaped(part)),
+  )
+}
+
+function utf8(text: string): string {
+  return Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join('')
+}
+
+/** A value in quotes, from its parts with their escapes. */
+export function textValue(parts: readonly string[]): OptionValue {
+  const text = parts.map(unescaped).join('')
+  if (!/[\x80-\u01ff]/.test(text)) return { kind: 'text', text }
+  const bytes = parts.map(bytesOf).join('')
+  return { kind: 'text', text, ...(bytes !== utf8(text) && { bytes }) }
+}
+
+/** The option of a field of the type `bytes`, in whose default letters are bytes, too. */
+export function ofBytes(option: Option): Option {
+  const { name, value } = option
+  if (name !== 'default' || value.kind !== 'text' || !/\P{ASCII}/u.test(value.text)) return option
+  return { name, value: { ...value, bytes: value.bytes ?? utf8(value.text) } }
 }
 
 const ESCAPED: Readonly<Record<string, string>> = {

@@ -18,6 +18,10 @@ class AvroSchema implements ParsedSchema {
     return JSON.stringify(writeType(this.type, { elsewhere: this.elsewhere, sorted: true }))
   }
 
+  former(sorted: boolean): string {
+    return JSON.stringify(writeType(this.type, { elsewhere: this.elsewhere, sorted, plainAliases: true }))
+  }
+
   get name(): string | null {
     return isNamed(this.type) ? fullName(this.type) : null
   }

@@ -1,4 +1,4 @@
-import { compactJson, normalizedJson, parseExactJson } from '@millrace/schema-model'
+import { compactJson, normalizedJson, parseExactJson, sortedJson } from '@millrace/schema-model'
 import type { Incompatibility, Language, ParsedSchema, ResolvedReference } from '../parsed-schema.ts'
 import { checkReferences, PartBuilder, type Reading } from './build.ts'
 import { jsonProblems } from './compatibility.ts'
@@ -25,6 +25,11 @@ class JsonSchema implements ParsedSchema {
 
   get normalized(): string {
     return normalizedJson(this.canonical)
+  }
+
+  /** With rounded numbers, as Karapace has them also without normalization. */
+  former(): string {
+    return sortedJson(parseExactJson(this.canonical))
   }
 
   problems(writer: ParsedSchema): readonly Incompatibility[] {

@@ -4,7 +4,7 @@ import { type Incompatibility, type Language, type ParsedSchema, type ResolvedRe
 import { protobufProblems } from './compatibility.ts'
 import { normalizedFile, withoutExtensions } from './normalize.ts'
 import { serialized } from './to-descriptor.ts'
-import { writeProto } from './write.ts'
+import { formerProto, writeProto } from './write.ts'
 
 class ProtobufSchema implements ParsedSchema {
   readonly canonical: string
@@ -17,6 +17,11 @@ class ProtobufSchema implements ParsedSchema {
 
   get normalized(): string {
     return writeProto(normalizedFile(this.schema))
+  }
+
+  former(isNormalized: boolean): string {
+    if (!isNormalized) return formerProto(this.schema.file)
+    return formerProto(normalizedFile(this.schema)).replaceAll(/(?<=\bdefault = )-0(?=[,\]\n])/g, '0')
   }
 
   get name(): string | null {

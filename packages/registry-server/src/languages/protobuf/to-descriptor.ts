@@ -1,5 +1,6 @@
 import {
   camelCase,
+  defaultText,
   entryName,
   type Enum,
   escaped,
@@ -114,7 +115,7 @@ class Compiler {
     const entry = mapTypes(field.type)
     const label = entry === null ? (field.label ?? 'optional') : 'repeated'
     const own = field.options.filter(({ name }) => name !== 'default' && name !== 'json_name')
-    const value = optionOf(field.options, 'default')
+    const value = defaultText(field)
     const name = field.group === null ? field.name : field.name.toLowerCase()
     return {
       name,

@@ -3,6 +3,7 @@ import {
   escaped,
   type Extension,
   type Field,
+  InvalidSchema,
   type Message,
   type Method,
   type Oneof,
@@ -10,10 +11,18 @@ import {
   type OptionValue,
   type ProtoFile,
   type Service,
+  withoutIndexes,
 } from '@millrace/schema-model'
+
+/** Spaces before the lines of a file: twice what the largest record can have. */
+const MOST_INDENTATION = 2 << 20
 
 /** The text of a file in the form in which Confluent's registry stores it: a fixed order of declarations, two spaces for each level. */
 export function writeProto(file: ProtoFile): string {
+  if (indentationOf(file, -1) > MOST_INDENTATION)
+    throw new InvalidSchema(
+      'the .proto file is too large when it is indented: nest fewer messages, or shorten comments',
+    )
   const syntax = file.syntax === null ? '' : `syntax = "${file.syntax}";\n`
   const edition = file.edition === null ? '' : `edition = "${file.edition}";\n`
   const space = file.package === '' ? '' : `package ${file.package};\n`
@@ -27,6 +36,25 @@ export function writeProto(file: ProtoFile): string {
     section(file.extensions, extensionText) +
     section(file.services, serviceText)
   )
+}
+
+/** The text that earlier releases wrote: without notes of indexes, with letters for bytes, and indented after Unicode's separators of lines. */
+export function formerProto(file: ProtoFile): string {
+  const plain = JSON.stringify(file, (key, value: unknown) => (key === 'bytes' ? undefined : value))
+  return withoutIndexes(writeProto(JSON.parse(plain) as ProtoFile)).replaceAll(
+    /( {0,32})[^\n\r]*/g,
+    (line, spaces: string) => line.replaceAll(/[\u2028\u2029]/g, `$&${spaces}`),
+  )
+}
+
+/** About how many spaces the lines of this part get. Each member of a list has a line, one level deeper. */
+function indentationOf(part: unknown, level: number): number {
+  if (typeof part !== 'object' || part === null) return 0
+  if (Array.isArray(part))
+    return part.reduce((sum: number, one: unknown) => sum + 2 * (level + 1) + indentationOf(one, level + 1), 0)
+  const { comment = '' } = part as { readonly comment?: string }
+  const own = 2 * level * (comment.match(/[\n\r\u2028\u2029]/g)?.length ?? 0)
+  return Object.values(part).reduce((sum: number, one: unknown) => sum + indentationOf(one, level), own)
 }
 
 /** After an empty line. */
@@ -135,7 +163,8 @@ function optionText({ name, value }: Option): string {
 }
 
 function valueText(value: OptionValue): string {
-  if (value.kind === 'text') return quoted(value.text)
+  if (value.kind === 'text')
+    return value.bytes === undefined ? quoted(value.text) : `"${escaped(value.bytes, /[^ -~]|["\\]/g)}"`
   if (value.kind === 'list') return enclosed('[', value.values.map(valueText), ']')
   if (value.kind === 'message') return enclosed('{', value.members.map(memberText), '}')
   return value.text
