@@ -126,7 +126,7 @@ export class Builder {
   repartition<K, V>(
     origin: Origin<K, V>,
     name: string,
-    { key = origin.key, partitions, partitionOf }: RepartitionOptions<unknown> = {},
+    { key = origin.key, partitions, partitionOf, fallback }: RepartitionOptions<unknown> = {},
   ): Origin<K, V> {
     checkName('repartition', name)
     const topic = repartitionTopic(this.name, name)
@@ -143,6 +143,7 @@ export class Builder {
       value,
       ...(partitions === undefined ? {} : { partitions }),
       ...(partitionOf === undefined ? {} : { partitionOf }),
+      ...(fallback === undefined ? {} : { fallback }),
     })
     const source = this.add({
       kind: 'source',
@@ -162,6 +163,7 @@ export interface RepartitionOptions<K> {
   readonly key?: Format<K>
   readonly partitions?: number
   readonly partitionOf?: SinkNode['partitionOf']
+  readonly fallback?: SinkNode['fallback']
 }
 
 /** Gives both sides of a join the same format for keys, if the program has not chosen them. */

@@ -1,6 +1,14 @@
 import { type Format, json } from '@millrace/client'
 import { repartitionTopic } from '../graph/topology.ts'
-import { answer, asText, resolve, subscribe, type Subscriber, subscriberStore } from '../steps/foreign-key.ts'
+import {
+  answer,
+  asText,
+  resolve,
+  subscribe,
+  type Subscriber,
+  subscriberStore,
+  withoutValue,
+} from '../steps/foreign-key.ts'
 import { readStore } from '../steps/tables.ts'
 import { plainKeys } from '../task/keys.ts'
 import { forState } from '../task/state-format.ts'
@@ -32,7 +40,11 @@ export function joinForeignKey(
   const rightKeys = asText(right.key, { ...context, part: 'key' })
   const rightValues = asText(right.value, { ...context, part: 'value' })
 
-  const subscribing = builder.step({ type: 'subscribe', inputs: [left.input], create: subscribe(keyOf, leftKeys) })
+  const subscribing = builder.step({
+    type: 'subscribe',
+    inputs: [left.input],
+    create: subscribe(keyOf, leftKeys, rightKeys),
+  })
   const subscriptions = builder.repartition(
     { ...messages, input: subscribing, key: right.key, keyTopic: right.keyTopic },
     `${name}-subscriptions`,
@@ -49,6 +61,7 @@ export function joinForeignKey(
   const answers = builder.repartition({ ...messages, input: answering, key: forState(left.key) }, `${name}-answers`, {
     key: subscriberKey,
     partitionOf: (subscriber) => (subscriber as Subscriber).partition,
+    fallback: withoutValue,
   })
   const stores = [{ name, keys: plainKeys(left.key), value: json(), role: 'table' } as const]
   const input = builder.step({

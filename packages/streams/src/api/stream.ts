@@ -39,7 +39,7 @@ export interface AsyncOptions {
   readonly concurrency?: number
   /** Whether results leave in the order of the records. Default: true. */
   readonly ordered?: boolean
-  /** A call that takes longer has failed. Default: none. */
+  /** A call that takes longer has failed. Without it, a call fails when a commit has waited an hour for it. */
   readonly timeout?: Duration
 }
 

@@ -275,6 +275,7 @@ export class TaskLoop {
     try {
       while (!(await Promise.race([settled, sleep(CLOCK_MS, false, { signal: ended.signal })]))) {
         this.advance()
+        task.waited(CLOCK_MS)
         const [rows, now] = [task.pendingRows, performance.now()]
         if (rows !== answered.rows || ending.aborted !== answered.isEnding)
           answered = { rows, at: now, isEnding: ending.aborted }

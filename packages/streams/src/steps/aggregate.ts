@@ -99,7 +99,10 @@ class AggregateOperator {
   /** The states after a value that could not be added. */
   private withFailed(left: States | undefined, value: unknown): States | undefined {
     const states = left ?? this.combined.start()
-    if (orNothing(() => this.combined.remove(states, value)).error !== undefined) return left
+    const isRefused = (run: () => States): boolean => orNothing(run).error !== undefined
+    // `remove` may refuse it only beside the values that the group has now.
+    if (isRefused(() => this.combined.remove(states, value)) && isRefused(() => this.combined.add(undefined, value)))
+      return left
     return withUncounted(states, [...uncountedIn(states), hashOf(value)])
   }
 

@@ -120,12 +120,18 @@ class AsyncOperator {
     return outcomes
   }
 
-  private withTimeout(rows: readonly Row[]): Promise<readonly unknown[]> {
+  private async withTimeout(rows: readonly Row[]): Promise<readonly unknown[]> {
     const { call, timeoutMs } = this.calls
-    return new Promise((resolve, reject) => {
-      if (timeoutMs < Infinity)
-        this.pending.after(timeoutMs, () => reject(new Error(`no result after ${timeoutMs} ms`)))
-      call(rows).then(resolve, reject)
-    })
+    let unwatch: (() => void) | undefined
+    try {
+      return await new Promise((resolve, reject) => {
+        const fail = (ms: number, hint = ''): void => reject(new Error(`no result after ${ms} ms${hint}`))
+        if (timeoutMs < Infinity) this.pending.after(timeoutMs, () => fail(timeoutMs))
+        else unwatch = this.pending.watch((ms) => fail(ms, ': give the step a `timeout`, also to wait longer'))
+        call(rows).then(resolve, reject)
+      })
+    } finally {
+      unwatch?.()
+    }
   }
 }

@@ -1,3 +1,4 @@
+import { NO_HEADERS, Row } from '../row.ts'
 import type { StepContext } from '../task/step-context.ts'
 import type { Store } from '../task/store.ts'
 
@@ -55,7 +56,9 @@ export function expiringStore<K, V>(
     ...common,
     expire(key, time) {
       const { value, timestamp } = entries.entry(key)
-      if (value !== undefined && timestamp + ttlMs + GRACE_MS < time) end(key, value, timestamp + ttlMs + 1)
+      if (value === undefined || timestamp + ttlMs + GRACE_MS >= time) return
+      const row = new Row(key, null, { timestamp: timestamp + ttlMs + 1, headers: NO_HEADERS })
+      context.resume(row, null, () => end(key, value, row.timestamp))
     },
     set(key, value, timestamp) {
       if (entries.get(key) === undefined) timers.set(timestamp + ttlMs + 1, key)

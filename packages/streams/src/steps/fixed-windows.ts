@@ -63,6 +63,9 @@ export function fixedWindows(step: WindowStep, bounds: WindowBounds): (context: 
       for (let start = bounds.lastStart(row.timestamp); ; start = bounds.startBefore(start)) {
         const end = bounds.endOf(start)
         if (end <= row.timestamp || end <= closed) break
+        // Numbers of this size are further apart than the windows, so the loop would never end.
+        if (start > Number.MAX_SAFE_INTEGER && bounds.startBefore(start) === start)
+          throw new RangeError(`the timestamp ${row.timestamp} is too large for windows: it must be in milliseconds`)
         const at = { key: row.key, start }
         const { value: before, timestamp: time } = states.entry(at)
         if (before !== undefined && CLOSED in before) continue

@@ -34,6 +34,11 @@ export interface Answer {
   readonly value: string | null
 }
 
+/** A right value that cannot be sent counts as missing, or the result would keep the one before. */
+export function withoutValue(unsent: unknown): Answer {
+  return { of: (unsent as Answer).of, value: null }
+}
+
 /** Converts keys and values to texts and back, so that messages of any type fit into JSON. */
 export interface TextFormat<T> {
   encode(value: T): string
@@ -53,12 +58,30 @@ const EMPTY_KEY = '='
 
 type KeyOf = (value: unknown) => unknown
 
-export function subscribe(keyOf: KeyOf, keys: TextFormat<unknown>): (context: StepContext) => Receive {
+/** Finds the right key of a left value, also as a text. Throws for one that cannot be encoded: nobody would answer its subscription. */
+function references(
+  context: StepContext,
+  keyOf: KeyOf,
+  keys: TextFormat<unknown>,
+): (left: unknown) => { readonly key: unknown; readonly of: string } | null {
+  return (left) => {
+    const key = left === null ? null : (keyOf(left) ?? null)
+    refusePromise(key, 'the key')
+    return key === null ? null : { key, of: keys.encode(context.equalKey(key)) }
+  }
+}
+
+export function subscribe(
+  keyOf: KeyOf,
+  keys: TextFormat<unknown>,
+  rightKeys: TextFormat<unknown>,
+): (context: StepContext) => Receive {
   return (context) => {
     const emit = context.output()
     const { partition } = context
+    const reference = references(context, keyOf, rightKeys)
+    const refersTo = (value: unknown): unknown => reference(value)?.key ?? null
     return (row) => {
-      const refersTo = (value: unknown): unknown => (value === null ? null : (keyOf(value) ?? null))
       const before = orNothing(() => refersTo(row.old)).value
       const { value: after, error } = orNothing(() => refersTo(row.value))
       const from = keys.encode(row.key) || EMPTY_KEY
@@ -189,6 +212,7 @@ export function resolve(
     const results = context.store<unknown, unknown>(store)
     const lookup = table(context)
     const emit = context.output()
+    const reference = references(context, keyOf, keys)
     const change = (row: Row, compute: () => unknown): void => {
       const { value: old, timestamp } = results.entry(row.key)
       const { value, error } = orNothing(() => {
@@ -205,12 +229,12 @@ export function resolve(
     return (row, input) => {
       const left = input === 1 ? row.value : (lookup(row.key).value ?? null)
       // The error was that of the subscription.
-      const refersTo = left === null ? null : (orNothing(() => keyOf(left)).value ?? null)
+      const refersTo = orNothing(() => reference(left)).value
       // Without a reference there will be no answer.
       if (refersTo === null) return change(row, () => (left !== null && kind === 'left' ? merge(left, null) : null))
       if (input === 1) return
       const { of, value } = row.value as Answer
-      if (keys.encode(context.equalKey(refersTo)) !== of) return
+      if (refersTo.of !== of) return
       change(row, () => {
         if (value !== null) return merge(left, values.decode(value))
         return kind === 'left' ? merge(left, null) : null

@@ -154,7 +154,8 @@ class ProcessOperator implements ProcessContext {
     if (times === undefined) return
     const reached = Math.min(timestamp, this.context.comingTime(row))
     const due = Object.values(times).filter(({ at, clock }) => clock === 'event' && at <= reached)
-    for (const at of new Set(due.map((timer) => timer.at).toSorted((a, b) => a - b))) this.fire('event', at, key)
+    for (const at of new Set(due.map((timer) => timer.at).toSorted((a, b) => a - b)))
+      this.context.resume(row, null, () => this.fire('event', at, key))
   }
 
   /**

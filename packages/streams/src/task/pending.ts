@@ -3,6 +3,9 @@ import { TimeHeap } from './heap.ts'
 /** Rows in asynchronous steps, while which the task takes no more. */
 const MOST_ROWS = 1_000
 
+/** How long commits wait for a call without a timeout. It is far beyond what a slow call takes. */
+const LONGEST_WAIT_MS = 3_600_000
+
 /** The rows of one task that are in asynchronous steps. */
 export class Pending {
   count = 0
@@ -10,6 +13,9 @@ export class Pending {
   private readonly waiting: { readonly resolve: () => void; readonly reject: (error: unknown) => void }[] = []
   private readonly drains: (() => void)[] = []
   private readonly limits: (() => boolean)[] = []
+  /** Calls without a timeout, the oldest first. `since` is what `waitedMs` was when they began. */
+  private readonly watched = new Set<{ readonly since: number; readonly giveUp: (waitedMs: number) => void }>()
+  private waitedMs = 0
   private failure: { readonly error: unknown } | null = null
 
   /** When `advance` has something to do, or Infinity. */
@@ -61,6 +67,21 @@ export class Pending {
 
   at(time: number, run: () => void): void {
     this.later.add(time, run)
+  }
+
+  watch(giveUp: (waitedMs: number) => void): () => void {
+    const call = { since: this.waitedMs, giveUp }
+    this.watched.add(call)
+    return () => void this.watched.delete(call)
+  }
+
+  waited(ms: number): void {
+    this.waitedMs += ms
+    for (const call of this.watched) {
+      if (this.waitedMs - call.since < LONGEST_WAIT_MS) return
+      this.watched.delete(call)
+      call.giveUp(LONGEST_WAIT_MS)
+    }
   }
 
   advance(now: number): void {

@@ -84,9 +84,9 @@ function changeWriter(node: SinkNode, { send, rules, now }: Destination): (row: 
   }
   return (row) => {
     const { key, value, old, timestamp } = row
-    if (old === null) return write(row)
+    if (old === null && node.fallback === undefined) return write(row)
     if (isWritten(row)) return
-    isWritten(new Row(key, null, { timestamp, headers: NO_HEADERS }, old))
+    isWritten(new Row(key, node.fallback?.(value) ?? null, { timestamp, headers: NO_HEADERS }, old))
     if (value !== null) write(new Row(key, value, row))
   }
 }

@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto'
 import { isRetriable } from '@millrace/base'
 import type { Format, FormatContext, PlainFormat } from '@millrace/client'
 
@@ -66,30 +67,59 @@ const BIGINT = '$bigint'
 const DATE = '$date'
 const OBJECT = '$object'
 
-/** JSON that keeps bytes, dates and bigints, which schemas have. */
+/** On their way through `JSON`, numbers that are not finite and bytes that are no `Buffer` are texts that begin with these. */
+const OWN = randomUUID()
+const NUMBER = `${OWN}n`
+const NO_BUFFER = `${OWN}b`
+
+/** How they are stored. Earlier versions read the same state, so it is told by white space, which they ignore. Keys have none: their bytes must stay what they were. */
+const MARKS = [
+  [`"${NUMBER}NaN"`, 'null\t'],
+  [`"${NUMBER}Infinity"`, 'null\n'],
+  [`"${NUMBER}-Infinity"`, 'null\r'],
+  [`"${NO_BUFFER}`, '\t"'],
+] as const
+
+/** JSON that keeps bytes, dates, bigints and numbers that are not finite, which schemas have. */
 export const extendedJson: PlainFormat<unknown> = {
-  encode: (value) => Buffer.from(JSON.stringify(toJson(value))),
-  decode: (bytes) => fromJson(JSON.parse(Buffer.from(bytes).toString())),
+  encode(value, context?: FormatContext) {
+    let text = JSON.stringify(toJson(value, context?.part === 'key'))
+    if (text.includes(OWN)) for (const [own, mark] of MARKS) text = text.replaceAll(own, mark)
+    return Buffer.from(text)
+  },
+  decode(bytes) {
+    let text = Buffer.from(bytes).toString()
+    if (/[\t\n\r]/.test(text)) for (const [own, mark] of MARKS) text = text.replaceAll(mark, own)
+    return fromJson(JSON.parse(text))
+  },
 }
 
-function toJson(value: unknown): unknown {
+function toJson(value: unknown, isKey: boolean): unknown {
   if (typeof value === 'bigint') return { [BIGINT]: String(value) }
+  if (typeof value === 'number' && !Number.isFinite(value) && !isKey) return `${NUMBER}${value}`
   if (typeof value !== 'object' || value === null) return value
-  if (value instanceof Uint8Array) return { [BYTES]: Buffer.from(value).toString('base64') }
+  if (value instanceof Uint8Array)
+    return { [BYTES]: (isKey || Buffer.isBuffer(value) ? '' : NO_BUFFER) + Buffer.from(value).toString('base64') }
   if (value instanceof Date) return { [DATE]: value.getTime() }
-  if (Array.isArray(value)) return value.map(toJson)
-  const object = eachValue(value, toJson)
+  if (Array.isArray(value)) return value.map((item) => toJson(item, isKey))
+  const object = eachValue(value, (field) => toJson(field, isKey))
   return standsForOther(object) === null ? object : { [OBJECT]: object }
 }
 
 function fromJson(value: unknown): unknown {
+  if (typeof value === 'string' && value.startsWith(NUMBER)) return Number(value.slice(NUMBER.length))
   if (typeof value !== 'object' || value === null) return value
   if (Array.isArray(value)) return value.map(fromJson)
   const [name, content] = standsForOther(value) ?? []
-  if (name === BYTES) return Uint8Array.from(Buffer.from(String(content), 'base64'))
+  if (name === BYTES) return bytesIn(String(content))
   if (name === BIGINT) return BigInt(String(content))
   if (name === DATE) return new Date(Number(content))
   return eachValue((name === OBJECT ? content : value) as object, fromJson)
+}
+
+function bytesIn(text: string): Uint8Array {
+  if (!text.startsWith(NO_BUFFER)) return Buffer.from(text, 'base64')
+  return Uint8Array.from(Buffer.from(text.slice(NO_BUFFER.length), 'base64'))
 }
 
 function eachValue(object: object, change: (value: unknown) => unknown): object {

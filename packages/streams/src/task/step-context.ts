@@ -43,7 +43,7 @@ export interface StepContext {
   comingTime(row: Row): number
   /** The record that is processed now, for a row that has to wait. Null while timers fire. */
   input(): ConsumedRecord | null
-  /** Hands a row that has waited to `receive`. An error is that of the record which it came from. */
+  /** Hands a row that has waited to `receive`. An error is that of the record which it came from: null for a timer that fires ahead of a record. */
   resume(row: Row, input: ConsumedRecord | null, receive: (row: Row) => void): void
   /** All values in milliseconds that the setting `late` of the step has had in this state, by their number. Empty if it has never changed. */
   readonly lates: readonly number[]
@@ -75,6 +75,8 @@ export interface PendingWork {
   resume(row: Row, resume: () => void): void
   /** Calls `run` once after so many milliseconds of the wall clock. */
   after(ms: number, run: () => void): void
+  /** For a call without a timeout: calls `giveUp` when commits have waited for it for so long. Returns the function to call when it has ended. */
+  watch(giveUp: (waitedMs: number) => void): () => void
   /** Calls `run` whenever the task waits until nothing is pending: a batch that is not full must begin then. */
   onDrain(run: () => void): void
   /** While `isFull` holds, the task takes no records, and its timers wait. */

@@ -185,6 +185,11 @@ export class Task {
     return this.pending.settled()
   }
 
+  /** A commit has waited so much longer for `settled`. Calls without a timeout fail when that is too long. */
+  waited(ms: number): void {
+    this.pending.waited(ms)
+  }
+
   /** The task is given up. Asynchronous steps begin nothing more, because another task begins with the last commit. */
   end(): void {
     this.hasEnded = true
@@ -331,6 +336,7 @@ export class Task {
         this.outsideOfCalls(() => errors.within(this.inputs.get(row) ?? null, () => errors.guarded(step, run)(row, 0)))
       },
       after: (ms, run) => this.pending.at(this.now + ms, run),
+      watch: (giveUp) => this.pending.watch(giveUp),
       onDrain: (run) => this.pending.onDrain(run),
       limit: (isFull) => this.pending.limit(isFull),
     }

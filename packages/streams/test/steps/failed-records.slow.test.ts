@@ -1,6 +1,7 @@
-import { json } from '@millrace/client'
+import { json, text } from '@millrace/client'
 import { type Aggregate, count, type StepError, type Stream, streams, sum, testDriver } from '@millrace/streams'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished } from 'vitest'
+import { NO_RULES } from '../../src/task/topic-rules.ts'
 
 // What the library keeps in the state is right after a record has failed.
 
@@ -18,7 +19,13 @@ const limited = {
   remove: (total: number, value: number) => total - value,
 }
 
+const neverNegative = {
+  ...limited,
+  remove: (total: number, value: number) => (value > total ? refuse('too little') : total - value),
+}
+
 it.each([
+  { why: 'add and remove refuse it beside the others', total: neverNegative, bad: 190 },
   { why: 'sum refuses it', total: sum((value: number) => value), bad: '110' },
   { why: 'only add refuses it', total: limited, bad: 500 },
   { why: 'add refuses it beside the others', total: limited, bad: 190 },
@@ -148,4 +155,57 @@ it('a format that returns no bytes, and a function that throws no error, fail th
     .topic('in')
     .send({ value: 1 })
   expect(failed).toEqual(['write out', 'map 1'])
+})
+
+it.each([
+  { why: 'its answer is too large', id: 'large' },
+  { why: 'its key cannot be encoded', id: 42 },
+])('a join by a foreign key loses the old partner if $why', ({ id }) => {
+  const app = streams('orders')
+  const [orders, users] = [app.table('orders', { value: json() }), app.table('users', { value: text })]
+  orders.join('named', users, { key: (user) => user as string }, (_, name) => name.length)
+  const failed: unknown[] = []
+  const driver = testDriver(app, { onError: (error) => failed.push(error) })
+  const { mostBytes } = NO_RULES
+  onTestFinished(() => void Object.assign(NO_RULES, { mostBytes }))
+  Object.assign(NO_RULES, { mostBytes: 1000 })
+  driver.topic('users').send({ key: 'small', value: 'ada' })
+  driver.topic('users').send({ key: 'large', value: 'x'.repeat(800) })
+  const results = ['small', id, 'small'].map((value) => {
+    driver.topic('orders').send({ key: 'a', value })
+    return driver.store('named').get('a')
+  })
+  expect(results).toEqual([3, undefined, 3])
+  expect(failed).toHaveLength(1)
+})
+
+it('a timer or an expiry that fails is no error of the record that comes after it', () => {
+  const app = streams('blame')
+  const input = numbers(app, 'in')
+  input.process('alarm', {
+    onRecord: (_, { timers, timestamp }) => timers.set('ring', timestamp + 1000),
+    onTimer: () => refuse('broken'),
+  })
+  input
+    .toTable('latest', { ttl: '1s' })
+    .changes()
+    .map((value) => value ?? refuse('gone'))
+  const failed: StepError[] = []
+  const driver = testDriver(app, { onError: (error) => failed.push(error) })
+  for (const ms of [-9000, -1000]) driver.topic('in').send({ key: 'a', value: 1, timestamp: driver.now + ms })
+  expect(failed).toMatchObject([
+    { step: 'alarm', input: null },
+    { step: 'map 1', input: null },
+  ])
+})
+
+it('a timestamp in nanoseconds does not keep hopping windows from going on', () => {
+  const app = streams('nanoseconds')
+  numbers(app, 'in').window({ hopping: '1s', every: '100ms' }).aggregate('counts', { n: count() }, { emit: 'onClose' })
+  const failed: StepError[] = []
+  const driver = testDriver(app, { onError: (error) => failed.push(error) })
+  driver.topic('in').send({ key: 'a', value: 1, timestamp: driver.now * 1e6 })
+  driver.topic('in').send({ key: 'b', value: 1 })
+  expect(failed).toMatchObject([{ step: 'counts', input: { offset: 0 } }])
+  expect(driver.store('counts').get('b')).toEqual({ n: 1 })
 })

@@ -1,6 +1,6 @@
 import { type Format, json, text } from '@millrace/client'
 import { count, type Stream, streams, testDriver } from '@millrace/streams'
-import { assert, bigInt, date, dictionary, letrec, oneof, property, string, uint8Array } from 'fast-check'
+import { assert, bigInt, constantFrom, date, dictionary, letrec, oneof, property, string, uint8Array } from 'fast-check'
 import { expect, it } from 'vitest'
 import type { SourceNode } from '../../src/graph/node.ts'
 import { prepareRecord } from '../../src/task/source.ts'
@@ -97,6 +97,8 @@ it('stores what schemas have and JSON has not', () => {
       bigInt(),
       date({ noInvalidDate: true }),
       uint8Array(),
+      uint8Array().map((bytes) => Buffer.from(bytes)),
+      constantFrom(null, Number.NaN, Infinity, -Infinity, 'null\t'),
       dictionary(
         oneof(
           string(),
@@ -111,6 +113,14 @@ it('stores what schemas have and JSON has not', () => {
       expect(extendedJson.decode(extendedJson.encode(given))).toEqual(given)
     }),
   )
+})
+
+it('stores values so that earlier versions read what they would have written, and keys as they did', () => {
+  const value = { mean: Number.NaN, limits: [-Infinity, Infinity], id: Uint8Array.of(97, 98) }
+  const earlier = '{"mean":null,"limits":[null,null],"id":{"$bytes":"YWI="}}'
+  expect(JSON.parse(text.decode(extendedJson.encode(value)))).toEqual(JSON.parse(earlier))
+  expect(text.decode(forState(loading()).encode(value as never, { topic: '', part: 'key' }))).toBe(earlier)
+  expect(extendedJson.decode(text.encode(earlier))).toEqual({ mean: null, limits: [null, null], id: Buffer.from('ab') })
 })
 
 it('gives formats the headers, and does not pass on one that describes the bytes that were read', () => {

@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { json, text } from '@millrace/client'
 import { type App, count, type Duration, type Stream, streams, sum } from '@millrace/streams'
 import { expect, it } from 'vitest'
@@ -323,4 +324,23 @@ it('a record that waits for a timer goes on after a worker of an earlier version
   worker.start()
   for (const now of [0, 0, 11_000, 30_000]) worker.task.advance(now)
   expect(worker.results).toEqual(['second', 'over'])
+})
+
+it('a call without a timeout fails when commits have waited an hour for it', async () => {
+  const app = streams('calls')
+  app
+    .stream('in', { value: json<number>() })
+    .mapAsync(() => new Promise(() => {}))
+    .to('out')
+  const worker = new Worker(app)
+  worker.process('a', 1)
+  let failure: unknown = null
+  const settled = worker.task.settled().catch((error: unknown) => void (failure = error))
+  worker.task.advance(86_400_000)
+  worker.task.waited(3_599_999)
+  await nextTurn()
+  expect(failure).toBeNull()
+  worker.task.waited(1)
+  await settled
+  expect(failure).toMatchObject({ input: { offset: 0 }, message: expect.stringContaining('`timeout`') as string })
 })
