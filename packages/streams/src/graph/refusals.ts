@@ -13,7 +13,13 @@ export interface Refusal {
 }
 
 /** The steps whose results would be wrong if `after` went on with the state of `before`. The state of those in `dropState` may be given up. */
-export function refusalsOf(before: Description, after: Description, dropState: readonly string[]): Refusal[] {
+export function refusalsOf(
+  before: Description,
+  after: Description,
+  dropState: readonly string[],
+  /** Whether a step would not get the first records of a topic, because a version before `before` has read them. */
+  misses: (step: string, topic: string) => boolean = () => false,
+): Refusal[] {
   const [old, next] = [new Lineage(before), new Lineage(after)]
   const { losesState, added } = compareTopologies(before, after)
   const gone = losesState.map(({ step }) => step).filter((step) => !next.steps.has(step))
@@ -31,7 +37,7 @@ export function refusalsOf(before: Description, after: Description, dropState: r
     const tables = next
       .groupedTablesOf(step)
       .map(({ name }) => name)
-      .filter((name) => old.steps.has(name) || old.topics.includes(name))
+      .filter((name) => old.steps.has(name) || old.topics.includes(name) || misses(step.name, name))
     if (!added.includes(step.name) || tables.length === 0) return []
     const why = `${step.name} is new, and would lack the values that the table ${listed(tables)} has had so far`
     return [

@@ -41,6 +41,7 @@ export class ProcessedOffsets {
   /** By step that the task feeds: the id of its first changelog. */
   private readonly ids: ReadonlyMap<string, string>
   private readonly topic: string
+  private written: Promise<ReadonlyMap<string, Processed>> | undefined
 
   private constructor(parts: ProcessedParts, lineage: Lineage, ids: ReadonlyMap<string, string>) {
     this.parts = parts
@@ -63,9 +64,20 @@ export class ProcessedOffsets {
     )
   }
 
+  /** Whether the records of the task reach a state. */
+  get feedsState(): boolean {
+    return this.ids.size > 0
+  }
+
+  /** The last commit of an input whose records are in the present state. It can be of an earlier topic with that name. */
+  async lastOf(topic: string): Promise<NewOffset | undefined> {
+    const last = this.feedsState ? (await (this.written ??= this.read())).get(topic) : undefined
+    return last !== undefined && this.isOfPresentState(last) ? last : undefined
+  }
+
   /** The same outputs, which write the offsets of each commit after its changes. */
   writingTo(outputs: Outputs): Outputs {
-    if (this.ids.size === 0) return outputs
+    if (!this.feedsState) return outputs
     const { topic, parts, lineage } = this
     const states = new Map(
       parts.part.sources.map((source) => [source.topic, this.idsOf(lineage.fedBy([source.topic]))]),
@@ -95,16 +107,17 @@ export class ProcessedOffsets {
     places: readonly InputPlace[],
     { topicIds, position }: { readonly topicIds: Readonly<Record<string, string>>; readonly position: StatePosition },
   ): Promise<NewOffset[]> {
-    if (this.ids.size === 0 || places.length === 0) return []
-    const written = await this.read()
+    if (!this.feedsState || places.length === 0) return []
+    const written = await (this.written ??= this.read())
     return places.flatMap((place) => {
       const last = written.get(place.topic) ?? onDisk(place, position)
-      if (last === null || aboutIn(last).id !== topicIds[place.topic]) return []
-      const counting = this.containing(last, this.lineage.countingFrom(place.topic))
+      if (last === null) return []
+      const isSame = aboutIn(last).id === topicIds[place.topic]
+      const counting = isSame ? this.containing(last, this.lineage.countingFrom(place.topic)) : []
       if (place.offset < last.offset && counting.length > 0) throw countsTwice(place, last, counting)
       if (!written.has(place.topic) || !this.isOfPresentState(last)) return []
       // With the event time of then, the records that come again would be late.
-      return [place.offset < last.offset ? { ...last, metadata: metadataOf([], aboutIn(last)) } : last]
+      return [isSame && place.offset >= last.offset ? last : { ...last, metadata: metadataOf([], aboutIn(last)) }]
     })
   }
 

@@ -19,6 +19,8 @@ export interface Progress extends CommittedLives {
   /** Of the program that runs the task now. */
   readonly version?: number
   readonly committed: Committed
+  /** Whether the group lacks a commit of the task for one of its inputs. */
+  readonly lacksCommit?: boolean
   /** When that was, in milliseconds since 1970; null if an earlier version has done it. */
   readonly committedAt: number | null
   /**
@@ -112,6 +114,7 @@ export async function findProgress(finding: Finding): Promise<Progress> {
     Object.keys(state.position.changelogs).length > 0 ||
     part.steps.some(({ name, stores }) => stores.length > 0 && since[name] === undefined)
   const inState = !isKnown && mayHaveRun ? await offsetsInState(finding, internal) : state.position.offsets
+  const isLost = (topic: string): boolean => committed.every((one) => one.topic !== topic || wasSet(one))
   const offsets: InputPlace[] = []
   const topicIds = Object.fromEntries(Array.from(internal.values(), (one) => [one.name, one.topicId]))
   const unchecked: string[] = []
@@ -121,25 +124,28 @@ export async function findProgress(finding: Finding): Promise<Progress> {
     if (partition >= partitions.length) continue
     const stored = (state.position.topicIds[topic] ?? topicId) === topicId ? inState[topic] : undefined
     const known = committed.find((one) => one.topic === topic)
-    const about = known === undefined ? { id: idInState(finding, internal, topic) } : aboutIn(known)
+    const before = isLost(topic) ? await processed.lastOf(topic) : undefined
+    const idBefore = before && aboutIn(before).id
+    const about = known === undefined ? { id: idInState(finding, internal, topic) ?? idBefore } : aboutIn(known)
     const isOther = about.id !== undefined && about.id !== topicId
-    if (isOther || about.isUnchecked === true) unchecked.push(topic)
+    if (isOther || (idBefore ?? topicId) !== topicId || about.isUnchecked === true) unchecked.push(topic)
     topicIds[topic] = topicId
     offsets.push({
       topic,
       partition,
       offset: await startOf(finding, {
         topic,
-        wanted: known?.offset ?? (isOther ? (state.position.offsets[topic] ?? 0) : stored),
+        wanted: known?.offset ?? (isOther ? (state.position.offsets[topic] ?? before?.offset ?? 0) : stored),
         isOther,
       }),
     })
   }
-  const isLost = ({ topic }: InputPlace): boolean => committed.every((one) => one.topic !== topic || wasSet(one))
-  const last = await processed.recall(offsets.filter(isLost), { topicIds, position: state.position })
+  const lost = offsets.filter(({ topic }) => isLost(topic))
+  const last = await processed.recall(lost, { topicIds, position: state.position })
   const others = all.filter((one) => !last.some(({ topic }) => topic === one.topic && partition === one.partition))
   const found = committedState(part, partition, [...others, ...last], since)
-  return { offsets, topicIds, unchecked, ...found, committed: committedState(part, partition, all).committed }
+  const ofGroup = { committed: committedState(part, partition, all).committed, lacksCommit: lost.length > 0 }
+  return { offsets, topicIds, unchecked, ...found, ...ofGroup }
 }
 
 /** By name: the internal topics that the part reads or writes. */

@@ -116,7 +116,11 @@ export async function refusalsAtStart(
 ): Promise<Refusal[]> {
   if (stored === null) return []
   const { application } = description
-  const refusals = refusalsOf(stored.description, description, dropState)
+  const offsets = await client.admin.groups.offsets(application)
+  const next = nextVersion(description, stored, (topics) => lastVersionAtWork(offsets, topics))
+  const misses = (step: string, topic: string): boolean =>
+    next.history.since[step] === versionOf(next) && offsets.some((one) => one.topic === topic && one.offset > 0)
+  const refusals = refusalsOf(stored.description, description, dropState, misses)
   if (refusals.length > 0) return refusals
   const topics = abandonedTopics(stored.description, description)
   const mayGetMore = topics.length > 0 && (await isRunning(client, application))

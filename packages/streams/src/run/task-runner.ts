@@ -195,9 +195,9 @@ export class TaskRunner {
     const begins = await seedTables({ ...named, outputs, progress: found, begins: before, endOf, signal })
     const progress = { ...found, lives: livesOf(part, begins) }
     // Without transactions, the first changes can be written without offsets. They must not look like those of a group that the cluster has forgotten.
-    // And if it has forgotten them, the next worker of the task must not depend on this disk.
-    const mustCommit = (!isTransactional && part.stores.length > 0) || found.offsets.some(({ offset }) => offset > 0)
-    if (mustCommit && found.committed !== 'own')
+    // And if it has forgotten them, the next worker of the task must not depend on this disk. Nor must the next version, which may read only an input that is new.
+    const mustCommit = (!isTransactional && processed.feedsState) || found.offsets.some(({ offset }) => offset > 0)
+    if (mustCommit && found.lacksCommit === true)
       await outputs.commit({ records: [], changes: [], offsets: committable(part, progress) })
     void snapshots?.begin()
     const hasAll = (): Promise<boolean> => isComplete({ ...restoring, begins })
