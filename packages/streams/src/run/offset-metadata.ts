@@ -16,7 +16,12 @@ export interface About {
   readonly version?: number | undefined
   /** The offset itself, because a tool may set another one and keep the metadata. */
   readonly offset?: number
+  /** Of the changelogs that the records of the topic reach. */
+  readonly changelogs?: ChangelogHashes | undefined
 }
+
+/** A hash of the names of some steps, and one of the ids of their changelogs. */
+export type ChangelogHashes = readonly [steps: string, ids: string]
 
 /** Event time of the sources that read a topic. */
 type SourceTimes = readonly (readonly [source: string, times: ChannelTimes])[]

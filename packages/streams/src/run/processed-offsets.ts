@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto'
 import { MillraceError } from '@millrace/base'
 import type { Client, NewOffset, NewTopic } from '@millrace/client'
 import { ANY_TIME, describe, type NodeDescription } from '../graph/describe.ts'
@@ -6,7 +7,7 @@ import type { History } from '../graph/history.ts'
 import { Lineage } from '../graph/lineage.ts'
 import type { Part, Topology } from '../graph/topology.ts'
 import type { InputPlace } from './input.ts'
-import { aboutIn, metadataOf } from './offset-metadata.ts'
+import { type About, aboutIn, type ChangelogHashes, metadataOf } from './offset-metadata.ts'
 import type { CommitRecord, Outputs } from './outputs.ts'
 import type { StatePosition } from './state.ts'
 
@@ -75,6 +76,22 @@ export class ProcessedOffsets {
     return last !== undefined && this.isOfPresentState(last) ? last : undefined
   }
 
+  /** For the commits of an input. Undefined if its records reach no state. */
+  changelogsOf(topic: string): ChangelogHashes | undefined {
+    const steps = this.lineage.fedBy([topic])
+    const hashOf = (texts: readonly string[]): string =>
+      hash('sha256', texts.toSorted().join(), 'base64url').slice(0, 8)
+    return steps.length === 0 ? undefined : [hashOf(steps.map(({ name }) => name)), hashOf(this.idsOf(steps))]
+  }
+
+  /** Throws if the last commit of an input was of the same steps with other changelogs. A worker creates those that are missing, so their state would be empty. */
+  checkChangelogs(topic: string, { changelogs: before, version = 0 }: About): void {
+    const present = this.changelogsOf(topic)
+    if (before === undefined || before[0] !== present?.[0] || before[1] === present[1]) return
+    const steps = this.lineage.fedBy([topic]).map(({ name }) => name)
+    if (steps.every((step) => (this.parts.since[step] ?? 0) <= version)) throw lostChangelog(topic, steps)
+  }
+
   /** The same outputs, which write the offsets of each commit after its changes. */
   writingTo(outputs: Outputs): Outputs {
     if (!this.feedsState) return outputs
@@ -110,14 +127,17 @@ export class ProcessedOffsets {
     if (!this.feedsState || places.length === 0) return []
     const written = await (this.written ??= this.read())
     return places.flatMap((place) => {
-      const last = written.get(place.topic) ?? onDisk(place, position)
-      if (last === null) return []
-      const isSame = aboutIn(last).id === topicIds[place.topic]
-      const counting = isSame ? this.containing(last, this.lineage.countingFrom(place.topic)) : []
-      if (place.offset < last.offset && counting.length > 0) throw countsTwice(place, last, counting)
-      if (!written.has(place.topic) || !this.isOfPresentState(last)) return []
+      const last = written.get(place.topic)
+      const isSame = (one: Processed): boolean => aboutIn(one).id === topicIds[place.topic]
+      // After a worker of an earlier version of this library, the disk knows more than the topic.
+      const known = [last ?? [], onDisk(place, position) ?? []].flat().filter(isSame)
+      for (const one of known.toSorted((a, b) => b.offset - a.offset)) {
+        const counting = this.containing(one, this.lineage.countingFrom(place.topic))
+        if (place.offset < one.offset && counting.length > 0) throw countsTwice(place, one, counting)
+      }
+      if (last === undefined || !this.isOfPresentState(last)) return []
       // With the event time of then, the records that come again would be late.
-      return [isSame && place.offset >= last.offset ? last : { ...last, metadata: metadataOf([], aboutIn(last)) }]
+      return [isSame(last) && place.offset >= last.offset ? last : { ...last, metadata: metadataOf([], aboutIn(last)) }]
     })
   }
 
@@ -164,6 +184,16 @@ function onDisk({ topic, partition }: InputPlace, { offsets, topicIds }: StatePo
     metadata: metadataOf([], { id: topicIds[topic] }),
     states: Object.values(topicIds),
   }
+}
+
+function lostChangelog(topic: string, steps: readonly string[]): MillraceError {
+  return new MillraceError(
+    'REQUEST_REFUSED',
+    `A changelog of ${steps.join(' or ')} was deleted, but the group still has offsets of topic ${topic}. The state would lack the records before them.`,
+    {
+      fix: 'To go on without that state, give the step another name and add the old one to dropState. Or delete the group and all internal topics of the application: it then begins anew.',
+    },
+  )
 }
 
 function countsTwice(

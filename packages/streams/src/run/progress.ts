@@ -6,7 +6,7 @@ import type { ChannelTimes } from '../task/event-time.ts'
 import type { TaskCommit } from '../task/task-options.ts'
 import type { InputPlace } from './input.ts'
 import { type Committed, type CommittedLives, committedLives } from './lives.ts'
-import { aboutIn, metadataOf, timesIn, wasSet } from './offset-metadata.ts'
+import { aboutIn, type ChangelogHashes, metadataOf, timesIn, wasSet } from './offset-metadata.ts'
 import type { ProcessedOffsets } from './processed-offsets.ts'
 import type { State } from './state.ts'
 
@@ -16,10 +16,12 @@ export interface Progress extends CommittedLives {
   readonly times: TaskCommit['times']
   /** Of the topics that it reads. */
   readonly topicIds: Readonly<Record<string, string>>
+  /** By topic that it reads. */
+  readonly changelogs?: Readonly<Record<string, ChangelogHashes | undefined>>
   /** Of the program that runs the task now. */
   readonly version?: number
   readonly committed: Committed
-  /** Whether the group lacks a commit of the task for one of its inputs. */
+  /** Whether the group lacks a commit of the task for one of its inputs, or `ProcessedOffsets` lacks its copy. */
   readonly lacksCommit?: boolean
   /** When that was, in milliseconds since 1970; null if an earlier version has done it. */
   readonly committedAt: number | null
@@ -34,7 +36,7 @@ export interface Progress extends CommittedLives {
 export function committable(
   { sources }: Part,
   progress: Pick<Progress, 'offsets' | 'times'> &
-    Partial<Pick<Progress, 'topicIds' | 'lives' | 'unchecked' | 'version'>>,
+    Partial<Pick<Progress, 'topicIds' | 'lives' | 'unchecked' | 'version' | 'changelogs'>>,
 ): NewOffset[] {
   const { offsets, times, topicIds = {}, lives, unchecked = [], version } = progress
   const at = Date.now()
@@ -44,6 +46,7 @@ export function committable(
       id: topicIds[topic],
       version,
       offset,
+      changelogs: progress.changelogs?.[topic],
       // With each topic, because the next version of the program may read only one of them.
       ...(lives ? { at, lives } : {}),
       ...(unchecked.includes(topic) ? { isUnchecked: true } : {}),
@@ -128,6 +131,7 @@ export async function findProgress(finding: Finding): Promise<Progress> {
     const idBefore = before && aboutIn(before).id
     const about = known === undefined ? { id: idInState(finding, internal, topic) ?? idBefore } : aboutIn(known)
     const isOther = about.id !== undefined && about.id !== topicId
+    if (!isLost(topic) && !isOther) processed.checkChangelogs(topic, about)
     if (isOther || (idBefore ?? topicId) !== topicId || about.isUnchecked === true) unchecked.push(topic)
     topicIds[topic] = topicId
     offsets.push({
@@ -144,8 +148,13 @@ export async function findProgress(finding: Finding): Promise<Progress> {
   const last = await processed.recall(lost, { topicIds, position: state.position })
   const others = all.filter((one) => !last.some(({ topic }) => topic === one.topic && partition === one.partition))
   const found = committedState(part, partition, [...others, ...last], since)
-  const ofGroup = { committed: committedState(part, partition, all).committed, lacksCommit: lost.length > 0 }
-  return { offsets, topicIds, unchecked, ...found, ...ofGroup }
+  const isOfEarlierRelease = committed.some(
+    (one) => offsets.some(({ topic }) => topic === one.topic) && aboutIn(one).offset === undefined,
+  )
+  const lacksCommit = lost.length > 0 || (processed.feedsState && isOfEarlierRelease)
+  const ofGroup = { committed: committedState(part, partition, all).committed, lacksCommit }
+  const changelogs = Object.fromEntries(offsets.map(({ topic }) => [topic, processed.changelogsOf(topic)]))
+  return { offsets, topicIds, changelogs, unchecked, ...found, ...ofGroup }
 }
 
 /** By name: the internal topics that the part reads or writes. */
@@ -165,10 +174,8 @@ async function internalTopics({ client, group, part }: Finding): Promise<Interna
  * Where the task continues if the group has no offsets. Somebody who has deleted the internal topics, too, wants to begin anew. A state that lacks changes, or that was
  * restored and has processed nothing since, does not tell where to continue: records would count twice.
  */
-async function offsetsInState(
-  { client, group, part, partition, state }: Finding,
-  internal: InternalTopics,
-): Promise<Offsets> {
+async function offsetsInState(finding: Finding, internal: InternalTopics): Promise<Offsets> {
+  const { client, group, part, partition, state } = finding
   const { changelogs, topicIds, offsets } = state.position
   const known = [...internal.keys()].filter((topic) => topicIds[topic] !== undefined)
   const kept = known.filter((topic) => topicIds[topic] === internal.get(topic)?.topicId)
@@ -180,6 +187,7 @@ async function offsetsInState(
       { fix: `${SET_OFFSETS} Or delete all internal topics of the application: it then begins anew.` },
     )
   const isUsable = deleted.length === 0 && part.sources.some(({ topic }) => offsets[topic] !== undefined)
+  if (await hasOnlyNewInputs(finding)) return isUsable ? offsets : {}
   for (const store of part.stores) {
     if (store.source !== undefined) continue
     const topic = changelogOf(group, store)
@@ -193,6 +201,17 @@ async function offsetsInState(
       )
   }
   return isUsable ? offsets : {}
+}
+
+/** Whether all inputs were created again since the last commit. Then the state contains none of their records. */
+async function hasOnlyNewInputs({ client, part, state, processed }: Finding): Promise<boolean> {
+  for (const { topic, role } of part.sources) {
+    const last = role === 'repartition' ? undefined : await processed.lastOf(topic)
+    if (last === undefined) return false
+    const { topicId } = await client.admin.describeTopic(topic)
+    if ((aboutIn(last).id ?? topicId) === topicId || state.position.topicIds[topic] === topicId) return false
+  }
+  return true
 }
 
 async function hasRecords(client: Client, place: Assignment): Promise<boolean> {

@@ -1,7 +1,8 @@
-import { json } from '@millrace/client'
+import { json, type NewOffset } from '@millrace/client'
 import { type App, count, type Stream, streams } from '@millrace/streams'
 import type { TestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
+import { aboutIn, metadataOf, timesIn } from '../../src/run/offset-metadata.ts'
 import { startCluster, startWorker, stateFolder } from './workers.ts'
 
 // An operator sets the offsets of the group while no worker runs.
@@ -86,3 +87,71 @@ it('refuses to count records twice behind an internal topic, and computes a step
   await using _ = await startWorker(cluster, counting('again'), { stateDir, dropState: ['totals'] })
   expect(await results(cluster, 4)).toEqual(['{"n":1}', '{"n":2}', '{"n":1}', '{"n":2}'])
 })
+
+const totals = (name = 'totals'): App => shop((orders) => orders.aggregate(name, { n: count() }).to('out'))
+
+async function runUntil(cluster: TestCluster, wanted: number, stateDir: string): Promise<void> {
+  await using _ = await startWorker(cluster, totals(), { stateDir })
+  await results(cluster, wanted)
+}
+
+async function startOnce(cluster: TestCluster, stateDir: string): Promise<void> {
+  await using worker = await startWorker(cluster, totals(), { stateDir })
+  await expect.poll(() => worker.tasks, { timeout: 60_000 }).toMatchObject([{ state: 'running' }])
+}
+
+/** Resolves with the message with which a worker stops, or when it has written more results than these. */
+async function outcomeOf(cluster: TestCluster, stateDir: string, known: number): Promise<string> {
+  await using worker = await startWorker(cluster, totals(), { stateDir })
+  let message = ''
+  worker.finished.catch((error: Error) => (message = error.message))
+  const isOver = async (): Promise<boolean> => message !== '' || (await cluster.records('out')).length > known
+  await expect.poll(isOver, { timeout: 60_000 }).toBe(true)
+  return message
+}
+
+it('goes on with its state on another disk if its only input was created again, and it may', async () => {
+  await using cluster = await startCluster({ topics: { orders: { records: [order, order] } } })
+  await runUntil(cluster, 2, await stateFolder())
+  await cluster.client.admin.deleteTopic('orders')
+  await cluster.client.admin.createTopic({ name: 'orders' })
+  await cluster.send('orders', [order])
+  const stateDir = await stateFolder()
+  expect(await outcomeOf(cluster, stateDir, 2)).toContain('the topic was deleted and created again')
+  await using _ = await startWorker(cluster, totals(), { stateDir, onOutOfRange: 'earliest' })
+  expect((await results(cluster, 3)).at(-1)).toBe('{"n":3}')
+})
+
+it('refuses to go on without the state if a changelog was deleted, until the step has another name', async () => {
+  await using cluster = await startCluster({ topics: { orders: { records: [order, order] } } })
+  const stateDir = await stateFolder()
+  await runUntil(cluster, 2, stateDir)
+  await cluster.client.admin.deleteTopic('shop-totals-changelog')
+  await cluster.send('orders', [order])
+  expect(await outcomeOf(cluster, stateDir, 2)).toContain('A changelog of totals was deleted')
+  await using _ = await startWorker(cluster, totals('again'), { stateDir, dropState: ['totals'] })
+  expect((await results(cluster, 3)).at(-1)).toBe('{"n":1}')
+})
+
+it.each(['the disk', 'a start without records'])(
+  'knows from %s what an earlier release has counted after a rollback',
+  async (source) => {
+    await using cluster = await startCluster({ topics: { orders: { records: [order] } } })
+    const { groups } = cluster.client.admin
+    const copies = 'shop-topology-offsets'
+    const stateDir = await stateFolder()
+    await runUntil(cluster, 1, stateDir)
+    const stale = (await cluster.records(copies)).slice(-1).map(({ key, value }) => ({ key, value }))
+    await cluster.send('orders', [order])
+    await runUntil(cluster, 2, stateDir)
+    // As if that release had made the last commit.
+    await cluster.send(copies, stale)
+    const [last] = (await groups.offsets('shop')) as [NewOffset]
+    const { id, at = 0, lives } = aboutIn(last)
+    await groups.alterOffsets('shop', [{ ...last, metadata: metadataOf(timesIn(last), { id, at, lives }) }])
+    if (source !== 'the disk') await startOnce(cluster, stateDir)
+    await groups.alterOffsets('shop', [{ topic: 'orders', partition: 0, offset: 1 }])
+    const disk = source === 'the disk' ? stateDir : await stateFolder()
+    expect(await outcomeOf(cluster, disk, 2)).toContain('contains the records before offset 2')
+  },
+)
