@@ -7,6 +7,7 @@ import {
   subscribe,
   type Subscriber,
   subscriberStore,
+  withoutKey,
   withoutValue,
 } from '../steps/foreign-key.ts'
 import { readStore } from '../steps/tables.ts'
@@ -48,6 +49,7 @@ export function joinForeignKey(
   const subscriptions = builder.repartition(
     { ...messages, input: subscribing, key: right.key, keyTopic: right.keyTopic },
     `${name}-subscriptions`,
+    { fallback: withoutKey(rightKeys) },
   )
   const subscribers = subscriberStore(`${name}-subscribers`)
   const answering = builder.step({

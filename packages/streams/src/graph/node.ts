@@ -51,8 +51,8 @@ export interface SinkNode {
   readonly partitionOf?: (key: unknown) => number | undefined
   /** Makes the bytes that choose the partition, where equal keys may have other bytes in the record. */
   readonly partitionKey?: Format<unknown>
-  /** What an internal topic gets instead of a value that cannot be written. */
-  readonly fallback?: (value: unknown) => unknown
+  /** What an internal topic gets instead of a row that cannot be written. */
+  readonly fallback?: (row: Row) => Pick<Row, 'key' | 'value'>
 }
 
 /** Handles one row. `input` is the index in the node's `inputs`. */

@@ -26,6 +26,17 @@ export interface Subscriber {
 /** A left key wants the value of a right key, or no longer. */
 export interface Subscription extends Subscriber {
   readonly isOver: boolean
+  /** In a record without a key: the right key, as bytes in Base64, that could not be written. */
+  readonly refused?: string
+}
+
+/** No right row has a key that its schema refuses. Without an answer that says so, the result would keep the partner before. */
+export function withoutKey(rightKeys: TextFormat<unknown>): (unsent: Row) => Pick<Row, 'key' | 'value'> {
+  return ({ key, value }) => ({
+    key: null,
+    // As one that is over, it means nothing to earlier versions.
+    value: { ...(value as Subscription), isOver: true, refused: rightKeys.encode(key) } satisfies Subscription,
+  })
 }
 
 /** The value of the right key `of`, both as bytes in Base64. The value is null if there is none. */
@@ -35,8 +46,8 @@ export interface Answer {
 }
 
 /** A right value that cannot be sent counts as missing, or the result would keep the one before. */
-export function withoutValue(unsent: unknown): Answer {
-  return { of: (unsent as Answer).of, value: null }
+export function withoutValue({ key, value }: Row): Pick<Row, 'key' | 'value'> {
+  return { key, value: { of: (value as Answer).of, value: null } satisfies Answer }
 }
 
 /** Converts keys and values to texts and back, so that messages of any type fit into JSON. */
@@ -172,12 +183,14 @@ export function answer(
       if (error !== undefined) context.failed(error.cause, row)
     }
     return (row, input) => {
-      const of = keys.encode(context.equalKey(row.key))
+      const refused = input === 0 ? (row.value as Subscription).refused : undefined
+      const of = keys.encode(context.equalKey(refused === undefined ? row.key : keys.decode(refused)))
       if (input === 1) {
         for (const to of subscribers.of(of)) send(to, of, { value: row.value, row })
         return
       }
       const { isOver, ...subscriber } = row.value as Subscription
+      if (refused !== undefined) return send(subscriber, of, { value: null, row })
       if (isOver) return subscribers.remove(of, subscriber.from, row.timestamp)
       subscribers.add(of, subscriber, row.timestamp)
       const { value = null, timestamp } = lookup(row.key)

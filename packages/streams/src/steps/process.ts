@@ -1,6 +1,15 @@
 import type { RecordHeader } from '@millrace/client'
 import type { Receive } from '../graph/node.ts'
-import { isTime, LAST_TIME, NO_HEADERS, refusePromise, Row, type RowSource, timerRow } from '../row.ts'
+import {
+  isTime,
+  LAST_TIME,
+  NO_HEADERS,
+  refusePromise,
+  Row,
+  type RowSource,
+  type StreamRecord,
+  timerRow,
+} from '../row.ts'
 import type { StepContext, Timers } from '../task/step-context.ts'
 import type { Store } from '../task/store.ts'
 import { type Expiry, type ExpiringStore, expiringStore } from './expiry.ts'
@@ -79,6 +88,8 @@ class ProcessOperator implements ProcessContext {
   private fired = -Infinity
   /** Those whose entries end. */
   private readonly stores: ExpiringStore<unknown, unknown>[] = []
+  /** Those of `state`. */
+  private readonly all: Store<unknown, unknown>[] = []
   private readonly times: Store<unknown, TimerTimes>
   private readonly emit: (row: Row) => void
   private readonly held: HeldRows
@@ -100,6 +111,7 @@ class ProcessOperator implements ProcessContext {
     for (const [name, { store, expiry }] of Object.entries(step.state)) {
       const entries = expiringStore<unknown, unknown>(context, { store, expiry })
       this.state[name] = this.keyState(entries)
+      this.all.push(context.store(store))
       if (expiry !== null) this.stores.push(entries)
     }
     for (const name of step.outputs) {
@@ -141,7 +153,21 @@ class ProcessOperator implements ProcessContext {
     this.fired = -Infinity
     this.enter(row.key, row)
     for (const store of this.stores) store.expire(row.key, row.timestamp)
-    this.emitAll(this.step.onRecord(row.value, this))
+    try {
+      this.emitAll(this.step.onRecord(row.value, this))
+    } finally {
+      this.checkState(row)
+    }
+  }
+
+  /** A function may have changed a value in place after it has set it. The commit could not tell whose error that is. */
+  private checkState(row: StreamRecord): void {
+    for (const store of this.all)
+      try {
+        store.checkAgain?.(row.key)
+      } catch (error) {
+        this.context.failed(error, row)
+      }
   }
 
   /**
@@ -207,6 +233,7 @@ class ProcessOperator implements ProcessContext {
       } catch (error) {
         this.context.failed(error, timerRow(key, time))
       }
+      this.checkState(timerRow(key, time))
     }
   }
 

@@ -128,14 +128,26 @@ class SlidingOperator {
     if (instants.length === 0 && (closed ?? end) <= end) this.slides.delete(key, end)
   }
 
-  private emitResult(key: unknown, start: number, states: States, from: Pick<Row, 'timestamp' | 'headers'>): void {
+  private emitResult(key: unknown, start: number, states: Merged, from: Pick<Row, 'timestamp' | 'headers'>): void {
     try {
+      if (states instanceof FailedMerge) throw states.error
       this.emit(new Row(key, { key, start, end: start + this.sizeMs, ...this.step.combined.result(states) }, from))
     } catch (error) {
       this.context.failed(error, timerRow(key, from.timestamp))
     }
   }
 }
+
+/** Stands for the aggregates of instants that cannot be merged. Only the windows that have all of them fail. */
+class FailedMerge {
+  readonly error: unknown
+
+  constructor(error: unknown) {
+    this.error = error
+  }
+}
+
+type Merged = States | FailedMerge
 
 /**
  * The aggregates of windows with these starts, which are in order; empty windows are left out. Each instant is merged twice at most, however many windows it is
@@ -148,14 +160,21 @@ function* windowStates(
     sizeMs,
     combined,
   }: { readonly starts: readonly number[]; readonly sizeMs: number; readonly combined: Combined<unknown> },
-): Generator<readonly [start: number, states: States]> {
-  const merge = (a: States | undefined, b: States | undefined): States | undefined =>
-    a === undefined ? b : b === undefined ? a : combined.merge(a, b)
+): Generator<readonly [start: number, states: Merged]> {
+  const merge = (a: Merged | undefined, b: Merged | undefined): Merged | undefined => {
+    if (a === undefined || b instanceof FailedMerge) return b
+    if (b === undefined || a instanceof FailedMerge) return a
+    try {
+      return combined.merge(a, b)
+    } catch (error) {
+      return new FailedMerge(error)
+    }
+  }
   let from = 0
   let to = 0
   let blockEnd = 0
-  let back: (States | undefined)[] = []
-  let front: States | undefined
+  let back: (Merged | undefined)[] = []
+  let front: Merged | undefined
   for (const start of starts) {
     for (; to < instants.length && (instants[to] as Instant).time <= start + sizeMs; to++)
       front = merge(front, (instants[to] as Instant).states)

@@ -86,7 +86,8 @@ function changeWriter(node: SinkNode, { send, rules, now }: Destination): (row: 
     const { key, value, old, timestamp } = row
     if (old === null && node.fallback === undefined) return write(row)
     if (isWritten(row)) return
-    isWritten(new Row(key, node.fallback?.(value) ?? null, { timestamp, headers: NO_HEADERS }, old))
+    const instead = node.fallback?.(row) ?? { key, value: null }
+    isWritten(new Row(instead.key, instead.value, { timestamp, headers: NO_HEADERS }, old))
     if (value !== null) write(new Row(key, value, row))
   }
 }

@@ -13,6 +13,8 @@ export interface Store<K, V> {
   /** `timestamp` is the event time of the value. The record in the changelog has it, too. */
   set(key: K, value: V, timestamp: number): void
   delete(key: K, timestamp: number): void
+  /** For values that a program may have changed in place all the same. Throws if `set` would now, and the key then has its value as it was set. */
+  checkAgain?(key: K): void
 }
 
 export interface StoreEntry<V> {
@@ -156,6 +158,12 @@ export class TaskStore<K, V> implements Store<K, V> {
   delete(key: K, timestamp: number): void {
     const entry = this.entry(key)
     if (entry.value !== undefined) this.change(entry, undefined, timestamp)
+  }
+
+  checkAgain(key: K): void {
+    if (!this.checks) return
+    const entry = this.entry(key)
+    if (entry.isDirty) this.check(entry, entry.value)
   }
 
   /** The changes since the last call, each key once. They must be committed, or the task be given up. Throws `UnstorableError`. */

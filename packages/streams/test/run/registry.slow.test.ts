@@ -1,4 +1,5 @@
 import { createServer } from 'node:http'
+import { json } from '@millrace/client'
 import { schemaRegistry } from '@millrace/registry'
 import { type Registry, startRegistry, topicLog } from '@millrace/registry-server'
 import { type App, type Stream, streams, testDriver } from '@millrace/streams'
@@ -121,4 +122,35 @@ it('runs without a cluster and a registry in a test', () => {
     { before: 1, now: 2n ** 62n },
     { before: 2n ** 62n, now: 3 },
   ])
+})
+
+it('a join by a foreign key loses the old partner if only the schema refuses the key', async () => {
+  await using cluster = await startCluster({ topics: { orders: {}, users: {} }, timeoutMs: 60_000 })
+  const [port = 0] = await freePorts(1)
+  const running = await startAt(port, cluster)
+  const key = schemaRegistry({ url: `http://127.0.0.1:${port}` }).avro<string>({ schema: '"string"' })
+  await cluster.client.producer({ key }).send({ topic: 'users', key: 'ada', value: '"Ada"' })
+  const app = streams('orders')
+  app
+    .table('orders', { value: json() })
+    .join(
+      'named',
+      app.table('users', { key, value: json<string>() }),
+      { key: (user) => user as string },
+      (_, name) => name,
+    )
+    .to('out')
+  {
+    await using _ = await startWorker(cluster, app, { stateDir: await stateFolder(), onError: 'skip' })
+    const last = async (): Promise<unknown> => (await cluster.records('out')).at(-1)?.value
+    for (const [value, result] of [
+      ['"ada"', '"Ada"'],
+      ['42', null],
+      ['"ada"', '"Ada"'],
+    ] as const) {
+      await cluster.send('orders', [{ key: 'a', value }])
+      await expect.poll(last).toBe(result)
+    }
+  }
+  await running.close()
 })

@@ -209,3 +209,39 @@ it('a timestamp in nanoseconds does not keep hopping windows from going on', () 
   expect(failed).toMatchObject([{ step: 'counts', input: { offset: 0 } }])
   expect(driver.store('counts').get('b')).toEqual({ n: 1 })
 })
+
+it.each(['onChange', 'onClose'] as const)('a merge that fails takes no other sliding window with it: %s', (emit) => {
+  const results = (n: Aggregate<number, number, number>): { n: number }[] => {
+    const app = streams('counts')
+    numbers(app, 'in').window({ sliding: '1s', late: '1m' }).aggregate('counts', { n }, { emit }).to('out')
+    const driver = testDriver(app, { now: 10_000, onError: () => undefined })
+    for (const ms of [100, 200, 1150, 2100, 300])
+      driver.topic('in').send({ key: 'a', value: 1, timestamp: 10_000 + ms })
+    driver.advance('1h')
+    return driver.topic('out').readValues() as { n: number }[]
+  }
+  const upToTwo = { ...count<number>(), merge: (a: number, b: number) => (a + b > 2 ? refuse('three') : a + b) }
+  expect(results(upToTwo)).toEqual(results(count()).filter(({ n }) => n <= 2))
+})
+
+it('a value that cannot be stored because it was changed after it was set is an error of its record', () => {
+  const app = streams('ids')
+  const format = json<[number, unknown][]>()
+  const ids = {
+    encode: (map: Map<number, unknown>) => format.encode([...map]),
+    decode: (bytes: Uint8Array) => new Map(format.decode(bytes)),
+  }
+  numbers(app, 'in').process('ids', {
+    state: { ids },
+    onRecord(id, { state }) {
+      const map = state.ids.get() ?? new Map<number, unknown>()
+      state.ids.set(map)
+      map.set(id, id < 0 ? BigInt(id) : id)
+    },
+  })
+  const failed: StepError[] = []
+  const driver = testDriver(app, { onError: (error) => failed.push(error) })
+  for (const value of [1, -1, 2]) driver.topic('in').send({ key: 'a', value })
+  expect([...(driver.store<Map<number, unknown>>('ids-ids').get('a')?.keys() ?? [])]).toEqual([1, 2])
+  expect(failed).toMatchObject([{ step: 'ids', input: { offset: 1 } }])
+})
