@@ -16,6 +16,8 @@ import { type NodeProcess, ProcessCluster } from '../src/cluster/process-cluster
 const REPLICATED = 'replicated'
 const ALONE = 'alone'
 const NUMBER_OF_RECORDS = 200
+/** Detects a process that does not end. On a busy machine its start alone can take 15 s. */
+const END_MS = 120_000
 
 async function fill(cluster: ProcessCluster, view: ClusterView, topic: string): Promise<string[]> {
   const leader = (await view.partition(topic)).leader
@@ -152,14 +154,15 @@ describe('a cluster with two of three log directories wiped', () => {
     expect(led.map(({ event }) => event)).not.toContain('this node is the active controller')
   })
 
-  it('logs on the wiped nodes that they are new in an existing cluster', () => {
+  it('logs on the wiped nodes that they are new in an existing cluster', async () => {
     for (const id of wiped) {
-      const events = cluster
-        .node(id)
-        .lines(linesBefore.get(id))
-        .map(({ event }) => event)
-      expect(events).toContainEqual(expect.stringMatching(/^formatted the new log directory/))
-      expect(events).toContain('joining an existing cluster')
+      const events = (): readonly string[] =>
+        cluster
+          .node(id)
+          .lines(linesBefore.get(id))
+          .map(({ event }) => event)
+      await expect.poll(events).toContain('joining an existing cluster')
+      expect(events()).toContainEqual(expect.stringMatching(/^formatted the new log directory/))
     }
   })
 
@@ -199,7 +202,7 @@ describe('a log directory with other content', () => {
   async function refusal(): Promise<{ exitCode: number | null; said: string }> {
     const before = node.errors().length
     node.start()
-    const exitCode = await node.ended(15_000)
+    const exitCode = await node.ended(END_MS)
     return { exitCode, said: node.errors().slice(before) }
   }
 
@@ -290,7 +293,7 @@ describe('a second process', () => {
     const child = spawn(process.execPath, [CLI, 'server', '--config', file], { stdio: ['ignore', 'pipe', 'pipe'] })
     let said = ''
     for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk: Buffer) => (said += chunk.toString()))
-    const late = setTimeout(() => child.kill('SIGKILL'), 15_000)
+    const late = setTimeout(() => child.kill('SIGKILL'), END_MS)
     const [exitCode] = (await once(child, 'exit')) as [number | null]
     clearTimeout(late)
     return { exitCode, said }
