@@ -163,6 +163,7 @@ export class ProcessedOffsets {
   /** By topic. */
   private async read(): Promise<ReadonlyMap<string, Processed>> {
     const { client, partition } = this.parts
+    await this.checkHidden()
     const found = new Map<string, Processed>()
     for await (const { key, value } of client.consumer({ assign: [{ topic: this.topic }], until: 'end' })) {
       if (key === null || value === null || !Buffer.from(key).toString().endsWith(`-${partition}`)) continue
@@ -171,6 +172,26 @@ export class ProcessedOffsets {
     }
     return found
   }
+
+  /** All tasks share the partition, so a transaction that another one has left open hides the later commits of this one. Rejects until it has ended. */
+  private async checkHidden(): Promise<void> {
+    const { client, part, partition } = this.parts
+    const place = { topic: this.topic, partition: 0 }
+    const [stable] = await client.admin.partitionOffsets([place], 'last-stable')
+    if (typeof stable !== 'number') throw unreadable(this.topic, 'it has no leader')
+    const keys = new Set(part.sources.map(({ topic }) => `${topic}-${partition}`))
+    const assign = [{ ...place, from: { offset: stable } }]
+    for await (const { key } of client.consumer({ assign, until: 'end', committedOnly: false }))
+      if (key !== null && keys.has(Buffer.from(key).toString()))
+        throw unreadable(this.topic, `a transaction at offset ${stable} is still open`)
+  }
+}
+
+function unreadable(topic: string, why: string): MillraceError {
+  return new MillraceError('REQUEST_REFUSED', `The last commit of the task cannot be read from ${topic} now: ${why}.`, {
+    retriable: true,
+    fix: 'Wait: the task tries again by itself.',
+  })
 }
 
 /** Earlier versions of this library have written it only into the state itself. */

@@ -133,6 +133,28 @@ it('refuses to go on without the state if a changelog was deleted, until the ste
   expect((await results(cluster, 3)).at(-1)).toBe('{"n":1}')
 })
 
+it('waits for a transaction of another task that hides its last commit', async () => {
+  await using cluster = await startCluster({ topics: { orders: { records: [order] } } })
+  await runUntil(cluster, 1, await stateFolder())
+  await using other = cluster.client.producer({ transactionalId: 'other', transactionTimeoutMs: 600_000 })
+  const [sent, end] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  const open = other.transaction(async (transaction) => {
+    await transaction.send({ topic: 'shop-topology-offsets', key: 'orders-7', value: '{}' })
+    sent.resolve()
+    await end.promise
+  })
+  await sent.promise
+  await cluster.send('orders', [order])
+  await runUntil(cluster, 2, await stateFolder())
+  await cluster.client.admin.groups.alterOffsets('shop', [{ topic: 'orders', partition: 0, offset: 1 }])
+  await using worker = await startWorker(cluster, totals(), { stateDir: await stateFolder() })
+  const stopped = worker.finished.catch((error: Error) => error.message)
+  await expect.poll(() => worker.tasks[0]?.error?.message, { timeout: 60_000 }).toContain('is still open')
+  end.resolve()
+  await open
+  expect(await stopped).toContain('contains the records before offset 2')
+})
+
 it.each(['the disk', 'a start without records'])(
   'knows from %s what an earlier release has counted after a rollback',
   async (source) => {
