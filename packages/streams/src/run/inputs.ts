@@ -48,6 +48,11 @@ export class Inputs {
     return Math.floor(this.startedAt + now - standsStillMs)
   }
 
+  /** `clock` as if it never stood still. */
+  get now(): number {
+    return Math.floor(this.startedAt + performance.now())
+  }
+
   /** Null when a record must arrive first. */
   next(): ConsumedRecord | null {
     if (this.failure !== null) throw this.failure.error

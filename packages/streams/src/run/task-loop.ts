@@ -345,6 +345,7 @@ export class TaskLoop {
       global,
       send: (record) => this.send(record),
       rules: (topic) => this.written.rules(topic),
+      now: () => this.inputs.now,
       answered: () => this.inputs.changed(),
       mustPause: () => performance.now() >= this.turnEndsAt || this.task.isFull,
       holdsTimers: () => this.isSettling || this.task.isFull,

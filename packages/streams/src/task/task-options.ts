@@ -31,6 +31,8 @@ export interface TaskHost {
   send(record: OutputRecord): void
   /** What a topic that the task writes takes now. Default: everything. */
   rules?(topic: string): TopicRules
+  /** The clock of `advance` at this moment, without its standstills. Timeouts count from it, because the last call of `advance` can be long ago. */
+  now?(): number
   /** A row has left an asynchronous step. */
   answered?(): void
   /** Whether this call has taken long. Then the rest of the timers that are due waits for the next call of `advance`. */

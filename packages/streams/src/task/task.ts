@@ -335,7 +335,7 @@ export class Task {
       resume: (row, run) => {
         this.outsideOfCalls(() => errors.within(this.inputs.get(row) ?? null, () => errors.guarded(step, run)(row, 0)))
       },
-      after: (ms, run) => this.pending.at(this.now + ms, run),
+      after: (ms, run) => this.pending.at(Math.max(this.now, this.host.now?.() ?? 0) + ms, run),
       watch: (giveUp) => this.pending.watch(giveUp),
       onDrain: (run) => this.pending.onDrain(run),
       limit: (isFull) => this.pending.limit(isFull),

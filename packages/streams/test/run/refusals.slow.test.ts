@@ -111,6 +111,20 @@ it('commits a backlog for slow calls in parts', async () => {
   expect(await cluster.records('out', { count: 200, ...PATIENT })).toHaveLength(200)
 })
 
+it('gives a call its whole timeout after the record has waited for its schema', async () => {
+  await using cluster = await startCluster({ topics: { in: { records: [{ value: '1' }] } } })
+  let loadedAt = Infinity
+  const prepareDecode = (): Promise<void> => sleep(600).then(() => void (loadedAt = performance.now()))
+  const app = streams('calls')
+  app
+    .stream('in', { value: { ...json<number>(), prepareDecode } })
+    .mapAsync(() => new Promise<number>(() => undefined), { timeout: '500ms' })
+    .to('out')
+  const stopped = startWorker(cluster, app, { stateDir: await stateFolder() }).then(({ finished }) => finished)
+  await expect(stopped).rejects.toThrow('no result after 500 ms')
+  expect(performance.now() - loadedAt).toBeGreaterThan(490)
+})
+
 it('reads its input beside timers that are always due', async () => {
   const records = ['a', 'b', 'c'].map((key) => ({ key, value: '1' }))
   await using cluster = await startCluster({ topics: { in: { records } } })
