@@ -38,6 +38,8 @@ export class GlobalTables {
       idleMs,
       cachedEntries: CACHED_ENTRIES,
       writers: {},
+      // A value that cannot be stored is an error of its record.
+      checksState: settings.onError !== 'fail',
       host: {
         read: (store, key) => state.get(store, key),
         timerKeys: () => [],

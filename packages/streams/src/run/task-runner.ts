@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ErrorCode, doubled, isRetriable } from '@millrace/base'
-import { KafkaError, type WorkGroup } from '@millrace/client'
+import { KafkaError, SendAllError, type WorkGroup } from '@millrace/client'
 import { nameOfPart, type Part } from '../graph/topology.ts'
 import type { Lates } from '../task/task-options.ts'
 import { AtLeastOnce, ExactlyOnce, type Outputs } from './outputs.ts'
@@ -137,7 +137,7 @@ export class TaskRunner {
       await outputs.begin()
       await using opened = await openTaskState({ client, topology, settings, part, id, signal: this.ending.signal })
       this.state = opened.state
-      await this.runWith(opened, outputs)
+      await this.runWith(opened, outputs, batching.maxBatchBytes)
     } finally {
       this.lastChanges = this.changes
       this.state = null
@@ -170,7 +170,7 @@ export class TaskRunner {
     }
   }
 
-  private async runWith({ state, snapshots }: TaskState, given: Outputs): Promise<void> {
+  private async runWith({ state, snapshots }: TaskState, given: Outputs, batchBytes: number): Promise<void> {
     const { client, topology, part, partition, settings } = this.parts
     const { signal } = this.ending
     const { log } = settings
@@ -203,6 +203,8 @@ export class TaskRunner {
     const hasAll = (): Promise<boolean> => isComplete({ ...restoring, begins })
     const saveState = async (): Promise<void> => {
       if (snapshots?.isDue === true && !signal.aborted) await snapshots.take(state, hasAll)
+      // A producer keeps the batch size with which it began.
+      if (this.written.maxBatchBytes > batchBytes) this.restart()
     }
     const ending = AbortSignal.any([signal, this.restarting.signal])
     const dropped = this.dropping.signal
@@ -235,7 +237,20 @@ const MAY_PASS: ReadonlySet<number> = new Set([
   ErrorCode.OFFSET_OUT_OF_RANGE,
 ])
 
+/** What the other records of a transaction get when it has ended, for example because one was not acknowledged in time. */
+const AFTER_THE_END: ReadonlySet<number> = new Set([
+  ErrorCode.TRANSACTION_ABORTABLE,
+  ErrorCode.INVALID_TXN_STATE,
+  ErrorCode.INVALID_PRODUCER_ID_MAPPING,
+  ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
+  ErrorCode.UNKNOWN_PRODUCER_ID,
+])
+
 function isPassing(error: Error & { readonly maybeCommitted?: boolean }): boolean {
   if (isRetriable(error) || error.maybeCommitted === true) return true
+  if (error instanceof SendAllError)
+    return error.outcomes.every(
+      (one) => !(one instanceof Error) || isPassing(one) || (one instanceof KafkaError && AFTER_THE_END.has(one.code)),
+    )
   return error instanceof KafkaError && MAY_PASS.has(error.code)
 }

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, isRetriable } from '@millrace/base'
 import { BatchError, type Client, type ConfigEntry, KafkaError, SendAllError } from '@millrace/client'
 import { changelogOf, type Part } from '../graph/topology.ts'
 import { StepError } from '../task/step-error.ts'
@@ -85,7 +85,7 @@ export class WrittenTopics {
     const isUnstorable = error instanceof UnstorableError
     const isRefused =
       error instanceof RefusedCommit || (error instanceof StepError && error.cause instanceof RefusedError)
-    if (error instanceof SendAllError && error.outcomes.some(isAborted)) {
+    if (error instanceof SendAllError && error.outcomes.some(isAborted) && !error.outcomes.some(endsTransaction)) {
       // This is all that a transaction says about a batch that was too large.
       this.learnedBatchBytes = this.maxBatchBytes / 4
       this.learnedAt = performance.now()
@@ -120,6 +120,11 @@ export class WrittenTopics {
 
 function isAborted(outcome: unknown): boolean {
   return outcome instanceof KafkaError && outcome.code === ErrorCode.TRANSACTION_ABORTABLE
+}
+
+/** A reason for an abort that has nothing to do with sizes. */
+function endsTransaction(outcome: unknown): boolean {
+  return isRetriable(outcome) || (outcome instanceof KafkaError && outcome.code === ErrorCode.INVALID_PRODUCER_EPOCH)
 }
 
 export function rulesOf(configs: readonly Pick<ConfigEntry, 'name' | 'value'>[]): TopicRules {

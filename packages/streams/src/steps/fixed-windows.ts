@@ -3,6 +3,7 @@ import type { Receive } from '../graph/node.ts'
 import { NO_HEADERS, Row } from '../row.ts'
 import type { WindowKey } from '../task/keys.ts'
 import type { StepContext } from '../task/step-context.ts'
+import { RefusedError } from '../task/topic-rules.ts'
 import { closingTimers } from './closing-timers.ts'
 import { isIncomplete } from './incomplete.ts'
 import type { WindowBounds } from './window-bounds.ts'
@@ -47,7 +48,13 @@ export function fixedWindows(step: WindowStep, bounds: WindowBounds): (context: 
       const { value: state } = states.entry(at)
       if (step.emit === 'onChange' || state === undefined || CLOSED in state) return
       const timestamp = end - 1
-      if (!isPast) states.set(at, { ...state, [CLOSED]: end }, timestamp)
+      try {
+        if (!isPast) states.set(at, { ...state, [CLOSED]: end }, timestamp)
+      } catch (error) {
+        if (!(error instanceof RefusedError)) throw error
+        // The state has no room for the mark, which alone is needed from now on.
+        states.set(at, { [CLOSED]: end }, timestamp)
+      }
       emitResult(at, state, { timestamp, headers: NO_HEADERS })
     }
     const setTimer = closingTimers(context, {

@@ -3,6 +3,7 @@ import type { Receive } from '../graph/node.ts'
 import { NO_HEADERS, Row, timerRow } from '../row.ts'
 import type { StepContext, Timers } from '../task/step-context.ts'
 import type { Store } from '../task/store.ts'
+import { RefusedError } from '../task/topic-rules.ts'
 import { passLate, type WindowStep } from './fixed-windows.ts'
 import { isIncomplete } from './incomplete.ts'
 
@@ -101,7 +102,14 @@ class SessionOperator {
     const over = all.filter((session) => !session.isClosed && this.isOver(session, time))
     if (over.length > 0) {
       const next = all.map((session) => (over.includes(session) ? { ...session, isClosed: true as const } : session))
-      this.sessions.set(key, next, latestEnd(all))
+      try {
+        this.sessions.set(key, next, latestEnd(all))
+      } catch (error) {
+        if (!(error instanceof RefusedError)) throw error
+        // The state has no room for the marks. Sessions that stayed open would keep it full for ever.
+        const others = all.filter((session) => !over.includes(session))
+        this.sessions.set(key, others, latestEnd(all))
+      }
     }
     this.setTimer(
       all.filter((session) => !session.isClosed && !over.includes(session)),

@@ -1,6 +1,7 @@
 import { json } from '@millrace/client'
-import { count, StepError, type Stream, streams, testDriver } from '@millrace/streams'
-import { expect, it } from 'vitest'
+import { collect, count, StepError, type Stream, streams, testDriver } from '@millrace/streams'
+import { expect, it, onTestFinished } from 'vitest'
+import { NO_RULES } from '../../src/task/topic-rules.ts'
 
 function failing(): ReturnType<typeof streams> {
   const app = streams('failing')
@@ -78,4 +79,26 @@ it('a function that changes a value of the state fails in a test', () => {
     .to('out')
   const driver = testDriver(app)
   expect(() => driver.topic('users').send({ key: 'a', value: { name: 'ada' } })).toThrow(/read only property 'name'/)
+})
+
+it.each([{ tumbling: '1m' }, { session: '1m' }] as const)('a window %j whose state is full has a result', (window) => {
+  const { mostBytes } = NO_RULES
+  Object.assign(NO_RULES, { mostBytes: 400 })
+  onTestFinished(() => void Object.assign(NO_RULES, { mostBytes }))
+  const app = streams('full')
+  const input = app.stream('in', { value: json<number>() }) as Stream<string, number>
+  input
+    .window(window as { session: '1m' })
+    .aggregate('lists', { all: collect<number>() }, { emit: 'onClose' })
+    .map(({ all }) => all.length)
+    .to('out')
+  let failed = 0
+  const driver = testDriver(app, { onError: () => failed++ })
+  for (let index = 0; index < 150; index++) driver.topic('in').send({ key: 'a', value: 1 })
+  const taken = 150 - failed
+  expect(taken).toBeLessThan(150)
+  driver.advance('1h')
+  driver.topic('in').send({ key: 'a', value: 1 })
+  driver.advance('1h')
+  expect(driver.topic('out').readValues()).toEqual([taken, 1])
 })
