@@ -15,7 +15,8 @@ import { testProjectKinds, TOOLS } from './project-kinds.ts'
 import { HAS_WINE, runOnWindows } from '../src/windows/wine.ts'
 
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))))
-const INSTALL_TIMEOUT_MS = 900_000
+/** Detects a hang. Two builds and six installations run side by side, and on a busy machine they take a quarter of an hour. */
+const INSTALL_TIMEOUT_MS = 2_400_000
 /** The package that contains Node 22. npm has none for other platforms. */
 const NODE_22 = {
   linux: `node-linux-${process.arch}`,
