@@ -1,5 +1,5 @@
 import { MillraceError } from '@millrace/base'
-import type { Client, Consumer } from '@millrace/client'
+import type { Client, Consumer, ConsumerOptions } from '@millrace/client'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Clock, PROCESS_CLOCK } from '../../src/topic/clock.ts'
@@ -49,7 +49,7 @@ class Link {
       this.failures--
       throw new MillraceError('UNREACHABLE', 'the brokers do not answer', { retriable: true })
     }
-    const consumer: Client['consumer'] = (options) => {
+    const consumer = (options: ConsumerOptions) => {
       this.failures += this.failuresOfConsumer
       this.failuresOfConsumer = 0
       const created = cluster.client.consumer(options)
