@@ -108,8 +108,10 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
 
     it('keep the newer value when records are read again, and count them', async () => {
       await using sink = await run()
-      await sink.put([record('replayed', 'k', { n: 1 }), record('replayed', 'k', { n: 2 })])
-      await sink.put([record('replayed', 'k', { n: 1 }, { offset: 0 })])
+      // A record that is read again has its timestamp, too. That is its version if the server was slow to create the index.
+      const first = record('replayed', 'k', { n: 1 }, { offset: 0, timestamp: 1_000 })
+      await sink.put([first, record('replayed', 'k', { n: 2 }, { timestamp: 2_000 })])
+      await sink.put([first])
       expect(await documents('replayed')).toEqual({ k: { n: 2 } })
       expect(sink.told.gauges.get('outdated_records')).toBe(1)
     })
