@@ -37,6 +37,8 @@ export class Rollout {
   private readonly changes = new EventEmitter().setMaxListeners(0)
   /** The worker of the newest version to which this one yields. */
   private successor: Member | undefined
+  /** The workers of older versions with other tasks, until they have yielded. */
+  private predecessors: readonly Member[] = []
   private isWaiting = false
 
   constructor(parts: RolloutParts) {
@@ -54,9 +56,13 @@ export class Rollout {
     return { sharesTasksFrom: history.sharesTasksFrom, tasksOf: this.tasksOf, hasYielded }
   }
 
-  /** For the leader of the group. Parts that only a newer version has get their tasks when one of its workers leads, or when this one has yielded. */
+  /**
+   * For the leader of the group. Parts that only a newer version has get their tasks when one of its workers leads, or when this one has yielded. Those of an older version
+   * keep theirs until it has yielded, or nobody would read their topics.
+   */
   countOf(work: string): number {
-    return (this.successor?.tasksOf ?? this.tasksOf)[work] ?? 0
+    const versions = [this.successor?.tasksOf ?? this.tasksOf, ...this.predecessors.map((one) => one.tasksOf)]
+    return versions.find((counts) => counts?.[work] !== undefined)?.[work] ?? 0
   }
 
   /** The group has divided the tasks, and none of them has been started yet. */
@@ -67,8 +73,8 @@ export class Rollout {
       .filter(({ sharesTasksFrom = 0 }) => sharesTasksFrom > version)
       .toSorted((a, b) => b.version - a.version)
     this.successor = before !== undefined || newer.some(({ tasks }) => tasks.length > 0) ? newer[0] : undefined
-    const older = members.filter((one) => one.version < history.sharesTasksFrom && one.hasYielded !== true)
-    this.isWaiting = this.successor !== undefined || older.length > 0
+    this.predecessors = members.filter((one) => one.version < history.sharesTasksFrom && one.hasYielded !== true)
+    this.isWaiting = this.successor !== undefined || this.predecessors.length > 0
     if (this.isWaiting && !wasWaiting) {
       log.info(
         { version },

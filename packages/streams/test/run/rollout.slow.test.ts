@@ -140,6 +140,28 @@ it.each(['separates', 'joins'])(
   },
 )
 
+// The joined part has the name of its first topic. With one of the two names, the old worker keeps its only task.
+it.each([
+  ['orders', 'refunds'],
+  ['refunds', 'orders'],
+])('all inputs are read while a new worker that joins %s and %s leads the group without a task', async (...topics) => {
+  await using cluster = await startCluster({ topics: { orders: {}, refunds: {} } })
+  const start = async (isNext: boolean): Promise<Worker> => {
+    const app = streams('shop')
+    if (isNext) app.stream(topics).to('all')
+    else for (const topic of topics.toSorted()) app.stream(topic).to('all')
+    return startWorker(cluster, app, { stateDir: await stateFolder() })
+  }
+  await using first = await start(false)
+  await using _ = await start(true)
+  await using second = await start(false)
+  await expect.poll(() => second.tasks).toMatchObject([{ state: 'running' }])
+  await first.close()
+  for (const topic of topics) await cluster.send(topic, [{ value: topic }])
+  const all = await cluster.records('all', { count: 2, timeoutMs: 60_000 })
+  expect(all.map(({ value }) => value ?? '').toSorted()).toEqual(['orders', 'refunds'])
+})
+
 /** Lets a new version process a record while a worker of the old one stands by, and takes it back. Returns that worker. */
 async function tried(cluster: TestCluster, [before, after]: readonly [App, App]): Promise<Worker> {
   await using replaced = await startWorker(cluster, before, { stateDir: await stateFolder() })
