@@ -74,12 +74,14 @@ start() {
   set -m
   serve >>"$dir/log" 2>&1 </dev/null &
   set +m
-  echo $! >"$dir/pid"
+  pid=$!
+  echo "$pid" >"$dir/pid"
   within 180 settled || { crash; fail "did not answer within 180 s: $(tail -n 5 "$dir/log")"; }
   alive || fail "ended while it started: $(tail -n 5 "$dir/log")"
 }
 
-settled() { ! alive || { listening && answers; }; }
+# While it starts, PostgreSQL is in the folder of its programs for a moment, so `alive` would not recognise it.
+settled() { [ ! -e "/proc/$pid/cwd" ] || { listening && answers; }; }
 
 # The children are killed too (PostgreSQL has some). The parent is stopped first, so that it starts no new ones.
 crash() {
