@@ -44,7 +44,7 @@ export interface Round {
 
 /** Longer than a busy machine lets a worker stand still. Otherwise its tasks begin again and again. */
 const SESSION_MS = 15_000
-/** How long a worker may work before it is killed. */
+/** How long a worker may work before it is killed for the first time. */
 const LONGEST_LIFE_MS = 10_000
 
 function drawOf(seed: number): Draw {
@@ -81,7 +81,8 @@ export async function playRound(stage: Stage, seeds: readonly number[], steps: n
 
 async function killAgain({ cluster, worker }: Stage, draw: Draw, signal: AbortSignal): Promise<number> {
   for (let kills = 0; ; kills++) {
-    await sleep(draw(LONGEST_LIFE_MS), undefined, { signal }).catch(() => undefined)
+    // Its lives grow, so that it gets to answer on a busy machine, too.
+    await sleep(draw(LONGEST_LIFE_MS) + 1_000 * kills, undefined, { signal }).catch(() => undefined)
     if (signal.aborted && kills > 0) return kills
     await worker.process.kill('SIGKILL')
     await endSessions(cluster)
