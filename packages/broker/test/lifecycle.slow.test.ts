@@ -334,10 +334,12 @@ describe('ISR changes', () => {
     // All in one turn, so that the partitions begin to lag together also on a busy machine.
     const produces = Array.from({ length: 50 }, (_, at) => cluster.broker(1).produce('t', ['a'], 1, at))
     for (const { error } of await Promise.all(produces)) expect(error).toBe(NONE)
-    const sizes = (): readonly number[] =>
-      cluster.controller.received.flatMap((frame) => (frame.kind === 'alterPartitions' ? [frame.items.length] : []))
-    await eventually(() => expect(sizes().reduce((sum, size) => sum + size, 0)).toBe(50))
-    expect(sizes().length).toBeLessThan(20)
+    const messages = () =>
+      cluster.controller.received.flatMap((frame) => (frame.kind === 'alterPartitions' ? [frame.items] : []))
+    // On a busy machine the ISR of a partition may have changed before.
+    const partitions = () => new Set(messages().flatMap((items) => items.map(({ partition }) => partition)))
+    await eventually(() => expect(partitions().size).toBe(50))
+    expect(messages().length).toBeLessThan(20)
     cluster.controller.onAlter = null
     cluster.controller.dropAll()
     await eventually(() =>
