@@ -1,3 +1,6 @@
+import { execFile } from 'node:child_process'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
 import { describe, expect, inject, it } from 'vitest'
 import { drawPlan } from '../../src/run/plan.ts'
 import { runSeed } from '../../src/run/run.ts'
@@ -11,9 +14,12 @@ describe('random consumer programs', () => {
     expect(counts.valuesRead).toBeGreaterThan(50)
   })
 
+  // In a process of its own, as seeds are repeated. This one has run other files, and what they have left can change a digest.
   it('do the same each time', async () => {
-    const [first, again] = [await runSeed(2, 'consumers'), await runSeed(2, 'consumers')]
-    expect(again.digest).toBe(first.digest)
+    const cli = join(import.meta.dirname, '../../src/cli.ts')
+    const args = '--scenario consumers --first 2 --seeds 1 --repeat 1 --jobs 1'.split(' ')
+    const { stdout } = await promisify(execFile)(process.execPath, [cli, ...args])
+    expect(stdout).toContain('1 seeds ran twice, 0 of them with different digests')
   })
 
   it('read in every way, and meet every obstacle and every fault, within the seeds of CI', () => {
