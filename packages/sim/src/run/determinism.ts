@@ -6,16 +6,17 @@ type NextSeed = () => number | null
 /** Lets some seeds run twice, in different processes if there are several, and compares the digests. Also compares them with those in golden.json. */
 export class DeterminismCheck {
   private readonly repeat: number
-  private readonly kept = keptDigests()
+  private readonly kept: ReadonlyMap<number, string>
   private readonly digests = new Map<number, string>()
   private readonly again: number[] = []
   private repeated = 0
   private different = 0
   private outdated = 0
 
-  /** The first `repeat` seeds run twice. */
-  constructor(repeat: number) {
+  /** The first `repeat` seeds run twice. golden.json has no digests of scenarios. */
+  constructor(repeat: number, scenario?: string) {
     this.repeat = repeat
+    this.kept = scenario === undefined ? keptDigests() : new Map()
   }
 
   get good(): boolean {

@@ -38,7 +38,7 @@ export async function runMany(options: ManyOptions): Promise<boolean> {
   const next = seedsOf(options)
   if (options.json !== true) process.stdout.write(`first seed ${next.first}, Node ${process.version}\n`)
   const repeat = (seed: number): string => repeatCommand(seed, options.scenario)
-  const determinism = options.repeat === undefined ? null : new DeterminismCheck(options.repeat)
+  const determinism = options.repeat === undefined ? null : new DeterminismCheck(options.repeat, options.scenario)
   const seeds = determinism?.withRepeated(next.seed) ?? next.seed
   const draw = (): number | null => (summary.failures.length < MANY_FAILURES ? seeds() : null)
   await runJobs(options, draw, (report) => {
