@@ -23,10 +23,14 @@ const FIRST_TIME = 6_000_000
 const BETWEEN_BATCHES_MS = 600_000
 const REFUSAL = /would lose state|would count twice/
 
-/** A cluster for any number of seeds, one after the other. */
+/** A cluster for any number of seeds, one after the other. Their records are of 1970, so retention would delete them. */
 export function clusterForChanges(): Promise<TestCluster> {
   return createTestCluster({
-    properties: { 'offsets.topic.num.partitions': '1', 'transaction.state.log.num.partitions': '1' },
+    properties: {
+      'log.retention.ms': '-1',
+      'offsets.topic.num.partitions': '1',
+      'transaction.state.log.num.partitions': '1',
+    },
   })
 }
 
