@@ -111,7 +111,7 @@ async function compare(
   return [
     records.length,
     judged(`${topic}, consume`, await printed(cluster, 'consume', topic, '--until-end'), shown),
-    judged(`${topic}, query`, await printed(cluster, 'query', sql), shown),
+    judged(`${topic}, query`, await printed(cluster, 'query', sql, '--max-time', '10m'), shown),
     judged(
       `${topic}, client`,
       await consumed(cluster, topic, format),
