@@ -168,7 +168,7 @@ it.each(['the disk', 'a start without records'])(
     await runUntil(cluster, 2, stateDir)
     // As if that release had made the last commit.
     await cluster.send(copies, stale)
-    const [last] = (await groups.offsets('shop')) as [NewOffset]
+    const last = (await groups.offsets('shop'))[0] as NewOffset
     const { id, at = 0, lives } = aboutIn(last)
     await groups.alterOffsets('shop', [{ ...last, metadata: metadataOf(timesIn(last), { id, at, lives }) }])
     if (source !== 'the disk') await startOnce(cluster, stateDir)
