@@ -162,9 +162,9 @@ export class Site {
     appendFileSync(this.node(id).configFile, `${key}=${value}\n`)
   }
 
-  /** Resolves when more records are written. */
+  /** Resolves when more records are written. The timeout detects a hang, also on a busy machine. */
   async more(): Promise<void> {
-    await progress(this.writer, 50)
+    await progress(this.writer, 50, 120_000)
   }
 
   /** Resolves when all partitions of a topic have all their replicas in sync. */
