@@ -3,6 +3,7 @@ import { causeIn, type ConnectorState, failedTasks, type TaskState } from '../..
 import { countOf } from '../../text/numbers.ts'
 import { momentText, timeText } from '../../text/times.ts'
 import { addressOf, type PageRequest } from '../page.ts'
+import { recordCountOf } from '../topic/record-count.ts'
 import { actionButtons, restartForm } from './connector-actions.ts'
 import { type Chosen, connectorAddress } from './connectors.ts'
 
@@ -145,12 +146,8 @@ function tasksTable(chosen: Chosen, { query }: PageRequest): Markup {
 function deadLetters({ deadLetters: name }: ConnectorState, { snapshot }: PageRequest): Markup {
   const topic = snapshot.topics.get(name ?? '')
   if (topic === undefined) return html``
-  const count = topic.partitions.reduce(
-    (sum, { startOffset, endOffset }) => sum + (endOffset ?? 0) - (startOffset ?? 0),
-    0,
-  )
-  const isCounted = topic.partitions.every(({ startOffset, endOffset }) => startOffset !== null && endOffset !== null)
-  const records = isCounted ? countOf(count, 'record') : 'An unknown number of records'
+  const count = recordCountOf(topic)
+  const records = count === null ? 'An unknown number of records' : countOf(count, 'record')
   return html`<p class="foot">
     <a href="${addressOf(['topics', topic.name])}">${records} in dead letters</a>
   </p>`

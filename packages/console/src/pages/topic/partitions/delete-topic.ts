@@ -4,22 +4,22 @@ import type { TopicState } from '@millrace/findings'
 import { countOf, countText, sizeText } from '../../../text/numbers.ts'
 import { changePanel } from '../../change-panel.ts'
 import { addressOf, type Change, type Changed, type ChangeRequest, type PageRequest, Refusal } from '../../page.ts'
+import { recordCountOf } from '../record-count.ts'
 import { sameTopic } from '../same-topic.ts'
 
 const MOST_GROUPS = 5
 
 /** Shows what is lost with a topic. Its name must be typed. */
 export function deletionPanel(topic: TopicState, { visitor }: PageRequest): Markup {
-  const { name, id, partitions, bytesOnDisks, groups, isInternal } = topic
-  const records = partitions.reduce((sum, { startOffset, endOffset }) => sum + (endOffset ?? 0) - (startOffset ?? 0), 0)
-  const isCounted = partitions.every(({ startOffset, endOffset }) => startOffset !== null && endOffset !== null)
+  const { name, id, bytesOnDisks, groups, isInternal } = topic
+  const records = recordCountOf(topic)
   const size = bytesOnDisks === null ? '' : `, ${sizeText(bytesOnDisks)} on disks,`
   const readers = [...groups.slice(0, MOST_GROUPS), ...(groups.length > MOST_GROUPS ? ['others'] : [])].join(', ')
   return changePanel(
     {
       title: `Delete topic ${name}`,
-      effect: html`Its ${isCounted ? countOf(records, 'record') : 'records'}${size} are deleted and cannot be brought
-      back.
+      effect: html`Its ${records === null ? 'records' : countOf(records, 'record')}${size} are deleted and cannot be
+      brought back.
       ${groups.length > 0 && `${countText(groups.length)} ${groups.length === 1 ? 'group reads' : 'groups read'} it: ${readers}.`}`,
       command: `millrace topic delete ${commandText(name)}`,
       refusal: isInternal ? 'Not possible here: the cluster keeps its own state in this topic.' : null,
