@@ -61,12 +61,12 @@ export class SchemaDecoder {
     for (const record of records) {
       const bytes = record[part]
       const key = bytes === null ? null : schemaKeyOf(bytes, this.contextOf(record))
-      if (key !== null && this.isOpen(key)) open.set(key, record)
+      if (key !== null && this.mustAsk(key)) open.set(key, record)
     }
     return open.size === 0 ? undefined : this.load(registry, open)
   }
 
-  private isOpen(key: SchemaKey): boolean {
+  private mustAsk(key: SchemaKey): boolean {
     const askedMs = this.missing.get(key)
     if (askedMs !== undefined) return performance.now() - askedMs >= ASK_AGAIN_MS
     return !this.answers.has(key) && this.missing.size < MOST_MISSING
@@ -74,7 +74,7 @@ export class SchemaDecoder {
 
   private async load(registry: SchemaRegistry, open: ReadonlyMap<SchemaKey, ConsumedRecord>): Promise<void> {
     for (const [key, record] of open) {
-      if (!this.isOpen(key)) continue
+      if (!this.mustAsk(key)) continue
       try {
         await this.format?.prepareDecode?.(record[this.options.part] as Uint8Array, this.contextOf(record))
         const { type } = await registry.admin.schemaWithId(key)

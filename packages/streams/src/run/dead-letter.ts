@@ -10,7 +10,7 @@ export interface DeadLetterTopic {
   readonly now: number
 }
 
-/** How much of the message of an error a letter keeps that has no room for all of it. A message can quote a whole record. */
+/** The lengths to which an error message is truncated if its dead letter is too large. A message can quote a whole record. */
 const MESSAGE_LENGTHS = [2000, 200, 0]
 
 /**
