@@ -35,8 +35,16 @@ const BUSY_WAIT_MS = 20
 const REST_FOR_A_PARTITION_MS = 0.25
 const PARTITION_BYTES = 1024 * 1024
 const MAX_BYTES = 8 * 1024 * 1024
+/** A broker may name a throttle time of days, and its quota may be raised meanwhile. */
+const LONGEST_THROTTLE_MS = 30_000
+/** Apache Kafka never sends a batch that is larger than ten seconds of the quota. */
+const LONGEST_WITHHELD_MS = 120_000
+const WITHHELD =
+  'the broker has withheld its records for two minutes: raise the consumer_byte_rate quota of this client'
 
 interface Wish extends FetchPlace {
+  /** When a broker first withheld the answer because of a quota. */
+  withheldAtMs?: number
   resolve(batches: StoredBatches): void
   reject(error: Error): void
 }
@@ -50,7 +58,7 @@ interface Lane {
 }
 
 /**
- * Reads batches of any partitions as they are stored, for programs that copy topics. It keeps no positions and repeats nothing: each call reads once. The
+ * Reads batches of any partitions as they are stored, for programs that copy topics. It keeps no positions and repeats nothing that fails: each call reads once. The
  * calls for a broker share two requests: one for the partitions that had batches at the last call, and one that waits for news of the others.
  */
 export class BatchReader {
@@ -77,7 +85,10 @@ export class BatchReader {
     this.refresher = new MetadataRefresher(cluster, () => undefined)
   }
 
-  /** Waits up to half a second for batches, but only briefly at the first call and after one that had some. Rejects with `KafkaError` if the partition has an error, and with other errors if its leader does not answer. */
+  /**
+   * Waits up to half a second for batches, but only briefly at the first call and after one that had some. Waits longer for a quota, and rejects with
+   * THROTTLING_QUOTA_EXCEEDED after two minutes of that. Rejects with `KafkaError` if the partition has an error, and with other errors if its leader does not answer.
+   */
   read({ topic, topicId, partition, offset: next }: BatchPlace): Promise<StoredBatches> {
     return new Promise((resolve, reject) => {
       if (this.isClosed) return reject(new ClosedError('the reader was closed'))
@@ -163,7 +174,10 @@ export class BatchReader {
     if (answer instanceof Error) for (const wish of wishes) this.refuse(wish, answer)
     else this.give(answer, positions)
     const quiet = lane === this.idle ? wishes.length : 0
-    const restMs = Math.min(quiet * REST_FOR_A_PARTITION_MS, IDLE_WAIT_MS) - (cluster.world.now() - beganMs)
+    const restMs = Math.max(
+      Math.min(quiet * REST_FOR_A_PARTITION_MS, IDLE_WAIT_MS) - (cluster.world.now() - beganMs),
+      answer instanceof Error ? 0 : Math.min(answer.throttleTimeMs, LONGEST_THROTTLE_MS),
+    )
     if (restMs >= 1 && !this.isClosed) await this.rest(restMs)
     asked.delete(leader)
     if (this.wishes.length > 0) this.sendSoon()
@@ -179,7 +193,16 @@ export class BatchReader {
     })
   }
 
-  private give({ responses }: FetchResponse, wishes: readonly Wish[]): void {
+  /** A broker answers a client that is over its quota without partitions, and says how long it must wait (KIP-219). */
+  private askAgain(wish: Wish, what: string): void {
+    const nowMs = this.cluster.world.now()
+    wish.withheldAtMs ??= nowMs
+    if (this.isClosed) wish.reject(new ClosedError('the reader was closed'))
+    else if (nowMs - wish.withheldAtMs < LONGEST_WITHHELD_MS) this.wishes.push(wish)
+    else wish.reject(new KafkaError(ErrorCode.THROTTLING_QUOTA_EXCEEDED, what, WITHHELD))
+  }
+
+  private give({ responses, throttleTimeMs }: FetchResponse, wishes: readonly Wish[]): void {
     const answers = new Map(
       responses.flatMap(({ topic, topicId, partitions }) =>
         partitions.map((data) => [`${topic === '' ? topicId : topic}/${data.partitionIndex}`, data] as const),
@@ -190,6 +213,10 @@ export class BatchReader {
       const { topic, topicId, partition } = wish
       const what = `topic ${topic} partition ${partition}`
       const data = answers.get(`${topic}/${partition}`) ?? answers.get(`${topicId}/${partition}`)
+      if (data === undefined && throttleTimeMs > 0) {
+        this.askAgain(wish, what)
+        continue
+      }
       const code = (data?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR) as ErrorCode
       if (data === undefined || code !== ErrorCode.NONE) {
         this.refuse(

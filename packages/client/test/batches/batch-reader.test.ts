@@ -1,4 +1,5 @@
 import { ErrorCode } from '@millrace/base'
+import { FetchApi } from '@millrace/protocol'
 import { expect, it } from 'vitest'
 import { FakeCluster } from '../fake-cluster.ts'
 
@@ -22,5 +23,36 @@ it('a topic that was created again is not read in place of the deleted one', asy
   await expect(reader.read({ topic: 't', topicId, partition: 0, offset: 0 })).rejects.toMatchObject({
     code: ErrorCode.UNKNOWN_TOPIC_ID,
     message: expect.stringContaining('it was deleted and created again') as string,
+  })
+})
+
+function withheld(throttleTimeMs: number) {
+  return { throttleTimeMs, errorCode: 0, sessionId: 0, responses: [], nodeEndpoints: [] }
+}
+
+it('a read that a quota holds back is repeated after the throttle time', async () => {
+  await using cluster = await FakeCluster.start()
+  const { topicId } = cluster.topic('t')
+  cluster.write('t', 0, 'late')
+  cluster.script(FetchApi, () => withheld(300), 2)
+  cluster.time.hurry()
+  const beganMs = cluster.time.now()
+  const { bytes } = await cluster.client().batchReader().read({ topic: 't', topicId, partition: 0, offset: 0 })
+  expect(Buffer.from(bytes).includes('late')).toBe(true)
+  expect(cluster.time.now() - beganMs).toBeGreaterThan(590)
+})
+
+it('a read that a quota never lets through names the quota', async () => {
+  await using cluster = await FakeCluster.start()
+  const { topicId } = cluster.topic('t')
+  const slowly = () => {
+    cluster.time.skip(20_000)
+    return withheld(1)
+  }
+  cluster.script(FetchApi, slowly, Number.POSITIVE_INFINITY)
+  const reader = cluster.client().batchReader()
+  await expect(reader.read({ topic: 't', topicId, partition: 0, offset: 0 })).rejects.toMatchObject({
+    code: ErrorCode.THROTTLING_QUOTA_EXCEEDED,
+    message: expect.stringContaining('consumer_byte_rate') as string,
   })
 })
