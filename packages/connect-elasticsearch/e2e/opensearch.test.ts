@@ -140,6 +140,28 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
     expect(all['Hits+0+7']).toEqual({ n: 7, '@timestamp': 7 })
   })
 
+  it('stores the records of a topic that was created again in its data stream, also after a rollover', async () => {
+    const store = async (id: string): Promise<void> => {
+      const config = { 'data.stream.type': 'logs', 'data.stream.dataset': 'again' }
+      await using sink = await run(config, { topics: { 'shop.events': { id, partitions: 1 } } })
+      await sink.put([record('shop.events', null, { id })])
+    }
+    for (const id of ['first', 'second', 'second']) await store(id)
+    const stream = 'logs-again-shop.events'
+    expect(Object.keys(await documents(stream)).toSorted()).toEqual(['shop.events+0+0', 'shop.events+0+0+second'])
+    await ask('POST', `/${stream}/_rollover`)
+    await store('third')
+    const noted = { mappings: { _meta: { topic_ids: { 'shop.events': 'first' } } } }
+    expect(Object.values((await ask('GET', `/${stream}/_mapping`)) as object)).toMatchObject([noted, noted])
+  })
+
+  it('stores new values in an index that was filled with timestamps as versions', async () => {
+    await ask('PUT', '/filled/_doc/a?version=1700000000000&version_type=external', { n: 1 })
+    await using sink = await run()
+    await sink.put([record('filled', 'a', { n: 2 })])
+    expect(await documents('filled')).toEqual({ a: { n: 2 } })
+  })
+
   it('handles each record of a refused request by itself', async () => {
     await using sink = await run()
     await sink.put([record('mixed', 'first', { n: 1 })])

@@ -1,3 +1,5 @@
+import { isRetriable } from '@millrace/base'
+import type { SinkContext } from '@millrace/connect'
 import type { Change } from './changes.ts'
 import type { Config } from './config.ts'
 import { type Document, rawNumber } from './document.ts'
@@ -6,8 +8,8 @@ import { type Answer, ClusterBusyError, reasonOf, type SearchServer } from './se
 /** What has become of a change. */
 export type Outcome =
   | { readonly kind: 'stored' }
-  /** The document has a newer version, or is in the data stream already. */
-  | { readonly kind: 'outdated' }
+  /** The document has a newer version, or is in the data stream already. The version is 0 if the server does not tell it. */
+  | { readonly kind: 'outdated'; readonly version: number }
   /** The server does not take this document. */
   | { readonly kind: 'refused'; readonly error: Error }
   /** It must be repeated. */
@@ -27,16 +29,15 @@ interface Found {
 type Line = readonly [change: Change, text: string]
 
 const STORED: Outcome = { kind: 'stored' }
-const OUTDATED: Outcome = { kind: 'outdated' }
 
 /** Writes changes of different documents with the bulk API. */
 export class BulkWriter {
   private readonly server: SearchServer
-  private readonly config: Config
+  private readonly context: SinkContext<Config>
 
-  constructor(server: SearchServer, config: Config) {
+  constructor(server: SearchServer, context: SinkContext<Config>) {
     this.server = server
-    this.config = config
+    this.context = context
   }
 
   /** Reads the fields that keep their value, because a change replaces the whole document. */
@@ -70,9 +71,9 @@ export class BulkWriter {
           if (busy === null) await this.send(batch, outcomes)
           else for (const [change] of batch) outcomes.set(change, { kind: 'busy', error: busy })
         } catch (error) {
-          if (!(error instanceof ClusterBusyError)) throw error
-          busy = error
-          for (const [change] of batch) outcomes.set(change, { kind: 'busy', error })
+          if (!isRetriable(error)) throw error
+          busy = error as Error
+          for (const [change] of batch) outcomes.set(change, { kind: 'busy', error: busy })
         }
     }
     await Promise.all(Array.from({ length: mostRequests }, sendAll))
@@ -80,7 +81,7 @@ export class BulkWriter {
   }
 
   private batchesOf(changes: readonly Change[]): Line[][] {
-    const { 'batch.size': most, 'bulk.size.bytes': mostBytes } = this.config
+    const { 'batch.size': most, 'bulk.size.bytes': mostBytes } = this.context.config
     const batches: Line[][] = []
     let bytes = Infinity
     for (const change of changes) {
@@ -100,6 +101,8 @@ export class BulkWriter {
 
   private async send(batch: readonly Line[], outcomes: Map<Change, Outcome>): Promise<void> {
     const path = '/_bulk?filter_path=errors,items.*.status,items.*.error'
+    // After a standstill another task may have written newer values, and not all changes have versions.
+    await this.context.certainty()
     const answer = await this.server.ask('POST', path, batch.map(([, text]) => text).join(''))
     if (answer.status === 200)
       return batch.forEach(([change], at) => outcomes.set(change, outcomeOf(change, itemOf(answer, at))))
@@ -139,7 +142,8 @@ function itemOf({ body }: Answer, at: number): Item {
 
 function outcomeOf({ action, target, id }: Change, { status, error }: Item): Outcome {
   if (error === undefined) return STORED
-  if (status === 409 && action !== 'update') return OUTDATED
+  if (status === 409 && action !== 'update')
+    return { kind: 'outdated', version: Number(/current version \[(\d+)\]/.exec(error.reason)?.[1] ?? 0) }
   const reason = [error.reason, error.caused_by?.reason].filter((one) => one !== undefined).join(': ')
   const text = `document ${id} of ${target.name}: ${error.type}: ${reason}`
   if (status === 400) return { kind: 'refused', error: new Error(text) }

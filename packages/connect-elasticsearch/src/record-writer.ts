@@ -4,8 +4,13 @@ import { type Change, Changes, combined, isOlder, placeOf } from './changes.ts'
 import type { Config } from './config.ts'
 import { InvalidRecordError } from './document.ts'
 import { Indices } from './indices.ts'
+import { OffsetIds } from './offset-ids.ts'
 import { SearchServer } from './search-server.ts'
 import { Targets } from './targets.ts'
+import { Versions } from './versions.ts'
+
+/** As a timestamp it is in 2001. No partition reaches such an offset. */
+const LEAST_TIMESTAMP = 1e12
 
 /**
  * Writes the records of a task. Records with the same key become one change, the last of them wins, and so the requests can run side by side.
@@ -16,6 +21,7 @@ export class RecordWriter {
   private readonly context: SinkContext<Config>
   private readonly server: SearchServer
   private readonly indices: Indices
+  private readonly versions: Versions
   private readonly changes: Changes
   private readonly bulk: BulkWriter
   /** Records that are stored or left out. */
@@ -30,8 +36,15 @@ export class RecordWriter {
     this.context = context
     this.server = new SearchServer(config, signal)
     this.indices = new Indices(this.server, context)
-    this.changes = new Changes(config, { targets: new Targets(config), indices: this.indices })
-    this.bulk = new BulkWriter(this.server, config)
+    this.versions = new Versions(this.indices, context)
+    const { indices, versions } = this
+    this.changes = new Changes(config, {
+      targets: new Targets(config),
+      indices,
+      versions,
+      ids: new OffsetIds(indices, context),
+    })
+    this.bulk = new BulkWriter(this.server, context)
   }
 
   async write(records: readonly SinkRecord[]): Promise<void> {
@@ -43,7 +56,7 @@ export class RecordWriter {
 
   /** Partitions were added or taken away. */
   partitionsChanged(): void {
-    this.indices.doubtVersions()
+    this.versions.doubtTopics()
   }
 
   close(): void {
@@ -51,13 +64,14 @@ export class RecordWriter {
   }
 
   private async writeOnce(records: readonly SinkRecord[]): Promise<void> {
+    this.indices.expire()
     const wanted = await this.changesOf(records)
-    if (!(await this.indices.confirmVersions())) return
+    if (!(await this.versions.confirm())) return
     const changes = await this.bulk.complete(wanted)
     const mostRequests = this.single.size > 0 ? 1 : this.context.config['max.in.flight.requests']
     const outcomes = await this.bulk.write(changes, mostRequests)
     if (changes.some((one) => one.version?.from === 'offsets' && outcomes.get(one)?.kind === 'outdated'))
-      this.indices.doubtVersions()
+      this.versions.doubtTopics()
     const waiting = new Set<string>()
     let busy: Error | null = null
     for (const change of changes) {
@@ -66,7 +80,6 @@ export class RecordWriter {
       if (outcome === undefined || waiting.has(placeOf(change))) continue
       if (outcome.kind === 'busy') {
         waiting.add(placeOf(change))
-        this.indices.forget(change.target)
         busy ??= outcome.error
       } else await this.settle(change, outcome)
     }
@@ -121,9 +134,12 @@ export class RecordWriter {
       await this.leaveOut(record, outcome.error, this.context.config['behavior.on.malformed.documents'])
     }
     if (outcome.kind === 'outdated') {
-      // The versions in the index can be those of the topic as it was before.
-      const from = version?.from === 'offsets' ? await this.indices.versionsOf(target, record.source.topic) : null
-      if (from === 'timestamps') return
+      if (version?.from === 'offsets') {
+        // An index that was filled from another one has its versions, but not its notes.
+        if (outcome.version >= LEAST_TIMESTAMP) await this.versions.useTimestamps(target)
+        // The versions in the index can be those of the topic as it was before.
+        if ((await this.versions.kindOf(target, record.source.topic)) === 'timestamps') return
+      }
       this.outdated.count += records.length
     }
     for (const one of records) this.done.add(one)

@@ -29,7 +29,7 @@ interface Place {
   readonly version?: number
 }
 
-/** A server of this process that has an index for every name and takes every document, unless it has a newer version. */
+/** A server of this process that has an index for every name and takes every document, unless it has a newer version or must be created and exists. */
 export class FakeCluster implements AsyncDisposable {
   readonly written: BulkRequest[] = []
   readonly mappings = new Map<string, Mapping>()
@@ -63,6 +63,12 @@ export class FakeCluster implements AsyncDisposable {
 
   get url(): string {
     return `${this.scheme}://127.0.0.1:${(this.server.address() as AddressInfo).port}`
+  }
+
+  /** Deletes all indices. They are created again by the next request. */
+  deleteIndices(): void {
+    this.mappings.clear()
+    this.documents.clear()
   }
 
   /** Keeps the port, but ends every connection. */
@@ -101,11 +107,14 @@ export class FakeCluster implements AsyncDisposable {
     const lines = text.split('\n').slice(0, -1)
     return lines.flatMap((line, at) => {
       if (at % 2 === 1) return []
-      const [order] = Object.values(JSON.parse(line) as Readonly<Record<'index' | 'create', Place>>)
-      const { _index, _id, version = 0 } = order as Place
+      const { index, create } = JSON.parse(line) as Readonly<Partial<Record<'index' | 'create', Place>>>
+      const { _index, _id, version = 0 } = (index ?? create) as Place
       const place = `${_index}/${_id}`
-      const isOlder = version < (this.documents.get(place)?.version ?? 0)
-      if (isOlder) return [{ index: { status: 409, error: { type: 'version_conflict', reason: place } } }]
+      const stored = this.documents.get(place)
+      if (stored !== undefined && (create !== undefined || version < stored.version)) {
+        const reason = `[${_id}]: version conflict, current version [${stored.version}]`
+        return [{ index: { status: 409, error: { type: 'version_conflict_engine_exception', reason } } }]
+      }
       this.documents.set(place, { version, document: JSON.parse(lines[at + 1] ?? '') })
       return [{ index: { status: 200 } }]
     })

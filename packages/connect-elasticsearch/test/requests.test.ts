@@ -64,6 +64,35 @@ it('defines the fields of a schema also when the cluster had no time for it at f
   expect(cluster.documents.get('t/t+0+0')?.document).toEqual({ at: '2023-11-14T22:13:20.000Z' })
 })
 
+it('defines the fields again in an index that was deleted', async () => {
+  await using cluster = await FakeCluster.start()
+  await using sink = await run({ 'connection.url': cluster.url })
+  const schema: Schema = { type: 'struct', fields: [{ name: 'day', schema: { type: 'int32', name: DATE } }] }
+  await sink.put([{ topic: 't', value: { schema, value: { day: 1 } } }])
+  cluster.deleteIndices()
+  await sink.put([{ topic: 't', value: { schema, value: { day: 2 } } }])
+  expect(cluster.mappings.get('t')?.properties).toEqual({ day: { type: 'date' } })
+})
+
+it('sends no further request while it is not certain that the task has its partitions', async () => {
+  await using cluster = await FakeCluster.start()
+  const sentAtChecks: number[] = []
+  const certainty = async (): Promise<void> => {
+    if (sentAtChecks.push(cluster.written.length) === 2) throw Object.assign(new Error('excluded'), { retriable: true })
+  }
+  const doubting: typeof elasticsearchSink = {
+    ...elasticsearchSink,
+    createTask() {
+      const task = elasticsearchSink.createTask()
+      return { ...task, start: (context) => task.start?.({ ...context, certainty }) }
+    },
+  }
+  const single = { 'key.ignore': 'true', 'batch.size': '1', 'max.in.flight.requests': '1' }
+  await using sink = await runSink(doubting, { 'connection.url': cluster.url, ...single })
+  await sink.put(records(3))
+  expect(sentAtChecks).toEqual([0, 1, 1, 2])
+})
+
 it('gives documents of data streams the time of a field, whatever its numbers count', async () => {
   await using cluster = await FakeCluster.start()
   const stream = { 'data.stream.type': 'logs', 'data.stream.dataset': 'shop', 'schema.ignore': 'true' }

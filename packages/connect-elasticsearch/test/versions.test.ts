@@ -55,3 +55,22 @@ it('skips an outdated record, unless its topic was created again while the task 
   expect(cluster.documents.get('orders/key')?.document).toEqual({ value: 'new' })
   expect(sink.told.gauges.get('outdated_records')).toBe(1)
 })
+
+it('keeps timestamps as the versions of an index that is deleted while the task runs', async () => {
+  await using cluster = await FakeCluster.start()
+  cluster.mappings.set('orders', { _meta: { document_versions: 'timestamps' } })
+  await using sink = await runSink(elasticsearchSink, { 'connection.url': cluster.url })
+  await sink.put([record('orders', 0, ['key', 'first'])])
+  cluster.deleteIndices()
+  await sink.put([record('orders', 1, ['key', 'second'])])
+  expect(cluster.mappings.get('orders')?._meta).toEqual({ document_versions: 'timestamps' })
+})
+
+it('stores new values in an index that has timestamps as versions and does not say so', async () => {
+  await using cluster = await FakeCluster.start()
+  cluster.mappings.set('orders', { _meta: { document_versions: 'offsets of topic id-of-orders with 1 partitions' } })
+  cluster.documents.set('orders/key', { version: 1_700_000_000_000, document: { value: 'old' } })
+  await using sink = await runSink(elasticsearchSink, { 'connection.url': cluster.url })
+  await sink.put([{ ...record('orders', 5, ['key', 'new']), timestamp: 1_700_000_000_001 }])
+  expect(cluster.documents.get('orders/key')?.document).toEqual({ value: 'new' })
+})

@@ -1,0 +1,56 @@
+import type { SinkContext, SinkRecord, TopicPartition } from '@millrace/connect'
+import type { Config } from './config.ts'
+import type { Indices, Notes } from './indices.ts'
+import type { Target } from './targets.ts'
+
+/** The entry in `_meta` of an index that has, by name, the id of the first topic with that name. */
+const TOPIC_IDS = 'topic_ids'
+
+/**
+ * The ids of documents whose records have no key: topic+partition+offset. A topic that is created again repeats these, so the index remembers the first topic
+ * of each name, and documents of later ones have the id of their topic at the end. An index without the entry has its documents from the present topic.
+ */
+export class OffsetIds {
+  private readonly indices: Indices
+  private readonly context: SinkContext<Config>
+  /** The partition of a topic that is created again is another object. */
+  private readonly topicIds = new WeakMap<TopicPartition, string>()
+  /** By index and topic. It restores the entry in an index that was created again, or where another task has overwritten it. */
+  private readonly firstIds = new Map<string, string>()
+
+  constructor(indices: Indices, context: SinkContext<Config>) {
+    this.indices = indices
+    this.context = context
+  }
+
+  /** Call it before anything that can take long, during which another topic can get the name. */
+  async identify({ source }: SinkRecord): Promise<void> {
+    if (!this.topicIds.has(source)) this.topicIds.set(source, (await this.context.topic(source.topic)).id)
+  }
+
+  /** The record must be identified, and the index prepared. */
+  async of(target: Target, { source, offset }: SinkRecord): Promise<string> {
+    const own = this.topicIds.get(source) as string
+    const id = `${source.topic}+${source.partition}+${offset}`
+    return (await this.firstId(target, source.topic, own)) === own ? id : `${id}+${own}`
+  }
+
+  private async firstId(target: Target, topic: string, own: string): Promise<string> {
+    const place = `${target.name}/${topic}`
+    const noted = this.indices.notesOf(target).map((one) => idsIn(one)[topic])
+    const first = noted.find((id) => typeof id === 'string') ?? this.firstIds.get(place) ?? own
+    this.firstIds.set(place, first)
+    // The next index of a data stream begins without the entry, and the older ones are deleted some day.
+    if (noted.some((id) => id !== first))
+      await this.indices.note(target, (notes) => ({ [TOPIC_IDS]: { ...allIdsIn(notes), [topic]: first } }))
+    return first
+  }
+}
+
+function idsIn(note: Notes[number]): Readonly<Record<string, string>> {
+  return (note[TOPIC_IDS] ?? {}) as Record<string, string>
+}
+
+function allIdsIn(notes: Notes): Readonly<Record<string, string>> {
+  return Object.fromEntries(notes.flatMap((one) => Object.entries(idsIn(one))))
+}

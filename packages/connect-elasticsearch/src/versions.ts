@@ -1,0 +1,109 @@
+import { pause, type SinkContext } from '@millrace/connect'
+import type { Config } from './config.ts'
+import type { Indices, Notes } from './indices.ts'
+import type { Target } from './targets.ts'
+
+/** What the versions of documents are: the offsets of records, or their timestamps. */
+export type VersionKind = 'offsets' | 'timestamps'
+
+/** An index for which this task has written that versions are offsets. */
+interface Claim {
+  readonly target: Target
+  readonly present: string
+  readonly writtenMs: number
+}
+
+/** How long another task may take from its look at an index to its own claim. */
+const CLAIM_MS = 1_000
+
+/** The entry in `_meta` of an index that says what the versions of its documents are. */
+const VERSIONS = 'document_versions'
+const TIMESTAMPS = 'timestamps'
+
+/**
+ * Offsets order the values of a key only as long as the key stays in its partition. So the index remembers the topic and its number of partitions. When
+ * they have changed, or a second topic writes to the index, timestamps are the versions from then on. They are larger than offsets.
+ */
+export class Versions {
+  private readonly indices: Indices
+  private readonly context: SinkContext<Config>
+  /** How each topic is named in the entry. */
+  private readonly topics = new Map<string, string>()
+  /** The indices whose versions are timestamps. They stay so when an index is created again, because requests under way may already have written to it. */
+  private readonly timed = new Set<string>()
+  private claims: readonly Claim[] = []
+
+  constructor(indices: Indices, context: SinkContext<Config>) {
+    this.indices = indices
+    this.context = context
+  }
+
+  /** Topics may have changed: `kindOf` looks again. */
+  doubtTopics(): void {
+    this.topics.clear()
+  }
+
+  async kindOf(target: Target, topic: string): Promise<VersionKind> {
+    const present = this.topics.get(topic) ?? (await this.describe(topic))
+    if (!this.timed.has(target.name)) {
+      const notes = this.indices.notesOf(target)
+      if (says(notes, present) || (says(notes, null) && (await this.claim(target, present)))) return 'offsets'
+    }
+    await this.useTimestamps(target)
+    return TIMESTAMPS
+  }
+
+  async useTimestamps(target: Target): Promise<void> {
+    if (!says(this.indices.notesOf(target), TIMESTAMPS))
+      await this.indices.note(target, () => ({ [VERSIONS]: TIMESTAMPS }))
+    if (!this.timed.has(target.name))
+      this.context.log.info({ index: target.name }, 'timestamps are the versions of documents')
+    this.timed.add(target.name)
+  }
+
+  /**
+   * Two tasks that begin an index together, with different topics, both find it empty. The server keeps only what was written last, so each looks again when the
+   * other must have written. Resolves with false if versions are something else than `kindOf` has said.
+   */
+  async confirm(): Promise<boolean> {
+    const { claims } = this
+    if (claims.length === 0) return true
+    const lastMs = Math.max(...claims.map(({ writtenMs }) => writtenMs))
+    await pause(Math.max(0, lastMs + CLAIM_MS - performance.now()), { signal: this.context.signal })
+    const confirmed = await Promise.all(claims.map((claim) => this.holds(claim)))
+    this.claims = []
+    return confirmed.every(Boolean)
+  }
+
+  private async holds({ target, present }: Claim): Promise<boolean> {
+    if (says(await this.indices.look(target), present)) return true
+    await this.useTimestamps(target)
+    return false
+  }
+
+  private async describe(topic: string): Promise<string> {
+    const { id, partitions } = await this.context.topic(topic)
+    const present = `offsets of topic ${id} with ${partitions} partitions`
+    this.topics.set(topic, present)
+    return present
+  }
+
+  /** Resolves with false if offsets of this topic cannot be the versions. */
+  private async claim(target: Target, present: string): Promise<boolean> {
+    const lookedMs = performance.now()
+    const before = await this.indices.look(target)
+    if (!says(before, null)) return says(before, present)
+    const isWritten = await this.indices.note(target, () => ({ [VERSIONS]: present }))
+    const writtenMs = performance.now()
+    // After longer than that another task may have looked again already, and rely on what this one has overwritten.
+    if (!isWritten || writtenMs - lookedMs >= CLAIM_MS) return false
+    this.claims = [...this.claims, { target, present, writtenMs }]
+    return true
+  }
+}
+
+/** Whether the indices that have the entry all have this one. Null asks whether none has it. */
+function says(notes: Notes, versions: string | null): boolean {
+  const found = notes.flatMap((one) => one[VERSIONS] ?? [])
+  return found.length === 0 ? versions === null : found.every((one) => one === versions)
+}

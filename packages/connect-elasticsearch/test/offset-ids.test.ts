@@ -1,0 +1,67 @@
+// The ids of documents without keys, when topics and indices are created again.
+import { type Properties, runSink, type SinkRun } from '@millrace/connect'
+import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { elasticsearchSink } from '../src/index.ts'
+import { FakeCluster } from './fake-cluster.ts'
+
+let cluster: FakeCluster
+beforeEach(async () => {
+  cluster = await FakeCluster.start()
+})
+afterEach(() => cluster[Symbol.asyncDispose]())
+
+const stored = (): readonly string[] =>
+  Array.from(
+    cluster.documents,
+    ([place, { document }]) => `${place.split('/')[1]} ${(document as { text: string }).text}`,
+  )
+const put = (run: SinkRun, text: string): Promise<void> =>
+  run.put([{ topic: 'events', value: { schema: null, value: { text } } }])
+
+describe.each<{ index: string; settings: Properties }>([
+  { index: 'logs-shop-events', settings: { 'data.stream.type': 'logs', 'data.stream.dataset': 'shop' } },
+  { index: 'events', settings: { 'key.ignore': 'true' } },
+])('$index', ({ index, settings }) => {
+  const start = (id: string): Promise<SinkRun> =>
+    runSink(
+      elasticsearchSink,
+      { 'connection.url': cluster.url, ...settings },
+      { topics: { events: { id, partitions: 1 } } },
+    )
+
+  /** A task stores the record at offset 0. */
+  async function store(id: string, text: string): Promise<void> {
+    await using run = await start(id)
+    await put(run, text)
+  }
+
+  it('has each record of each topic with the name once', async () => {
+    for (const id of ['first', 'first', 'second', 'second', 'third']) await store(id, `of ${id}`)
+    expect(stored()).toEqual(['events+0+0 of first', 'events+0+0+second of second', 'events+0+0+third of third'])
+  })
+
+  it('gets no second document for a record that a released version has stored', async () => {
+    cluster.documents.set(`${index}/events+0+0`, { version: 0, document: { text: 'old' } })
+    await store('first', 'old')
+    await store('second', 'new')
+    expect(stored()).toEqual(['events+0+0 old', 'events+0+0+second new'])
+  })
+
+  it('keeps the ids when it is deleted while the task runs', async () => {
+    await store('first', 'old')
+    await using run = await start('second')
+    await put(run, 'gone')
+    cluster.deleteIndices()
+    await put(run, 'kept')
+    await store('second', 'again')
+    expect(stored()).toEqual(['events+0+1+second kept', 'events+0+0+second again'])
+  })
+
+  it('is written by a user who may not change its mapping', async () => {
+    let refusals = 0
+    cluster.intercept = (method) => (method === 'PUT' && ++refusals > 0 ? 403 : null)
+    await using run = await start('first')
+    for (const text of ['a', 'b']) await put(run, text)
+    expect({ stored: stored(), refusals }).toEqual({ stored: ['events+0+0 a', 'events+0+1 b'], refusals: 1 })
+  })
+})
