@@ -92,9 +92,9 @@ export interface TaskContext<Config> {
 }
 
 export interface SourceContext<Config> extends TaskContext<Config> {
-  /** The last committed offset of a source partition; null if there is none. */
+  /** The last committed offset of a source partition; null if there is none. It is never older than what `committed` has told the task. */
   offset(partition: SourceMap): Promise<SourceMap | null>
-  /** All committed offsets of the connector, also those of its other tasks. */
+  /** All committed offsets of the connector. Those that tasks on other workers have just committed may show later. */
   offsets(): Promise<readonly SourcePosition[]>
 }
 
@@ -134,7 +134,10 @@ export interface SinkContext<Config> extends TaskContext<Config> {
   topic(name: string): Promise<TopicDescription>
   /**
    * Resolves when the task certainly still has its partitions: at once, unless the process has stood still for long. `put` and `flush` are called only then. A task
-   * that writes in the background waits for it before it replaces something that another task may have written meanwhile.
+   * calls it again before a write that comes later, after a wait or in the background, and could replace what another task has written meanwhile.
+   *
+   * Rejects with a retriable error if the group has excluded the task, until `close` has taken its partitions. When `put` throws that error, it is called again
+   * without their records.
    */
   certainty(): Promise<void>
   /** Calls `flush` and commits soon, without waiting for `offset.flush.interval.ms`. */

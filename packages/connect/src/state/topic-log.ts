@@ -42,6 +42,8 @@ export class TopicLog {
   private readonly closing = new AbortController()
   /** The next offset of each partition. */
   private readonly positions = new Map<number, number>()
+  /** The records that were applied before they were read, by key. */
+  private readonly ahead = new Map<string, StoredRecord>()
   private consumer: Consumer | null = null
   private waiting: (() => void)[] = []
   private reading: Promise<void> = Promise.resolve()
@@ -67,6 +69,15 @@ export class TopicLog {
     const { topic } = this
     const sent = await producer.sendAll(records.map((record) => ({ topic, ...record })))
     await Promise.all(sent.map(({ partition, offset }) => this.reached(partition, offset + 1)))
+  }
+
+  /** Applies the records of a committed transaction at once. They can be read only later, and not before all earlier transactions in their partitions have ended. */
+  applyCommitted(records: readonly StoredRecord[]): void {
+    for (const record of records) {
+      if ((this.positions.get(record.partition) ?? 0) > record.offset) continue
+      this.ahead.set(record.key, record)
+      this.parts.apply(record)
+    }
   }
 
   /** Resolves when everything that is in the topic now was applied. */
@@ -159,10 +170,18 @@ export class TopicLog {
       for (const { key, value, partition, offset } of records) {
         positions.set(partition, offset + 1)
         if (key === null) continue
-        this.parts.apply({ key: textOf(key), value: value === null ? null : textOf(value), partition, offset })
+        this.applyRead({ key: textOf(key), value: value === null ? null : textOf(value), partition, offset })
       }
       this.wake()
     }
+  }
+
+  /** An older record must not replace one that was applied ahead of it. */
+  private applyRead(record: StoredRecord): void {
+    const newer = this.ahead.get(record.key)
+    if (newer !== undefined && (record.partition !== newer.partition || record.offset < newer.offset)) return
+    this.ahead.delete(record.key)
+    this.parts.apply(record)
   }
 
   private async reached(partition: number, offset: number): Promise<void> {

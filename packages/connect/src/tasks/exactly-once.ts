@@ -1,5 +1,6 @@
 import type { Producer, Transaction } from '@millrace/client'
 import { pause } from '../pause.ts'
+import type { NewRecord } from '../state/topic-log.ts'
 import { converted, type DeliveryParts, Positions, roomFor } from './source-delivery.ts'
 import type { Delivery, SourceItem } from './source-loop.ts'
 
@@ -89,12 +90,17 @@ export class ExactlyOnceDelivery implements Delivery {
     this.open = null
     const { all, present } = open.positions
     const topic = offsets.topic.topic
-    void open.transaction
-      .sendAll(offsets.recordsOf(connector, all).map((record) => ({ topic, ...record })))
-      .catch(() => undefined)
+    const records = offsets.recordsOf(connector, all)
+    const sending = open.transaction.sendAll(records.map((record) => ({ topic, ...record })))
+    // The commit fails, too.
+    sending.catch(() => undefined)
     this.hasFailed = true
     await open.commit()
     this.hasFailed = false
+    const sent = await sending
+    offsets.topic.applyCommitted(
+      sent.map(({ partition, offset }, at) => ({ ...(records[at] as NewRecord), partition, offset })),
+    )
     await committed(present)
   }
 

@@ -42,6 +42,8 @@ export class SinkDelivery<Config> {
   private readonly rules: DeliveryRules
   /** A method has not returned although the task must end. Only `stop` is called after that. */
   private isStuck = false
+  /** How many exclusions from the group the task has not been told of yet. */
+  private untoldExclusions = 0
   private last: Promise<unknown> = Promise.resolve()
   private readonly partitions = new Map<string, Progress>()
   /** Aborted by the next commit. */
@@ -99,6 +101,26 @@ export class SinkDelivery<Config> {
   /** The task gives these partitions up. The result is that of `flush`. */
   close(sources: readonly TopicPartition[], how: SinkClosing): Promise<readonly SinkOffset[]> {
     return this.after(() => this.giveUp(sources, how))
+  }
+
+  /** The group has excluded the task. Another one may have these partitions already, so that nothing can be committed. */
+  exclude(sources: readonly TopicPartition[]): Promise<void> {
+    this.untoldExclusions++
+    return this.after(async () => {
+      try {
+        if (sources.length > 0) await this.giveUp(sources, { isLate: true })
+      } finally {
+        this.untoldExclusions--
+      }
+    })
+  }
+
+  /** See `SinkContext`. A method that is running delays `close`, and would otherwise go on writing for partitions that are lost. */
+  async certainty(): Promise<void> {
+    await this.rules.doubt()
+    if (this.untoldExclusions === 0) return
+    const error = new Error('The group has excluded the task, and another task may have its partitions.')
+    throw Object.assign(error, { retriable: true })
   }
 
   /** Like `close`, for a rebalance. The partitions can be lost while earlier calls of the task still run, so `isLost` is asked only after those. */

@@ -160,10 +160,10 @@ export class SinkLoop<Config> {
   }
 
   private rebalanced({ assigned, revoked, reason }: RebalanceEvent): void {
-    if (reason === 'fenced') this.exclusions++
-    // Another task may have these partitions already, so that nothing can be committed.
-    const lost = reason === 'fenced' ? this.forget(revoked) : []
-    if (lost.length > 0) this.delivery.close(lost, { isLate: true }).catch((error: unknown) => this.fail(error))
+    if (reason === 'fenced') {
+      this.exclusions++
+      this.delivery.exclude(this.forget(revoked)).catch((error: unknown) => this.fail(error))
+    }
     for (const place of assigned) this.sourceOf(place)
   }
 
@@ -240,7 +240,7 @@ export class SinkLoop<Config> {
         return { id, partitions: partitions.length }
       },
       requestCommit: () => this.commitRequest.abort(),
-      certainty: async () => void (await this.consumer.doubt),
+      certainty: () => this.delivery.certainty(),
     })
   }
 
