@@ -1,9 +1,9 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { appendFileSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, it } from 'vitest'
 import { fileSource } from '../src/file/file-source.ts'
-import { runSource } from '../src/harness/run-source.ts'
+import { runSource, type SourceRun } from '../src/harness/run-source.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'file-source-'))
 const file = join(folder, 'lines.txt')
@@ -14,8 +14,31 @@ it('reads a long line, and refuses one that no broker accepts', async () => {
   writeFileSync(file, `${line}\n`)
   await using run = await runSource(fileSource, { file, topic: 'lines' })
   expect(await run.take(1)).toMatchObject([{ value: { value: line } }])
+  await run.stop()
   writeFileSync(file, Buffer.alloc(150 * 2 ** 20, 'x'))
   const failing = await runSource(fileSource, { file, topic: 'lines' })
   await expect(failing.take(1)).rejects.toThrow(/a line with more than 100 MiB/)
   await failing.stop().catch(() => undefined)
+})
+
+const take = async (run: SourceRun, count: number): Promise<readonly unknown[]> =>
+  (await run.take(count)).map(({ value }) => value.value)
+
+it('goes on from an offset of the releases bfbfe45b and 3521d7e3', async () => {
+  writeFileSync(file, 'één\r\ntwo\nthree\n')
+  const offsets = [{ sourcePartition: { filename: file }, sourceOffset: { position: 11 } }]
+  await using run = await runSource(fileSource, { file, topic: 'lines' }, { offsets })
+  expect(await take(run, 1)).toEqual(['three'])
+})
+
+it('follows a file that is rotated or truncated', async () => {
+  writeFileSync(file, 'first\n')
+  await using run = await runSource(fileSource, { file, topic: 'lines' })
+  expect(await take(run, 1)).toEqual(['first'])
+  renameSync(file, `${file}.1`)
+  appendFileSync(`${file}.1`, 'last of the old file\n')
+  writeFileSync(file, 'first of the new file, which is longer\n')
+  expect(await take(run, 2)).toEqual(['last of the old file', 'first of the new file, which is longer'])
+  writeFileSync(file, 'short\n')
+  expect(await take(run, 1)).toEqual(['short'])
 })

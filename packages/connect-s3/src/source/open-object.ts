@@ -1,14 +1,37 @@
+import { crc32 } from 'node:zlib'
+import { encodeValue } from '@millrace/connect'
 import { OffsetReader } from '../record-offsets.ts'
 import type { FoundObject } from './object-list.ts'
 import type { StoredRecord } from './record-reader.ts'
 
 type Next = IteratorResult<() => StoredRecord | null, unknown>
 
+/** How far an object was read. */
+export type ObjectOffset = Lineage & {
+  readonly etag: string
+  readonly record: number
+  readonly complete: boolean
+}
+
+/** What stays the same when the sink replaces an object with one that begins with the same records. Other objects, and offsets of older versions, lack it. */
+type Lineage = {
+  /** The id of the topic that the records are from, if the object tells it. */
+  readonly topicId?: string
+  /** The checksum of the first record. */
+  readonly first?: number
+}
+
+/** What an object tells about its records. */
+export interface Told {
+  offsets: string
+  topicId: string
+}
+
 interface Source {
   readonly place: string
   readonly records: AsyncIterator<() => StoredRecord | null>
-  /** Asked when the first record was read. */
-  readonly toldOffsets: () => string
+  /** Complete when the first record was read. */
+  readonly told: Readonly<Told>
 }
 
 /** An object while it is read. */
@@ -18,31 +41,32 @@ export class OpenObject {
   readonly place: string
   /** How many of its records were handed over. */
   record: number
+  private readonly before: ObjectOffset | null
+  private lineage: Lineage = {}
   private readonly records: AsyncIterator<() => StoredRecord | null>
   private next: Next | null = null
-  private readonly toldOffsets: () => string
+  private readonly told: Readonly<Told>
   private offsets: OffsetReader | null = null
 
-  /** `record` is how many records were read before. */
-  constructor(found: FoundObject, record: number, { place, records, toldOffsets }: Source) {
+  /** `before` is the offset of the object, or of one that had its name. */
+  constructor(found: FoundObject, before: ObjectOffset | null, { place, records, told }: Source) {
     this.place = place
     this.found = found
-    this.record = record
+    this.before = before
+    this.record = before !== null && (before.etag === found.etag || found.origin !== null) ? before.record : 0
     this.records = records
-    this.toldOffsets = toldOffsets
+    this.told = told
   }
 
   /** Reads up to the next record, unless that was done. */
   async peek(): Promise<Next> {
-    if (this.next !== null) return this.next
-    if (this.offsets === null) for (let skipped = 0; skipped < this.record; skipped++) await this.records.next()
-    const next = await this.records.next()
-    if (this.offsets === null) {
-      this.offsets = new OffsetReader(this.found.origin?.offset ?? 0, this.toldOffsets())
-      for (let skipped = 0; skipped < this.record; skipped++) this.offsets.pass()
-    }
-    this.next = next
-    return next
+    this.next ??= await (this.offsets === null ? this.resume() : this.records.next())
+    return this.next
+  }
+
+  /** Where to go on after the records that were handed over. */
+  sourceOffset({ complete }: Pick<ObjectOffset, 'complete'>): ObjectOffset {
+    return { etag: this.found.etag, record: this.record, complete, ...this.lineage }
   }
 
   /** The offset of the record that `peek` has read. An object without more records comes before all others, so that it can be closed. */
@@ -60,4 +84,35 @@ export class OpenObject {
   async close(): Promise<void> {
     await this.records.return?.()
   }
+
+  /** Skips the records that were read before, unless they were those of another object with this name. */
+  private async resume(): Promise<Next> {
+    const { found, before, told } = this
+    let next = await this.records.next()
+    if (found.origin !== null && next.done !== true) this.lineage = lineageOf(next.value, told)
+    if (before !== null && before.etag !== found.etag && !continues(this.lineage, before)) this.record = 0
+    const offsets = new OffsetReader(found.origin?.offset ?? 0, told.offsets)
+    for (let skipped = 0; skipped < this.record; skipped++) {
+      next = await this.records.next()
+      offsets.pass()
+    }
+    this.offsets = offsets
+    return next
+  }
+}
+
+function lineageOf(decode: () => StoredRecord | null, { topicId }: Told): Lineage {
+  const ofTopic = topicId === '' ? {} : { topicId }
+  try {
+    return { ...ofTopic, first: crc32(encodeValue(null, decode()?.value.value)) }
+  } catch {
+    // The record is reported when it is handed over.
+    return ofTopic
+  }
+}
+
+/** The id of the topic decides where both have one, because a record that is stored again can differ, for example by a transformation that adds the time. */
+function continues(now: Lineage, before: Lineage): boolean {
+  if (now.topicId !== undefined && before.topicId !== undefined) return now.topicId === before.topicId
+  return before.first === undefined || before.first === now.first
 }

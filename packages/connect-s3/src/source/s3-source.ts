@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import type { S3Client } from '@aws-sdk/client-s3'
 import {
   pause,
@@ -13,7 +14,7 @@ import { bucketProblems, isTemporary, reasonOf, s3Client } from '../connection.t
 import { SOURCE_CONFIG, type SourceConfig, sourceProblems } from './source-config.ts'
 import { ObjectFiles } from './object-files.ts'
 import { type FoundObject, inOrder, listObjects, type Share } from './object-list.ts'
-import type { OpenObject } from './open-object.ts'
+import type { ObjectOffset, OpenObject } from './open-object.ts'
 import type { StoredRecord } from './record-reader.ts'
 import { RemovedObjects } from './removed-objects.ts'
 
@@ -40,13 +41,6 @@ export const s3Source: SourceConnector<typeof SOURCE_CONFIG> = {
       throw new Error('An offset of this connector is { "etag": ETAG, "record": COUNT, "complete": true or false }.')
   },
   createTask: () => new S3SourceTask(),
-}
-
-/** How far an object was read. */
-interface ObjectOffset {
-  readonly etag: string
-  readonly record: number
-  readonly complete: boolean
 }
 
 /** Restoring takes hours, and each attempt costs a request. */
@@ -103,9 +97,7 @@ class S3SourceTask implements SourceTask<SourceConfig> {
   committed(positions: readonly SourcePosition[]): void {
     for (const { sourcePartition, sourceOffset } of positions) {
       const key = String(sourcePartition['key'])
-      const offset = this.read.get(key)
-      if (offset?.record === sourceOffset['record'] && offset?.complete === sourceOffset['complete'])
-        this.read.delete(key)
+      if (isDeepStrictEqual(this.read.get(key), sourceOffset)) this.read.delete(key)
     }
   }
 
@@ -133,7 +125,7 @@ class S3SourceTask implements SourceTask<SourceConfig> {
   private async begin(object: FoundObject): Promise<void> {
     this.reading = object
     this.context.status(`reading s3://${this.context.config['s3.bucket.name']}/${object.key}`)
-    this.open.push(await this.files.open(object, firstRecord(object, await this.offsetOf(object.key))))
+    this.open.push(await this.files.open(object, await this.offsetOf(object.key)))
   }
 
   /** The objects that are not read completely, in their order. */
@@ -197,16 +189,19 @@ class S3SourceTask implements SourceTask<SourceConfig> {
     }
   }
 
-  private itemOf(
-    { found: { topic, key, etag, origin }, record: count, place }: OpenObject,
-    record: StoredRecord | null,
-    complete: boolean,
-  ): SourceRecord | SourcePosition {
-    const sourceOffset = { etag, record: count, complete }
+  private itemOf(open: OpenObject, record: StoredRecord | null, complete: boolean): SourceRecord | SourcePosition {
+    const { topic, key, origin } = open.found
+    const sourceOffset = open.sourceOffset({ complete })
     this.read.set(key, sourceOffset)
     const position = { sourcePartition: this.partitionOf(key), sourceOffset }
     if (record === null) return position
-    return { ...position, topic, ...record, copiedFrom: place, ...(origin !== null && { partition: origin.partition }) }
+    return {
+      ...position,
+      topic,
+      ...record,
+      copiedFrom: open.place,
+      ...(origin !== null && { partition: origin.partition }),
+    }
   }
 
   /** Null for a row that is no record, and for a damaged record that is left out. */
@@ -237,7 +232,7 @@ class S3SourceTask implements SourceTask<SourceConfig> {
   /** The objects are opened again after a failure of the network. */
   private async failed(error: unknown): Promise<readonly SourcePosition[]> {
     const { reading: object } = this
-    const record = this.open.find(({ found }) => found === object)?.record ?? 0
+    const reached = this.open.find(({ found }) => found === object)?.sourceOffset({ complete: true })
     await this.closeAll()
     if ((error as Error).name === 'InvalidObjectState' && object !== undefined) return this.leaveArchived(object)
     if (isOfNetwork(error)) {
@@ -255,7 +250,7 @@ class S3SourceTask implements SourceTask<SourceConfig> {
     if (this.context.config['behavior.on.error'] === 'fail' || object === undefined) throw named(error, object)
     this.context.log.warn({ error: named(error, object) }, 'object left out')
     this.close(object)
-    const offset = { etag: object.etag, record, complete: true }
+    const offset = reached ?? { etag: object.etag, record: 0, complete: true }
     this.read.set(object.key, offset)
     return [{ sourcePartition: this.partitionOf(object.key), sourceOffset: offset }]
   }
@@ -287,12 +282,6 @@ function beginsBefore({ origin }: FoundObject, { found, offset }: OpenObject): b
   const before = found.origin
   if (origin === null || before === null || origin.offset >= offset) return false
   return origin.topic === before.topic && origin.partition === before.partition && origin.mark === before.mark
-}
-
-/** An object of the sink that was replaced begins with the same records. Any other is read again from its start. */
-function firstRecord({ etag, origin }: FoundObject, offset: ObjectOffset | null): number {
-  if (offset === null) return 0
-  return origin !== null || offset.etag === etag ? offset.record : 0
 }
 
 /** Other errors come from the content of an object. */

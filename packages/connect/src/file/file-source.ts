@@ -1,8 +1,8 @@
-import { type FileHandle, open } from 'node:fs/promises'
+import { type FileHandle, open, stat } from 'node:fs/promises'
 import type { ConfigKeys, ConfigOf } from '../config.ts'
 import type { SourceConnector, SourceContext, SourceTask } from '../connector.ts'
 import { pause } from '../pause.ts'
-import type { SourceRecord } from '../record.ts'
+import type { SourcePosition, SourceRecord } from '../record.ts'
 import { STRING } from '../schema.ts'
 
 const CONFIG = {
@@ -24,7 +24,7 @@ const LONGEST_LINE = 100 * 2 ** 20
 const NEWLINE = 0x0a
 const RETURN = 0x0d
 
-/** Reads the lines of a text file, and goes on as the file grows. Its offsets are those of Kafka's FileStreamSource. */
+/** Reads the lines of a text file, and goes on as the file grows, is truncated or is replaced. Its offsets are those of Kafka's FileStreamSource. */
 export const fileSource: SourceConnector<typeof CONFIG> = {
   kind: 'source',
   name: 'file-source',
@@ -53,15 +53,39 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
     this.position = Number(offset?.['position'] ?? 0)
   }
 
-  async poll(): Promise<readonly SourceRecord[]> {
+  async poll(): Promise<readonly (SourceRecord | SourcePosition)[]> {
     const records = this.lines()
     if (records.length > 0) return records
-    if (!(await this.read())) await pause(POLL_MS, { signal: this.context.signal })
-    return this.lines()
+    if (await this.read()) return this.lines()
+    await pause(POLL_MS, { signal: this.context.signal })
+    if (!(await this.isReplaced())) return []
+    // The old file may have got its last lines meanwhile.
+    return (await this.read()) ? this.lines() : [await this.restart()]
   }
 
   async stop(): Promise<void> {
     await this.file?.close()
+  }
+
+  /** Whether the file was truncated, or its name has another file with content now, as after the rotation of a log. */
+  private async isReplaced(): Promise<boolean> {
+    if (this.file === null) return false
+    const opened = await this.file.stat({ bigint: true })
+    if (opened.isFile() && opened.size < this.position + this.buffer.length) return true
+    const named = await stat(this.context.config.file, { bigint: true }).catch(() => null)
+    // While the new file is empty, its writer may still use the old one.
+    return named !== null && named.size > 0 && (named.ino !== opened.ino || named.dev !== opened.dev)
+  }
+
+  private async restart(): Promise<SourcePosition> {
+    const { file: filename } = this.context.config
+    const fields = { file: filename, position: this.position, bytesWithoutNewline: this.buffer.length }
+    this.context.log.warn(fields, 'file was truncated or replaced, and is read from its start')
+    await this.file?.close()
+    this.file = null
+    this.buffer = Buffer.alloc(0)
+    this.position = 0
+    return { sourcePartition: { filename }, sourceOffset: { position: 0 } }
   }
 
   /** Returns false if there is nothing new. */
