@@ -45,8 +45,8 @@ export type {
   SourceRemoval,
   TopicPartition,
 } from './record.ts'
-export { DATE, DECIMAL, OPTIONAL_STRING, STRING, TIME, TIMESTAMP } from './schema.ts'
-export type { Field, Schema, SchemaType } from './schema.ts'
+export { DATE, DECIMAL, OPTIONAL_STRING, orDefault, STRING, TIME, TIMESTAMP } from './schema.ts'
+export type { Field, NullRule, Schema, SchemaType } from './schema.ts'
 export { resolveReferences } from './settings/config-providers.ts'
 export { withoutPasswords } from './settings/hidden-values.ts'
 export { missingNames } from './settings/missing-names.ts'

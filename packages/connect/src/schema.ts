@@ -50,6 +50,18 @@ export interface Field {
   readonly schema: Schema
 }
 
+/** What is written for a value. A missing one has the default of its schema. So has a null, if the schema does not allow it or if `nullIsDefault`. */
+export function orDefault(schema: Schema, value: unknown, { nullIsDefault }: NullRule): unknown {
+  if (value === null && schema.optional === true && !nullIsDefault) return null
+  return value ?? schema.default ?? null
+}
+
+/** What becomes of a null in an optional field with a default. */
+export interface NullRule {
+  /** A null becomes the default of its schema. */
+  readonly nullIsDefault: boolean
+}
+
 /** Logical types of Kafka Connect. The scale of a decimal is the parameter `scale`. */
 export const DECIMAL = 'org.apache.kafka.connect.data.Decimal'
 /** Days since 1970, as `int32`. */

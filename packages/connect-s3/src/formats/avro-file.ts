@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { crc32, deflateRawSync } from 'node:zlib'
-import { type AvroSchema, avroSchemaOf, type Data, type Schema, toAvro } from '@millrace/connect'
+import { type AvroSchema, avroSchemaOf, type Data, type NullRule, type Schema, toAvro } from '@millrace/connect'
 import { avroTypes } from '@millrace/registry'
 import avsc, { type Type } from 'avsc'
 import { snappyCompress } from 'hyparquet-writer/src/snappy.js'
@@ -28,15 +28,16 @@ const HEADER = avsc.Type.forSchema({ type: 'map', values: 'bytes' })
 interface Layout {
   readonly avro: AvroSchema
   readonly type: Type
+  readonly convert: (value: unknown) => unknown
 }
 
 /** Avro's object container files. The schema is in the file. */
-export function avroFormat(codec: (typeof AVRO_CODECS)[number]): Format {
+export function avroFormat(codec: (typeof AVRO_CODECS)[number], rule: NullRule): Format {
   const types = avroTypes(avsc, false)
   const layouts = new WeakMap<Schema, Layout>()
   const layoutOf = (schema: Schema): Layout => {
     const avro = avroSchemaOf({ ...schema, optional: false })
-    return { avro, type: types.parse(avro, types.newRegistry()) }
+    return { avro, type: types.parse(avro, types.newRegistry()), convert: (value) => toAvro(schema, value, rule) }
   }
   return {
     extension: '.avro',
@@ -48,7 +49,7 @@ export function avroFormat(codec: (typeof AVRO_CODECS)[number]): Format {
         )
       const layout = layouts.get(schema) ?? layoutOf(schema)
       layouts.set(schema, layout)
-      return new AvroEncoder(schema, layout, codec)
+      return new AvroEncoder(layout, codec)
     },
   }
 }
@@ -57,21 +58,19 @@ class AvroEncoder implements Encoder {
   readonly blockBytes = BLOCK_BYTES
   readonly tellsOffsets = true
   heldBytes = 0
-  private readonly schema: Schema
   private readonly layout: Layout
   private readonly codec: string
   private readonly sync = randomBytes(16)
   private block = Buffer.allocUnsafeSlow(1024)
   private count = 0
 
-  constructor(schema: Schema, layout: Layout, codec: string) {
-    this.schema = schema
+  constructor(layout: Layout, codec: string) {
     this.layout = layout
     this.codec = codec
   }
 
   prepare({ value }: Data): () => void {
-    const avro = toAvro(this.schema, value)
+    const avro = this.layout.convert(value)
     let end = this.layout.type.encode(avro, this.block, this.heldBytes)
     if (end < 0) {
       // The result says how many bytes were missing.

@@ -1,4 +1,4 @@
-import { DATE, DECIMAL, decimalBytes, type Schema, TIME, TIMESTAMP } from '@millrace/connect'
+import { DATE, DECIMAL, decimalBytes, type NullRule, orDefault, type Schema, TIME, TIMESTAMP } from '@millrace/connect'
 import type { ConvertedType, FieldRepetitionType, ParquetType, SchemaElement } from 'hyparquet'
 
 /** Turns a value of a connector into the one for the library that writes Parquet. Throws if it does not fit the schema. */
@@ -74,29 +74,29 @@ function precisionOf(schema: Schema): number {
   return Math.max(Number(schema.parameters?.['connect.decimal.precision'] ?? USUAL_PRECISION), scaleOf(schema), 1)
 }
 
-export function toParquet(schema: Schema): ToParquet {
-  const convert = valueOf(schema)
+export function toParquet(schema: Schema, rule: NullRule): ToParquet {
+  const convert = valueOf(schema, rule)
   return (value) => {
-    const given = value ?? schema.default ?? null
+    const given = orDefault(schema, value, rule)
     if (given !== null) return convert(given)
     if (schema.optional !== true) throw new Error('null, but its schema is not optional')
     return null
   }
 }
 
-function valueOf(schema: Schema): ToParquet {
+function valueOf(schema: Schema, rule: NullRule): ToParquet {
   if (schema.name === DECIMAL) return decimalOf(schema)
   switch (schema.type) {
     case 'struct':
-      return structOf(schema)
+      return structOf(schema, rule)
     case 'array': {
-      const item = toParquet(schema.values as Schema)
+      const item = toParquet(schema.values as Schema, rule)
       return (value) => (Array.isArray(value) ? value.map(item) : misfit(value, 'array'))
     }
     case 'map': {
       const [key, item] = [
-        toParquet({ ...(schema.keys as Schema), optional: false }),
-        toParquet(schema.values as Schema),
+        toParquet({ ...(schema.keys as Schema), optional: false }, rule),
+        toParquet(schema.values as Schema, rule),
       ]
       return (value) => {
         const entries = value instanceof Map ? [...(value as Map<unknown, unknown>)] : Object.entries(value as object)
@@ -108,8 +108,8 @@ function valueOf(schema: Schema): ToParquet {
   }
 }
 
-function structOf({ fields = [] }: Schema): ToParquet {
-  const parts = fields.map(({ name, schema }) => ({ name, convert: toParquet(schema) }))
+function structOf({ fields = [] }: Schema, rule: NullRule): ToParquet {
+  const parts = fields.map(({ name, schema }) => ({ name, convert: toParquet(schema, rule) }))
   return (value) => {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) throw misfit(value, 'struct')
     const row: Record<string, unknown> = {}

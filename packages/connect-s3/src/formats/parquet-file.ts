@@ -1,5 +1,5 @@
 import { brotliCompressSync, constants, gzipSync, zstdCompressSync } from 'node:zlib'
-import { avroSchemaOf, type Data, type Schema } from '@millrace/connect'
+import { avroSchemaOf, type Data, type NullRule, type Schema } from '@millrace/connect'
 import type { CompressionCodec, SchemaElement } from 'hyparquet'
 import { ByteWriter, ParquetWriter } from 'hyparquet-writer'
 import { OFFSETS } from '../object-names.ts'
@@ -33,7 +33,7 @@ interface Layout {
   readonly avro: string
 }
 
-export function parquetFormat(codec: ParquetCodec): Format {
+export function parquetFormat(codec: ParquetCodec, rule: NullRule): Format {
   const layouts = new WeakMap<Schema, Layout>()
   return {
     extension: `${CODECS[codec].extension}.parquet`,
@@ -44,18 +44,18 @@ export function parquetFormat(codec: ParquetCodec): Format {
         throw new Error(
           'ParquetFormat needs records that are structs with a schema. Use a converter that has schemas, such as AvroConverter, or format.class=JsonFormat.',
         )
-      const layout = layouts.get(schema) ?? layoutOf(schema)
+      const layout = layouts.get(schema) ?? layoutOf(schema, rule)
       layouts.set(schema, layout)
       return new ParquetEncoder(layout, CODECS[codec].codec)
     },
   }
 }
 
-function layoutOf(schema: Schema): Layout {
+function layoutOf(schema: Schema, rule: NullRule): Layout {
   return {
     elements: elementsOf('schema', { ...schema, optional: false }),
     columns: (schema.fields ?? []).map(({ name }) => name),
-    row: toParquet({ ...schema, optional: false }),
+    row: toParquet({ ...schema, optional: false }, rule),
     avro: JSON.stringify(avroSchemaOf({ ...schema, optional: false }, { keepsNames: true })),
   }
 }

@@ -12,8 +12,9 @@ const PLAIN_BLOCK_BYTES = 64 << 10
 const GZIP_BLOCK_BYTES = 1 << 20
 
 /** A line of JSON for each record. */
-export function jsonFormat(options: TextOptions & { readonly numericDecimals: boolean }): Format {
-  const rules: ValueRules = { numericDecimals: options.numericDecimals, nullIsDefault: true }
+export function jsonFormat(options: TextOptions & Partial<ValueRules>): Format {
+  const { numericDecimals = false, nullIsDefault = false } = options
+  const rules: ValueRules = { numericDecimals, nullIsDefault }
   const text = ({ schema, value }: Data): string => `${encodeValue(schema, value, rules)}\n`
   const extension = `.json${gzipExtension(options)}`
   return { extension, hasSchema: false, encoder: () => new JsonEncoder(text, options) }

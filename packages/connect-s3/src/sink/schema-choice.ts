@@ -30,6 +30,7 @@ export function fits(own: Schema, current: Schema, compatibility: Compatibility)
 /** The value in another version of its schema: new fields get their defaults, and missing ones are left out. Throws if that is impossible. */
 export function projected({ schema, value }: Data, to: Schema): unknown {
   if (value === null || value === undefined) {
+    if (value === null && to.optional === true) return null
     if (to.default !== undefined) return to.default
     if (to.optional === true) return null
     throw new Error('null, but the newer version of its schema does not allow that')

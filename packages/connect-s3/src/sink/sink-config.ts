@@ -56,6 +56,12 @@ const FORMAT_KEYS = {
     group: 'Format',
     doc: 'JsonFormat, AvroFormat, ParquetFormat or ByteArrayFormat, with or without a package.',
   },
+  'replace.null.with.default': {
+    type: 'BOOLEAN',
+    default: false,
+    group: 'Format',
+    doc: 'Store the default of an optional field in place of null. Converters have a setting of their own for this.',
+  },
   's3.compression.type': {
     type: 'STRING',
     default: 'none',
@@ -286,13 +292,14 @@ export function formatNamed(
   config: SinkConfig,
 ): Format {
   const gzipLevel = config['s3.compression.type'] === 'gzip' ? config['s3.compression.level'] : null
+  const rule = { nullIsDefault: config['replace.null.with.default'] }
   switch (config[setting].split('.').at(-1)) {
     case 'JsonFormat':
-      return jsonFormat({ gzipLevel, numericDecimals: config['json.decimal.format'] === 'NUMERIC' })
+      return jsonFormat({ ...rule, gzipLevel, numericDecimals: config['json.decimal.format'] === 'NUMERIC' })
     case 'AvroFormat':
-      return avroFormat(config['avro.codec'])
+      return avroFormat(config['avro.codec'], rule)
     case 'ParquetFormat':
-      return parquetFormat(config['parquet.codec'])
+      return parquetFormat(config['parquet.codec'], rule)
     case 'ByteArrayFormat': {
       const extension = config['format.bytearray.extension']
       return bytesFormat({ gzipLevel, extension, separator: config['format.bytearray.separator'] ?? '\n' })

@@ -1,7 +1,7 @@
 import type { Format } from '@millrace/client'
 import { framed, type SchemaKey, type SchemaRegistry } from '@millrace/registry'
 import { type Data, NOTHING } from '../record.ts'
-import type { Schema } from '../schema.ts'
+import { type NullRule, orDefault, type Schema } from '../schema.ts'
 import { avroFieldNames } from './avro-names.ts'
 import { type AvroSchema, avroSchemaOf, schemaOfAvro } from './avro-schema.ts'
 import { isUnionSchema, memberOf } from './avro-unions.ts'
@@ -24,6 +24,7 @@ export function avroConverter(config: RegistrySettings, part: ConvertedKey): Con
   const ids = new SchemaIds(config, part)
   const { registry } = ids
   const register = config['auto.register.schemas']
+  const rule = { nullIsDefault: !config['ignore.default.for.nullables'] }
   const formats = new Prepared<Schema, Format<unknown>>()
   const reading: Format<unknown> = registry.avro({ dates: false })
   const schemas = new Map<SchemaKey, Schema>()
@@ -45,7 +46,7 @@ export function avroConverter(config: RegistrySettings, part: ConvertedKey): Con
       const known = schema ?? inferredSchema(value) ?? JSON_TEXT
       const format = formats.get(known, topic) ?? (await formats.load(known, topic, () => newFormat(known, topic)))
       await format.prepareEncode?.(value, { topic, part })
-      return format.encode(toAvro(known, value), { topic, part })
+      return format.encode(toAvro(known, value, rule), { topic, part })
     },
     async decode(topic, bytes, headers = []): Promise<Data> {
       if (bytes === null) return NOTHING
@@ -79,21 +80,24 @@ async function schemaWithId(registry: SchemaRegistry, id: SchemaKey): Promise<Sc
 const JSON_TEXT: Schema = Object.freeze({ type: 'string', name: 'io.confluent.connect.avro.Json' })
 
 /** The value for avsc of a connector's value. Avro's values are those of connectors, except maps. */
-export function toAvro(schema: Schema, value: unknown): unknown {
-  if (value === null || value === undefined) return schema.default ?? null
+export function toAvro(schema: Schema, value: unknown, rule: NullRule): unknown {
+  if (value === null || value === undefined) return orDefault(schema, value, rule)
   if (schema === JSON_TEXT) return JSON.stringify(value)
-  if (schema.type === 'array') return (value as unknown[]).map((one) => toAvro(schema.values as Schema, one))
+  if (schema.type === 'array') return (value as unknown[]).map((one) => toAvro(schema.values as Schema, one, rule))
   if (schema.type === 'struct') {
     const { fields = [] } = schema
     const names = avroFieldNames(fields)
     return Object.fromEntries(
-      fields.map(({ name, schema: own }, at) => [names[at], toAvro(own, (value as Record<string, unknown>)[name])]),
+      fields.map(({ name, schema: own }, at) => [
+        names[at],
+        toAvro(own, (value as Record<string, unknown>)[name], rule),
+      ]),
     )
   }
   if (schema.type !== 'map') return value instanceof Uint8Array ? Buffer.from(value) : value
   const entries = value instanceof Map ? [...(value as Map<unknown, unknown>)] : Object.entries(value)
   const converted = entries.map(
-    ([key, one]) => [toAvro(schema.keys as Schema, key), toAvro(schema.values as Schema, one)] as const,
+    ([key, one]) => [toAvro(schema.keys as Schema, key, rule), toAvro(schema.values as Schema, one, rule)] as const,
   )
   if (schema.keys?.type === 'string' && schema.keys.optional !== true) return Object.fromEntries(converted)
   return converted.map(([key, one]) => ({ key, value: one }))

@@ -35,11 +35,6 @@ export const JSON_SCHEMA_CONFIG = {
     default: false,
     doc: 'Properties that the schema does not require may be null.',
   },
-  'ignore.default.for.nullables': {
-    type: 'BOOLEAN',
-    default: false,
-    doc: 'Write null, not the default, for a field that may be null.',
-  },
 } as const satisfies ConfigKeys
 
 /** JSON with a JSON schema in a schema registry, as Confluent's `JsonSchemaConverter` writes it. */
@@ -81,7 +76,10 @@ export class JsonSchemaConverter implements Converter {
   private async reader(id: SchemaKey, subject?: string): Promise<JsonReader> {
     const schema = await this.ids.registry.admin.schemaWithId(id, subject)
     if (schema.type !== 'JSON') throw new DataError(`schema ${id} has the type ${schema.type}, not JSON`)
-    return jsonReader(jsonDocument(schema), { optionalForNonRequired: this.config['use.optional.for.nonrequired'] })
+    return jsonReader(jsonDocument(schema), {
+      optionalForNonRequired: this.config['use.optional.for.nonrequired'],
+      nullIsDefault: this.rules.nullIsDefault,
+    })
   }
 
   private async idOf(schema: Schema, topic: string): Promise<number> {

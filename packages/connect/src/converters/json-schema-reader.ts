@@ -1,17 +1,17 @@
-import { DECIMAL, type Field, type Schema, type SchemaType } from '../schema.ts'
+import { DECIMAL, type Field, type NullRule, type Schema, type SchemaType } from '../schema.ts'
 import { DataError } from './data-error.ts'
 import { type JsonDocument, type JsonPart, type JsonPlace, partOf, resolved } from './json-documents.ts'
 import { ANY_JSON, JSON_ENUM, JSON_ONE_OF } from './json-schema-names.ts'
 import { type JsonReader, readerOf } from './json-schema-values.ts'
 
-export interface ReadRules {
+export interface ReadRules extends NullRule {
   /** Whether properties that are not in `required` may be null. */
   readonly optionalForNonRequired: boolean
 }
 
 /** The schema of a connector for a JSON schema, and the function that reads its values. */
 export function jsonReader(document: JsonDocument, rules: ReadRules): JsonReader {
-  return readerOf(new PartReader(rules).schema({ document, part: document.content }))
+  return readerOf(new PartReader(rules).schema({ document, part: document.content }), rules)
 }
 
 const CONNECT_TYPES = new Set(['int8', 'int16', 'int32', 'int64', 'float32', 'float64', 'bytes'])
@@ -175,6 +175,6 @@ function metadataOf(part: JsonPart, schema: Schema): Partial<Schema> {
     ...named,
     ...(typeof version === 'number' && { version }),
     ...(typeof description === 'string' && { doc: description }),
-    ...(given !== undefined && given !== null && { default: readerOf(named).read(given) }),
+    ...(given !== undefined && given !== null && { default: readerOf(named, { nullIsDefault: true }).read(given) }),
   }
 }

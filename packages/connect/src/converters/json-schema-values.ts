@@ -1,4 +1,4 @@
-import type { Schema } from '../schema.ts'
+import { type NullRule, orDefault, type Schema } from '../schema.ts'
 import { DataError, inField } from './data-error.ts'
 import { isDecimal } from './decimal.ts'
 import { hasTextKeys, isAnyJson, isOneOf, symbolsOf } from './json-schema-names.ts'
@@ -14,31 +14,30 @@ export interface JsonReader {
 type Read = (json: unknown) => unknown
 
 /** Reads the values of a schema that was made from a JSON schema. A missing property is null, as in Confluent's converter. */
-export function readerOf(schema: Schema): JsonReader {
-  const read = readWithoutNull(schema)
-  const ofNull = schema.default ?? null
-  return { schema, read: (json) => (json === null || json === undefined ? ofNull : read(json)) }
+export function readerOf(schema: Schema, rule: NullRule): JsonReader {
+  const read = readWithoutNull(schema, rule)
+  return { schema, read: (json) => (json === null || json === undefined ? orDefault(schema, json, rule) : read(json)) }
 }
 
-function readWithoutNull(schema: Schema): Read {
+function readWithoutNull(schema: Schema, rule: NullRule): Read {
   const { type, values } = schema
   if (isAnyJson(schema)) return (json) => anyJson(decodeValue(null, json))
-  if (isOneOf(schema)) return choice(schema)
-  if (type === 'struct') return struct(schema)
-  if (type === 'map') return map(schema)
+  if (isOneOf(schema)) return choice(schema, rule)
+  if (type === 'struct') return struct(schema, rule)
+  if (type === 'map') return map(schema, rule)
   if (type !== 'array') return (json) => decodeValue(schema, json)
-  const { read } = readerOf(values as Schema)
+  const { read } = readerOf(values as Schema, rule)
   return (json) => listOf(json).map((one) => read(one))
 }
 
-function struct({ fields = [] }: Schema): Read {
-  const parts = fields.map((field) => ({ name: field.name, read: readerOf(field.schema).read }))
+function struct({ fields = [] }: Schema, rule: NullRule): Read {
+  const parts = fields.map((field) => ({ name: field.name, read: readerOf(field.schema, rule).read }))
   return (json) => {
     const object = objectOf(json)
     return Object.fromEntries(
       parts.map(({ name, read }) => {
         try {
-          return [name, read(Object.hasOwn(object, name) ? object[name] : null)]
+          return [name, read(Object.hasOwn(object, name) ? object[name] : undefined)]
         } catch (error) {
           throw inField(name, error)
         }
@@ -47,8 +46,8 @@ function struct({ fields = [] }: Schema): Read {
   }
 }
 
-function map(schema: Schema): Read {
-  const [key, value] = [readerOf(schema.keys as Schema), readerOf(schema.values as Schema)]
+function map(schema: Schema, rule: NullRule): Read {
+  const [key, value] = [readerOf(schema.keys as Schema, rule), readerOf(schema.values as Schema, rule)]
   if (hasTextKeys(schema))
     return (json) => new Map(Object.entries(objectOf(json)).map(([name, one]) => [name, value.read(one)]))
   return (json) =>
@@ -60,8 +59,8 @@ function map(schema: Schema): Read {
 }
 
 /** The value belongs to the first type that it fits. */
-function choice({ fields = [] }: Schema): Read {
-  const members = fields.map((field) => ({ ...field, read: readerOf(field.schema).read }))
+function choice({ fields = [] }: Schema, rule: NullRule): Read {
+  const members = fields.map((field) => ({ ...field, read: readerOf(field.schema, rule).read }))
   return (json) => {
     const chosen = FITS.reduce<(typeof members)[number] | undefined>(
       (found, fit) => found ?? members.find(({ schema }) => fits(schema, json, fit)),

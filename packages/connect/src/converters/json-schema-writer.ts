@@ -1,4 +1,4 @@
-import { DECIMAL, type Schema } from '../schema.ts'
+import { DECIMAL, orDefault, type Schema } from '../schema.ts'
 import { DataError, inField, shownValue } from './data-error.ts'
 import { hasTextKeys, isAnyJson, isOneOf, JSON_ENUM, symbolsOf } from './json-schema-names.ts'
 import { parseToWrite, textJson } from './json-text.ts'
@@ -85,8 +85,8 @@ function objectOf({ fields = [] }: Schema, rules: ObjectRules): object {
 
 /** The JSON of a value. */
 export function valueJson(schema: Schema, given: unknown, rules: ValueRules): string {
-  const value = given ?? (rules.nullIsDefault ? schema.default : null) ?? null
-  if (value === null) {
+  const value = orDefault(schema, given, rules)
+  if (value === null || value === undefined) {
     if (schema.optional === true) return 'null'
     throw new DataError('null, but its schema is not optional')
   }

@@ -1,14 +1,12 @@
-import type { Schema } from '../schema.ts'
+import { type NullRule, orDefault, type Schema } from '../schema.ts'
 import { DataError, inField } from './data-error.ts'
 import { decimalBytes, decimalText, isDecimal, scaleOf, wholeNumber } from './decimal.ts'
 import { doubleJson, floatJson, LongNumber, numberJson, textJson } from './json-text.ts'
 
 /** How values are written. */
-export interface ValueRules {
+export interface ValueRules extends NullRule {
   /** Decimals as numbers, not as the Base64 of their bytes. */
   readonly numericDecimals: boolean
-  /** A null becomes the default of its schema. */
-  readonly nullIsDefault: boolean
 }
 
 const DEFAULT_RULES: ValueRules = { numericDecimals: false, nullIsDefault: true }
@@ -46,12 +44,12 @@ function remembered<T>(
 function encoderOf(schema: Schema, rules: ValueRules): Encoder {
   return remembered(encoders, rules, schema, () => {
     const encode = encoderWithoutNull(schema, rules)
-    const ofNull =
-      rules.nullIsDefault && schema.default !== undefined && schema.default !== null ? encode(schema.default) : null
     return (value) => {
       if (value !== null && value !== undefined) return encode(value)
-      if (ofNull === null && schema.optional !== true) throw new DataError('null, but its schema is not optional')
-      return ofNull ?? 'null'
+      const given = orDefault(schema, value, rules)
+      if (given !== null) return encode(given)
+      if (schema.optional !== true) throw new DataError('null, but its schema is not optional')
+      return 'null'
     }
   })
 }

@@ -149,7 +149,7 @@ export class ProtobufConverter implements Converter {
     writePrefix(prefix, written.id)
     const isValue = schema.type !== 'struct'
     const wrapped: Schema = isValue ? { type: 'struct', fields: [{ name: 'value', schema }] } : schema
-    const write = messageWriter(wrapped, type)
+    const write = messageWriter(wrapped, type, { nullIsDefault: !this.config['ignore.default.for.nullables'] })
     return (value) => type.encode(write(isValue ? { value } : value), protobuf.Writer.create().raw(prefix)).finish()
   }
 

@@ -1,5 +1,5 @@
 import type { Field, Type } from 'protobufjs'
-import type { Schema } from '../schema.ts'
+import { type NullRule, orDefault, type Schema } from '../schema.ts'
 import { DataError, inField, shownValue } from './data-error.ts'
 import { isWrapper, mapKeyText, messageOf } from './protobuf-names.ts'
 import { type Member, membersOf } from './protobuf-schema.ts'
@@ -9,14 +9,14 @@ import { LOGICAL_MESSAGES } from './protobuf-times.ts'
 type Write = (value: unknown) => unknown
 
 /** Writes the structs of a schema as a message. One that was not made for the schema may lack fields, which then must be null. */
-export function messageWriter(schema: Schema, type: Type): (value: unknown) => object {
-  const members = membersOf(schema).map((member) => ({ ...member, write: memberWriter(member, type) }))
+export function messageWriter(schema: Schema, type: Type, rule: NullRule): (value: unknown) => object {
+  const members = membersOf(schema).map((member) => ({ ...member, write: memberWriter(member, type, rule) }))
   return (value) => {
     if (typeof value !== 'object' || value === null || Array.isArray(value) || value instanceof Uint8Array)
       throw new DataError(`${shownValue(value)} is no struct`)
     const message: Record<string, unknown> = {}
     for (const { name, schema: own, oneof, path, write } of members) {
-      const part = partAt(value, path) ?? own.default ?? null
+      const part = orDefault(own, partAt(value, path), rule)
       try {
         if (part !== null) message[name] = write(part)
         else if (own.optional !== true && oneof === null) throw new DataError('null, but its schema is not optional')
@@ -34,19 +34,19 @@ function partAt(struct: object, path: readonly string[]): unknown {
   return part
 }
 
-function memberWriter({ name, schema }: Member, type: Type): Write {
+function memberWriter({ name, schema }: Member, type: Type, rule: NullRule): Write {
   const field = type.fields[name]
-  if (field !== undefined) return valueWriter(schema, field)
+  if (field !== undefined) return valueWriter(schema, field, rule)
   return () => {
     throw new DataError(`the registered schema has no field "${name}" in ${type.fullName.slice(1)}`)
   }
 }
 
-function valueWriter(schema: Schema, field: Field): Write {
-  if (schema.type === 'map') return mapWriter(schema, field)
-  if (schema.type !== 'array') return field.repeated ? refuse(schema, field) : elementWriter(schema, field)
+function valueWriter(schema: Schema, field: Field, rule: NullRule): Write {
+  if (schema.type === 'map') return mapWriter(schema, field, rule)
+  if (schema.type !== 'array') return field.repeated ? refuse(schema, field) : elementWriter(schema, field, rule)
   if (!field.repeated) return refuse(schema, field)
-  const write = elementWriter(schema.values as Schema, field)
+  const write = elementWriter(schema.values as Schema, field, rule)
   const ofNull = nullIn(field)
   return (value) => {
     if (!Array.isArray(value)) throw new DataError(`${shownValue(value)} is no list`)
@@ -65,10 +65,10 @@ function nullIn(field: Field): () => unknown {
   return () => (isMessage ? {} : (field.typeDefault as unknown))
 }
 
-function mapWriter({ keys, values }: Schema, field: Field): Write {
+function mapWriter({ keys, values }: Schema, field: Field, rule: NullRule): Write {
   const entry = messageOf(field)
-  if (!field.repeated || entry === null) return plainMapWriter(values as Schema, field)
-  const write = messageWriter(entrySchema(keys as Schema, values as Schema), entry)
+  if (!field.repeated || entry === null) return plainMapWriter(values as Schema, field, rule)
+  const write = messageWriter(entrySchema(keys as Schema, values as Schema), entry, rule)
   return (value) => entriesOf(value).map(([key, one]) => write({ key, value: one }))
 }
 
@@ -82,10 +82,10 @@ function entrySchema(keys: Schema, values: Schema): Schema {
 }
 
 /** A `map<…>` of a schema that was not made by a converter. */
-function plainMapWriter(values: Schema, field: Field): Write {
+function plainMapWriter(values: Schema, field: Field, rule: NullRule): Write {
   const { keyType } = field as Field & { readonly keyType?: string }
   if (!field.map || keyType === undefined) return refuse({ type: 'map' }, field)
-  const write = elementWriter(values, field)
+  const write = elementWriter(values, field, rule)
   const ofNull = nullIn(field)
   return (value) =>
     Object.fromEntries(
@@ -102,13 +102,13 @@ function entriesOf(value: unknown): readonly (readonly [unknown, unknown])[] {
   throw new DataError(`${shownValue(value)} is no map`)
 }
 
-function elementWriter(schema: Schema, field: Field): Write {
+function elementWriter(schema: Schema, field: Field, rule: NullRule): Write {
   const { resolvedType } = field
   if (resolvedType === null) return scalarWriter(field.type)
   if ('valuesById' in resolvedType) return enumWriter(resolvedType.values, resolvedType.name)
   const logical = LOGICAL_MESSAGES[resolvedType.fullName]
   if (logical !== undefined && schema.name === logical.name) return (value) => logical.write(value, schema)
-  if (schema.type === 'struct') return messageWriter(schema, resolvedType)
+  if (schema.type === 'struct') return messageWriter(schema, resolvedType, rule)
   const inner = resolvedType.fields['value']
   if (!isWrapper(resolvedType.fullName) || inner === undefined) return refuse(schema, field)
   const write = scalarWriter(inner.type)

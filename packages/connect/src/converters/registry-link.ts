@@ -16,6 +16,11 @@ export const REGISTRY_CONFIG = {
     importance: 'HIGH',
     doc: 'Addresses of the schema registry, such as http://127.0.0.1:8081.',
   },
+  'ignore.default.for.nullables': {
+    type: 'BOOLEAN',
+    default: false,
+    doc: 'Keep a null in a field that may be null, and do not replace it with the default.',
+  },
   'auto.register.schemas': { type: 'BOOLEAN', default: true, doc: 'Register the schemas of records that are written.' },
   'use.latest.version': {
     type: 'BOOLEAN',
