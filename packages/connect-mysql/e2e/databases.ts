@@ -23,7 +23,7 @@ export function useDatabase(flavour: Flavour): TestDatabase {
 }
 
 /** A real server, and what a test needs of it. */
-class TestDatabase {
+export class TestDatabase {
   private readonly flavour: Flavour
   private readonly connector: SourceConnector<typeof mysql.config>
   private started: TestServer | null = null
@@ -108,7 +108,8 @@ export function stateOf(records: readonly SourceRecord[]): ReadonlyMap<string, C
   for (const record of records) {
     const key = JSON.stringify(record.key?.value)
     const after = valueOf(record)?.after ?? null
-    if (after === null) state.delete(key)
+    if (valueOf(record)?.op === 't') state.clear()
+    else if (after === null) state.delete(key)
     else state.set(key, after)
   }
   return state

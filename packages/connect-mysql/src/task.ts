@@ -1,27 +1,37 @@
 import { randomInt } from 'node:crypto'
 import { ChangeEvents, progressIn, readNextChunk, runHeartbeatQuery, type SourceItem } from '@millrace/change-events'
-import { pause, type SourceContext, type SourceMap, type SourceTask } from '@millrace/connect'
+import { pause, type SourceContext, type SourceMap, type SourceRemoval, type SourceTask } from '@millrace/connect'
 import type { Charsets } from './binlog/charsets.ts'
-import { committed } from './binlog/committed.ts'
+import { committed, type ReadAgain } from './binlog/committed.ts'
 import { dump } from './binlog/dump.ts'
 import type { BinlogEvent } from './binlog/events.ts'
 import { type BinlogPosition, gtidSet, isWithinSnapshot, positionOf, startOf } from './binlog/position.ts'
-import { ChangeReader } from './changes/change-reader.ts'
+import { ChangeReader, type Items } from './changes/change-reader.ts'
+import { ReplacedTables } from './changes/replaced-tables.ts'
 import { SchemaChanges } from './changes/schema-changes.ts'
 import { type ConnectorName, SourceInfo, SOURCES } from './changes/source-info.ts'
+import { TableWarnings } from './changes/table-warnings.ts'
 import type { MySqlConfig } from './config.ts'
 import { Database } from './server/connection.ts'
 import { MissingChanges, UnreadableChanges } from './server/errors.ts'
 import { firstPosition, readCharsets, usesGtids } from './server/server-state.ts'
 import { MySqlChunks } from './snapshot/chunk-source.ts'
 import { Snapshot } from './snapshot/snapshot.ts'
+import type { RowsParts } from './snapshot/table-rows.ts'
 import type { Path } from './statements/statement.ts'
-import { readTables, tableCharset } from './tables/catalog.ts'
+import { readTables, tableCharset, type TableNow } from './tables/catalog.ts'
 import { missingTables, namesIn, tableFilter } from './tables/chosen-tables.ts'
 import { TableVersions } from './tables/versions.ts'
 
 type Context = SourceContext<MySqlConfig>
-type Items = AsyncGenerator<readonly SourceItem[], void, void>
+
+/** One pass over the binlog, which lasts as long as its connection. */
+interface Reading {
+  readonly charsets: Charsets
+  readonly start: BinlogPosition
+  readonly readAgain: ReadAgain
+  readonly tell: (activity: string | null) => Promise<void>
+}
 
 /** Random ids below are those of replicas that people have numbered. */
 const FIRST_RANDOM_ID = 2 ** 30
@@ -34,6 +44,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
   private events!: ChangeEvents
   private source!: SourceInfo
   private includes!: (path: Path) => boolean
+  private warnings!: TableWarnings
   private queries: Database | null = null
   private versions: TableVersions | null = null
   /** Where to go on; null for a snapshot. */
@@ -56,11 +67,12 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     this.events = new ChangeEvents({ config, properties, source: SOURCES[this.connector], log })
     this.source = new SourceInfo(this.connector, config['topic.prefix'])
     this.includes = tableFilter(config, this.events)
+    this.warnings = new TableWarnings(log)
     // What waits for the server ends with its connection.
     signal.addEventListener('abort', () => this.close(), { once: true })
   }
 
-  async poll(): Promise<readonly SourceItem[]> {
+  async poll(): Promise<readonly (SourceItem | SourceRemoval)[]> {
     this.items ??= this.read()
     try {
       const { value, done } = await this.items.next()
@@ -86,6 +98,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
 
   private async connect(): Promise<Database> {
     const database = await Database.connect(this.context.config, this.context.properties)
+    for (const one of this.open) if (one.isClosed) this.open.delete(one)
     this.open.add(database)
     if (this.context.signal.aborted) this.close()
     return database
@@ -99,8 +112,8 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
       charsets,
       includes: this.includes,
       current: async (path) => (await readTables(this.queries as Database, path))[0]?.shape ?? null,
-      partition: (table) => ({ ...this.partition, table }),
-      offset: (partition) => this.context.offset(partition),
+      partition: this.partition,
+      offsets: await this.context.offsets(),
     })
     this.queries = database
     if (this.position === null) yield* this.begin(database)
@@ -128,23 +141,30 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
       else yield* this.snapshot({ withRows: !isWithoutRows })
       return
     }
-    this.position = positionOf(offset)
-    this.progress = progressIn(offset)
+    const [position, versions] = [positionOf(offset), this.versions as TableVersions]
+    const tables = async (): Promise<readonly TableNow[]> =>
+      (await readTables(database)).filter(({ path }) => this.includes(path))
     // The versions of the tables are lost or wrong: those of today count from here on.
     if (mode === 'recovery' || mode === 'schema_only_recovery')
-      for (const { path, shape } of await readTables(database))
-        if (this.includes(path)) await this.versions?.add(path, shape, this.position)
+      for (const { path, shape } of await tables()) versions.add(path, shape, position)
+    else await versions.takeOver(async () => (await tables()).map(({ path }) => path), position)
+    this.position = position
+    this.progress = progressIn(offset)
+  }
+
+  private rowsParts(): RowsParts {
+    const { context, events } = this
+    return { context, events, catalog: this.queries as Database, connect: () => this.connect() }
   }
 
   private async *snapshot(options: { readonly withRows: boolean }): Items {
-    const { context, events, source, partition, includes } = this
+    const { context, source, partition, includes } = this
     const versions = this.versions as TableVersions
     await pause(context.config['snapshot.delay.ms'], { signal: context.signal })
     context.signal.throwIfAborted()
-    const connect = (): Promise<Database> => this.connect()
     const { since } = this
     const schemaChanges = this.schemaChanges()
-    const parts = { context, events, source, schemaChanges, versions, partition, includes, connect, since }
+    const parts = { ...this.rowsParts(), source, schemaChanges, versions, partition, includes, since }
     const snapshot = new Snapshot(parts)
     try {
       yield* snapshot.read(options)
@@ -161,11 +181,6 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     const { context, events } = this
     const { config } = context
     const start = this.position as BinlogPosition
-    const reader = this.changeReader(database, charsets, start)
-    const chunks = events.signals.path === null ? null : new MySqlChunks({ context, events, database })
-    const readRows = async (): Promise<void> => {
-      if (chunks !== null) await readNextChunk(reader.snapshot, chunks, context)
-    }
     const gtids = start.gtids && (await usesGtids(database)) ? gtidSet(start.gtids, database.isMariaDb) : null
     const randomId = (): number => randomInt(FIRST_RANDOM_ID, 2 ** 32 - 1)
     const options = {
@@ -174,17 +189,21 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
       withStatements: config['include.query'],
     }
     const missing = missingTables(config)
-    const tell = async (): Promise<void> =>
-      context.status(
-        `reading changes since position ${start.pos} of ${start.file}${await missing.status(namesIn(database))}`,
-      )
-    await tell()
-    await readRows()
-    const { isMariaDb } = database
+    const reading = `reading changes since position ${start.pos} of ${start.file}`
+    const tell = async (activity: string | null = null): Promise<void> =>
+      context.status(`${activity ?? reading}${await missing.status(namesIn(database))}${this.warnings.status}`)
     const connect = (): Promise<Database> => this.connect()
     async function* readAgain(file: string, position: number): AsyncGenerator<readonly BinlogEvent[]> {
       yield* dump(await connect(), { file, position, gtids: null }, { ...options, serverId: randomId() })
     }
+    const reader = this.changeReader(database, { charsets, start, readAgain, tell })
+    const chunks = events.signals.path === null ? null : new MySqlChunks({ context, events, database })
+    const readRows = async (): Promise<void> => {
+      if (chunks !== null) await readNextChunk(reader.snapshot, chunks, context)
+    }
+    await tell()
+    await readRows()
+    const { isMariaDb } = database
     const binlog = dump(await this.connect(), { file: start.file, position: start.pos, gtids }, options)
     for await (const batch of committed(binlog, { isMariaDb, file: start.file, readAgain })) {
       const { heartbeats } = reader
@@ -208,8 +227,8 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     return config['include.schema.changes'] ? new SchemaChanges(parts) : null
   }
 
-  private changeReader(database: Database, charsets: Charsets, start: BinlogPosition): ChangeReader {
-    const { context, events, source, partition, includes, progress } = this
+  private changeReader(database: Database, { charsets, start, ...reading }: Reading): ChangeReader {
+    const { context, events, source, partition, includes, progress, warnings } = this
     const { config, log } = context
     const { isMariaDb, runsComment, hasSmallNames } = database
     const tableNames = async (): Promise<readonly string[]> =>
@@ -218,10 +237,9 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
         .map(({ path }) => path.join('.'))
     const versions = this.versions as TableVersions
     const tables = { config, events, charsets, versions, includes, tableNames, schemaChanges: this.schemaChanges() }
-    return new ChangeReader(
-      { ...tables, source, partition, isMariaDb, runsComment, hasSmallNames, progress, log },
-      start,
-    )
+    const dialect = { runsComment, hasSmallNames }
+    const replaced = new ReplacedTables({ ...this.rowsParts(), ...dialect, ...reading, versions, warnings })
+    return new ChangeReader({ ...tables, ...dialect, source, partition, isMariaDb, replaced, progress, log }, start)
   }
 }
 

@@ -1,5 +1,5 @@
 import type { SourceItem } from '@millrace/change-events'
-import type { SourceMap } from '@millrace/connect'
+import type { SourceMap, SourceRemoval } from '@millrace/connect'
 import { expect, it } from 'vitest'
 import type { BinlogEvent, EventData } from '../src/binlog/events.ts'
 import { startOf } from '../src/binlog/position.ts'
@@ -19,7 +19,7 @@ function reader(): ChangeReader {
     tableNames: async () => [],
     log: {},
     events: { heartbeat: () => [], signals: { has: () => false }, begin: () => [], end: () => [] },
-    versions: { changes: () => [], run: async () => false },
+    versions: { changes: () => [], run: () => [] },
     charsets: {},
     includes: ([database]: readonly string[]) => database === 'shop',
   } as unknown as ReaderParts
@@ -34,8 +34,8 @@ function log(...all: readonly EventData[]): readonly BinlogEvent[] {
 const GTID: EventData = { kind: 'gtid', gtid: `${A}:6`, committedUs: 5, isStandalone: false }
 const query = (sql: string): EventData => ({ kind: 'query', thread: 1, database: 'shop', sql })
 
-async function offsets(events: readonly BinlogEvent[]): Promise<readonly (SourceMap | undefined)[]> {
-  const items: SourceItem[] = []
+async function offsets(events: readonly BinlogEvent[]): Promise<readonly (SourceMap | null)[]> {
+  const items: (SourceItem | SourceRemoval)[] = []
   for await (const some of reader().read(events)) items.push(...some)
   return items.map(({ sourceOffset }) => sourceOffset)
 }

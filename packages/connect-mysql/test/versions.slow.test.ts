@@ -55,12 +55,16 @@ function server(current: { shape: TableShape | null; fails?: boolean }) {
         if (current.fails === true) throw new Error('the query failed')
         return current.shape
       },
-      partition: (table) => ({ server: 'x', table }),
-      offset: async (partition) => offsets.get(JSON.stringify(partition)) ?? null,
+      partition: { server: 'x' },
+      offsets: Array.from(offsets, ([key, sourceOffset]) => ({
+        sourcePartition: JSON.parse(key) as SourceMap,
+        sourceOffset,
+      })),
     })
   const save = (versions: TableVersions): void => {
     for (const { sourcePartition, sourceOffset } of versions.changes())
-      offsets.set(JSON.stringify(sourcePartition), sourceOffset)
+      if (sourceOffset === null) offsets.delete(JSON.stringify(sourcePartition))
+      else offsets.set(JSON.stringify(sourcePartition), sourceOffset)
   }
   return { offsets, queries, start, save }
 }
@@ -74,24 +78,24 @@ const REORDER = statement("ALTER TABLE t MODIFY feeling enum('orange','apple')")
 it.each([true, false])('labels belong to the version at a position (names in the binlog: %s)', async (isFull) => {
   const { start, save } = server({ shape: NEW })
   const first = start()
-  await first.add(PATH, OLD, at(100))
+  first.add(PATH, OLD, at(100))
   expect(await first.at(mapOf(OLD, isFull), at(150))).toMatchObject(OLD)
-  await first.run(REORDER, at(200))
+  first.run(REORDER, at(200))
   expect(await first.at(mapOf(NEW, isFull), at(300))).toMatchObject(NEW)
   save(first)
 
   const again = start()
   expect(await again.at(mapOf(OLD, isFull), at(150))).toMatchObject(OLD)
   expect(await again.at(mapOf(NEW, isFull), at(250))).toMatchObject(NEW)
-  await again.run(REORDER, at(200))
+  again.run(REORDER, at(200))
   expect(await again.at(mapOf(NEW, isFull), at(300))).toMatchObject(NEW)
 })
 
 it('a restart between a statement and its first rows keeps what the statement has done', async () => {
   const { start, save } = server({ shape: shape("'later'") })
   const first = start()
-  await first.add(PATH, OLD, at(100))
-  await first.run(REORDER, at(200))
+  first.add(PATH, OLD, at(100))
+  first.run(REORDER, at(200))
   save(first)
   const labels = (await start().at(mapOf(NEW, false), at(300))).columns.map(({ type }) => type)
   expect(labels).toEqual(["enum('orange','apple')"])
@@ -101,10 +105,10 @@ it('rows between two statements have the version between them, although the tabl
   const between = shape("'apple','orange'", 'a int')
   const { start } = server({ shape: shape("'apple','orange'", 'b int') })
   const versions = start()
-  await versions.add(PATH, OLD, at(100))
-  await versions.run(statement('ALTER TABLE t ADD a int'), at(200))
+  versions.add(PATH, OLD, at(100))
+  versions.run(statement('ALTER TABLE t ADD a int'), at(200))
   expect((await versions.at(mapOf(between, false), at(300))).columns[1]).toMatchObject({ name: 'a' })
-  await versions.run(statement('ALTER TABLE t CHANGE a b int'), at(400))
+  versions.run(statement('ALTER TABLE t CHANGE a b int'), at(400))
   expect((await versions.at(mapOf(between, false), at(500))).columns[1]).toMatchObject({ name: 'b' })
 })
 
@@ -115,10 +119,10 @@ it.each([true, false])(
     const current = { shape: shape("'apple','orange'", 'a int(11)') }
     const { start } = server(current)
     const versions = start()
-    await versions.add(PATH, OLD, at(100))
-    await versions.run(statement('ALTER TABLE t ADD a int'), at(200))
+    versions.add(PATH, OLD, at(100))
+    versions.run(statement('ALTER TABLE t ADD a int'), at(200))
     expect((await versions.at(mapOf(current.shape, isFull), at(300))).columns[1]).toMatchObject({ type: 'int' })
-    await versions.run(statement("ALTER TABLE t MODIFY feeling enum('apple')"), at(400))
+    versions.run(statement("ALTER TABLE t MODIFY feeling enum('apple')"), at(400))
     expect((await versions.last(PATH, at(400)))?.columns[1]).toMatchObject({ type: 'int' })
   },
 )
@@ -129,10 +133,10 @@ it('a table is created with IF NOT EXISTS only if there is none, although MySQL 
   const versions = start()
   const nameAt = async (pos: number) => (await versions.at(mapOf(old, false), at(pos))).columns[1]?.name
   const create = statement("CREATE TABLE IF NOT EXISTS t (feeling enum('apple'), a int)")
-  await versions.run(create, at(100))
+  versions.run(create, at(100))
   expect(await nameAt(150)).toBe('a')
-  await versions.run(statement('ALTER TABLE t RENAME COLUMN a TO b'), at(200))
-  await versions.run(create, at(300))
+  versions.run(statement('ALTER TABLE t RENAME COLUMN a TO b'), at(200))
+  versions.run(create, at(300))
   expect(await nameAt(350)).toBe('b')
   for (const [count, sql] of [
     'DROP TABLE t',
@@ -141,16 +145,16 @@ it('a table is created with IF NOT EXISTS only if there is none, although MySQL 
     'DROP DATABASE test',
   ].entries()) {
     const pos = 400 + count * 100
-    await versions.run(statement(sql), at(pos))
-    await versions.run(create, at(pos + 10))
+    versions.run(statement(sql), at(pos))
+    versions.run(create, at(pos + 10))
     expect([sql, await nameAt(pos + 20)]).toEqual([sql, 'a'])
-    await versions.run(statement('ALTER TABLE t RENAME COLUMN a TO b'), at(pos + 30))
+    versions.run(statement('ALTER TABLE t RENAME COLUMN a TO b'), at(pos + 30))
   }
 })
 
 it('a column that was created as JSON or FLOAT8 has the type that the server made of it', async () => {
   const versions = server({ shape: OLD }).start()
-  await versions.run(statement('CREATE TABLE t (doc json, number float8) CHARSET latin1'), at(100))
+  versions.run(statement('CREATE TABLE t (doc json, number float8) CHARSET latin1'), at(100))
   const unknown = { isOptional: true, isUnsigned: null, collation: null, name: null, labels: null }
   const columns = [
     { ...unknown, type: TYPE.blob, meta: 4 },
@@ -167,8 +171,8 @@ it('a table whose unique index was dropped has no key', async () => {
     columns: [{ ...mapOf({ columns, key: [] }, true).columns[0], isOptional: false } as MappedColumn],
   }
   const versions = server({ shape: { columns, key: [] } }).start()
-  await versions.add(PATH, { columns, key: ['a'] }, at(100))
-  await versions.run(statement('ALTER TABLE t DROP INDEX a'), at(200))
+  versions.add(PATH, { columns, key: ['a'] }, at(100))
+  versions.run(statement('ALTER TABLE t DROP INDEX a'), at(200))
   expect((await versions.at(map, at(300))).key).toEqual([])
 })
 
@@ -187,13 +191,13 @@ it('says what to do when the columns at a position are unknown', async () => {
   expect((await start().at(mapOf(OLD, true), at(100))).columns[0]).toMatchObject({ type: "enum('apple','orange')" })
 })
 
-it('stores nothing for the tables of others', async () => {
+it('stores nothing for the tables of others that are gone', () => {
   const { offsets, queries, start, save } = server({ shape: OLD })
   const versions = start()
   for (let number = 0; number < 10_000; number++) {
     const table = `other.t${number}`
-    expect(await versions.run(statement(`CREATE TABLE ${table} (id int)`), at(number))).toBe(false)
-    await versions.run(statement(`DROP TABLE ${table}`), at(number))
+    expect(versions.run(statement(`CREATE TABLE ${table} (id int)`), at(number))).toEqual([])
+    versions.run(statement(`DROP TABLE ${table}`), at(number))
   }
   save(versions)
   expect([offsets.size, queries.length]).toEqual([0, 0])
@@ -204,7 +208,7 @@ it('keeps so many versions that they fit into a record', async () => {
   const versions = start()
   for (let number = 0; number < 50; number++) {
     const names = Array.from({ length: 300 }, (_, column) => `column_${number}_${column} int`)
-    await versions.add(PATH, shape("'a'", ...names), at(number))
+    versions.add(PATH, shape("'a'", ...names), at(number))
   }
   save(versions)
   const text = String([...offsets.values()][0]?.['versions'])

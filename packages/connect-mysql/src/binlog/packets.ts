@@ -1,4 +1,5 @@
 import type { Duplex } from 'node:stream'
+import { timerMs } from '@millrace/base'
 import { asLostConnection } from '../server/errors.ts'
 
 const LONGEST = 0xffffff
@@ -29,7 +30,7 @@ async function inTime<T>(next: Promise<T>, socket: Duplex, silenceMs: number): P
   const timer = setTimeout(() => {
     const message = `nothing came from the database for ${silenceMs / 1000} s, not even a heartbeat`
     socket.destroy(Object.assign(new Error(message), { code: 'ETIMEDOUT' }))
-  }, silenceMs)
+  }, timerMs(silenceMs))
   try {
     return await next
   } catch (error) {

@@ -1,4 +1,5 @@
 import {
+  asTransaction,
   type ClosedWindow,
   filterOf,
   IncrementalSnapshot,
@@ -7,27 +8,27 @@ import {
   type Row,
   type SourceItem,
 } from '@millrace/change-events'
-import type { Logger, SourceMap, SourceRecord } from '@millrace/connect'
+import type { Logger, SourceMap, SourceRecord, SourceRemoval } from '@millrace/connect'
 import type { BinlogEvent, EventData, EventHeader } from '../binlog/events.ts'
 import { type BinlogPosition, offsetOf, type Origin } from '../binlog/position.ts'
 import { readRows, type RowChange, type RowsEvent } from '../binlog/rows.ts'
 import { UnreadableChanges } from '../server/errors.ts'
-import { type Path, readStatement, type Statement, withSmallNames } from '../statements/statement.ts'
-import type { RunsComment } from '../statements/tokens.ts'
+import { type Dialect, type Path, statementIn } from '../statements/statement.ts'
 import { type CapturedTable, rowAfter, rowOf } from '../tables/captured-table.ts'
 import { currentChange } from '../tables/hidden-columns.ts'
+import type { Place } from '../tables/history.ts'
+import type { TableChange } from '../tables/versions.ts'
 import { LogCursor } from './cursor.ts'
 import { type KnownTable, LoggedTables, type LoggedTablesParts } from './logged-tables.ts'
+import type { ReplacedTables } from './replaced-tables.ts'
 import type { SchemaChange, SchemaChanges } from './schema-changes.ts'
 import { placeOf, SessionSettings } from './session-settings.ts'
 import type { Moment, SourceInfo } from './source-info.ts'
 
-export interface ReaderParts extends LoggedTablesParts {
+export interface ReaderParts extends LoggedTablesParts, Dialect {
   readonly source: SourceInfo
   readonly partition: SourceMap
-  readonly runsComment: RunsComment
-  /** Whether the server keeps the names of databases and tables in small letters. */
-  readonly hasSmallNames?: boolean
+  readonly replaced: ReplacedTables
   /** Null without `include.schema.changes`. */
   readonly schemaChanges: SchemaChanges | null
   /** The fields of an incremental snapshot that the last offset has. */
@@ -55,6 +56,9 @@ export interface Reached {
   readonly position: BinlogPosition
   readonly progress: SourceMap
 }
+
+/** Records and offsets, in steps that fit into the memory. */
+export type Items = AsyncGenerator<readonly (SourceItem | SourceRemoval)[], void, void>
 
 /** So many records are handed over at once at most. */
 const BATCH = 1_000
@@ -101,8 +105,8 @@ export class ChangeReader {
     return this.taken
   }
 
-  /** Reads events that came together, in steps that fit into the memory. */
-  async *read(events: readonly BinlogEvent[]): AsyncGenerator<readonly SourceItem[], void, void> {
+  /** Reads events that came together. */
+  async *read(events: readonly BinlogEvent[]): Items {
     for (const { header, data } of events) {
       // What the server sends before the first event has the time of its file.
       if (!this.hasExactTime && header.timestamp > 0 && header.end > 0)
@@ -110,6 +114,7 @@ export class ChangeReader {
       if (data.kind === 'rows') this.checkRows(data.rows, header)
       if (data.kind === 'rows' && this.signals(data.rows) !== null) await this.followSignals(data.rows, header)
       else if (data.kind === 'rows') yield* this.rows(data.rows, header)
+      else if (data.kind === 'query') yield* this.query(header, data)
       else await this.other(header, data)
     }
     const last = events.at(-1)
@@ -141,14 +146,17 @@ export class ChangeReader {
     return { ...offsetOf(this.noted, this.origin), ...progress }
   }
 
-  private take(): readonly SourceItem[] {
+  private take(): readonly (SourceItem | SourceRemoval)[] {
     const items = [...this.parts.versions.changes(), ...this.items]
     this.items = []
     this.taken = { position: this.noted, progress: this.snapshot.progress }
     return items
   }
 
-  private async other(header: EventHeader, data: Exclude<EventData, { readonly kind: 'rows' }>): Promise<void> {
+  private async other(
+    header: EventHeader,
+    data: Exclude<EventData, { readonly kind: 'rows' | 'query' }>,
+  ): Promise<void> {
     const { cursor, parts } = this
     switch (data.kind) {
       case 'rotate':
@@ -167,8 +175,6 @@ export class ChangeReader {
         return this.begin(header)
       case 'commit':
         return this.commit(header)
-      case 'query':
-        return this.query(header, data)
       case 'table':
         // A transaction can begin with the statement that creates the table.
         await this.tables.describe(data, () => ({ file: cursor.file, pos: header.end, gtids: cursor.gtidsAfter() }))
@@ -210,23 +216,28 @@ export class ChangeReader {
   }
 
   /** A statement outside of a transaction commits by itself. */
-  private async query(header: EventHeader, data: Extract<EventData, { readonly kind: 'query' }>): Promise<void> {
+  private async *query(header: EventHeader, data: Extract<EventData, { readonly kind: 'query' }>): Items {
     const { cursor, parts } = this
     if (cursor.isWithinTransaction && /^rollback$/i.test(data.sql)) return this.commit(header)
     // The rows of an XA transaction follow, as after `BEGIN`.
     if (!cursor.isWithinTransaction && /^xa start\b/i.test(data.sql)) return this.begin(header)
     this.sessions.checkStatement(data, placeOf(cursor.file, header))
-    const statement = this.isWithoutEffect ? null : this.statementOf(data)
+    const statement = this.isWithoutEffect ? null : statementIn(data, parts)
     const place = { file: cursor.file, pos: header.end, gtids: cursor.gtidsAfter() }
-    const emptied = statement === null ? null : await this.tables.run(statement, place)
-    for (const path of statement === null ? [] : alteredTables(statement)) this.snapshot.altered(path)
-    if (cursor.isWithinTransaction) return cursor.next()
+    const tables = statement === null ? [] : this.tables.run(statement, place)
+    const emptied = await this.tables.emptied(statement, place)
+    for (const { path } of emptied === null ? tables : [emptied]) this.snapshot.altered(path)
+    if (cursor.isWithinTransaction) {
+      yield* this.replace(tables, header, place)
+      return cursor.next()
+    }
     const changes = (await parts.schemaChanges?.of(data.sql, statement, place)) ?? []
+    for (const change of changes) this.schemaChange(change, header)
+    yield* this.replace(tables, header, place)
     this.commit(header)
-    if (emptied === null && changes.length === 0) return
+    if (emptied === null && changes.length === 0 && tables.length === 0) return
     const previousOffset = this.offset
     this.note(header)
-    for (const change of changes) this.schemaChange(change, header, previousOffset)
     if (emptied !== null) {
       const rows = (): Rows => ({ operation: 't', before: null, after: null })
       this.items.push(...this.recordsOf({ header, table: emptied, row: 0 }, rows, previousOffset))
@@ -234,18 +245,33 @@ export class ChangeReader {
     this.items.push({ sourcePartition: parts.partition, sourceOffset: this.offset, endsTransaction: true })
   }
 
-  private statementOf({ sql, database }: Extract<EventData, { readonly kind: 'query' }>): Statement | null {
-    const { runsComment, hasSmallNames } = this.parts
-    const statement = readStatement(sql, database, runsComment)
-    return statement !== null && hasSmallNames === true ? withSmallNames(statement) : statement
+  private async *replace(tables: readonly TableChange[], header: EventHeader, place: Place): Items {
+    const { cursor, parts } = this
+    const position = { sourcePartition: parts.partition, sourceOffset: this.offset }
+    const source = (path: Path, snapshot: string): Row => this.sourceOf(header, { path, snapshot, row: 0 })
+    for (const table of tables)
+      for await (const records of parts.replaced.follow(table, { place, position, source })) {
+        // `CREATE TABLE … SELECT` comes before its rows. If one of them was delivered, so was the truncation.
+        if (cursor.isResumed) continue
+        this.items.push(...(cursor.isWithinTransaction ? records : asTransaction(records)))
+        if (this.items.length > 0) yield this.take()
+      }
   }
 
-  private schemaChange(change: SchemaChange, header: EventHeader, sourceOffset: SourceMap): void {
-    const { partition, schemaChanges, source } = this.parts
+  private sourceOf(
+    { serverId, end, size }: EventHeader,
+    place: { readonly path: Path; readonly snapshot: string; readonly row: number },
+  ): Row {
+    const moment = place.snapshot === 'false' ? this.moment : { ...this.moment, micros: Date.now() * 1000 }
+    const { path, snapshot, row } = place
+    return this.parts.source.at(moment, { path, snapshot, row, serverId, file: this.cursor.file, pos: end - size })
+  }
+
+  private schemaChange(change: SchemaChange, header: EventHeader): void {
+    const { partition, schemaChanges } = this.parts
     const path: Path = change.table?.path ?? [change.database, '']
-    const place = { path, snapshot: 'false', serverId: header.serverId, row: 0 }
-    const at = source.at(this.moment, { ...place, file: this.cursor.file, pos: header.end - header.size })
-    const record = schemaChanges?.record(change, at, { sourcePartition: partition, sourceOffset })
+    const source = this.sourceOf(header, { path, snapshot: 'false', row: 0 })
+    const record = schemaChanges?.record(change, source, { sourcePartition: partition, sourceOffset: this.offset })
     if (record !== undefined) this.items.push(record)
   }
 
@@ -254,7 +280,7 @@ export class ChangeReader {
     if (known !== null) this.sessions.checkRows(event, known, placeOf(this.cursor.file, header))
   }
 
-  private *rows(event: RowsEvent, header: EventHeader): Generator<readonly SourceItem[], void, void> {
+  private *rows(event: RowsEvent, header: EventHeader): Generator<readonly (SourceItem | SourceRemoval)[]> {
     const { cursor, parts } = this
     const known = this.tables.get(event.table)
     const skipped = cursor.skippedRows
@@ -306,11 +332,9 @@ export class ChangeReader {
   }
 
   private closeWindow(window: ClosedWindow, { header, row }: ChangePlace): void {
-    const { events, partition, source } = this.parts
-    const place = { path: window.path, snapshot: 'incremental', serverId: header.serverId, row }
-    const at = { ...place, file: this.cursor.file, pos: header.end - header.size }
+    const { events, partition } = this.parts
     const records = events.windowRecords(window, {
-      source: source.at({ ...this.moment, micros: Date.now() * 1000 }, at),
+      source: this.sourceOf(header, { path: window.path, snapshot: 'incremental', row }),
       sourcePartition: partition,
       offsetWith: (progress) => this.offsetWith(progress),
     })
@@ -336,15 +360,14 @@ export class ChangeReader {
     rows: () => Rows | null,
     previousOffset = this.offset,
   ): readonly SourceRecord[] {
-    const { events, partition, source } = this.parts
+    const { events, partition } = this.parts
     const position = { sourcePartition: partition, sourceOffset: this.offset }
-    const place = { path: table.path, snapshot: 'false', serverId: header.serverId, row }
-    const at = { ...place, file: this.cursor.file, pos: header.end - header.size }
+    const source = this.sourceOf(header, { path: table.path, snapshot: 'false', row })
     try {
       const changed = rows()
       if (changed === null) return []
       this.snapshot.change(table.path, changed.operation, changed)
-      return table.events.records({ ...changed, ...position, previousOffset, source: source.at(this.moment, at) })
+      return table.events.records({ ...changed, ...position, previousOffset, source })
     } catch (error) {
       events.failed(error, position)
       return []
@@ -358,10 +381,4 @@ function rowsOf({ before, after }: RowChange, table: CapturedTable): Rows {
     before: before === null ? null : rowOf(table, before),
     after: after === null ? null : rowAfter(table, before, after),
   }
-}
-
-function alteredTables(statement: Statement): readonly Path[] {
-  if (statement.kind === 'drop database') return []
-  if (statement.kind === 'drop') return statement.tables
-  return statement.kind === 'rename' ? statement.pairs.flat() : [statement.table]
 }

@@ -7,7 +7,8 @@ import type { MySqlConfig } from '../config.ts'
 import type { Path, Statement } from '../statements/statement.ts'
 import { type CapturedTable, capturedTable, rowReader } from '../tables/captured-table.ts'
 import { isSequence, visibleMap } from '../tables/hidden-columns.ts'
-import type { Place, TableVersions } from '../tables/versions.ts'
+import type { Place } from '../tables/history.ts'
+import type { TableChange, TableVersions } from '../tables/versions.ts'
 
 export interface LoggedTablesParts {
   readonly isMariaDb: boolean
@@ -48,9 +49,10 @@ export class LoggedTables {
   async describe({ id, description, read }: Extract<EventData, { kind: 'table' }>, place: () => Place): Promise<void> {
     const known = this.described.get(description)
     if (known !== undefined) return void this.byId.set(id, known)
-    const { includes } = this.parts
+    const { includes, versions } = this.parts
     const map = read()
     const path: Path = [map.database, map.name]
+    if (includes(path) && versions.isCovered(path, place())) return void this.byId.set(id, null)
     const found = includes(path) ? await this.found(path, map, place()) : null
     if (this.described.size >= MOST_DESCRIPTIONS) this.described.clear()
     this.described.set(description, found)
@@ -66,14 +68,19 @@ export class LoggedTables {
     return { table, reader: rowReader(table.shape, map, charsets), rowEnd }
   }
 
-  /** Follows a statement. Returns the table that it has emptied, if that is read. */
-  async run(statement: Statement, place: Place): Promise<CapturedTable | null> {
+  /** Follows a statement. Returns what it has done to tables that are read, unless their rows were read after it. */
+  run(statement: Statement, place: Place): readonly TableChange[] {
+    const { versions } = this.parts
+    const changes = versions.run(statement, place)
+    if (changes.length > 0) this.described.clear()
+    return changes.filter(({ path }) => !versions.isCovered(path, place))
+  }
+
+  /** The table that a statement has emptied, if that is read. */
+  async emptied(statement: Statement | null, place: Place): Promise<CapturedTable | null> {
     const { includes, versions } = this.parts
-    if (statement.kind !== 'truncate') {
-      if (await versions.run(statement, place)) this.described.clear()
-      return null
-    }
-    const shape = includes(statement.table) ? await versions.last(statement.table, place) : null
+    if (statement?.kind !== 'truncate' || !includes(statement.table)) return null
+    const shape = versions.isCovered(statement.table, place) ? null : await versions.last(statement.table, place)
     return shape === null ? null : capturedTable(statement.table, shape, this.parts)
   }
 }

@@ -10,9 +10,12 @@ import { asLostConnection, LostConnection } from './errors.ts'
 export type Cell = Buffer | null
 type Value = string | number | null
 
-/** Settings that every session needs: text in UTF-8, times in UTC, values as they are in the tables, and all rows of a result. */
+/**
+ * Settings that every session needs: text in UTF-8, times in UTC, values as they are in the tables, all rows of a result, and no transaction that stays open
+ * unasked. The server also has to wait while the connector reads nothing, because topics are slow or another connection reads ahead.
+ */
 const SESSION = `SET NAMES utf8mb4, time_zone = '+00:00', sql_mode = '', wait_timeout = 31536000, lock_wait_timeout = 31536000,
-  sql_select_limit = 18446744073709551615, sql_big_selects = 1`
+  net_write_timeout = 31536000, sql_select_limit = 18446744073709551615, sql_big_selects = 1, autocommit = 1`
 
 /** Limits for other programs, which would end a long snapshot, so that it begins again each time. MySQL and MariaDB have different ones; 0 lifts them. */
 const LIMITS = [
@@ -40,8 +43,8 @@ export class Database implements AsyncDisposable {
   /** Such as 90704 for 9.7.4. */
   private readonly version: number
   private readonly connection: Connection
-  /** Rejects when the connection ends. The driver tells that only to some of those who wait for an answer. */
-  private readonly closed: Promise<never>
+  /** Rejects the queries that wait for an answer. The driver tells only some of them that the connection has ended. */
+  private readonly waiting = new Set<(error: Error) => void>()
 
   private constructor(connection: Connection, { version, names }: ServerFacts) {
     const [major = 0, minor = 0, patch = 0] = version.split(/[.-]/).map(Number)
@@ -49,10 +52,9 @@ export class Database implements AsyncDisposable {
     this.hasSmallNames = names === 1
     this.isMariaDb = /mariadb/i.test(version)
     this.version = major * 10_000 + minor * 100 + patch
-    const { promise, reject } = Promise.withResolvers<never>()
-    this.plain.stream.once('close', () => reject(new LostConnection(new Error('it was closed'))))
-    promise.catch(() => undefined)
-    this.closed = promise
+    this.plain.stream.once('close', () => {
+      for (const reject of this.waiting) reject(closed())
+    })
   }
 
   /** Whether this server runs what stands in a comment that begins with `!` and a version, or with `M!`. */
@@ -79,6 +81,10 @@ export class Database implements AsyncDisposable {
     }
   }
 
+  get isClosed(): boolean {
+    return this.plain.stream.destroyed
+  }
+
   async run(sql: string): Promise<void> {
     await this.rows(sql)
   }
@@ -93,11 +99,16 @@ export class Database implements AsyncDisposable {
 
   /** Numbers that are not exact come as text. */
   async rows<Row = Record<string, Value>>(sql: string, values: readonly Value[] = []): Promise<readonly Row[]> {
+    if (this.isClosed) throw closed()
+    const { promise: ended, reject } = Promise.withResolvers<never>()
+    this.waiting.add(reject)
     try {
-      const [rows] = await Promise.race([this.connection.query(sql, [...values]), this.closed])
+      const [rows] = await Promise.race([this.connection.query(sql, [...values]), ended])
       return rows as unknown as readonly Row[]
     } catch (error) {
       throw asLostConnection(error)
+    } finally {
+      this.waiting.delete(reject)
     }
   }
 
@@ -110,9 +121,9 @@ export class Database implements AsyncDisposable {
   /** The rows of a query with the bytes of their text. They are read only as fast as the caller takes them. */
   async *stream(sql: string): AsyncGenerator<readonly Cell[], void, void> {
     const { stream: socket } = this.plain
-    if (socket.destroyed) throw new LostConnection(new Error('it was closed'))
+    if (socket.destroyed) throw closed()
     const rows = this.plain.query({ sql, rowsAsArray: true, typeCast: false }).stream({ highWaterMark: ROWS_AHEAD })
-    const end = (): void => void rows.destroy(new LostConnection(new Error('it was closed')))
+    const end = (): void => void rows.destroy(closed())
     socket.once('close', end)
     try {
       for await (const row of rows) yield row as readonly Cell[]
@@ -145,6 +156,10 @@ export class Database implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.destroy()
   }
+}
+
+function closed(): Error {
+  return new LostConnection(new Error('it was closed'))
 }
 
 /** What the driver has beneath its promises. */

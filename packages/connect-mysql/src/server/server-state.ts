@@ -10,7 +10,7 @@ export async function currentPosition(database: Database): Promise<BinlogPositio
 }
 
 /** The transactions before a position: empty if there are none, and null if the server does not count them. */
-async function gtidsAt(
+export async function gtidsAt(
   database: Database,
   { file, position, executed }: { readonly file: string; readonly position: number; readonly executed: string },
 ): Promise<string | null> {

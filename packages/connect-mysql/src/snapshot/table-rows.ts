@@ -1,80 +1,73 @@
-import { type ChangeEvents, overriddenRows } from '@millrace/change-events'
-import type { Properties, SourceContext } from '@millrace/connect'
-import type { MySqlConfig } from '../config.ts'
-import type { Cell, Database } from '../server/connection.ts'
+import { type ChangeEvents, overriddenRows, type Row } from '@millrace/change-events'
+import type { Database } from '../server/connection.ts'
 import { codeOf } from '../server/errors.ts'
 import type { Path } from '../statements/statement.ts'
-import { type CapturedTable, capturedTable } from '../tables/captured-table.ts'
-import { quotedName, readTables, type TableNow } from '../tables/catalog.ts'
+import { type CapturedTable, capturedTable, rowOf } from '../tables/captured-table.ts'
+import { holdTable, quotedName, readTables } from '../tables/catalog.ts'
 import { columnsOf } from './columns.ts'
+import type { ViewParts } from './view.ts'
 
-interface RowsParts {
-  readonly context: SourceContext<MySqlConfig>
+export interface RowsParts extends ViewParts {
   readonly events: ChangeEvents
-  readonly connect: () => Promise<Database>
+  /** A connection outside of any transaction, which sees the tables as they are now. */
+  readonly catalog: Database
 }
 
-interface TableRow {
+export interface TableRow {
   readonly table: CapturedTable
-  readonly cells: readonly Cell[]
+  readonly row: Row
 }
 
-/** Lets the server wait for topics that are slower than it. */
-export const WAIT_FOR_READER = 'SET net_write_timeout = 31536000'
-
-/** The table was altered, rebuilt, dropped or renamed since the transaction began, or since its columns were read. */
-const CHANGED = ['ER_TABLE_DEF_CHANGED', 'ER_NO_SUCH_TABLE', 'ER_BAD_FIELD_ERROR', 'ER_BAD_DB_ERROR']
+const BATCH = 1_000
+const BATCH_BYTES = 1 << 20
 
 /**
- * The rows of a table as the transaction of the snapshot sees them. The server refuses to read a table that was altered since the transaction began. Then its
- * present rows are read: the changes since the beginning of the snapshot follow in any case. A table that was dropped has none.
+ * The rows of a table as the transaction of a view sees them, in batches. The server refuses to read a table that was rebuilt since the transaction began.
+ * Then its present rows are read: the changes since the beginning of the view follow in any case. A table that was dropped has none. If the name has got
+ * another table, rows may be missing here; they are read when the binlog tells of it.
  */
 export async function* tableRows(
   database: Database,
-  { path, shape }: TableNow,
+  path: Path,
   parts: RowsParts,
-): AsyncGenerator<TableRow, void, void> {
+): AsyncGenerator<readonly TableRow[], void, void> {
   // The rollback to the savepoint lets others alter this table while the next ones are read.
   await database.run('SAVEPOINT millrace')
-  const refusal = yield* selectRows(database, { path, shape }, parts)
-  if (refusal !== null) {
-    const { log } = parts.context
-    log.info({ table: path.join('.'), reason: refusal.message }, 'the snapshot reads an altered table')
-    yield* rowsOfNow(path, parts)
+  let isRefused = false
+  try {
+    yield* heldRows(database, path, parts)
+  } catch (error) {
+    if (codeOf(error) !== 'ER_TABLE_DEF_CHANGED') throw error
+    isRefused = true
   }
   await database.run('ROLLBACK TO SAVEPOINT millrace')
+  if (!isRefused) return
+  parts.context.log.info({ table: path.join('.') }, 'the snapshot reads an altered table')
+  await using now = await parts.connect()
+  await now.run('START TRANSACTION')
+  yield* heldRows(now, path, parts)
 }
 
-async function* rowsOfNow(path: Path, parts: RowsParts): AsyncGenerator<TableRow, void, void> {
-  await using database = await parts.connect()
-  await database.run(WAIT_FOR_READER)
-  for (;;) {
-    const [now] = await readTables(database, path)
-    // If the server has refused the table, it was altered once more.
-    if (now === undefined || (yield* selectRows(database, now, parts)) === null) return
-  }
-}
-
-/** Reads a table with the columns that are known. Returns the error of the server, before any row, if the table was changed since; otherwise null. */
-async function* selectRows(
+/** Reads the columns only when nobody can change them any more, so that they are those of the rows. */
+async function* heldRows(
   database: Database,
-  { path, shape }: TableNow,
-  { context, events }: RowsParts,
-): AsyncGenerator<TableRow, Error | null, void> {
-  const table = capturedTable(path, shape, { config: context.config, events })
-  let hasRows = false
-  try {
-    for await (const cells of database.stream(selectOf(table, context.properties))) {
-      hasRows = true
-      yield { table, cells }
-    }
-    return null
-  } catch (error) {
-    if (hasRows || !CHANGED.includes(codeOf(error))) throw error
-    return error as Error
+  path: Path,
+  { context, events, catalog }: RowsParts,
+): AsyncGenerator<readonly TableRow[], void, void> {
+  const [now] = (await holdTable(database, path)) ? await readTables(catalog, path) : []
+  if (now === undefined) return
+  const table = capturedTable(path, now.shape, { config: context.config, events })
+  const from = overriddenRows(context.properties, path) ?? quotedName(path)
+  let batch: TableRow[] = []
+  let bytes = 0
+  for await (const cells of database.stream(`SELECT ${columnsOf(now.shape.columns)} FROM ${from}`)) {
+    const raw = cells.map((cell, column) => (cell === null ? null : table.values[column]?.parse(cell)))
+    batch.push({ table, row: rowOf(table, raw) })
+    for (const cell of cells) bytes += cell?.length ?? 0
+    if (batch.length < BATCH && bytes < BATCH_BYTES) continue
+    yield batch
+    batch = []
+    bytes = 0
   }
-}
-
-function selectOf({ path, shape }: CapturedTable, properties: Properties): string {
-  return `SELECT ${columnsOf(shape.columns)} FROM ${overriddenRows(properties, path) ?? quotedName(path)}`
+  if (batch.length > 0) yield batch
 }

@@ -19,14 +19,32 @@ export type Statement =
       readonly table: Path
       /** With `IF NOT EXISTS` MySQL writes the statement into the binlog also if the table exists. */
       readonly isConditional: boolean
+      /** `CREATE OR REPLACE` */
+      readonly isReplacing: boolean
       readonly like: Path | null
       readonly parts: readonly (readonly Token[])[]
       /** That of the columns without their own. */
       readonly charset: string | null
     }
-  | { readonly kind: 'drop'; readonly tables: readonly Path[] }
+  | { readonly kind: 'drop'; readonly tables: readonly Path[]; readonly isConditional: boolean }
   | { readonly kind: 'drop database'; readonly database: string }
   | { readonly kind: 'rename'; readonly pairs: readonly (readonly [from: Path, to: Path])[] }
+
+/** How a server reads statements. */
+export interface Dialect {
+  readonly runsComment: RunsComment
+  /** Whether the server keeps the names of databases and tables in small letters. */
+  readonly hasSmallNames?: boolean
+}
+
+/** The statement of an event, with names as the server keeps them; null if it changes no table. */
+export function statementIn(
+  { sql, database }: { readonly sql: string; readonly database: string },
+  { runsComment, hasSmallNames }: Dialect,
+): Statement | null {
+  const statement = readStatement(sql, database, runsComment)
+  return statement !== null && hasSmallNames === true ? withSmallNames(statement) : statement
+}
 
 const CHANGING = /\b(?:create|alter|drop|rename|truncate)\b/i
 
@@ -49,7 +67,7 @@ export function readStatement(sql: string, database: string, runsComment: RunsCo
       while (from.skip('ONLINE') || from.skip('OFFLINE') || from.skip('IGNORE'));
       if (!from.skip('TABLE')) return null
       from.skip('IF', 'EXISTS')
-      return altered(table(), listed(from.rest()))
+      return altered(withoutWait(table(), from), listed(from.rest()))
     case 'DROP':
       return drop(from, table)
     case 'RENAME':
@@ -64,15 +82,22 @@ export function pathOf(from: Tokens, database: string): Path {
   return from.skip('.') ? [first, from.name() ?? ''] : [database, first]
 }
 
+/** Skips MariaDB's timeout for the lock, which follows the name of a table. */
+function withoutWait(table: Path, from: Tokens): Path {
+  if (from.skip('WAIT')) from.take()
+  else from.skip('NOWAIT')
+  return table
+}
+
 function altered(table: Path, clauses: readonly (readonly Token[])[]): Statement {
   return { kind: 'alter', table, to: newPath(table, clauses), clauses }
 }
 
 function create(from: Tokens, table: () => Path): Statement | null {
-  if (from.skip('OR', 'REPLACE')) from.skip('TABLE')
-  else if (!from.skip('TABLE')) return createIndex(from, table)
+  const isReplacing = from.skip('OR', 'REPLACE')
+  if (!from.skip('TABLE')) return createIndex(from, table)
   const isConditional = from.skip('IF', 'NOT', 'EXISTS')
-  const created = { kind: 'create', isConditional, table: table() } as const
+  const created = { kind: 'create', isConditional, isReplacing, table: table() } as const
   // The other table may stand in parentheses.
   if (from.skip('LIKE') || from.skip('(', 'LIKE')) return { ...created, like: table(), parts: [], charset: null }
   const parts = listed(from.group() ?? [])
@@ -96,17 +121,17 @@ function drop(from: Tokens, table: () => Path): Statement | null {
     return { kind: 'drop database', database: from.name() ?? '' }
   }
   if (!from.skip('TABLE') && !from.skip('TABLES')) return null
-  from.skip('IF', 'EXISTS')
+  const isConditional = from.skip('IF', 'EXISTS')
   const tables = [table()]
   while (from.skip(',')) tables.push(table())
-  return { kind: 'drop', tables }
+  return { kind: 'drop', tables, isConditional }
 }
 
 function rename(from: Tokens, table: () => Path): Statement {
   from.skip('IF', 'EXISTS')
   const pairs: (readonly [Path, Path])[] = []
   do {
-    const old = table()
+    const old = withoutWait(table(), from)
     from.skip('TO')
     pairs.push([old, table()])
   } while (from.skip(','))

@@ -1,4 +1,5 @@
 import type { Database } from '../server/connection.ts'
+import { codeOf } from '../server/errors.ts'
 import { charsetOf } from '../statements/column-definition.ts'
 import type { Path } from '../statements/statement.ts'
 import type { ColumnShape, TableShape } from './shape.ts'
@@ -13,7 +14,11 @@ interface ColumnRow {
   readonly nullable: string
   readonly value: string | null
   readonly extra: string
-  /** That of the table. */
+}
+
+interface TableRow {
+  readonly db: string
+  readonly tab: string
   readonly collation: string | null
 }
 
@@ -36,11 +41,12 @@ export const IS_USER_TABLE = `TABLE_SCHEMA NOT IN (${SYSTEM.map((name) => `'${na
 const OF_ONE = 'TABLE_SCHEMA = ? AND TABLE_NAME = ?'
 
 const columnsOf = (which: string): string => `SELECT TABLE_SCHEMA AS db, TABLE_NAME AS tab, COLUMN_NAME AS name,
-  COLUMN_TYPE AS type, CHARACTER_SET_NAME AS charset, IS_NULLABLE AS nullable, COLUMN_DEFAULT AS value, EXTRA AS extra,
-  TABLE_COLLATION AS collation
-  FROM information_schema.COLUMNS JOIN information_schema.TABLES USING (TABLE_SCHEMA, TABLE_NAME)
-  WHERE ${which} AND TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED')
-  ORDER BY TABLE_SCHEMA, TABLE_NAME, ORDINAL_POSITION`
+  COLUMN_TYPE AS type, CHARACTER_SET_NAME AS charset, IS_NULLABLE AS nullable, COLUMN_DEFAULT AS value, EXTRA AS extra
+  FROM information_schema.COLUMNS WHERE ${which} ORDER BY TABLE_SCHEMA, TABLE_NAME, ORDINAL_POSITION`
+
+/** Not joined with the columns: MariaDB would open all tables of the server for that. */
+const tablesOf = (which: string): string => `SELECT TABLE_SCHEMA AS db, TABLE_NAME AS tab, TABLE_COLLATION AS collation
+  FROM information_schema.TABLES WHERE ${which} AND TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED')`
 
 const keysOf = (which: string): string => `SELECT TABLE_SCHEMA AS db, TABLE_NAME AS tab, INDEX_NAME AS key_name,
   COLUMN_NAME AS name, NULLABLE AS nullable FROM information_schema.STATISTICS
@@ -56,16 +62,30 @@ export async function readTables(database: Database, one?: Path): Promise<readon
   const which = one === undefined ? IS_USER_TABLE : OF_ONE
   const columns = await database.rows<ColumnRow>(columnsOf(which), one)
   const keys = await database.rows<KeyRow>(keysOf(which), one)
-  const nameOf = ({ db, tab }: ColumnRow | KeyRow): string => JSON.stringify([db, tab])
+  const nameOf = ({ db, tab }: ColumnRow | KeyRow | TableRow): string => JSON.stringify([db, tab])
+  const tables = new Map((await database.rows<TableRow>(tablesOf(which), one)).map((row) => [nameOf(row), row]))
   const keysByTable = Map.groupBy(keys, nameOf)
-  return Array.from(Map.groupBy(columns, nameOf), ([name, rows]) => ({
-    path: JSON.parse(name) as Path,
-    shape: {
+  return Array.from(Map.groupBy(columns, nameOf)).flatMap(([name, rows]) => {
+    const table = tables.get(name)
+    if (table === undefined) return []
+    const shape = {
       columns: rows.map((row) => columnOf(row, database.isMariaDb)),
       key: keyOf(keysByTable.get(name) ?? []),
-      ...(rows[0]?.collation && { charset: charsetOf(rows[0].collation) }),
-    },
-  }))
+      ...(table.collation && { charset: charsetOf(table.collation) }),
+    }
+    return { path: [table.db, table.tab] as const, shape }
+  })
+}
+
+/** Waits for statements that change a table, and keeps further ones away until the transaction ends. Returns whether there is a table. */
+export async function holdTable(database: Database, path: Path): Promise<boolean> {
+  try {
+    await database.run(`SELECT 1 FROM ${quotedName(path)} LIMIT 0`)
+    return true
+  } catch (error) {
+    if (['ER_NO_SUCH_TABLE', 'ER_BAD_DB_ERROR'].includes(codeOf(error))) return false
+    throw error
+  }
 }
 
 /** The character set that new columns of a table have now. A table that is gone had that of its database. */

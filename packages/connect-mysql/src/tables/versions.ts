@@ -1,71 +1,83 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { SourceMap, SourcePosition } from '@millrace/connect'
+import type { SourcePosition, SourceRemoval } from '@millrace/connect'
 import type { Charsets } from '../binlog/charsets.ts'
-import { type BinlogPosition, isReached } from '../binlog/position.ts'
+import { isReached } from '../binlog/position.ts'
 import type { TableMap } from '../binlog/table-map.ts'
 import { UnreadableChanges } from '../server/errors.ts'
-import { alteredShape, createdShape } from '../statements/altered.ts'
+import { type Effect, effectsOf } from '../statements/effects.ts'
 import type { Path, Statement } from '../statements/statement.ts'
+import { History, type HistoryParts, isSamePlace, type Place, type Version } from './history.ts'
 import { parseType } from './sql-type.ts'
 import { fits, shapeOf, type TableShape, withCharsets } from './shape.ts'
 
-export type Place = Pick<BinlogPosition, 'file' | 'pos' | 'gtids'>
-
-/** One version of a table, as it is stored with the offsets. */
-interface Version extends TableShape {
-  readonly since: Place
-  /** The version that a statement should have made. No row has confirmed it yet. Without columns the statement was not understood. */
-  readonly isExpected?: true
-  /** The table was dropped or got another name. */
-  readonly isGone?: true
-}
-
-export interface VersionsParts {
+export interface VersionsParts extends HistoryParts {
   readonly charsets: Charsets
-  /** Whether changes of a table are read. */
-  readonly includes: (path: Path) => boolean
   /** The table as it is now. */
   readonly current: (path: Path) => Promise<TableShape | null>
-  readonly partition: (table: string) => SourceMap
-  readonly offset: (partition: SourceMap) => Promise<SourceMap | null>
 }
 
-/** Versions are stored in one record, which must stay below the limit of a topic. */
-const MOST_BYTES = 500_000
-const MOST_VERSIONS = 20
+/** What a statement has done to a name whose changes are read. */
+export interface TableChange extends Pick<Effect, 'kind' | 'path'> {
+  /** Whether the name has had a table before, whose rows may be in the topic. */
+  readonly hadTable: boolean
+  /** The statement was read before a restart, too. */
+  readonly isRepeated: boolean
+  /** The table afterwards; null if there is none, or if its columns are unknown. */
+  readonly shape: TableShape | null
+}
+
+const UNKNOWN: TableShape = { columns: [], key: [] }
 
 /**
  * The versions of the tables that are read. Rows in the binlog belong to the version at their position, not to that of today: the binlog describes it, as
- * far as `binlog_row_metadata` lets it, and the rest is known from earlier, from the statements since then, and from information_schema.
+ * far as `binlog_row_metadata` lets it, and the rest is known from earlier, from the statements since then, and from information_schema. Statements about
+ * other tables are followed, too, because any of them can get a name that is read.
  */
 export class TableVersions {
   private readonly parts: VersionsParts
-  /** The versions by table, the oldest first. */
-  private readonly tables = new Map<string, readonly Version[]>()
-  private readonly unsaved = new Set<string>()
-  /** Where databases were dropped last, with all their tables. */
-  private readonly dropped = new Map<string, Place>()
+  private readonly history: History
 
   constructor(parts: VersionsParts) {
     this.parts = parts
+    this.history = new History(parts)
   }
 
-  /** The offsets to write for versions that are new since the last call. */
-  changes(): readonly SourcePosition[] {
-    const changes = Array.from(this.unsaved, (name) => ({
-      sourcePartition: this.parts.partition(name),
-      sourceOffset: { versions: JSON.stringify(this.tables.get(name)) },
-    }))
-    this.unsaved.clear()
-    return changes
+  /** The offsets to write for what is new since the last call. */
+  changes(): readonly (SourcePosition | SourceRemoval)[] {
+    return this.history.changes()
   }
 
   /** Notes how a table looks at a position. */
-  async add(path: Path, shape: TableShape, place: Place): Promise<void> {
-    const last = (await this.before(path, place)).at(-1)
+  add(path: Path, shape: TableShape, place: Place): void {
+    const last = this.history.until(path, place).at(-1)
     if (last !== undefined && last.isExpected !== true && isSameShape(last, shape)) return
-    const since = placeIn(last?.isExpected === true ? last.since : place)
-    this.store(path, { ...plain(shape), since })
+    this.history.store(path, { ...plain(shape), since: placeIn(place) })
+  }
+
+  /** Begins at the offset of another program, which has stored no versions. `paths` gives the tables that it may have read. */
+  async takeOver(paths: () => Promise<readonly Path[]>, place: Place): Promise<void> {
+    if (this.history.paths.length > 0) return
+    for (const path of await paths())
+      this.history.store(path, { ...UNKNOWN, since: placeIn(place), isExpected: true, isAssumed: true })
+  }
+
+  /** Statements may have been missed, so only what a snapshot finds is known from here on. */
+  skipStatements(): void {
+    this.history.keepOthers(0)
+  }
+
+  /** Notes that the rows of a table, which were read at `to`, stand for its changes after `from`. */
+  cover(path: Path, shape: TableShape | null, { from, to }: { readonly from: Place; readonly to: Place }): void {
+    if (isReached(to, from)) return
+    const version = shape === null ? ({ ...UNKNOWN, isExpected: true, isGone: true } as const) : plain(shape)
+    this.history.store(path, { ...version, since: placeIn(to), covers: placeIn(from) })
+  }
+
+  /** Whether a change that ends at a position is part of rows that were read already. */
+  isCovered(path: Path, place: Place): boolean {
+    return this.history
+      .of(path)
+      .some(({ covers, since }) => covers !== undefined && !isReached(place, covers) && isReached(place, since))
   }
 
   /** The version that the next rows of a table have. */
@@ -73,7 +85,7 @@ export class TableVersions {
     const path: Path = [map.database, map.name]
     const { charsets } = this.parts
     const isFit = (shape: TableShape | null): shape is TableShape => shape !== null && fits(shape, map, charsets)
-    const known = await this.before(path, place)
+    const known = this.history.until(path, place)
     const last = known.at(-1) ?? null
     if (last?.isExpected !== true && isFit(last)) return last
     const current = await this.parts.current(path)
@@ -83,111 +95,72 @@ export class TableVersions {
     const others = [current, expected, ...known.toReversed()].filter((one) => one !== null)
     const found = candidates(current, expected, map).find(isFit) ?? shapeOf(map, others, charsets)
     if (found === null) throw unknownVersion(path)
-    await this.add(path, found, place)
+    this.add(path, found, last?.isExpected === true && last.isGone !== true ? last.since : place)
     return found
   }
 
-  /** The version at a position, as far as it is known without a look at its rows. */
+  /** The version at a position, as far as it is known without a look at its rows. A former table with the name tells nothing about it. */
   async last(path: Path, place: Place): Promise<TableShape | null> {
-    const known = (await this.before(path, place)).filter(({ columns }) => columns.length > 0)
-    return known.at(-1) ?? (await this.parts.current(path))
+    return withColumns(this.history.until(path, place).at(-1)) ?? (await this.parts.current(path))
   }
 
-  /** Notes what a statement has made of the tables that are read. Returns whether it has changed one. */
-  async run(statement: Statement, place: Place): Promise<boolean> {
-    let isChanged = false
-    if (statement.kind === 'drop database') this.dropped.set(statement.database, place)
-    for (const { from, to, change, isGone = false } of changesOf(statement)) {
-      if (!this.parts.includes(to)) continue
-      const before = from === null ? [] : await this.before(from, place)
-      const shape = change(before.at(-1) ?? null) ?? { columns: [], key: [] }
-      const exists = this.exists(to, await this.before(to, place))
-      if (isGone ? !exists : exists && isConditional(statement)) continue
-      const since = placeIn(place)
-      // After a restart from an earlier position the statement comes again, and its result is known.
-      const isKnown = this.tables.get(to.join('.'))?.some((one) => isDeepStrictEqual(one.since, since)) ?? false
-      if (!isKnown) this.store(to, { ...plain(shape), since, isExpected: true, ...(isGone && { isGone }) })
-      isChanged = true
+  /** The newest columns that a name is known to have had. */
+  known(path: Path): TableShape | null {
+    return this.history.of(path).findLast(withColumns) ?? null
+  }
+
+  /** Notes what a statement that ends at `place` has made of tables. Returns the changes of those that are read. */
+  run(statement: Statement, place: Place): readonly TableChange[] {
+    const isConditional = 'isConditional' in statement && statement.isConditional
+    // All effects start from the tables before the statement.
+    const steps = effectsOf(statement, () => this.history.paths).map((effect) => {
+      const before = effect.from === null ? null : withColumns(this.before(effect.from, place))
+      return { effect, last: this.before(effect.path, place), shape: effect.shape(before) }
+    })
+    return steps.flatMap(({ effect, last, shape }) => {
+      const { kind, path, isSwap } = effect
+      const isCertain = last !== undefined && last.isAssumed !== true
+      // With `IF EXISTS` and `IF NOT EXISTS`, a statement is in the binlog also if it has done nothing.
+      if (kind === 'created' && isConditional && isCertain && last.isGone !== true) return []
+      if (kind === 'gone' && (last === undefined ? isConditional : last.isGone === true)) return []
+      if (!this.parts.includes(path)) return this.followOther(effect, shape, place)
+      const isRepeated = this.history.of(path).some(({ since }) => isSamePlace(since, place))
+      const isKept = kind !== 'created' && kind !== 'moved'
+      const hadTable = isKept || isCertain || (isSwap === true && (kind === 'moved' || last !== undefined))
+      return { kind, path, hadTable, isRepeated, shape: withColumns(this.expect(effect, shape, place)) }
+    })
+  }
+
+  /** The last version before the statement that ends at a position. */
+  private before(path: Path, place: Place): Version | undefined {
+    return this.history.until(path, place).findLast(({ since }) => !isSamePlace(since, place))
+  }
+
+  private expect({ kind, path }: Effect, shape: TableShape | null, place: Place): Version {
+    // After a restart from an earlier position the statement comes again, and its result is known.
+    const stored = this.history.of(path).find(({ since }) => isSamePlace(since, place))
+    if (stored !== undefined) return stored
+    const since = placeIn(place)
+    const version: Version = {
+      ...plain(shape ?? UNKNOWN),
+      since,
+      isExpected: true,
+      ...(kind === 'gone' && { isGone: true }),
     }
-    return isChanged
+    this.history.store(path, version)
+    return version
   }
 
-  private exists([database]: Path, versions: readonly Version[]): boolean {
-    const [last, dropped] = [versions.at(-1), this.dropped.get(database)]
-    if (last === undefined || last.isGone === true) return false
-    return dropped === undefined || !isReached(last.since, dropped)
-  }
-
-  private store(path: Path, version: Version): void {
-    const name = path.join('.')
-    const others = (this.tables.get(name) ?? []).filter(({ since }) => !isDeepStrictEqual(since, version.since))
-    const later = others.filter(({ since }) => !isReached(since, version.since))
-    const versions = [...others.filter((one) => !later.includes(one)), version, ...later]
-    while (versions.length > MOST_VERSIONS || (versions.length > 1 && JSON.stringify(versions).length > MOST_BYTES))
-      versions.shift()
-    this.tables.set(name, versions)
-    this.unsaved.add(name)
-  }
-
-  /** The versions up to a position. */
-  private async before(path: Path, place: Place): Promise<readonly Version[]> {
-    const name = path.join('.')
-    let versions = this.tables.get(name)
-    if (versions === undefined) {
-      const stored = await this.parts.offset(this.parts.partition(name))
-      versions = JSON.parse(String(stored?.['versions'] ?? '[]')) as readonly Version[]
-      this.tables.set(name, versions)
-    }
-    return versions.filter(({ since }) => isReached(since, place))
+  /** Of a table that is not read, only known columns are worth keeping. */
+  private followOther(effect: Effect, shape: TableShape | null, place: Place): readonly TableChange[] {
+    if (shape === null) this.history.forget(effect.path)
+    else this.expect(effect, shape, place)
+    return []
   }
 }
 
-interface TableChange {
-  /** The table whose columns the changed one has at first. */
-  readonly from: Path | null
-  readonly to: Path
-  readonly change: (shape: TableShape | null) => TableShape | null
-  readonly isGone?: true
-}
-
-function isConditional(statement: Statement): boolean {
-  return statement.kind === 'create' && statement.isConditional
-}
-
-function changesOf(statement: Statement): readonly TableChange[] {
-  const changes = newShapes(statement)
-  const gone = goneTables(statement).filter((path) => !changes.some(({ to }) => isDeepStrictEqual(to, path)))
-  return [...changes, ...gone.map((to) => ({ from: null, to, change: () => null, isGone: true }) as const)]
-}
-
-function goneTables(statement: Statement): readonly Path[] {
-  if (statement.kind === 'drop') return statement.tables
-  if (statement.kind === 'rename') return statement.pairs.map(([from]) => from)
-  return statement.kind === 'alter' ? [statement.table] : []
-}
-
-function newShapes(statement: Statement): readonly TableChange[] {
-  const same = (shape: TableShape | null): TableShape | null => shape && plain(shape)
-  switch (statement.kind) {
-    case 'alter': {
-      const { table, to, clauses } = statement
-      const change = (shape: TableShape | null): TableShape | null =>
-        shape === null || shape.columns.length === 0 ? null : alteredShape(shape, clauses)
-      return [{ from: table, to, change }]
-    }
-    case 'create':
-      if (statement.like !== null) return [{ from: statement.like, to: statement.table, change: same }]
-      return [{ from: null, to: statement.table, change: () => created(statement) }]
-    case 'rename':
-      return statement.pairs.map(([from, to]) => ({ from, to, change: same }))
-    default:
-      return []
-  }
-}
-
-function created({ parts, charset }: Extract<Statement, { readonly kind: 'create' }>): TableShape | null {
-  const shape = createdShape(parts, charset)
-  return shape && (charset === null ? shape : { ...shape, charset })
+function withColumns(version: Version | undefined): Version | null {
+  return version !== undefined && version.columns.length > 0 ? version : null
 }
 
 /** A version without what is not part of its shape. */

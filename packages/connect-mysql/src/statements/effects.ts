@@ -1,0 +1,107 @@
+import type { TableShape } from '../tables/shape.ts'
+import { alteredShape, createdShape } from './altered.ts'
+import { type Path, pathOf, type Statement } from './statement.ts'
+import { Tokens } from './tokens.ts'
+
+/**
+ * What a statement does to the table behind a name.
+ *
+ * | kind | afterwards the name has |
+ * |---|---|
+ * | `altered` | the same table with the same rows |
+ * | `created` | a new table, all of whose rows follow in the binlog |
+ * | `moved` | another table, with rows that the binlog does not have under this name |
+ * | `refilled` | the same table, with rows that the binlog does not have |
+ * | `reduced` | the same table, without rows whose deletion the binlog does not have |
+ * | `gone` | no table |
+ */
+export interface Effect {
+  readonly kind: 'altered' | 'created' | 'moved' | 'refilled' | 'reduced' | 'gone'
+  readonly path: Path
+  /** The name that the table with these columns had before the statement. */
+  readonly from: Path | null
+  /** Makes the new columns of those of `from`; null where they are unknown. */
+  readonly shape: (before: TableShape | null) => TableShape | null
+  /** The same statement has taken a table away from the name. */
+  readonly isSwap?: true
+}
+
+/** One effect for each name that a statement changes. `known` are the tables that `DROP DATABASE` may drop. */
+export function effectsOf(statement: Statement, known: () => readonly Path[]): readonly Effect[] {
+  switch (statement.kind) {
+    case 'truncate':
+      return []
+    case 'create':
+      return [created(statement)]
+    case 'alter':
+      return altered(statement)
+    case 'rename':
+      return renamed(statement.pairs)
+    case 'drop':
+      return statement.tables.map(gone)
+    default:
+      return known()
+        .filter(([database]) => database === statement.database)
+        .map(gone)
+  }
+}
+
+export function isSamePath(one: Path, other: Path): boolean {
+  return one[0] === other[0] && one[1] === other[1]
+}
+
+const same: Effect['shape'] = (shape) => shape
+
+function gone(path: Path): Effect {
+  return { kind: 'gone', path, from: null, shape: same }
+}
+
+function created({ table, like, parts, charset, isReplacing }: Extract<Statement, { kind: 'create' }>): Effect {
+  const written = (): TableShape | null => {
+    const shape = createdShape(parts, charset)
+    return shape && (charset === null ? shape : { ...shape, charset })
+  }
+  const shape = like === null ? written : same
+  return { kind: 'created', path: table, from: like, shape, ...(isReplacing && { isSwap: true }) }
+}
+
+/** The server renames one pair after the other, so a table can pass through several names. */
+function renamed(pairs: readonly (readonly [from: Path, to: Path])[]): readonly Effect[] {
+  const effects = new Map<string, Effect>()
+  for (const [from, path] of pairs) {
+    const origin = effects.get(from.join('.'))?.from ?? from
+    effects.set(from.join('.'), gone(from))
+    const isSwap = isLeftFirst(pairs, path)
+    effects.set(path.join('.'), { kind: 'moved', path, from: origin, shape: same, ...(isSwap && { isSwap }) })
+  }
+  // A name that only helps to swap two others has no table before or after.
+  return [...effects.values()].filter(({ kind, path, from }) =>
+    kind === 'gone' ? isLeftFirst(pairs, path) : !isSamePath(from as Path, path),
+  )
+}
+
+/** Whether a table leaves a name before any other comes to it. */
+function isLeftFirst(pairs: readonly (readonly [from: Path, to: Path])[], path: Path): boolean {
+  return pairs.flat().findIndex((one) => isSamePath(one, path)) % 2 === 0
+}
+
+function altered({ table, to, clauses }: Extract<Statement, { kind: 'alter' }>): readonly Effect[] {
+  const shape: Effect['shape'] = (before) => before && alteredShape(before, clauses)
+  if (!isSamePath(table, to)) return [{ kind: 'moved', path: to, from: table, shape }, gone(table)]
+  return ofPartitions(table, new Tokens(clauses[0] ?? [])) ?? [{ kind: 'altered', path: table, from: table, shape }]
+}
+
+/** Clauses that move or delete the rows of whole partitions and tablespaces. They stand alone in their statement. Null for others. */
+function ofPartitions(table: Path, clause: Tokens): readonly Effect[] | null {
+  const kept = (kind: Effect['kind'], path = table): Effect => ({ kind, path, from: path, shape: same })
+  const other = (): Path => {
+    while (clause.next !== null && !clause.skip('TABLE')) clause.take()
+    return pathOf(clause, table[0])
+  }
+  if (clause.skip('DROP', 'PARTITION') || clause.skip('TRUNCATE', 'PARTITION')) return [kept('reduced')]
+  if (clause.skip('IMPORT')) return [kept('refilled')]
+  if (clause.skip('EXCHANGE', 'PARTITION')) return [kept('refilled'), kept('refilled', other())]
+  if (clause.skip('CONVERT', 'TABLE')) return [kept('refilled'), gone(pathOf(clause, table[0]))]
+  if (!clause.skip('CONVERT', 'PARTITION')) return null
+  return [kept('reduced'), { kind: 'moved', path: other(), from: table, shape: same }]
+}
