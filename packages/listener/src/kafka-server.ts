@@ -19,6 +19,8 @@ export class KafkaServer {
   readonly clientQuotas: ClientQuotas
   readonly connectionQuotas: ConnectionQuotas
   readonly traffic: Traffic
+  /** Tells the id of the cluster from which topics are copied, if the node knows it. */
+  sourceClusterId: () => string | null = () => null
   private readonly broker: BrokerContext
   private readonly shared: SharedServices
 
@@ -34,7 +36,8 @@ export class KafkaServer {
     this.traffic = new Traffic(broker)
     const { clientQuotas, connectionQuotas, traffic } = this
     const changes = changed === null ? null : new ChangeObserver(broker, changed)
-    this.shared = { ...fetchResources, clientQuotas, connectionQuotas, traffic, changes }
+    const sourceClusterId = (): string | null => this.sourceClusterId()
+    this.shared = { ...fetchResources, clientQuotas, connectionQuotas, traffic, changes, sourceClusterId }
   }
 
   /** Creates the listener for one address of `listeners`. It is bound by its `start`. Only a listener with the protocol PLAINTEXT can do without `security`. */

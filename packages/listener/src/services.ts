@@ -45,6 +45,8 @@ export interface SharedServices extends FetchResources {
   readonly traffic: Traffic
   /** Null if nobody wants to know what changes. */
   readonly changes: ChangeObserver | null
+  /** The id of the cluster from which topics are copied; null if it is not known. */
+  readonly sourceClusterId: () => string | null
 }
 
 /** What the handlers of one listener use. */

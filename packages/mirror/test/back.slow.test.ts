@@ -1,6 +1,6 @@
 import type { Client } from '@millrace/client'
 import { expect, test } from 'vitest'
-import { type GoneBack, moveBack, movedTopics } from '../src/index.ts'
+import { type GoneBack, moveBack, movedTopics, promote, promoteWithoutSource } from '../src/index.ts'
 import { before, ORDERS, record, replacing, Sites } from './sites.ts'
 
 async function back({ source, target }: { readonly source: Client; readonly target: Client }): Promise<GoneBack> {
@@ -232,4 +232,50 @@ test('two copies of one topic do not go back together', async () => {
   for (const topic of ['orders', 'eu.orders']) await sites.ours.send(topic, [{ value: topic }])
   expect((await back(sites)).problems).toEqual(['eu.orders and orders are copies of one topic: name one of them'])
   expect(await endOf(sites.source)).toBe(0)
+})
+
+test.for(['with', 'without'] as const)(
+  'a promotion %s the source stores its offsets, so that records which the source has got and deleted since are noticed',
+  async (how) => {
+    await using sites = await Sites.create()
+    const { source, target } = sites
+    await sites.write('both', 'a=1')
+    await sites.link('copied')
+    await (how === 'with' ? promote(source, target, { topics: [], quietMs: 0 }) : promoteWithoutSource(target, []))
+    await sites.write('target', 'b=2', 'c=3')
+    await promoteWithoutSource(target, [])
+    await target.admin.createPartitions('orders', 2)
+    await expect.poll(() => movedTopics(target)).toMatchObject([{ promotedAt: [1, 0] }])
+    await sites.write('source', 'x=forgotten')
+    await source.admin.deleteRecords('orders', 0, 2)
+    expect((await back(sites)).problems).toContainEqual(
+      expect.stringContaining('orders-0: both sides have got records since the promotion at offset 1'),
+    )
+    expect(await endOf(source)).toBe(2)
+  },
+)
+
+test('groups go back to a source that has got records and deleted old ones, if none was written here', async () => {
+  await using sites = await Sites.create()
+  await sites.write('both', 'a=1')
+  await sites.link('copied')
+  await promoteWithoutSource(sites.target, [])
+  await moveGroup(sites, 1)
+  await sites.write('source', 'b=2')
+  await sites.source.admin.deleteRecords('orders', 0, 1)
+  expect(await back(sites)).toMatchObject({ groups: ['billing'], problems: [] })
+})
+
+test.for([
+  ['goes on after its own', true, []],
+  ['does not go on after another', false, [expect.stringContaining('both sides have got records')]],
+] as const)('the way back %s record at an offset that was deleted here', async ([, isReturned, problems]) => {
+  await using sites = await Sites.create()
+  await sites.link('copied')
+  await promoteWithoutSource(sites.target, [])
+  await sites.write('target', 'a=1')
+  await (isReturned ? back(sites) : sites.write('source', 'x=forgotten'))
+  await sites.write('target', 'b=2')
+  await sites.target.admin.deleteRecords('orders', 0, 1)
+  expect(await back(sites)).toMatchObject({ records: isReturned ? 1 : 0, problems })
 })

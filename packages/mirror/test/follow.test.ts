@@ -1,27 +1,35 @@
 import { ZERO_UUID } from '@millrace/base'
-import type { Client } from '@millrace/client'
+import type { Client, ConfigEntry } from '@millrace/client'
+import { AUTHORIZER_CLASSES } from '@millrace/settings'
 import { createTestCluster } from '@millrace/testing'
 import { expect, test } from 'vitest'
-import { copyAccess } from '../src/follow/access.ts'
+import { copyAccess, type SeenAccess } from '../src/follow/access.ts'
 import { Follower, stillAtSource } from '../src/follow/follower.ts'
 import { copySettings, settingChanges } from '../src/follow/settings.ts'
+import { translate } from '../src/follow/topic-settings.ts'
+import { startMove } from '../src/index.ts'
+import { valuesOf } from '../src/move/moved-topics.ts'
 import { Time } from './copying.ts'
 
 test('copies keep what the brokers of the source keep, and one that fails does not hold up the others', async () => {
   await using source = await createTestCluster({ properties: { 'log.retention.hours': '-1' } })
-  // This cluster refuses the setting of the first topic.
-  await using target = await createTestCluster({ properties: { 'log.cleaner.max.compaction.lag.ms': '5' } })
+  await using target = await createTestCluster()
   await source.client.admin.createTopics([
-    { name: 'a', configs: { 'min.compaction.lag.ms': '7' } },
+    { name: 'a' },
     { name: 'b', partitions: 3, configs: { 'delete.retention.ms': '7' } },
   ])
   await target.client.admin.createTopics([{ name: 'a' }, { name: 'b' }])
+  const { configs } = target.client.admin
+  const alter = configs.alter.bind(configs)
+  // This cluster refuses a setting of the first topic.
+  configs.alter = (all) =>
+    alter(all.map((one) => (one.name === 'a' ? { ...one, changes: { 'segment.ms': '0' } } : one)))
   const topics = new Map([
     ['a', ['a']],
     ['b', ['b']],
   ])
   expect(await copySettings({ source: source.client, target: target.client, topics })).toEqual([
-    expect.stringMatching(/^topic a: .*min.compaction.lag.ms/),
+    expect.stringMatching(/^topic a: .*segment.ms/),
   ])
   const [entries = []] = await target.client.admin.configs.describe([{ type: 'topic', name: 'b' }])
   const set = entries.filter((one) => one.source === 'topic').map(({ name, value }) => [name, value])
@@ -36,21 +44,61 @@ test('a retention that Kafka calls a default is copied, because it may come from
   })
 })
 
-test('the defaults for compaction and timestamps are copied, those for compaction only to compacted topics', () => {
-  const defaults = {
-    'min.compaction.lag.ms': '604800000',
-    'max.compaction.lag.ms': '864000000',
-    'delete.retention.ms': '2592000000',
-    'message.timestamp.type': 'LogAppendTime',
+function effective(values: Readonly<Record<string, string>>, source: ConfigEntry['source'] = 'default'): ConfigEntry[] {
+  return Object.entries(values).map(([name, value]) => ({ name, value, source, readOnly: false, documentation: null }))
+}
+
+test('every setting with an effect has the value of the source, whatever the defaults of either cluster are', async () => {
+  const properties = {
+    'compression.type': 'zstd',
+    'log.cleaner.delete.retention.ms': '2592000000',
+    'log.cleaner.min.cleanable.ratio': '0.9',
+    'log.cleaner.min.compaction.lag.ms': '604800000',
+    'log.roll.hours': '1',
+    'log.segment.bytes': '2097152',
+    'min.insync.replicas': '2',
   }
-  const changes = (policy: string): object => {
-    const entries = Object.entries({ ...defaults, 'cleanup.policy': policy }).map(([name, value]) => {
-      return { name, value, source: 'default' as const, readOnly: false, documentation: null }
-    })
-    return settingChanges(entries, entries)
+  await using source = await createTestCluster({ properties, topics: { orders: {} } })
+  await using target = await createTestCluster({
+    properties: { 'log.cleanup.policy': 'compact', 'unclean.leader.election.enable': 'true' },
+  })
+  await startMove(source.client, target.client, { topics: [] })
+  const settingsIn = async ({ admin }: Client): Promise<object> => {
+    const [entries = []] = await admin.configs.describe([{ type: 'topic', name: 'orders' }])
+    return Object.fromEntries([...valuesOf(entries)].filter(([name]) => !name.startsWith('mirror.')))
   }
-  expect(changes('compact,delete')).toEqual({ ...defaults, 'cleanup.policy': 'compact,delete' })
-  expect(changes('delete')).toEqual({ 'message.timestamp.type': 'LogAppendTime', 'cleanup.policy': 'delete' })
+  expect(await settingsIn(target.client)).toEqual(await settingsIn(source.client))
+  await source.client.admin.configs.alter([{ type: 'broker', changes: { 'log.roll.ms': '5000' } }])
+  await expect.poll(() => settingsIn(source.client)).toMatchObject({ 'segment.ms': '5000' })
+  await copySettings({ source: source.client, target: target.client, topics: new Map([['orders', ['orders']]]) })
+  await expect.poll(() => settingsIn(target.client)).toEqual(await settingsIn(source.client))
+})
+
+const NO_LIMIT = '9223372036854775807'
+
+test.for([
+  ['3.5', { difference: NO_LIMIT }, [NO_LIMIT, NO_LIMIT]],
+  ['3.5 with a limit', { difference: '7' }, ['7', '7']],
+  ['3.9', { difference: '7', before: NO_LIMIT, after: '9' }, ['7', '9']],
+] as const)('a copy accepts the timestamps that Kafka %s does', ([, limits, [before, after]]) => {
+  const values = Object.entries(limits).map(([name, value]) => [`message.timestamp.${name}.max.ms`, value] as const)
+  expect(translate(effective(Object.fromEntries(values), 'topic'))).toEqual({
+    settings: new Map([
+      ['message.timestamp.before.max.ms', before],
+      ['message.timestamp.after.max.ms', after],
+    ]),
+    ignored: [],
+    replaced: [],
+  })
+})
+
+test('what cannot come along is named, unless nobody has chosen it', () => {
+  const chosen = { 'segment.bytes': '1000', 'compression.type': 'brotli', 'flush.messages': '1', 'vendor.x': 'on' }
+  expect(translate([...effective(chosen, 'static'), ...effective({ 'message.format.version': '3.0-IV1' })])).toEqual({
+    settings: new Map([['segment.bytes', '1048576']]),
+    ignored: ['flush.messages', 'vendor.x'],
+    replaced: ['segment.bytes=1000 becomes 1048576', 'compression.type=brotli becomes the default of this cluster'],
+  })
 })
 
 test('topics of a source with tiered storage are copied without it', () => {
@@ -134,4 +182,44 @@ test('a quota that was removed at the source is removed here, and others of the 
   expect(await target.client.admin.quotas.list()).toEqual([
     { entity, quotas: { consumer_byte_rate: 2_000, request_percentage: 50 } },
   ])
+})
+
+test('what is revoked or changed at one of two sites that copy each other reaches the other one and stays', async () => {
+  const properties = { 'authorizer.class.name': AUTHORIZER_CLASSES[0] as string, 'super.users': 'User:ANONYMOUS' }
+  await using east = await createTestCluster({ properties })
+  await using west = await createTestCluster({ properties })
+  const { acls, quotas } = east.client.admin
+  const rule = { resourceType: 'topic', resourceName: 'orders', principal: 'User:former', operation: 'read' } as const
+  const entity = { user: 'alice' }
+  let [atEast, atWest]: (SeenAccess | undefined)[] = []
+  const look = async (): Promise<void> => {
+    atEast = await copyAccess(west.client, east.client, atEast)
+    atWest = await copyAccess(east.client, west.client, atWest)
+  }
+  await acls.create([rule])
+  await quotas.alter([{ entity, quotas: { producer_byte_rate: 1_000, consumer_byte_rate: 1_000 } }])
+  await look()
+  // East has not seen the copy of its rule yet.
+  await acls.delete([rule])
+  await quotas.alter([{ entity, quotas: { producer_byte_rate: 2_000, consumer_byte_rate: null } }])
+  for (let looks = 0; looks < 3; looks++) await look()
+  for (const { admin } of [east.client, west.client]) {
+    expect(await admin.acls.list()).toEqual([])
+    expect(await admin.quotas.list()).toEqual([{ entity, quotas: { producer_byte_rate: 2_000 } }])
+  }
+  await west.client.admin.acls.create([rule])
+  await look()
+  expect(await acls.list()).toMatchObject([rule])
+})
+
+test('a quota follows the source back to an earlier value', async () => {
+  await using source = await createTestCluster()
+  await using target = await createTestCluster()
+  let seen: SeenAccess | undefined
+  for (const rate of [1_000, 2_000, 1_000]) {
+    const quota = { entity: { user: 'alice' }, quotas: { producer_byte_rate: rate } }
+    await source.client.admin.quotas.alter([quota])
+    seen = await copyAccess(source.client, target.client, seen)
+    expect(await target.client.admin.quotas.list()).toEqual([quota])
+  }
 })

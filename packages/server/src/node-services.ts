@@ -6,6 +6,7 @@ import type { NodeCluster } from './cluster/node-cluster.ts'
 import type { HealthReason } from './http/health.ts'
 import type { MigrationView } from './migration/migration-view.ts'
 import { NodeMigration, sourceIn } from './migration/node-migration.ts'
+import { SourceIdentity } from './migration/source-identity.ts'
 import type { NodeConfig } from './node-config.ts'
 
 /** An HTTP server inside of a node that uses the cluster as a client, such as its schema registry. */
@@ -53,6 +54,7 @@ export class NodeServices {
   private readonly places: readonly ServicePlace[]
   private readonly sourceFile: string | undefined
   private copies: NodeMigration | null = null
+  private identity: SourceIdentity | null = null
   private isStopped = false
 
   constructor({ registry, console, properties }: Pick<NodeConfig, 'registry' | 'console' | 'properties'>) {
@@ -68,6 +70,11 @@ export class NodeServices {
     return this.copies?.view() ?? null
   }
 
+  /** The id of the cluster from which topics are copied; null if it is not known. */
+  sourceClusterId(): string | null {
+    return this.identity?.clusterId() ?? null
+  }
+
   /** To be called before clients come, because they would have to wait meanwhile. */
   async load(): Promise<void> {
     await Promise.all(this.places.map((place) => place.load()))
@@ -78,7 +85,9 @@ export class NodeServices {
     for (const place of this.places) place.start(parts)
     // A node can become ready while it stops.
     if (this.isStopped) return
-    this.copies = new NodeMigration({ ...parts, broker, openSource: openSource ?? sourceIn(this.sourceFile) })
+    const source = openSource ?? sourceIn(this.sourceFile)
+    if (source !== null) this.identity = new SourceIdentity(parts.world.clock, source)
+    this.copies = new NodeMigration({ ...parts, broker, openSource: source })
     this.copies.start()
   }
 
@@ -92,7 +101,7 @@ export class NodeServices {
 
   async stop(): Promise<void> {
     this.isStopped = true
-    await Promise.all([...this.places.map((place) => place.stop()), this.copies?.stop() ?? Promise.resolve()])
+    await Promise.all([...this.places.map((place) => place.stop()), this.copies?.stop(), this.identity?.stop()])
   }
 }
 

@@ -174,6 +174,7 @@ class RunningNode implements Node {
     const { world } = this
     this.changes = ChangeLog.of({ world, broker: broker.context, openCluster: () => this.openCluster() })
     const server = (this.kafkaServer = new KafkaServer(broker.context, undefined, this.changed))
+    server.sourceClusterId = () => this.services.sourceClusterId()
     for (const listener of this.config.listeners) {
       const protection = this.config.security.listeners.get(listener.name) as ListenerProtection
       const security = await openProtection(protection, this.protectionParts())

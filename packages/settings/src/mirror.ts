@@ -35,6 +35,13 @@ function parsed(text: string): MirrorSource | null {
   return isUuid(topicId) ? { topicId, topic } : null
 }
 
+/** A value of `mirror.promoted.offsets`, such as `120,,7`. */
+export const promotedOffsetsRule: ValueRule = {
+  type: 'string',
+  problem: (value) =>
+    /^[\d,]*$/.test(value.trim()) ? null : 'must be the offset of each partition or nothing, as in 120,,7',
+}
+
 /** The lowest producer id that the cluster may give, from its cluster-wide settings. */
 export function firstProducerId(clusterWide: Properties): number {
   const first = parseWhole(clusterWide.get('producer.id.first') ?? '0')

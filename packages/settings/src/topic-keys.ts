@@ -1,6 +1,6 @@
 import type { BrokerDefault, ConfigKey } from './config-key.ts'
-import { mirrorSourceRule } from './mirror.ts'
-import { boolean, double, except, int, listOf, long, oneOf } from './value-rules.ts'
+import { mirrorSourceRule, promotedOffsetsRule } from './mirror.ts'
+import { boolean, double, except, int, listOf, long, oneOf, text } from './value-rules.ts'
 import type { ValueRule } from './value-rules.ts'
 
 const LONG_MAX_TEXT = '9223372036854775807'
@@ -155,10 +155,20 @@ const DECLARED: Readonly<Record<string, Declared>> = {
     'false',
     'Whether the copy of the topic in mirror.source has ended, so that clients can write. "millrace migrate promote" sets it.',
   ],
+  'mirror.promoted.offsets': [
+    promotedOffsetsRule,
+    '',
+    'Where each partition of a copy ended at its promotion, in the order of the partitions. "millrace migrate promote" sets it.',
+  ],
   'mirror.source': [
     mirrorSourceRule,
     '',
     'The topic of another cluster that this one copies, as ID:NAME. Only users who may alter the cluster can set it; "millrace migrate start" does.',
+  ],
+  'mirror.source.cluster.id': [
+    text,
+    '',
+    'The id of the cluster that has the topic in mirror.source. "millrace migrate start" sets it.',
   ],
   preallocate: [boolean, 'false', 'Whether segment files are created with their full size.', 'log.preallocate'],
   'remote.log.copy.disable': [boolean, 'false', 'Whether copying of a tiered topic to remote storage is stopped.'],
@@ -259,7 +269,7 @@ function brokerDefault(synonym: Synonym): BrokerDefault {
 }
 
 /** The settings that only copies of topics of another cluster have. */
-export const MIRROR_SETTINGS: readonly string[] = ['mirror.source', 'mirror.promoted']
+export const MIRROR_SETTINGS: readonly string[] = [...TOPIC_KEYS.keys()].filter((name) => name.startsWith('mirror.'))
 
 const KAFKA_TOPIC_KEYS = new Map([...TOPIC_KEYS].filter(([name]) => !MIRROR_SETTINGS.includes(name)))
 

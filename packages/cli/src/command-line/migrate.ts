@@ -7,11 +7,13 @@ export function addMigrate(program: Command): void {
     .description('move topics here from another cluster, such as one of Apache Kafka, with their offsets and groups')
   const load = () => import('../commands/migrate.ts')
   withSource(migrate.command('plan [topics...]'))
-    .description('show what would be copied, how long it takes and what will not work; changes nothing')
+    .description(
+      'show what would be copied, how long it takes, and what will not arrive or will differ; changes nothing',
+    )
     .option('--prefix <text>', 'put this before the names of the copies')
     .action(async (topics, options) => (await load()).plan(topics, options))
   withSource(migrate.command('start [topics...]'))
-    .description('begin to copy topics, such as "orders*" (default: all); can be repeated')
+    .description('begin to copy topics, such as "orders*" (default: all but __* and _confluent*); can be repeated')
     .option('--prefix <text>', 'put this before the names of the copies')
     .action(async (topics, options) => (await load()).start(topics, options))
   withSource(migrate.command('status'))

@@ -53,7 +53,7 @@ export async function plan(topics: readonly string[], options: StartOptions): Pr
 export async function start(topics: readonly string[], options: StartOptions): Promise<void> {
   await withBoth(options, async (source, target) => {
     const started = await startMove(source, target, { topics, ...prefixOf(options) })
-    const { created, known, refused } = started
+    const { created, known, refused, leftOut } = started
     if (options.json === true) printJson(started)
     else {
       print(`${created.length} ${created.length === 1 ? 'copy' : 'copies'} created, ${known.length} there already.\n`)
@@ -62,9 +62,15 @@ export async function start(topics: readonly string[], options: StartOptions): P
         refused.map(({ topic, problem }) => `${topic}: ${problem}`),
       )
     }
+    if (leftOut.length > 0) note(leftOutText(leftOut))
     if (refused.length > 0) commandProcess().exitCode = 1
     else note('To see how far they are: millrace migrate status')
   })
+}
+
+function leftOutText(topics: readonly string[]): string {
+  const more = topics.length > MOST_PROBLEMS ? ` and ${topics.length - MOST_PROBLEMS} more (see --json)` : ''
+  return `Left out: ${topics.slice(0, MOST_PROBLEMS).join(', ')}${more}. Topics that begin with __ or _confluent are copied only if a name or pattern begins so, too.`
 }
 
 export async function verify(names: readonly string[], options: MigrateOptions): Promise<void> {

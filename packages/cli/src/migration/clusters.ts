@@ -1,6 +1,6 @@
 import { MillraceError } from '@millrace/base'
 import { type Client, clientConfig, createClient } from '@millrace/client'
-import { matchingTopics, type MovedTopic, movedTopics } from '@millrace/mirror'
+import { isUnsupported, matchingTopics, type MovedTopic, movedTopics } from '@millrace/mirror'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 
@@ -39,6 +39,8 @@ export async function openSource(file: string): Promise<Client> {
     await source.admin.describeCluster({ timeoutMs: FIRST_ANSWER_MS })
     return source
   } catch (error) {
+    // It has answered. Each command says in its own way that it is too old.
+    if (isUnsupported(error)) return source
     await source.close({ timeoutMs: 0 })
     const message = `The source at ${bootstrap.join()} does not answer: ${(error as Error).message}`
     throw new MillraceError('UNREACHABLE', message, {

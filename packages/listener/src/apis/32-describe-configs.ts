@@ -171,9 +171,17 @@ class Describer {
     const keys = [
       ...requestedKeys(resource, BROKER_KEYS),
       ...(isRequested(resource, VERSION_KEY.name) ? [VERSION_KEY] : []),
+      ...(isRequested(resource, SOURCE_KEY.name) ? this.sourceKeys() : []),
     ]
     const known = keys.map((key) => this.entry(key, [...synonymsOf(key, layers), ...defaultOf(key)]))
     return described(resource, [...known, ...this.unknownKeys(resource, layers)])
+  }
+
+  private sourceKeys(): readonly ConfigKey[] {
+    const { broker, sourceClusterId } = this.services
+    return broker.config.properties.has('migration.source.config')
+      ? [{ ...SOURCE_KEY, default: sourceClusterId() }]
+      : []
   }
 
   /** The cluster-wide settings contain only what was set. */
@@ -256,6 +264,13 @@ const VERSION_KEY: ConfigKey = {
   dynamic: false,
   brokerKeys: [],
   problem: () => null,
+}
+
+/** Not a setting either. */
+const SOURCE_KEY: ConfigKey = {
+  ...VERSION_KEY,
+  name: 'migration.source.cluster.id',
+  documentation: 'The id of the cluster that migration.source.config names, if it has answered. It cannot be set.',
 }
 
 function unknownKey(name: string): ConfigKey {

@@ -1,25 +1,7 @@
 import type { ConfigChange, ConfigEntry } from '@millrace/client'
-import { topicConfigProblem, topicConfigsProblem } from '@millrace/settings'
 import { type Clusters, outcomes } from '../clusters.ts'
+import { isOfTopic, translate } from './topic-settings.ts'
 
-/** Settings of the copy itself, and those that name brokers while replicas move. Each cluster has its own. */
-const OWN = /^mirror\.|\.replication\.throttled\.replicas$/
-/** What decides which records stay and which are accepted. After the promotion the brokers here would else delete what those of the source have kept. */
-const KEEPING: ReadonlySet<string> = new Set([
-  'cleanup.policy',
-  'retention.ms',
-  'retention.bytes',
-  'max.message.bytes',
-  'message.timestamp.type',
-  'message.timestamp.before.max.ms',
-  'message.timestamp.after.max.ms',
-])
-/** The same for compacted topics only. */
-const COMPACTING: ReadonlySet<string> = new Set([
-  'min.compaction.lag.ms',
-  'max.compaction.lag.ms',
-  'delete.retention.ms',
-])
 /** Topics in one request. */
 const AT_ONCE = 500
 
@@ -88,35 +70,10 @@ export function settingChanges(
   present: readonly ConfigEntry[],
 ): Readonly<Record<string, ConfigChange>> {
   const known = new Set(present.map(({ name }) => name))
-  const given = settingsOf(wanted)
+  const given = translate(wanted).settings
   const own = new Map(present.flatMap((one) => (isOfTopic(one) ? [[one.name, one.value] as const] : [])))
   return Object.fromEntries([
-    ...[...given].filter(([name, value]) => known.has(name) && own.get(name) !== value && isAccepted(name, value)),
+    ...[...given].filter(([name, value]) => known.has(name) && own.get(name) !== value),
     ...[...own.keys()].filter((name) => !given.has(name)).map((name) => [name, null] as const),
   ])
-}
-
-/** Whether a topic here can have this setting. Other products have some that mean nothing here, and tiered storage stays at the source. */
-export function isAccepted(name: string, value: string): boolean {
-  return topicConfigProblem(name, value) === null && topicConfigsProblem(new Map([[name, value]]), new Map()) === null
-}
-
-/**
- * The settings of the topic itself, and those that keep records, wherever they come from: Kafka calls a retention that `log.retention.hours` gives a default.
- * Others that brokers give it may differ between clusters.
- */
-export function settingsOf(entries: readonly ConfigEntry[]): ReadonlyMap<string, string> {
-  const isCompacted = entries.some(
-    ({ name, value }) => name === 'cleanup.policy' && value?.includes('compact') === true,
-  )
-  return new Map(
-    entries.flatMap((one) => {
-      const isSet = isOfTopic(one) || KEEPING.has(one.name) || (isCompacted && COMPACTING.has(one.name))
-      return isSet && one.value !== null ? [[one.name, one.value] as const] : []
-    }),
-  )
-}
-
-function isOfTopic({ name, value, source }: ConfigEntry): boolean {
-  return source === 'topic' && value !== null && !OWN.test(name)
 }

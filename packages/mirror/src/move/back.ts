@@ -2,9 +2,9 @@ import { setTimeout } from 'node:timers/promises'
 import type { Client, NewOffset } from '@millrace/client'
 import { outcomes } from '../clusters.ts'
 import { GROUPS_WITH_OFFSETS, hasHadMembers, OffsetsHere, unlistedGroups } from '../follow/groups.ts'
-import { endsOf, nameOf, ownPlace, type PartitionEnds } from './ends.ts'
+import { endsOf, type MovedPartition, nameOf, ownPlace, type PartitionEnds } from './ends.ts'
 import type { MovedTopic } from './moved-topics.ts'
-import { returnRecords } from './return-records.ts'
+import { returningId, returnRecords } from './return-records.ts'
 import { QUIET_MS, Sides, type Sleep } from './sides.ts'
 import { hasMembers } from './status.ts'
 
@@ -96,12 +96,7 @@ class WayBack implements GoneBack {
     if (from === null || to === null) throw new Error(`it has no leader ${from === null ? 'at the source' : 'here'}`)
     if (ends.isOnlyHere && to > 0) throw new Error('the source does not have this partition: add it there')
     let common = Math.min(from, to)
-    if (!(await sides.agreeBefore(ends, common)))
-      throw new Error(`the two sides have gone apart: offset ${common - 1} is not the same record`)
-    if (topic.isPromoted && from > to && (await sides.isGoneAtSource(ends, to - 1)))
-      throw new Error(
-        `the source has got other records, and has removed offset ${to - 1}: nobody can tell whether it had those from here`,
-      )
+    await this.checkCommon(ends, { from, to })
     this.common.set(nameOf(ends), common)
     if (from >= to) return
     if (!topic.isPromoted) throw new Error(`the source has lost ${to - from} records that were copied`)
@@ -111,6 +106,33 @@ class WayBack implements GoneBack {
       this.records += records
       onRecords(records)
     }
+  }
+
+  /** Throws unless the shorter side has only records that the other one has got, too. */
+  private async checkCommon(place: MovedPartition, { from, to }: { from: number; to: number }): Promise<void> {
+    const { sides } = this.parts
+    const last = Math.min(from, to) - 1
+    if (!(await sides.agreeBefore(place, last + 1)))
+      throw new Error(`the two sides have gone apart: offset ${last} is not the same record`)
+    const promotedAt = place.topic.promotedAt[place.partition] ?? null
+    if (promotedAt === null) {
+      if (place.topic.isPromoted && from > to && (await sides.isGoneAtSource(place, last)))
+        throw new Error(
+          `the source has got other records, and has removed offset ${last}: nobody can tell whether it had those from here`,
+        )
+    } else if (last >= promotedAt && !(await this.hasGoneBack(place, last)))
+      throw new Error(
+        `both sides have got records since the promotion at offset ${promotedAt}, and one has removed offset ${last}: nobody can tell whether the source had those from here`,
+      )
+  }
+
+  /** For an offset since the promotion at which the sides do not differ. That proves nothing if one of them has no record there. */
+  private async hasGoneBack(place: MovedPartition, offset: number): Promise<boolean> {
+    const { sides } = this.parts
+    const [theirs, ours] = await Promise.all([sides.source(place).recordAt(offset), sides.own(place).recordAt(offset)])
+    // Then nothing up to this offset is left that could go back.
+    if (theirs === null || theirs === 'deleted') return ours === 'deleted'
+    return (ours !== null && ours !== 'deleted') || theirs.producerId === returningId(place)
   }
 
   /** Whoever started the producers at the source now would leave their last records here. */

@@ -8,14 +8,29 @@ export interface Chosen<T> {
   readonly unknown: readonly string[]
 }
 
-/** Topics that belong to their cluster: of Kafka and Millrace, and of Confluent's tools. */
-const OF_CLUSTERS = /^(__|_confluent)/
+/** The topics of the source that a command is about. */
+export interface ChosenTopics extends Chosen<TopicWithSettings> {
+  /** Topics that the patterns stand for, but that are copied only on request. */
+  readonly leftOut: readonly string[]
+}
 
-/** The topics of the source that the patterns stand for, with their settings; never those of the cluster itself. */
-export async function chooseTopics(source: Client, patterns: readonly string[]): Promise<Chosen<TopicWithSettings>> {
-  const all = (await source.admin.listTopics()).filter(({ name, internal }) => !internal && !OF_CLUSTERS.test(name))
-  const { topics, unknown } = matchingTopics(all, patterns)
-  return { topics: await withSettings(source, topics), unknown }
+/** State of the brokers, which not every version marks as internal. It means nothing to another cluster. */
+const OF_BROKERS = /^__(consumer_offsets|transaction_state|share_group_state|cluster_metadata|remote_log_metadata)$/
+/** Vendors keep the state of their clusters under such names, but MSK Connect and ksqlDB keep that of applications there, too. */
+const RESERVED = /^(__|_confluent)/
+
+/**
+ * The topics of the source that the patterns stand for, with their settings. Like a hidden file in a shell, a topic with a reserved name is chosen only by a
+ * pattern that begins in the same way.
+ */
+export async function chooseTopics(source: Client, patterns: readonly string[]): Promise<ChosenTopics> {
+  const all = (await source.admin.listTopics()).filter(({ name, internal }) => !internal && !OF_BROKERS.test(name))
+  const { topics: matching, unknown } = matchingTopics(all, patterns)
+  const explicit = patterns.filter((pattern) => RESERVED.test(pattern)).map(ruleOf)
+  const { chosen = [], left = [] } = Object.groupBy(matching, ({ name }) =>
+    !RESERVED.test(name) || explicit.some((rule) => rule.test(name)) ? 'chosen' : 'left',
+  )
+  return { topics: await withSettings(source, chosen), unknown, leftOut: left.map(({ name }) => name) }
 }
 
 /** The topics whose names match one of the patterns, such as `orders` or `orders*`. Without patterns all. */

@@ -1,5 +1,6 @@
 import { ZERO_UUID } from '@millrace/base'
 import type { Client, TopicMetadata, TopicPartition } from '@millrace/client'
+import { clusterIdOf, otherCluster } from './identity.ts'
 import type { MovedTopic } from './moved-topics.ts'
 
 /** A partition of a copy, or of its source. */
@@ -24,11 +25,12 @@ export interface Ends {
 
 /** The ends of all partitions that the topics have here or at the source, which may have got more since. */
 export async function endsOf(source: Client, target: Client, topics: readonly MovedTopic[]): Promise<Ends> {
+  const clusterId = await clusterIdOf(source)
   const theirs = new Map((await source.admin.listTopics()).map((one) => [one.name, one]))
   const orphans = new Map<MovedTopic, string>()
   const places = topics.flatMap((topic) => {
     const found = theirs.get(topic.source)
-    const problem = identityProblem(topic, found)
+    const problem = otherCluster(topic, clusterId) ?? identityProblem(topic, found)
     if (problem !== null) orphans.set(topic, problem)
     if (found === undefined || problem !== null) return []
     const { length } = found.partitions
@@ -49,11 +51,13 @@ export async function endsOf(source: Client, target: Client, topics: readonly Mo
   return { ends, orphans }
 }
 
-/** A name alone does not say that a topic is the one that was copied. Kafka before 2.8 gives topics no ids. */
-function identityProblem({ source, sourceId }: MovedTopic, found: TopicMetadata | undefined): string | null {
-  if (found === undefined) return `the source has no topic ${source}: it was deleted, or --from names another cluster`
+/** A name alone does not say that a topic is the one that was copied. Kafka gives topics no ids while its inter.broker.protocol.version is below 2.8. */
+function identityProblem(topic: MovedTopic, found: TopicMetadata | undefined): string | null {
+  const { source, sourceId } = topic
+  const otherwise = topic.sourceClusterId === null ? ', or --from names another cluster' : ''
+  if (found === undefined) return `the source has no topic ${source}: it was deleted${otherwise}`
   if (sourceId === ZERO_UUID || found.topicId === sourceId) return null
-  return `topic ${source} of the source is not the one that was copied: it was created again, or --from names another cluster`
+  return `topic ${source} of the source is not the one that was copied: it was created again${otherwise}`
 }
 
 export function partitionsOf(topics: readonly MovedTopic[]): readonly MovedPartition[] {

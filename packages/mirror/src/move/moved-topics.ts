@@ -10,8 +10,12 @@ export interface MovedTopic {
   readonly source: string
   /** The id of the topic at the source. */
   readonly sourceId: string
+  /** The id of the source. Null if the version that created the copy did not store it. */
+  readonly sourceClusterId: string | null
   readonly partitions: number
   readonly isPromoted: boolean
+  /** For each partition the offset below which all records came from the source. Null before the promotion, and where that has not stored it. */
+  readonly promotedAt: readonly (number | null)[]
   readonly isCompacted: boolean
   readonly maxBatchBytes: number
 }
@@ -20,7 +24,11 @@ export interface TopicWithSettings extends TopicMetadata {
   readonly settings: readonly ConfigEntry[]
 }
 
+export const SOURCE_CLUSTER = 'mirror.source.cluster.id'
+export const PROMOTED_OFFSETS = 'mirror.promoted.offsets'
+
 const AT_ONCE = 500
+const LONGEST_VALUE = 0x7fff
 
 /** All topics of the cluster that were or are copied, sorted by name. */
 export async function movedTopics(client: Client): Promise<readonly MovedTopic[]> {
@@ -34,12 +42,29 @@ export async function movedTopics(client: Client): Promise<readonly MovedTopic[]
       topicId,
       source: origin.topic,
       sourceId: origin.topicId,
+      sourceClusterId: values.get(SOURCE_CLUSTER) || null,
       partitions: partitions.length,
       isPromoted: mirrorSource(values) === null,
+      promotedAt: offsetsIn(values.get(PROMOTED_OFFSETS) ?? '', partitions.length),
       isCompacted: (values.get('cleanup.policy') ?? '').includes('compact'),
       maxBatchBytes: Number(values.get('max.message.bytes') ?? 0),
     }
   })
+}
+
+/** The value of `mirror.promoted.offsets`. It is empty if they do not fit, which takes thousands of partitions. */
+export function offsetsText(offsets: readonly (number | null)[]): string {
+  const text = offsets.join(',')
+  return text.length <= LONGEST_VALUE ? text : ''
+}
+
+function offsetsIn(text: string, partitions: number): readonly (number | null)[] {
+  const parts = text.trim().split(',')
+  // A partition that was added after the promotion has nothing from the source.
+  const added = text.trim() === '' ? '' : '0'
+  return Array.from({ length: partitions }, (_, at) => parts[at] ?? added).map((one) =>
+    one === '' ? null : Number(one),
+  )
 }
 
 /** Leaves out the topics that were deleted since they were listed. */

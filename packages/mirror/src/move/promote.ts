@@ -6,7 +6,8 @@ import { tryCopyAccess } from '../follow/access.ts'
 import { copyLastOffsets, copyOffsets, unlistedGroups } from '../follow/groups.ts'
 import { copySettings } from '../follow/settings.ts'
 import { type Ends, endsOf, nameOf, ownPlace, type PartitionEnds, partitionsOf, sourcePlace } from './ends.ts'
-import { type MovedTopic, movedTopics } from './moved-topics.ts'
+import { isUnknownSetting } from './identity.ts'
+import { type MovedTopic, movedTopics, offsetsText, PROMOTED_OFFSETS } from './moved-topics.ts'
 import { QUIET_MS, Sides, type Sleep } from './sides.ts'
 import { groupProgress } from './status.ts'
 
@@ -74,12 +75,10 @@ async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promo
   const note = await tryCopyAccess(source, target)
   const { copied, failed } = await copyLastOffsets(clusters)
   // Many groups take long, and a producer may have written meanwhile.
-  const late = [
-    ...failed.map(({ group, problem }) => `group ${group}: ${problem}`),
-    ...endProblems(first, await endsOf(source, target, topics)),
-  ]
+  const last = await endsOf(source, target, topics)
+  const late = [...failed.map(({ group, problem }) => `group ${group}: ${problem}`), ...endProblems(first, last)]
   if (late.length > 0) return { ...NOTHING, problems: late }
-  await end(target, topics)
+  await end(target, topics, last.ends)
   return { problems: [], promoted: topics.map(({ name }) => name), groups: copied, note }
 }
 
@@ -98,9 +97,16 @@ async function tryGroups({ source, target, topics }: Move): Promise<readonly str
 
 /** The same when the source is lost: what it had not sent is missing, and the transactions that are open in the copies are aborted. */
 export async function promoteWithoutSource(target: Client, names: readonly string[]): Promise<readonly string[]> {
+  const places = partitionsOf((await chosen(target, names)).filter(({ isPromoted }) => !isPromoted))
+  const offsets = await target.admin.partitionOffsets(places.map(ownPlace), 'latest')
+  // Again, because the ends of a topic that another command has promoted meanwhile may be behind records of clients.
   const topics = await chosen(target, names)
   const copied = topics.filter(({ isPromoted }) => !isPromoted)
-  await end(target, copied)
+  await end(
+    target,
+    copied,
+    places.map((place, at) => ({ ...place, own: offsets[at] ?? null })),
+  )
   await abortCopiedTransactions(target, topics)
   return copied.map(({ name }) => name)
 }
@@ -117,10 +123,25 @@ async function chosen(target: Client, names: readonly string[]): Promise<readonl
   return names.length === 0 ? moved : moved.filter(({ name }) => names.includes(name))
 }
 
-async function end({ admin }: Client, topics: readonly MovedTopic[]): Promise<void> {
+/** The offsets are stored in the same change, so no crash leaves a promoted topic without them. */
+async function end(
+  { admin }: Client,
+  topics: readonly MovedTopic[],
+  ends: readonly Pick<PartitionEnds, 'topic' | 'own'>[],
+): Promise<void> {
+  const byTopic = Map.groupBy(ends, ({ topic }) => topic.topicId)
   const changes = { 'mirror.promoted': 'true' }
-  for (let from = 0; from < topics.length; from += AT_ONCE)
-    await admin.configs.alter(topics.slice(from, from + AT_ONCE).map(({ name }) => ({ type: 'topic', name, changes })))
+  for (let from = 0; from < topics.length; from += AT_ONCE) {
+    const some = topics.slice(from, from + AT_ONCE)
+    const withOffsets = some.map(({ name, topicId }) => {
+      const offsets = offsetsText((byTopic.get(topicId) ?? []).map(({ own }) => own))
+      return { type: 'topic' as const, name, changes: { ...changes, [PROMOTED_OFFSETS]: offsets } }
+    })
+    await admin.configs.alter(withOffsets).catch((error: unknown) => {
+      if (!isUnknownSetting(error, PROMOTED_OFFSETS)) throw error
+      return admin.configs.alter(some.map(({ name }) => ({ type: 'topic', name, changes })))
+    })
+  }
 }
 
 interface Move {

@@ -29,7 +29,7 @@ const REPEATED: ReadonlySet<number> = new Set([
  * a second command or from one that was cut off before its answer.
  */
 export async function* returnRecords(source: Client, wanted: NewRecords): AsyncGenerator<number, void, undefined> {
-  const producerId = RETURNING_IDS + crc32c(Buffer.from(wanted.topic.topicId))
+  const producerId = returningId(wanted)
   for await (const { records, codec: compression } of joined(wanted)) {
     const offset = (records[0] as BatchRecord).offset
     const header = { producerId, producerEpoch: 0, baseSequence: offset % SEQUENCES, codec: compression }
@@ -45,6 +45,11 @@ export async function* returnRecords(source: Client, wanted: NewRecords): AsyncG
       )
     yield records.length
   }
+}
+
+/** The producer as which the records of this copy go back. */
+export function returningId({ topic }: MovedPartition): number {
+  return RETURNING_IDS + crc32c(Buffer.from(topic.topicId))
 }
 
 interface Joined {

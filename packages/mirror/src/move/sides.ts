@@ -8,6 +8,7 @@ import {
   isLogAppendTime,
   isTransactional,
   nextOffset,
+  producerId,
   recordCount,
   wholeBatchBytes,
 } from '@millrace/records'
@@ -21,6 +22,7 @@ export type Sleep = (ms: number) => Promise<unknown>
 export interface StoredRecord extends BatchRecord {
   readonly kind: 'plain' | 'in a transaction' | 'marker'
   readonly hasBrokerTime: boolean
+  readonly producerId: number
 }
 
 /** For so long the commands watch whether a producer still writes. */
@@ -123,7 +125,9 @@ export class Side {
       try {
         return await this.reader.read({ ...this.place, offset })
       } catch (error) {
-        const isTemporary = !(error instanceof KafkaError) || error.retriable
+        // The reader has already waited for minutes when it gives up on a quota.
+        const isTemporary =
+          !(error instanceof KafkaError) || (error.retriable && error.code !== ErrorCode.THROTTLING_QUOTA_EXCEEDED)
         if (!isTemporary || tries >= FAILED_READS) throw error
         await this.sleep(PAUSE_MS)
       }
@@ -132,8 +136,8 @@ export class Side {
 
 export function storedRecords(batch: Uint8Array): readonly StoredRecord[] {
   const kind = isControl(batch, 0) ? 'marker' : isTransactional(batch, 0) ? 'in a transaction' : 'plain'
-  const hasBrokerTime = isLogAppendTime(batch, 0)
-  return recordsOf(batch).map((record) => ({ ...record, kind, hasBrokerTime }))
+  const ofBatch = { kind, hasBrokerTime: isLogAppendTime(batch, 0), producerId: producerId(batch, 0) } as const
+  return recordsOf(batch).map((record) => ({ ...record, ...ofBatch }))
 }
 
 export function isSameRecord(theirs: StoredRecord, ours: StoredRecord, { isPromoted }: MovedTopic): boolean {

@@ -1,0 +1,71 @@
+import { ErrorCode, MillraceError } from '@millrace/base'
+import { type Client, KafkaError } from '@millrace/client'
+import { type MovedTopic, valuesOf } from './moved-topics.ts'
+
+/** The first version with DescribeCluster and with topic ids. All other requests that a move needs are older. */
+const OLDEST_KAFKA = '2.8'
+
+/** The settings of each running broker, by its id. */
+export type BrokerSettings = ReadonlyMap<number, ReadonlyMap<string, string>>
+
+/** Brokers that have `migration.source.config` report it; without a value if the source has not answered them. */
+export const SOURCE_OF_BROKER = 'migration.source.cluster.id'
+export const SAME_CLUSTER = 'Let --from and migration.source.config name the same cluster.'
+
+/** Enough for a broker that runs. */
+const ANSWER_MS = 5_000
+
+/** Throws `MillraceError` if the source is too old to tell. */
+export async function clusterIdOf({ admin }: Client): Promise<string> {
+  try {
+    return (await admin.describeCluster()).clusterId
+  } catch (error) {
+    if (!isUnsupported(error)) throw error
+    throw new MillraceError('REQUEST_REFUSED', 'The source lacks the API DescribeCluster, which a move needs.', {
+      cause: error,
+      fix: `Upgrade it to Apache Kafka ${OLDEST_KAFKA} or newer.`,
+    })
+  }
+}
+
+/** Whether a broker lacks the API of a request. */
+export function isUnsupported(error: unknown): boolean {
+  return error instanceof KafkaError && error.code === ErrorCode.UNSUPPORTED_VERSION
+}
+
+/** Why a copy does not belong to this source; null if it does, or if the version that created it stored no cluster id. */
+export function otherCluster({ sourceClusterId }: MovedTopic, clusterId: string): string | null {
+  if (sourceClusterId === null || sourceClusterId === clusterId) return null
+  return `it is a copy from cluster ${sourceClusterId}, but --from names cluster ${clusterId}`
+}
+
+/** Leaves out the brokers that do not answer. */
+export async function brokerSettings({ admin }: Client): Promise<BrokerSettings> {
+  const { brokers } = await admin.describeCluster()
+  const found = await Promise.all(
+    brokers.map(({ id }) =>
+      admin.configs
+        .describe([{ type: 'broker', name: String(id) }], { documentation: false, timeoutMs: ANSWER_MS })
+        .then(
+          ([entries = []]) => [[id, valuesOf(entries)] as const],
+          () => [],
+        ),
+    ),
+  )
+  return new Map(found.flat())
+}
+
+/** Names a broker that would copy from another cluster than this one; null if there is none. */
+export function otherSource(brokers: BrokerSettings, clusterId: string): string | null {
+  for (const [id, settings] of brokers) {
+    const theirs = settings.get(SOURCE_OF_BROKER) ?? clusterId
+    if (theirs !== clusterId)
+      return `--from names cluster ${clusterId}, but broker ${id} copies from cluster ${theirs}.`
+  }
+  return null
+}
+
+/** Whether a controller of an earlier version, which does not know this setting, has refused it. That happens during a rolling upgrade. */
+export function isUnknownSetting(error: unknown, name: string): boolean {
+  return error instanceof Error && error.message.includes(`unknown topic setting "${name}"`)
+}

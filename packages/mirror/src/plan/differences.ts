@@ -1,0 +1,208 @@
+import type { ConfigEntry } from '@millrace/client'
+import { AUTHORIZER_CLASSES, BROKER_KEYS, parseBoolean, parseList, type Properties } from '@millrace/settings'
+import { GROUPS_WITH_OFFSETS } from '../follow/groups.ts'
+import { valuesOf } from '../move/moved-topics.ts'
+import { about, attend, type PlanNote } from './notes.ts'
+import type { SourceView } from './source.ts'
+
+/** The source, and the settings of a broker of this cluster. */
+interface Compared extends SourceView {
+  readonly here: Properties
+  readonly prefix: string
+}
+
+const EVERYONE = 'allow.everyone.if.no.acl.found'
+/** Settings of brokers that clients notice and that no topic can take along. */
+const NOTICED = [
+  'auto.create.topics.enable',
+  'default.replication.factor',
+  'delete.topic.enable',
+  'group.max.session.timeout.ms',
+  'group.max.size',
+  'group.min.session.timeout.ms',
+  'log.cleaner.enable',
+  'num.partitions',
+  'offset.metadata.max.bytes',
+  'offsets.retention.minutes',
+  'producer.id.expiration.ms',
+  'socket.request.max.bytes',
+  'ssl.principal.mapping.rules',
+  'transaction.max.timeout.ms',
+  'transactional.id.expiration.ms',
+]
+/** Settings that name Java classes, which this cluster cannot run. */
+const PLUGINS = [
+  'alter.config.policy.class.name',
+  'authorizer.class.name',
+  'client.quota.callback.class',
+  'create.topic.policy.class.name',
+  'principal.builder.class',
+]
+const MSK_HOST = /\.kafka(-serverless)?\.[a-z0-9-]+\.amazonaws\.com(\.cn)?$/
+const IAM = /AWS_MSK_IAM|software\.amazon\.msk\.auth\.iam|\bCLIENT_IAM/i
+/** Those of the brokers and of the commands, unless their files name another. */
+const OWN_CLIENT_IDS: readonly unknown[] = [undefined, null, 'millrace-migration', 'millrace-migrate']
+
+/** What the source has beside its topics that does not arrive, or works in another way here. */
+export function differences(both: Compared): readonly PlanNote[] {
+  return [aboutAcls, aboutDefaultAccess, aboutLogins, aboutBrokers, aboutGroups, aboutQuotas].flatMap((of) => of(both))
+}
+
+function hasAuthorizer(here: Properties): boolean {
+  return (here.get('authorizer.class.name') ?? '') !== ''
+}
+
+function aboutAcls({ acls, here, prefix }: Compared): readonly PlanNote[] {
+  if (acls === null || acls === 'no authorizer' || here.size === 0) return []
+  if (!hasAuthorizer(here))
+    return [
+      attend(
+        `The source has access control with ${acls.length} ACLs, but this cluster has none, so every client may do everything.`,
+        'Set authorizer.class.name on all nodes.',
+      ),
+    ]
+  const isByName = acls.some(({ resourceType, resourceName }) => resourceType === 'topic' && resourceName !== '*')
+  if (prefix === '' || !isByName) return []
+  return [
+    attend(
+      `ACLs keep the topic names of the source, so they do not apply to the copies with the prefix ${prefix}`,
+      'Add ACLs for the copies: millrace acl add',
+    ),
+  ]
+}
+
+/** Who gets in without an ACL. Apache Kafka shows that the settings of its authorizer are set, but not their values. */
+function aboutDefaultAccess({ acls, settings, hosts, here }: Compared): readonly PlanNote[] {
+  if (!hasAuthorizer(here)) return []
+  const isOpenHere = parseBoolean(here.get(EVERYONE) ?? '')
+  const fix = `Add ACLs for them, or set ${EVERYONE}=true on all nodes.`
+  const refused = 'programs that have no ACL would be refused here'
+  if (acls === 'no authorizer')
+    return isOpenHere ? [] : [attend(`The source has no access control, so ${refused}.`, fix)]
+  const entry = settings?.find(({ name }) => name === EVERYONE)
+  const isMsk = hosts.some((host) => MSK_HOST.test(host))
+  const isUnknown = entry === undefined ? settings === null || isMsk : entry.value === null
+  const notes = aboutSuperUsers(settings ?? [], here)
+  if (isUnknown) {
+    const risk = isOpenHere
+      ? 'If it is false, programs may do more here'
+      : `If it is true, as on Amazon MSK, ${refused}`
+    return [attend(`The source does not show its value of ${EVERYONE}. ${risk}.`, isOpenHere ? null : fix), ...notes]
+  }
+  if (parseBoolean(entry?.value ?? '') === isOpenHere) return notes
+  const note = isOpenHere
+    ? attend(
+        `Only this cluster has ${EVERYONE}=true, so everybody may use what no ACL names.`,
+        'Remove it on all nodes.',
+      )
+    : attend(`The source has ${EVERYONE}=true, so ${refused}.`, fix)
+  return [note, ...notes]
+}
+
+function aboutSuperUsers(settings: readonly ConfigEntry[], here: Properties): readonly PlanNote[] {
+  const value = settings.find(({ name }) => name === 'super.users')?.value
+  const fix = 'Add those that programs use to super.users on all nodes, or give them ACLs.'
+  if (value === null) return [attend('The source has super.users, which it does not show. They are not copied.', fix)]
+  const usersIn = (text = ''): string[] => text.split(';').flatMap((one) => one.trim() || [])
+  const own = usersIn(here.get('super.users'))
+  return about(
+    usersIn(value).filter((user) => !own.includes(user)),
+    (list) => attend(`These super users of the source are none here: ${list}.`, fix),
+  )
+}
+
+function aboutLogins({ settings, hosts, scramUsers }: Compared): readonly PlanNote[] {
+  const given = (settings ?? []).filter(({ source }) => source !== 'default')
+  const has = (rule: RegExp): boolean => given.some(({ name, value }) => rule.test(`${name}=${value ?? ''}`))
+  const isMsk = hosts.some((host) => MSK_HOST.test(host))
+  const instead = 'Give these programs SCRAM users, certificates or OAUTHBEARER tokens, and ACLs.'
+  const notes: PlanNote[] = []
+  if (isMsk || has(IAM))
+    notes.push(
+      attend(
+        'Programs that use IAM authentication (AWS_MSK_IAM) at the source cannot authenticate here, and IAM policies are not copied.',
+        instead,
+      ),
+    )
+  if (has(/sasl\.enabled\.mechanisms=.*GSSAPI/))
+    notes.push(attend('Programs that use Kerberos (GSSAPI) at the source cannot authenticate here.', instead))
+  if (has(/^delegation\.token\.(secret|master)\.key=/))
+    notes.push(attend('The delegation tokens of the source are not valid here.', instead))
+  if (has(/sasl\.enabled\.mechanisms=.*(PLAIN|OAUTHBEARER)/))
+    notes.push(
+      attend(
+        'The users that the source accepts with PLAIN or OAUTHBEARER are not copied.',
+        'Configure them here, too.',
+      ),
+    )
+  if ((scramUsers ?? 0) > 0) {
+    const isZooKeeper = has(/^zookeeper\.connect=./) && !has(/^process\.roles=./)
+    const fix =
+      isMsk || isZooKeeper
+        ? `${isMsk ? 'Amazon MSK' : 'A cluster with ZooKeeper'} has no metadata log to import them from, so set their passwords here: millrace user add`
+        : 'Bring them over from a dump of its metadata log: millrace user import'
+    notes.push(attend(`The source has ${scramUsers} users with SCRAM passwords, which no client can read.`, fix))
+  }
+  return notes
+}
+
+function aboutBrokers({ settings, here }: Compared): readonly PlanNote[] {
+  const theirs = valuesOf(settings ?? [])
+  const different = NOTICED.flatMap((name) => {
+    const [there, own] = [theirs.get(name), here.get(name)]
+    const isSame = there === undefined || own === undefined || parseList(there).join() === parseList(own).join()
+    return isSame ? [] : `${name} is ${there} at the source and ${own} here`
+  })
+  const plugins = PLUGINS.flatMap((name) => {
+    const value = theirs.get(name) ?? ''
+    const isBuiltIn = ['', BROKER_KEYS.get(name)?.default, ...AUTHORIZER_CLASSES].includes(value)
+    return isBuiltIn ? [] : `${name}=${value}`
+  })
+  const notes: PlanNote[] = []
+  if (different.length > 0)
+    notes.push(
+      attend(
+        `These settings of brokers are not copied: ${different.join('; ')}.`,
+        'Set those on which programs rely on all nodes.',
+      ),
+    )
+  if (plugins.length > 0)
+    notes.push(attend(`What these plugins of the source decide does not apply here: ${plugins.join(', ')}.`))
+  return notes
+}
+
+function aboutGroups({ groups, configuredGroups }: Compared): readonly PlanNote[] {
+  const idsOf = (test: (type: string) => boolean): string[] =>
+    (groups ?? []).filter(({ type }) => test(type.toLowerCase())).map(({ groupId }) => groupId)
+  return [
+    ...about(
+      idsOf((type) => type !== '' && !GROUPS_WITH_OFFSETS.includes(type)),
+      (list) => attend(`This cluster has no share groups, so these cannot move: ${list}.`),
+    ),
+    ...about(
+      idsOf((type) => type === 'streams'),
+      (list) =>
+        attend(
+          `The offsets of these streams groups are copied, but this cluster does not have their protocol: ${list}.`,
+          'Start their programs here with group.protocol=classic.',
+        ),
+    ),
+    ...about(configuredGroups, (list) =>
+      attend(`The settings of these groups are not copied: ${list}.`, 'Set them here with kafka-configs.sh.'),
+    ),
+  ]
+}
+
+function aboutQuotas({ quotas }: Compared): readonly PlanNote[] {
+  const rates = (quotas ?? []).flatMap(({ entity, quotas: limits }) =>
+    OWN_CLIENT_IDS.includes(entity.clientId) ? (limits['consumer_byte_rate'] ?? []) : [],
+  )
+  if (rates.length === 0) return []
+  const lowest = rates.reduce((one, other) => Math.min(one, other))
+  return [
+    attend(
+      `The source has a consumer_byte_rate quota of ${lowest} bytes per second. If it applies to the user of the move, the copy and verify take longer than this plan says.`,
+      'Give that user a higher quota at the source.',
+    ),
+  ]
+}

@@ -1,0 +1,145 @@
+import { MillraceError } from '@millrace/base'
+import type { Client } from '@millrace/client'
+import { chooseTopics } from '../move/choose-topics.ts'
+import {
+  type BrokerSettings,
+  brokerSettings,
+  clusterIdOf,
+  otherSource,
+  SAME_CLUSTER,
+  SOURCE_OF_BROKER,
+} from '../move/identity.ts'
+import type { TopicWithSettings } from '../move/moved-topics.ts'
+import { mostReplicas, type StartOptions } from '../move/start.ts'
+import { differences } from './differences.ts'
+import { about, attend, blocks, type PlanNote } from './notes.ts'
+import { lookAt } from './source.ts'
+import { aboutChoice, aboutSettings, oldFormats, takenNames } from './topics.ts'
+
+export interface MovePlan {
+  readonly topics: number
+  readonly partitions: number
+  /** Of one replica of each partition; null if the source does not tell. */
+  readonly bytes: number | null
+  /** How long the copy takes at the speed that was assumed. */
+  readonly seconds: number | null
+  readonly notes: readonly PlanNote[]
+}
+
+/** A careful guess for each broker here: what a small machine copied in tests beside other work. */
+const BYTES_PER_SECOND = 30_000_000
+const NOTHING = { topics: 0, partitions: 0, bytes: null, seconds: null }
+
+/** Finds out what will be copied, how long it takes, and what will not arrive or will work in another way. Changes nothing. */
+export async function planMove(
+  source: Client,
+  target: Client,
+  { topics: patterns, prefix = '' }: StartOptions,
+): Promise<MovePlan> {
+  const clusterId = await clusterIdOf(source).catch((error: unknown) => {
+    if (error instanceof MillraceError) return blocks(error.message, error.fix)
+    throw error
+  })
+  if (typeof clusterId !== 'string') return { ...NOTHING, notes: [clusterId] }
+  const chosen = await chooseTopics(source, patterns)
+  const { topics } = chosen
+  const ids = (await target.admin.describeCluster({ includeFenced: true })).brokers.map(({ id }) => id)
+  const brokers = await brokerSettings(target)
+  const [here = new Map<string, string>()] = brokers.values()
+  const bytes = await bytesOf(source, topics)
+  const seconds = bytes === null ? null : Math.ceil(bytes / (BYTES_PER_SECOND * Math.max(1, ids.length)))
+  const view = await lookAt(source)
+  const notes = [
+    ...aboutChoice(chosen),
+    ...aboutBrokers(ids, brokers, clusterId),
+    ...(await takenNames(target, topics, { prefix, clusterId })),
+    ...(await oldFormats(source, topics)),
+    ...withoutRoom(bytes, await roomOf(target), topics),
+    ...aboutReplicas(mostReplicas(topics), ids.length),
+    ...aboutSettings(topics, { seconds: seconds ?? 0, here }),
+    ...view.notes,
+    ...differences({ ...view, here, prefix }),
+  ]
+  const partitions = topics.reduce((sum, one) => sum + one.partitions.length, 0)
+  return { topics: topics.length, partitions, bytes, seconds, notes }
+}
+
+async function bytesOf({ admin }: Client, topics: readonly TopicWithSettings[]): Promise<number | null> {
+  const dirs = await admin.logDirs.describe().catch(() => null)
+  if (dirs === null) return null
+  const names = new Set(topics.map(({ name }) => name))
+  const largest = new Map<string, number>()
+  for (const { topic, partition, bytes } of dirs.flatMap(({ replicas }) => replicas)) {
+    const place = `${topic}/${partition}`
+    if (names.has(topic)) largest.set(place, Math.max(bytes, largest.get(place) ?? 0))
+  }
+  return [...largest.values()].reduce((sum, one) => sum + one, 0)
+}
+
+async function roomOf({ admin }: Client): Promise<number | null> {
+  const dirs = await admin.logDirs.describe(undefined, { partitions: [] }).catch(() => [])
+  const free = dirs.flatMap(({ usableBytes }) => usableBytes ?? [])
+  return free.length === 0 ? null : free.reduce((sum, one) => sum + one, 0)
+}
+
+function withoutRoom(
+  bytes: number | null,
+  room: number | null,
+  topics: readonly TopicWithSettings[],
+): readonly PlanNote[] {
+  const replicas = mostReplicas(topics)
+  if (bytes === null)
+    return [attend('The source does not tell the size of its topics, so the room on the disks here was not checked.')]
+  if (room === null || bytes * replicas < room) return []
+  const needed = Math.ceil((bytes * replicas) / 1e9)
+  return [
+    blocks(
+      `The copies need about ${needed} GB, but the disks here have ${Math.floor(room / 1e9)} GB free.`,
+      'Move fewer topics at a time, or add disks.',
+    ),
+  ]
+}
+
+/** Brokers that could not copy, or not from this source. */
+function aboutBrokers(ids: readonly number[], brokers: BrokerSettings, clusterId: string): readonly PlanNote[] {
+  const {
+    silent = [],
+    lacking = [],
+    alone = [],
+  } = Object.groupBy(ids.map(String), (id) => {
+    const settings = brokers.get(Number(id))
+    if (settings === undefined) return 'silent'
+    if ((settings.get('migration.source.config') ?? '') === '') return 'lacking'
+    return settings.has(SOURCE_OF_BROKER) ? 'ready' : 'alone'
+  })
+  const have = (all: readonly string[], list: string): string =>
+    all.length === 1 ? `Broker ${list} has` : `Brokers ${list} have`
+  const wrong = otherSource(brokers, clusterId)
+  return [
+    ...silent.map((id) =>
+      attend(
+        `Broker ${id} is down or does not show its settings, so these and its disks were not looked at.`,
+        'Start it, or give this user DescribeConfigs on the cluster.',
+      ),
+    ),
+    ...about(lacking, (list) =>
+      blocks(
+        `${have(lacking, list)} no migration.source.config, so nothing would be copied there.`,
+        'Set it to a file of client settings for the source, and restart these brokers.',
+      ),
+    ),
+    ...about(alone, (list) =>
+      attend(
+        `${have(alone, list)} not reported an answer of the cluster in migration.source.config.`,
+        'Run this again in some seconds. If this note stays, check that file and the network.',
+      ),
+    ),
+    ...(wrong === null ? [] : [blocks(wrong, SAME_CLUSTER)]),
+  ]
+}
+
+function aboutReplicas(replicas: number, brokers: number): readonly PlanNote[] {
+  if (replicas <= brokers) return []
+  const fewer = brokers === 1 ? '1 replica' : `${brokers} replicas`
+  return [attend(`Copies get ${fewer} instead of ${replicas}, because there are no more brokers here.`)]
+}

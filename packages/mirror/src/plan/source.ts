@@ -1,0 +1,74 @@
+import { ErrorCode } from '@millrace/base'
+import {
+  type Acl,
+  type Client,
+  type ClientQuotas,
+  type ConfigEntry,
+  type GroupListing,
+  KafkaError,
+} from '@millrace/client'
+import { isUnsupported } from '../move/identity.ts'
+import { attend, blocks, type PlanNote } from './notes.ts'
+
+/** What the source has beside its topics. A part is null if it does not tell. */
+export interface SourceView {
+  readonly hosts: readonly string[]
+  /** Of one broker. */
+  readonly settings: readonly ConfigEntry[] | null
+  readonly acls: readonly Acl[] | 'no authorizer' | null
+  readonly quotas: readonly ClientQuotas[] | null
+  readonly groups: readonly GroupListing[] | null
+  readonly scramUsers: number | null
+  /** The groups that have settings of their own. */
+  readonly configuredGroups: readonly string[]
+  /** One for each part that is null. */
+  readonly notes: readonly PlanNote[]
+}
+
+/** A request that a move sends to the source, the first version of Apache Kafka that has it, and what follows without it. */
+type Need = readonly [api: string, since: string, note: typeof attend, consequence: string]
+
+const NEEDS = {
+  settings: ['DescribeConfigs', '1.1', attend, 'the settings of its brokers were not compared'],
+  acls: ['DescribeAcls', '2.0', attend, 'its ACLs are not copied'],
+  quotas: ['DescribeClientQuotas', '2.6', attend, 'its quotas are not copied'],
+  groups: ['ListGroups', '0.9', blocks, 'the offsets of its groups cannot be copied'],
+  users: ['DescribeUserScramCredentials', '2.7', attend, 'nobody can tell whether it has SCRAM users'],
+} satisfies Record<string, Need>
+
+/** Sends the requests themselves, because managed services lack or refuse some whatever their version. */
+export async function lookAt({ admin }: Client): Promise<SourceView> {
+  const notes: PlanNote[] = []
+  const ask = <T>(need: Need, call: Promise<T>): Promise<T | null> =>
+    call.catch((error: Error) => {
+      notes.push(withoutAnswer(need, error))
+      return null
+    })
+  const { brokers } = await admin.describeCluster()
+  return {
+    hosts: brokers.map(({ host }) => host),
+    settings: await ask(NEEDS.settings, admin.brokerConfigs(brokers[0]?.id ?? 0)),
+    acls: await ask(NEEDS.acls, admin.acls.list().catch(withoutAuthorizer)),
+    quotas: await ask(NEEDS.quotas, admin.quotas.list()),
+    groups: await ask(NEEDS.groups, admin.groups.list()),
+    scramUsers: (await ask(NEEDS.users, admin.scram.list()))?.length ?? null,
+    // Before Kafka 4.1 nobody can list them.
+    configuredGroups: (await admin.configs.resources(['group']).catch(() => [])).map(({ name }) => name),
+    notes,
+  }
+}
+
+function withoutAuthorizer(error: unknown): 'no authorizer' {
+  if (error instanceof KafkaError && error.code === ErrorCode.SECURITY_DISABLED) return 'no authorizer'
+  throw error
+}
+
+function withoutAnswer([api, since, note, consequence]: Need, error: Error): PlanNote {
+  if (isUnsupported(error))
+    return note(`The source lacks the API ${api}, which Apache Kafka has since ${since}, so ${consequence}.`)
+  const isDenied = error instanceof KafkaError && error.code === ErrorCode.CLUSTER_AUTHORIZATION_FAILED
+  return note(
+    `The source has not answered ${api}, so ${consequence}: ${error.message}`,
+    isDenied ? 'Give its user Describe and DescribeConfigs on the cluster.' : null,
+  )
+}

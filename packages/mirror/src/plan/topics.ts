@@ -1,0 +1,149 @@
+import { ZERO_UUID } from '@millrace/base'
+import type { Client } from '@millrace/client'
+import { MALFORMED, wholeBatchBytes } from '@millrace/records'
+import { parseBoolean, type Properties } from '@millrace/settings'
+import { type Translated, translate } from '../follow/topic-settings.ts'
+import type { ChosenTopics } from '../move/choose-topics.ts'
+import { movedTopics, type TopicWithSettings, valuesOf } from '../move/moved-topics.ts'
+import { isCopyOf, type StartOptions } from '../move/start.ts'
+import { about, attend, blocks, type PlanNote } from './notes.ts'
+
+/** What producers send at once if nobody has told them otherwise, with its header. Of a large cluster not more should be read. */
+const USUAL_BATCH_BYTES = 20_000
+/** In Apache Kafka, Confluent Platform and Redpanda. */
+const TIERING = ['remote.storage.enable', 'confluent.tier.enable', 'redpanda.remote.read']
+
+export function aboutChoice({ topics, unknown, leftOut }: ChosenTopics): readonly PlanNote[] {
+  const fix = 'Correct the names, or the file of --from.'
+  return [
+    ...about(unknown, (list) => blocks(`The source has no topic ${list}.`, fix)),
+    ...(topics.length + unknown.length === 0 ? [blocks('The source has no topics.', fix)] : []),
+    ...about(leftOut, (list) =>
+      attend(
+        `These topics are left out, because their names begin with __ or _confluent: ${list}.`,
+        "If applications such as MSK Connect or ksqlDB keep their state there, choose them by such a name: '*' '_confluent-ksql*'",
+      ),
+    ),
+    ...about(
+      topics.filter(({ topicId }) => topicId === ZERO_UUID).map(({ name }) => name),
+      (list) =>
+        attend(
+          `These topics have no ids, so a copy may take another topic with the same name for its source: ${list}.`,
+          'Do not delete them during the move, or raise inter.broker.protocol.version of the source to 2.8.',
+        ),
+    ),
+  ]
+}
+
+export async function takenNames(
+  target: Client,
+  topics: readonly TopicWithSettings[],
+  { prefix = '', clusterId }: Pick<StartOptions, 'prefix'> & { readonly clusterId: string },
+): Promise<readonly PlanNote[]> {
+  const own = new Set((await target.admin.listTopics()).map(({ name }) => name))
+  const copies = new Map((await movedTopics(target)).map((one) => [one.name, one]))
+  const taken = topics.filter(
+    (one) => own.has(prefix + one.name) && !isCopyOf(copies.get(prefix + one.name), one, clusterId),
+  )
+  return about(
+    taken.map(({ name }) => prefix + name),
+    (list) =>
+      blocks(`Other topics have these names here: ${list}.`, 'Delete them, or give the copies a prefix: --prefix old.'),
+  )
+}
+
+/** Reads the first batch of each partition. */
+export async function oldFormats(source: Client, topics: readonly TopicWithSettings[]): Promise<readonly PlanNote[]> {
+  const reader = source.batchReader(USUAL_BATCH_BYTES)
+  try {
+    const places = topics.flatMap(({ name, topicId, partitions }) =>
+      partitions.map(({ partition }) => ({ topic: name, topicId, partition })),
+    )
+    const starts = await source.admin.partitionOffsets(places, 'earliest')
+    const old = await Promise.all(
+      places.map(async (place, at) => {
+        for (;;) {
+          const { bytes, wasFirst } = await reader.read({ ...place, offset: starts[at] ?? 0 })
+          // An answer has no room for all partitions.
+          if (bytes.length > 0 || wasFirst) return wholeBatchBytes(bytes, 0) === MALFORMED ? [place.topic] : []
+        }
+      }),
+    )
+    return about([...new Set(old.flat())], (list) =>
+      blocks(
+        `These topics have records from before Kafka 0.11, which cannot be copied as they are: ${list}.`,
+        'Copy them with a consumer and a producer.',
+      ),
+    )
+  } catch (error) {
+    return [attend(`The first records could not be read: ${(error as Error).message}`)]
+  } finally {
+    reader.close()
+  }
+}
+
+/** `seconds` is how long the copy takes, and `here` has the settings of a broker of this cluster. */
+export function aboutSettings(
+  topics: readonly TopicWithSettings[],
+  { seconds, here }: { readonly seconds: number; readonly here: Properties },
+): readonly PlanNote[] {
+  const all = topics.map(({ name, settings }) => ({ name, values: valuesOf(settings), ...translate(settings) }))
+  const having = (test: (values: Properties) => boolean): string[] =>
+    all.filter(({ values }) => test(values)).map(({ name }) => name)
+  return [
+    ...aboutUnaccepted(all),
+    ...about(having(isTiered), (list) =>
+      attend(
+        `These topics use tiered storage, which this cluster does not have: ${list}. All their records are copied to the disks here, but the size and the time of this plan count only those on the disks of the source.`,
+        'Add the size of their remote data, and check that the disks here have room for their whole retention.',
+      ),
+    ),
+    ...about(
+      having((values) => losesDeletions(values, seconds)),
+      (list) =>
+        attend(
+          `The copy may take longer than these compacted topics keep deletions, so deleted keys could stay: ${list}.`,
+          'Raise their delete.retention.ms at the source until the copy is in step.',
+        ),
+    ),
+    ...about(
+      having((values) => isLessSafe(values, here)),
+      (list) =>
+        attend(
+          `These topics keep their min.insync.replicas and unclean.leader.election.enable, which are less safe than the defaults of this cluster: ${list}.`,
+          'To change them, do so after the promotion.',
+        ),
+    ),
+  ]
+}
+
+function aboutUnaccepted(all: readonly (Translated & { readonly name: string })[]): readonly PlanNote[] {
+  const ignored = new Set(all.flatMap((one) => one.ignored).filter((name) => !TIERING.includes(name)))
+  const replaced = all.flatMap(({ name, replaced: texts }) => texts.map((text) => ({ name, text })))
+  return [
+    // There are few settings, and each may matter.
+    ...(ignored.size === 0 ? [] : [attend(`These settings have no effect here: ${[...ignored].join(', ')}.`)]),
+    ...[...Map.groupBy(replaced, ({ text }) => text)].flatMap(([text, topics]) =>
+      about(
+        topics.map(({ name }) => name),
+        (list) => attend(`This cluster does not accept a value of ${list}: ${text}.`),
+      ),
+    ),
+  ]
+}
+
+function isTiered(values: Properties): boolean {
+  return TIERING.some((name) => parseBoolean(values.get(name) ?? ''))
+}
+
+/** Whoever reads for longer than deletions are kept misses some, and keeps deleted keys. */
+function losesDeletions(values: Properties, seconds: number): boolean {
+  const isCompacted = (values.get('cleanup.policy') ?? '').includes('compact')
+  return isCompacted && Number(values.get('delete.retention.ms') ?? Infinity) < 2_000 * seconds
+}
+
+function isLessSafe(values: Properties, here: Properties): boolean {
+  const isUnclean = (of: Properties): boolean => parseBoolean(of.get('unclean.leader.election.enable') ?? '')
+  const inSync = (of: Properties): number => Number(of.get('min.insync.replicas'))
+  return inSync(values) < inSync(here) || (isUnclean(values) && !isUnclean(here))
+}

@@ -1,0 +1,65 @@
+import { ErrorCode, ZERO_UUID } from '@millrace/base'
+import { BatchError, KafkaError } from '@millrace/client'
+import { expect, test } from 'vitest'
+import {
+  groupProgress,
+  moveBack,
+  movedTopics,
+  moveProgress,
+  planMove,
+  promote,
+  promoteWithoutSource,
+  startMove,
+  verifyMove,
+} from '../src/index.ts'
+import { brokerSettings, SOURCE_OF_BROKER } from '../src/move/identity.ts'
+import { besides, ORDERS, smallCluster } from './sites.ts'
+
+const ALL = { topics: [], quietMs: 0 }
+
+test('every command refuses another cluster than the source, also before the first copy and without topic ids', async () => {
+  await using right = await smallCluster({ topics: { orders: {} } })
+  await using other = await smallCluster({ topics: { orders: {} } })
+  await using cluster = await besides(right)
+  const [source, target] = [other.client, cluster.client]
+  const { clusterId } = await right.client.admin.describeCluster()
+  await expect.poll(async () => (await brokerSettings(target)).get(1)?.get(SOURCE_OF_BROKER)).toBe(clusterId)
+  const ofBroker = `but broker 1 copies from cluster ${clusterId}`
+  expect((await planMove(source, target, ALL)).notes).toContainEqual(
+    expect.objectContaining({ kind: 'blocks', message: expect.stringContaining(ofBroker) }),
+  )
+  await expect(startMove(source, target, ALL)).rejects.toThrow(ofBroker)
+  expect(await movedTopics(target)).toEqual([])
+
+  await startMove(right.client, target, ALL)
+  await target.admin.alterTopicConfigs('orders', { 'mirror.source': `${ZERO_UUID}:orders` })
+  await source.admin.groups.alterOffsets('strangers', [{ ...ORDERS, offset: 0 }])
+  const refusal = expect.stringContaining(`it is a copy from cluster ${clusterId}, but --from names cluster`)
+  expect(await moveProgress(source, target)).toMatchObject([{ problems: [refusal] }])
+  expect(await promote(source, target, ALL)).toMatchObject({ promoted: [], problems: [refusal] })
+  await promoteWithoutSource(target, [])
+  await cluster.send('orders', [{ value: 'new' }])
+  const topics = await movedTopics(target)
+  expect(await groupProgress(source, target, topics)).toEqual([])
+  expect(await Array.fromAsync(verifyMove({ source, target }, topics))).toMatchObject([{ difference: refusal }])
+  expect(await moveBack({ source, target }, topics, ALL)).toMatchObject({ records: 0, problems: [refusal] })
+})
+
+test('copies are created and promoted while the controller still has a version without the newer settings', async () => {
+  await using source = await smallCluster({ topics: { orders: {} } })
+  await using target = await smallCluster()
+  const { admin } = target.client
+  const refuse = (request: unknown): void => {
+    const [name] = /"mirror\.(promoted\.offsets|source\.cluster\.id)"/.exec(JSON.stringify(request)) ?? []
+    const error = new KafkaError(ErrorCode.INVALID_CONFIG, 'topic orders', `unknown topic setting ${name}`)
+    if (name !== undefined) throw new BatchError('topics', [error])
+  }
+  const [create, alter] = [admin.createTopics.bind(admin), admin.configs.alter.bind(admin.configs)]
+  admin.createTopics = async (topics) => (refuse(topics), create(topics))
+  admin.configs.alter = async (changes) => (refuse(changes), alter(changes))
+  expect(await startMove(source.client, target.client, ALL)).toMatchObject({ created: ['orders'] })
+  expect(await promoteWithoutSource(target.client, [])).toEqual(['orders'])
+  expect(await movedTopics(target.client)).toMatchObject([
+    { isPromoted: true, sourceClusterId: null, promotedAt: [null] },
+  ])
+})
