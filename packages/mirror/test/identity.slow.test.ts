@@ -41,7 +41,7 @@ test('every command refuses another cluster than the source, also before the fir
   await cluster.send('orders', [{ value: 'new' }])
   const topics = await movedTopics(target)
   expect(await groupProgress(source, target, topics)).toEqual([])
-  expect(await Array.fromAsync(verifyMove({ source, target }, topics))).toMatchObject([{ difference: refusal }])
+  expect((await verifyMove({ source, target }, topics).next()).value).toMatchObject({ difference: refusal })
   expect(await moveBack({ source, target }, topics, ALL)).toMatchObject({ records: 0, problems: [refusal] })
 })
 

@@ -106,6 +106,7 @@ test('a plan names tiered topics, values that change, and those that are less sa
     name: `t${at}`,
     topicId: '',
     internal: false,
+    fetchedAt: 0,
     partitions: [],
     settings,
   }))
