@@ -18,6 +18,7 @@ const SOURCE = [
   'group.initial.rebalance.delay.ms=0',
   'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',
   'super.users=User:ANONYMOUS',
+  'allow.everyone.if.no.acl.found=true',
   'metadata.log.max.record.bytes.between.snapshots=2000',
 ]
 const PAGE = join(import.meta.dirname, '../../docs/migration.md')
@@ -96,6 +97,7 @@ describe.skipIf(!hasKafka)('from Apache Kafka', () => {
     await source.producer().sendAll(['1', '2', '3'].map((value) => ({ topic: 'prices', key: 'apple', value })))
     await source.admin.groups.alterOffsets('billing', [{ topic: 'payments', partition: 0, offset: 2 }])
 
+    expect(await millrace('migrate', 'plan', '--from', from)).toContain('allow.everyone.if.no.acl.found')
     expect(await millrace('migrate', 'start', '--from', from)).toBe('2 copies created, 0 there already.\n')
     const status = (): Promise<string> => millrace('migrate', 'status', '--from', from)
     await expect.poll(status, PATIENT).toMatch(/payments +payments +2 +0 .*in step\nprices +prices +1 +0 .*in step/)

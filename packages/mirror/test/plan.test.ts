@@ -91,7 +91,7 @@ test.for<readonly [string, Partial<Parameters<typeof differences>[0]>]>([
   ['Kerberos', { settings: entries({ 'sasl.enabled.mechanisms': 'GSSAPI' }) }],
   ['delegation tokens', { settings: entries({ 'delegation.token.secret.key': null }) }],
   ['millrace user import', { scramUsers: 2 }],
-  ['ZooKeeper has no metadata log', { scramUsers: 2, settings: entries({ 'zookeeper.connect': 'zk:2181' }) }],
+  ['kafka-configs.sh --zookeeper', { scramUsers: 2, settings: entries({ 'zookeeper.connect': 'zk:2181' }) }],
   ['create.topic.policy.class.name=a.Policy', { settings: entries({ 'create.topic.policy.class.name': 'a.Policy' }) }],
   ['no share groups', group('share')],
   ['group.protocol=classic', group('streams')],
@@ -142,8 +142,8 @@ test('topics with reserved names are named as left out, and are copied if a patt
   await using target = await createTestCluster()
   const start = (...patterns: string[]) => startMove(source.client, target.client, { topics: patterns })
   expect(textOf((await planMove(source.client, target.client, { topics: [] })).notes)).toContain(names.join(', '))
-  expect(await start('or*')).toMatchObject({ created: ['orders'], leftOut: [] })
+  expect(await start('or*')).toEqual({ created: ['orders'], known: [], refused: [] })
   expect(await start('*')).toMatchObject({ created: [], leftOut: names })
-  expect(await start('__*', '_confluent-ksql-totals')).toMatchObject({ created: names, leftOut: [], refused: [] })
+  expect(await start('__*', '_confluent-ksql-totals')).toEqual({ created: names, known: [], refused: [] })
   expect(await start('__remote_log_metadata')).toMatchObject({ refused: [{ topic: '__remote_log_metadata' }] })
 })

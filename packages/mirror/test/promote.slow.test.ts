@@ -89,7 +89,9 @@ test('commands with another cluster than that of the brokers do not bring its qu
   await using wrong = await smallCluster({ topics: { orders: { records: [{ value: 'one' }] } } })
   await using target = await besides(source)
   await wrong.client.admin.quotas.alter([{ entity: { user: 'alice' }, quotas: { producer_byte_rate: 1 } }])
-  await startMove(wrong.client, target.client, { topics: [] })
+  // `start` refuses it, unless the source has not answered the brokers yet.
+  const { topicId } = await wrong.client.admin.describeTopic('orders')
+  await target.client.admin.createTopic({ name: 'orders', configs: { 'mirror.source': `${topicId}:orders` } })
   expect((await promote(wrong.client, target.client, AT_ONCE)).promoted).toEqual([])
   expect(await target.client.admin.quotas.list()).toEqual([])
 })
@@ -113,9 +115,12 @@ test('a promotion creates the partitions that the source has just got', async ()
 
 test('a copy whose settings are refused here is not promoted', async () => {
   await using source = await smallCluster({ topics: { orders: {} } })
-  await using target = await smallCluster({ properties: { 'log.cleaner.max.compaction.lag.ms': '5' } })
+  await using target = await smallCluster()
   await startMove(source.client, target.client, { topics: [] })
-  await source.client.admin.alterTopicConfigs('orders', { 'retention.ms': '-1', 'min.compaction.lag.ms': '7' })
+  await source.client.admin.alterTopicConfigs('orders', { 'retention.ms': '-1' })
+  const { configs } = target.client.admin
+  const alter = configs.alter.bind(configs)
+  configs.alter = (all) => alter(all.map((one) => ({ ...one, changes: { 'min.compaction.lag.ms': '-7' } })))
   expect(await promote(source.client, target.client, AT_ONCE)).toMatchObject({
     problems: [expect.stringMatching(/^topic orders: .*min.compaction.lag.ms/)],
     promoted: [],

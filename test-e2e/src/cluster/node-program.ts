@@ -45,8 +45,8 @@ const LOG4J = `Configuration:
     Root: {level: WARN, AppenderRef: [{ref: STDOUT}]}
 `
 
-/** Apache Kafka, started from the jars in the folder KAFKA_LIBS. Throws if this is not set. */
-export function apacheKafka(): NodeProgram {
+/** Apache Kafka, started from the jars in the folder KAFKA_LIBS. Throws if this is not set. `isShort` is for runs that measure nothing. */
+export function apacheKafka({ isShort = isTest } = {}): NodeProgram {
   const libs = process.env['KAFKA_LIBS'] ?? ''
   if (libs === '') throw new Error('the jars of Apache Kafka are missing: run `npm run setup -- kafka`')
   const classes = ['-cp', `${libs}/*`]
@@ -60,7 +60,7 @@ export function apacheKafka(): NodeProgram {
     },
     command: (configFile) => {
       const options = ['-Xms512m', '-Xmx512m', `-Dlog4j2.configurationFile=${configFile}.log4j2.yaml`]
-      return ['java', ...(isTest ? SHORT_JVM : ['-XX:+UseG1GC']), ...options, ...classes, 'kafka.Kafka', configFile]
+      return ['java', ...(isShort ? SHORT_JVM : ['-XX:+UseG1GC']), ...options, ...classes, 'kafka.Kafka', configFile]
     },
   }
 }

@@ -51,7 +51,7 @@ export class Commands {
       const [code, signal] = (await once(child, 'close')) as [number | null, string | null]
       clearTimeout(timer)
       if (signal === null) {
-        const text = `millrace ${name}: ${(stdout || stderr).trim().split('\n').slice(0, 3).join(' | ')}`
+        const text = `millrace ${name}: ${(stdout || stderr).trim().split('\n').slice(0, 8).join(' | ')}`
         if (!args.includes('--json') && text !== this.lastSaid) say((this.lastSaid = text))
         return { code, stdout }
       }

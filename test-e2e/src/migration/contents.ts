@@ -1,5 +1,8 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Draw } from '@millrace/base'
-import { type Client, text } from '@millrace/client'
+import { type Client, type Producer, text } from '@millrace/client'
+import { isControl, nextOffset, recordCount, wholeBatchBytes } from '@millrace/records'
+import { until } from './commands.ts'
 import { idOf, PADDING, PARTITIONS, TOPIC } from './programs.ts'
 
 /** The brokers of the source keep records for longer than Millrace would. */
@@ -8,10 +11,24 @@ export const RETENTION_HOURS = 720
 const AT_ONCE = 2_000
 const IN_TRANSACTION = 500
 const KEYS = 1_999
-/** The source really compacts while it is copied. */
-const COMPACTED = { 'cleanup.policy': 'compact', 'segment.ms': '2000', 'min.cleanable.dirty.ratio': '0.01' }
+const SEGMENT_MS = 2_000
+const COMPACTED = {
+  'cleanup.policy': 'compact',
+  'segment.ms': String(SEGMENT_MS),
+  'min.cleanable.dirty.ratio': '0.001',
+}
+/** Only for one replica: a copy that changes to a replica which has already removed a deletion would keep the key. */
+const WITHOUT_MARKERS = { 'delete.retention.ms': '1000' }
+const PRICE_PARTITIONS = [0, 1, 2]
 
-/** What the topics have before the move: 60 % of the records are plain, 20 % compacted, and 20 % in transactions. */
+interface Sent {
+  readonly topic: string
+  readonly partition?: number
+  readonly key?: string
+  readonly value: string | null
+}
+
+/** What the topics have before the move: 60 % of the records are plain, 20 % in transactions, and 20 % in transactions and compacted. */
 export class Contents {
   readonly orders: string[] = []
   private readonly prices = new Map<string, string>()
@@ -23,7 +40,12 @@ export class Contents {
     const replicationFactor = Math.min(3, (await client.admin.describeCluster({ includeFenced: true })).brokers.length)
     await client.admin.createTopics([
       { name: TOPIC, partitions: PARTITIONS, replicationFactor },
-      { name: 'prices', partitions: 3, replicationFactor, configs: COMPACTED },
+      {
+        name: 'prices',
+        partitions: 3,
+        replicationFactor,
+        configs: { ...COMPACTED, ...(replicationFactor === 1 ? WITHOUT_MARKERS : {}) },
+      },
       { name: 'payments', partitions: 3, replicationFactor },
     ])
     const fifth = Math.ceil(records / 5)
@@ -32,33 +54,55 @@ export class Contents {
       await producer.sendAll(ids.map((id) => ({ topic: TOPIC, value: `${id} ${PADDING}` })))
       this.orders.push(...ids)
     }
-    for (const ids of portions('price', fifth, AT_ONCE)) await producer.sendAll(ids.map((id) => this.price(id, draw)))
-    await this.pay(client, fifth, draw)
-    const payments = `${this.payments.length} committed and ${this.aborted} aborted payments`
-    return `${this.orders.length} orders, ${fifth} prices of ${this.prices.size} items, ${payments}`
+    await using transactional = client.producer({ transactionalId: 'payments' })
+    const transactions = await this.setPrices(transactional, fifth, draw)
+    await this.pay(transactional, fifth, draw)
+    let left = { records: 0, markers: 0 }
+    await until('the source has compacted the prices', async () => {
+      // The cleaner needs a closed segment with new records.
+      await sleep(SEGMENT_MS)
+      await this.touchPrices(transactional)
+      left = await storedIn(client, 'prices')
+      return (
+        left.records < Math.min(fifth, 2 * KEYS) &&
+        (replicationFactor > 1 || left.markers < transactions * PRICE_PARTITIONS.length)
+      )
+    })
+    const prices = `${fifth} prices of ${this.prices.size} items with ${transactions * PRICE_PARTITIONS.length} markers (compacted to ${left.records} with ${left.markers})`
+    return `${this.orders.length} orders, ${prices}, ${this.payments.length} committed and ${this.aborted} aborted payments`
   }
 
-  private price(id: string, draw: Draw): { topic: string; key: string; value: string | null } {
-    const key = `item-${draw.between(1, KEYS)}`
-    const isDeleted = draw.chance(2)
-    if (isDeleted) this.prices.delete(key)
-    else this.prices.set(key, id)
-    return { topic: 'prices', key, value: isDeleted ? null : `${id} ${PADDING}` }
+  /** Returns the number of transactions. */
+  private async setPrices(producer: Producer, records: number, draw: Draw): Promise<number> {
+    let transactions = 0
+    for (const ids of portions('price', records, IN_TRANSACTION)) {
+      const prices = ids.map((id) => ({ key: `item-${draw.between(1, KEYS)}`, id: draw.chance(2) ? null : id }))
+      const isAborted = transactions++ === 1 || draw.chance(10)
+      const sent = prices.map(({ key, id }) => ({
+        topic: 'prices',
+        key,
+        value: id === null ? null : `${id} ${PADDING}`,
+      }))
+      await transact(producer, sent, isAborted ? 'abort' : 'commit')
+      for (const { key, id } of isAborted ? [] : prices)
+        if (id === null) this.prices.delete(key)
+        else this.prices.set(key, id)
+    }
+    return transactions
   }
 
-  private async pay(client: Client, records: number, draw: Draw): Promise<void> {
-    await using producer = client.producer({ transactionalId: 'payments' })
-    const refusal = new Error('the payment is refused')
+  private async touchPrices(producer: Producer): Promise<void> {
+    const value = `last ${PADDING.repeat(10)}`
+    const sent = PRICE_PARTITIONS.map((partition) => ({ topic: 'prices', partition, key: `last-${partition}`, value }))
+    await transact(producer, sent, 'commit')
+    for (const { key } of sent) this.prices.set(key, 'last')
+  }
+
+  private async pay(producer: Producer, records: number, draw: Draw): Promise<void> {
     for (const ids of portions('pay', records, IN_TRANSACTION)) {
       const isAborted = this.aborted === 0 || draw.chance(10)
-      await producer
-        .transaction(async (transaction) => {
-          await transaction.sendAll(ids.map((id) => ({ topic: 'payments', value: `${id} ${PADDING}` })))
-          if (isAborted) throw refusal
-        })
-        .catch((error: unknown) => {
-          if (error !== refusal) throw error
-        })
+      const sent = ids.map((id) => ({ topic: 'payments', value: `${id} ${PADDING}` }))
+      await transact(producer, sent, isAborted ? 'abort' : 'commit')
       if (isAborted) this.aborted += ids.length
       else this.payments.push(...ids)
     }
@@ -83,6 +127,39 @@ export class Contents {
       ...notOnce('topic prices', pairs(prices), pairs(this.prices)),
       ...notOnce('topic payments', (await readAll(client, 'payments')).ids, this.payments),
     ]
+  }
+}
+
+async function transact(producer: Producer, records: readonly Sent[], end: 'commit' | 'abort'): Promise<void> {
+  const refusal = new Error('the transaction is refused')
+  await producer
+    .transaction(async (transaction) => {
+      await transaction.sendAll(records)
+      if (end === 'abort') throw refusal
+    })
+    .catch((error: unknown) => {
+      if (error !== refusal) throw error
+    })
+}
+
+/** Counts what the leaders have in their logs, aborted records included. */
+async function storedIn(client: Client, topic: string): Promise<{ records: number; markers: number }> {
+  const found = { records: 0, markers: 0 }
+  const { topicId, partitions } = await client.admin.describeTopic(topic)
+  const reader = client.batchReader()
+  try {
+    for (const { partition } of partitions)
+      for (let offset = 0, end = 1; offset < end;) {
+        const { bytes, highWatermark } = await reader.read({ topic, topicId, partition, offset })
+        end = highWatermark
+        for (let at = 0; wholeBatchBytes(bytes, at) > 0; at += wholeBatchBytes(bytes, at)) {
+          found[isControl(bytes, at) ? 'markers' : 'records'] += recordCount(bytes, at)
+          offset = nextOffset(bytes, at)
+        }
+      }
+    return found
+  } finally {
+    reader.close()
   }
 }
 

@@ -7,6 +7,8 @@ import { Arrivals } from './arrivals.ts'
 import { Commands, until } from './commands.ts'
 import { Contents, notOnce, readAll } from './contents.ts'
 import { KINDS, Reader, TOPIC, Writer } from './programs.ts'
+import { setQuota, throttledFetches } from './quota.ts'
+import type { ZooKeeper } from './zookeeper.ts'
 
 const WORK_MS = 3_000
 const READ_MS = 300_000
@@ -21,6 +23,9 @@ export interface MoveParts {
   /** Also takes the way back, before and after the promotion. */
   readonly back: boolean
   readonly seed: number
+  /** The `consumer_byte_rate` of the move at the source; 0 for none. */
+  readonly quota: number
+  readonly zooKeeper: ZooKeeper | null
   readonly say: (text: string) => void
 }
 
@@ -61,8 +66,10 @@ export class Move implements AsyncDisposable {
   }
 
   async run(): Promise<MoveResult> {
-    const { source, records, back, say } = this.parts
+    const { source, records, back, quota, zooKeeper, say } = this.parts
     say(`Apache Kafka has ${await this.contents.fill(this.theirs, records, this.draw('contents'))}`)
+    if (quota > 0) await setQuota(this.theirs, quota)
+    if (zooKeeper !== null) await this.moveUser(zooKeeper)
     await Promise.all([...this.writers.map((one) => one.start(source.bootstrap)), this.startReaders(source)])
     const copySeconds = await this.copy()
     await using arrivals = new Arrivals([this.theirs, this.own])
@@ -79,6 +86,7 @@ export class Move implements AsyncDisposable {
     const pauseBackSeconds = back ? await this.moveWriters(arrivals, () => this.returnRecords()) : null
     if (back) await this.returnReaders()
     await this.check()
+    if (quota > 0) this.checkThrottling()
     return { problems: this.problems, copySeconds, pauseSeconds, pauseBackSeconds }
   }
 
@@ -88,6 +96,22 @@ export class Move implements AsyncDisposable {
 
   private async status(): Promise<Status> {
     return JSON.parse((await this.commands.run('migrate', 'status', '--json')).stdout) as Status
+  }
+
+  private async moveUser(zooKeeper: ZooKeeper): Promise<void> {
+    const { scram } = this.theirs.admin
+    for (const mechanism of ['SCRAM-SHA-256', 'SCRAM-SHA-512'] as const)
+      await scram.set([{ user: 'alice@example.com', mechanism, password: 'alice-secret' }])
+    const { code } = await this.commands.run('user', 'import', await zooKeeper.printUsers())
+    const [user] = await this.own.admin.scram.list()
+    if (code !== 0 || user?.user !== 'alice@example.com' || user.credentials.length !== 2)
+      this.problems.push('the SCRAM user has not arrived')
+  }
+
+  private checkThrottling(): void {
+    const { copy, verify } = throttledFetches(this.parts.source)
+    this.parts.say(`Apache Kafka has throttled ${copy} fetches of the copy and ${verify} of the commands`)
+    if (copy === 0 || verify === 0) this.problems.push('the quota is too high to throttle both: lower --quota')
   }
 
   private async copy(): Promise<number> {

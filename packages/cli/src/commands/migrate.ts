@@ -62,7 +62,7 @@ export async function start(topics: readonly string[], options: StartOptions): P
         refused.map(({ topic, problem }) => `${topic}: ${problem}`),
       )
     }
-    if (leftOut.length > 0) note(leftOutText(leftOut))
+    if (leftOut !== undefined) note(leftOutText(leftOut))
     if (refused.length > 0) commandProcess().exitCode = 1
     else note('To see how far they are: millrace migrate status')
   })

@@ -1,6 +1,7 @@
 import { createReadStream } from 'node:fs'
 import { MillraceError } from '@millrace/base'
 import type { ScramMechanism, StoredScramCredential } from '@millrace/client'
+import { zooKeeperCredentials } from './zookeeper-users.ts'
 
 /** What the metadata log of a cluster says at its end about users with SCRAM. */
 export interface DumpedUsers {
@@ -10,7 +11,7 @@ export interface DumpedUsers {
 }
 
 export const DUMP_FIX =
-  'Print the newest snapshot of the metadata log and its segments: kafka-dump-log.sh --cluster-metadata-decoder --files …'
+  'Print the newest snapshot of the metadata log and its segments: kafka-dump-log.sh --cluster-metadata-decoder --files … With ZooKeeper: kafka-configs.sh --zookeeper … --describe --entity-type users'
 
 const MECHANISMS: Readonly<Record<number, ScramMechanism>> = { 1: 'SCRAM-SHA-256', 2: 'SCRAM-SHA-512' }
 const SCRAM_RECORD = /payload: (\{"type":"(?:REMOVE_)?USER_SCRAM_CREDENTIAL_RECORD".*)/
@@ -36,20 +37,23 @@ interface Part {
   readonly records: (DumpedRecord & { readonly offset: number })[]
 }
 
-/** Reads what `kafka-dump-log --cluster-metadata-decoder` has printed, whatever the order of its files. Throws if a part of the log is missing. */
+/** Reads what `kafka-dump-log --cluster-metadata-decoder` has printed, whatever the order of its files. Throws if a part of the log is missing. Also reads what `kafka-configs --zookeeper` has printed. */
 export async function readDump(file: string): Promise<DumpedUsers> {
   try {
-    return usersIn(await partsOf(file))
+    const { parts, fromZooKeeper } = await contentsOf(file)
+    return parts.length === 0 ? { credentials: fromZooKeeper, removed: [] } : usersIn(parts)
   } catch (error) {
     throw new MillraceError('CONFIG_INVALID', `${file} cannot be used: ${(error as Error).message}`, { fix: DUMP_FIX })
   }
 }
 
-async function partsOf(file: string): Promise<readonly Part[]> {
+async function contentsOf(file: string): Promise<{ parts: Part[]; fromZooKeeper: StoredScramCredential[] }> {
+  const fromZooKeeper: StoredScramCredential[] = []
   const parts: Part[] = []
   let number = 0
   for await (const line of linesOf(file)) {
     number++
+    fromZooKeeper.push(...zooKeeperCredentials(line))
     const [, kind, at] = /^(Log starting|Snapshot end) offset: (\d+)/.exec(line) ?? []
     if (kind !== undefined) parts.push(partOf(kind === 'Snapshot end' ? 'snapshot' : 'segment', Number(at)))
     const [, offset] = /^\| offset: (\d+) /.exec(line) ?? []
@@ -61,7 +65,7 @@ async function partsOf(file: string): Promise<readonly Part[]> {
     const [, json] = SCRAM_RECORD.exec(line) ?? []
     if (json !== undefined) part.records.push({ ...parsed(json, number), offset: Number(offset) })
   }
-  return parts
+  return { parts, fromZooKeeper }
 }
 
 function partOf(kind: 'snapshot' | 'segment', offset: number): Part {

@@ -20,8 +20,8 @@ export interface Started {
   /** They are copied already, or were promoted. */
   readonly known: readonly string[]
   readonly refused: readonly { readonly topic: string; readonly problem: string }[]
-  /** Topics of the source whose names begin with `__` or `_confluent`, and that were not asked for by such a name. */
-  readonly leftOut: readonly string[]
+  /** Topics of the source whose names begin with `__` or `_confluent`, and that were not asked for by such a name. Missing if there are none. */
+  readonly leftOut?: readonly string[]
 }
 
 /** More than a cluster gives in its life. */
@@ -57,7 +57,7 @@ export async function startMove(
     if (isCopyOf(copies.get(topic), one, clusterId)) known.push(topic)
     else refused.push({ topic, problem: failures.get(topic) ?? TAKEN })
   }
-  return { created: [...created], known, refused, leftOut }
+  return { created: [...created], known, refused, ...(leftOut.length === 0 ? {} : { leftOut }) }
 }
 
 export function isCopyOf(copy: MovedTopic | undefined, topic: TopicWithSettings, clusterId: string): boolean {

@@ -137,10 +137,10 @@ function aboutLogins({ settings, hosts, scramUsers }: Compared): readonly PlanNo
     )
   if ((scramUsers ?? 0) > 0) {
     const isZooKeeper = has(/^zookeeper\.connect=./) && !has(/^process\.roles=./)
-    const fix =
-      isMsk || isZooKeeper
-        ? `${isMsk ? 'Amazon MSK' : 'A cluster with ZooKeeper'} has no metadata log to import them from, so set their passwords here: millrace user add`
-        : 'Bring them over from a dump of its metadata log: millrace user import'
+    const dump = isZooKeeper ? 'what kafka-configs.sh --zookeeper prints' : 'a dump of its metadata log'
+    const fix = isMsk
+      ? 'Set the passwords that AWS Secrets Manager has for them: millrace user add'
+      : `Bring them over from ${dump}: millrace user import`
     notes.push(attend(`The source has ${scramUsers} users with SCRAM passwords, which no client can read.`, fix))
   }
   return notes
