@@ -73,6 +73,24 @@ it.skipIf(!HAS_SERVERS)('the position counts the rows of a COPY that share one p
   expect(idsOf(await second.take(601))).toEqual(Array.from({ length: 601 }, (_, at) => at + 401))
 })
 
+it.skipIf(!HAS_SERVERS)('the position behind a logical message is before the commit that follows it', async () => {
+  await using database = await createDatabase(server, TABLE)
+  const { sql, read, confirmed } = database
+  const first = await read()
+  await commitUntil(first, () => first.offsets.length > 0)
+  await sql.query(
+    "BEGIN; INSERT INTO items VALUES (1), (2), (3); SELECT pg_logical_emit_message(false, 'beat', ''); COMMIT",
+  )
+  const before = await confirmed()
+  expect(idsOf((await first.take(2)).slice(1))).toEqual([1])
+  await first.commit()
+  await expect.poll(confirmed).not.toBe(before)
+  await first.stop()
+  await sql.query('INSERT INTO items VALUES (4)')
+  await using second = await read({}, { offsets: first.offsets })
+  expect(idsOf(await second.take(3))).toEqual([2, 3, 4])
+})
+
 it.skipIf(!HAS_SERVERS)('the position continues from an offset of Debezium', async () => {
   await using database = await createDatabase(server, TABLE)
   const { sql, read } = database

@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { PostgresConfig } from '../src/config.ts'
 import { OwnPublications, type Placement } from '../src/publications/own-publications.ts'
 import { asLostConnection, LostConnection } from '../src/server/errors.ts'
+import { snapshotTable } from '../src/snapshot/table-snapshot.ts'
 import { changeOf, idsOf } from '../../change-events/test/records.ts'
 import { commitUntil, connectTo, createDatabase, skipAhead, startServer } from './databases.ts'
 
@@ -222,14 +223,18 @@ describe.skipIf(!HAS_SERVERS)('a table that is created later', () => {
     await using database = await createDatabase(server, 'CREATE TABLE later (id integer PRIMARY KEY)')
     const { sql, properties } = database
     const worker = await connectTo(server, properties['database.dbname'])
-    const config = { 'slot.name': 'standing', 'publish.via.partition.root': false } as PostgresConfig
+    const more = {
+      'database.sslmode': 'disable',
+      'database.initial.statements': null,
+      'publish.via.partition.root': false,
+    }
+    const config = { ...properties, ...more } as unknown as PostgresConfig
     const own = new OwnPublications('dbz_publication', config, () => true)
     await own.create(worker)
     const [table] = await own.misplaced(worker)
     await sql.query("SET lock_timeout = '30s'")
-    const publishing = own.publish(worker, { table: table as Placement, lockMs: 100 }, async () => {
-      await sql.query('INSERT INTO later VALUES (1)')
-    })
+    const publish = async (): Promise<void> => void (await sql.query('INSERT INTO later VALUES (1)'))
+    const publishing = snapshotTable(worker, config, { table: table as Placement, lockMs: 100, publish })
     // The task connects again after such an error.
     const error = await publishing.then(String, asLostConnection)
     await worker.end()

@@ -1,9 +1,18 @@
-import type { ChangeEvents } from '@millrace/change-events'
+import { type ChangeEvents, snapshotFilter } from '@millrace/change-events'
 import { pause, type SourceContext, type SourceMap } from '@millrace/connect'
 import type { Client } from 'pg'
+import { NO_OVERLAP, type Overlap } from './changes/logged-tables.ts'
 import type { PostgresConfig } from './config.ts'
 import type { Publications } from './publications/own-publications.ts'
-import { type Identity, isPartOfSnapshot, lsnText, type Position, positionOf } from './replication/position.ts'
+import {
+  type Identity,
+  isPartOfSnapshot,
+  lsnText,
+  type Position,
+  positionOf,
+  snapshotOffset,
+  tablesIn,
+} from './replication/position.ts'
 import {
   blockersOf,
   type CreatedSlot,
@@ -16,16 +25,20 @@ import {
 } from './replication/slot.ts'
 import { closed, connect } from './server/connection.ts'
 import { batchBytes } from './server/copy-reader.ts'
-import { Snapshot } from './snapshot/snapshot.ts'
-import { tableFilter } from './tables/chosen-tables.ts'
+import { beginWith, Snapshot } from './snapshot/snapshot.ts'
+import { capturedOf, hasTruncations, tableFilter } from './tables/chosen-tables.ts'
+import { type PresentTable, presentTables } from './tables/present-tables.ts'
 import { publishedTables } from './tables/published-tables.ts'
 import { RememberedKeys } from './tables/table-keys.ts'
+import type { TableWarnings } from './tables/table-warnings.ts'
+import { keyOf, TopicTables } from './tables/topic-tables.ts'
 
 export interface StartParts {
   readonly context: SourceContext<PostgresConfig>
   readonly events: ChangeEvents
   readonly partition: SourceMap
   readonly publications: Publications
+  readonly warnings: TableWarnings
   /** A connection for questions about the database. */
   readonly sql: Client
   /** What this task has read before its connection was lost; null at the start. */
@@ -37,6 +50,7 @@ export interface Start {
   readonly position: Position
   /** What to read before; null if the rows are in the topics. */
   readonly snapshot: Snapshot | null
+  readonly overlap: Overlap
 }
 
 const BLOCKERS_MS = 1_000
@@ -51,7 +65,8 @@ export async function prepareStart(parts: StartParts): Promise<Start> {
     const server = await identify(replication)
     const slot = await findSlot(parts.sql, config['slot.name'])
     checkSlot(config, slot)
-    const before = parts.last ?? knownPosition(await committedOffset(parts.partition), slot, config)
+    const offset = parts.last === null ? await committedOffset(parts.partition) : null
+    const before = parts.last ?? knownPosition(offset, slot, config)
     const position = before === null ? null : await usablePosition(before, slot, { parts, server, replication })
     const isWanted = parts.last === null ? isSnapshotWanted(config['snapshot.mode'], position) : position === null
     // The changes from here on belong to the present timeline, also after a failover.
@@ -59,8 +74,10 @@ export async function prepareStart(parts: StartParts): Promise<Start> {
       return {
         position: { ...position, identity: identityOf(server), keys: await keysAt(parts, position) },
         snapshot: null,
+        overlap: NO_OVERLAP,
       }
-    return await freshStart({ ...parts, server, replication }, { slot, isWanted, position })
+    const tables = parts.last?.tables ?? tablesIn(offset)
+    return await freshStart({ ...parts, server, replication, tables }, { slot, isWanted, position })
   } finally {
     parts.context.signal.removeEventListener('abort', end)
     await closed(replication)
@@ -96,9 +113,16 @@ interface Link {
 
 /** The position of the last run; null if its snapshot was not finished, or if there was none. */
 function knownPosition(offset: SourceMap | null, slot: Slot | null, config: PostgresConfig): Position | null {
-  if (offset !== null && !isPartOfSnapshot(offset)) return positionOf(offset)
+  if (offset !== null && !isPartOfSnapshot(offset)) return atMessageEnd(positionOf(offset), slot)
   if (offset !== null && slot?.isLost === true) throw doomed(config, slot)
   return null
+}
+
+/** Earlier versions stored the end of a logical message plus 1, which skips a commit that begins there. Records begin at multiples of 8. */
+function atMessageEnd(position: Position, slot: Slot | null): Position {
+  const { committed, identity } = position
+  const isBehind = identity !== null && committed % 8 === 1 && slot !== null && slot.confirmed < committed
+  return isBehind ? { ...position, committed: committed - 1 } : position
 }
 
 /** The position, or null if changes after it are missing and the configuration allows a new snapshot. Throws if it does not. */
@@ -141,7 +165,10 @@ function isSnapshotWanted(mode: PostgresConfig['snapshot.mode'], position: Posit
   return position === null && mode !== 'no_data' && mode !== 'never'
 }
 
-type FreshParts = StartParts & Link
+interface FreshParts extends StartParts, Link {
+  /** What the last offset says about the tables of the topics. */
+  readonly tables: string | null
+}
 
 /**
  * A new slot tells where its snapshot was taken, so that the log goes on without a gap. A slot that is there already stays where it is until the snapshot is
@@ -165,7 +192,8 @@ async function freshStart(
   // The log has changes from before the snapshot, if PostgreSQL can send them: it does not know publications that were made later, perhaps by a start that was interrupted.
   const isUsable = slot !== null && !slot.isLost
   const hasChanges = isUsable && (last?.committed ?? slot.confirmed) >= publications.since
-  if (hasChanges && !isWanted) return { position: { ...startAt(parts, slot.confirmed), keys }, snapshot: null }
+  if (hasChanges && !isWanted)
+    return { position: { ...startAt(parts, slot.confirmed), keys }, snapshot: null, overlap: NO_OVERLAP }
   if (slot?.isLost === true) await sql.query('SELECT pg_drop_replication_slot($1)', [config['slot.name']])
   if (isWanted) await pause(config['snapshot.delay.ms'], { signal: context.signal })
   context.signal.throwIfAborted()
@@ -179,9 +207,40 @@ async function freshStart(
   if (isUsable && !hasChanges)
     await sql.query('SELECT pg_replication_slot_advance($1, $2)', [config['slot.name'], lsnText(start)])
   const position = { ...startAt(parts, start), transaction: Number(rows[0]?.next), keys }
-  if (!isWanted) return { position, snapshot: null }
-  const newTables = isAgain ? added.map(({ id, path }) => ({ id, path, lsn: created.start })) : []
-  return { position, snapshot: await beginSnapshot(parts, created, { position, newTables }) }
+  if (!isWanted) return withoutRows(parts, position)
+  return beginSnapshot(parts, created, { position, newTables: isAgain ? added.map(({ id }) => id) : [] })
+}
+
+async function withoutRows(parts: FreshParts, position: Position): Promise<Start> {
+  const { after } = await topicsAt(parts.sql, parts, () => false)
+  return { position: { ...position, tables: after }, snapshot: null, overlap: NO_OVERLAP }
+}
+
+interface SnapshotTopics {
+  /** What offsets say about the tables until the last row, and behind it. */
+  readonly during: string
+  readonly after: string
+  /** The tables whose topics have rows of others. */
+  readonly replaced: readonly { readonly id: number; readonly name: string }[]
+}
+
+/** Lets the topics follow the tables that a connection sees. A replaced table for which `isRead` is false comes later. */
+async function topicsAt(
+  sql: Client,
+  { context, events, publications, tables }: FreshParts,
+  isRead: (table: PresentTable) => boolean,
+): Promise<SnapshotTopics> {
+  const { config } = context
+  const captured = capturedOf(await presentTables(sql, config['slot.name'], publications.names), config, events)
+  const published = captured.filter(({ isPublished }) => isPublished)
+  const topics = new TopicTables(tables)
+  topics.compare(published, { filled: new Set(), hasTruncations: true })
+  const replaced = published.filter(({ path }) => topics.hasFormerRows(keyOf(path)))
+  for (const table of published) if (!replaced.includes(table)) topics.follow(table)
+  const during = topics.text
+  const read = replaced.filter(isRead)
+  for (const table of read) topics.follow(table)
+  return { during, after: topics.text, replaced: read.map(({ id, path }) => ({ id, name: keyOf(path) })) }
 }
 
 function startAt({ server }: FreshParts, committed: number): Position {
@@ -223,20 +282,24 @@ async function whileWaiting(
 async function beginSnapshot(
   parts: FreshParts,
   created: CreatedSlot,
-  { position, newTables }: Pick<Snapshot, 'position' | 'newTables'>,
-): Promise<Snapshot> {
-  const { context, events, partition, publications, sql: present } = parts
+  { position: start, newTables }: Pick<Start, 'position'> & Pick<Overlap, 'newTables'>,
+): Promise<Start> {
+  const { context, events, partition, publications, sql: present, warnings } = parts
   const { config, properties, log } = context
   const sql = await connect(config, 'sql')
-  const includes = tableFilter(config, events)
-  const bufferBytes = batchBytes(context)
-  const about = { config, properties, events, includes, partition, publications, position, newTables }
-  const snapshot = new Snapshot({ ...about, sql, present, bufferBytes, log })
   try {
-    await snapshot.begin(created.snapshot)
-    return snapshot
+    await sql.query(beginWith(created.snapshot))
+    const { during, after, replaced } = await topicsAt(sql, parts, snapshotFilter(config, events))
+    if (!hasTruncations(config)) for (const { name } of replaced) warnings.replaced(name)
+    const position = { ...start, tables: after }
+    const offset = snapshotOffset({ ...start, tables: during })
+    const truncated = [...newTables, ...replaced.map(({ id }) => id)]
+    const about = { config, properties, events, partition, publications, position, offset, truncated, log }
+    const includes = tableFilter(config, events)
+    const snapshot = new Snapshot({ ...about, includes, sql, present, bufferBytes: batchBytes(context) })
+    return { position, snapshot, overlap: { lsn: created.start, newTables } }
   } catch (error) {
-    await snapshot.close()
+    await closed(sql)
     throw error
   }
 }

@@ -3,7 +3,7 @@ import { ChangeEvents, readNextChunk, runHeartbeatQuery, type SourceItem } from 
 import type { SourceContext, SourceMap, SourcePosition, SourceTask } from '@millrace/connect'
 import { type Client, DatabaseError } from 'pg'
 import { ChangeReader, type ReaderParts } from './changes/change-reader.ts'
-import type { ReadTable } from './changes/logged-tables.ts'
+import { NO_OVERLAP, type Overlap } from './changes/logged-tables.ts'
 import { SOURCE } from './changes/source-info.ts'
 import type { PostgresConfig } from './config.ts'
 import type { Publications } from './publications/own-publications.ts'
@@ -21,8 +21,10 @@ import type { Snapshot } from './snapshot/snapshot.ts'
 import { doomed, prepareStart } from './start.ts'
 import { readableTable } from './tables/catalog.ts'
 import { missingTables, namesIn, tableFilter } from './tables/chosen-tables.ts'
+import { wasMovedTo } from './tables/present-tables.ts'
 import { publishedTables } from './tables/published-tables.ts'
 import { setIdentities } from './tables/replica-identity.ts'
+import { TableWarnings } from './tables/table-warnings.ts'
 
 /** How long `poll` waits for changes, so that heartbeats and the offsets of idle tables go out. */
 const IDLE_MS = 1_000
@@ -37,6 +39,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   private context!: SourceContext<PostgresConfig>
   private events!: ChangeEvents
   private watch!: SlotWatch
+  private warnings!: TableWarnings
   private missing!: ReturnType<typeof missingTables>
   private partition: SourceMap = {}
   private sql: Client | null = null
@@ -52,8 +55,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   private chunks: PostgresChunks | null = null
   private publications: Publications = { names: [], own: null, isNew: false, since: 0 }
   private later: LaterTables | null = null
-  /** Tables whose rows the snapshot has read although there were changes of others before. */
-  private newTables: readonly ReadTable[] = []
+  private overlap: Overlap = NO_OVERLAP
   private lastIdleMs = 0
   /** Where the slot was when the task found another reader there; null if it did not have to wait. */
   private waitedAt: number | null = null
@@ -63,6 +65,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     this.context = context
     this.events = new ChangeEvents({ config, properties, source: SOURCE, log })
     this.watch = new SlotWatch(context)
+    this.warnings = new TableWarnings(log)
     this.missing = missingTables(config)
     this.partition = { server: config['topic.prefix'] }
     context.signal.addEventListener('abort', () => void this.disconnect(), { once: true })
@@ -99,16 +102,17 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   }
 
   private async prepare(sql: Client): Promise<void> {
-    const { context, events, partition, position: last } = this
+    const { context, events, partition, position: last, warnings } = this
     const includes = tableFilter(context.config, events)
     await setIdentities(sql, context.config, includes)
     const publications = await preparePublications(sql, context, includes)
-    const { position, snapshot } = await prepareStart({ context, events, partition, publications, sql, last })
+    const start = { context, events, partition, publications, warnings, sql, last }
+    const { position, snapshot, overlap } = await prepareStart(start)
     this.publications = publications
     this.identity = position.identity
     this.safe = 0
     this.snapshot = snapshot
-    this.newTables = snapshot?.newTables ?? []
+    this.overlap = overlap
     this.position = snapshot === null ? position : null
     this.isPrepared = true
   }
@@ -141,13 +145,16 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     if (this.replication === null || this.log === null) return this.beginLog()
     await this.watch.look(sql)
     const { log, replication } = this
-    const rows = await this.later?.next(sql, log, this.safe)
-    if (rows) return rows
+    const rows = await this.later?.next(this.safe)
+    if (rows) {
+      this.position = log.position
+      return rows
+    }
     if (this.chunks !== null) await readNextChunk(log.snapshot, this.chunks, this.context)
-    const chunks = await replication.next(IDLE_MS)
-    if (chunks.length === 0) await this.checkSilence(replication, sql)
-    const items: SourceItem[] = []
-    for (const chunk of chunks) for (const item of await log.read(chunk)) items.push(item)
+    const hasNext = log.hasWaiting || log.isAtLimit
+    const chunks = hasNext ? [] : await replication.next(IDLE_MS)
+    if (!hasNext && chunks.length === 0) await this.checkSilence(replication, sql)
+    const items = [...(await log.read(chunks))]
     // The records before a change that cannot be converted are still written.
     if (log.failure !== null && items.length === 0) throw log.failure.error
     if (log.isAsked) replication.report()
@@ -164,7 +171,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     if (now >= this.lastIdleMs + IDLE_MS) {
       this.lastIdleMs = now
       const rows = log.snapshot.table === null ? '' : `, and the rows of ${log.snapshot.table}`
-      const more = `${rows}${this.later?.waiting ?? ''}${await this.missing.status(namesIn(sql))}`
+      const more = `${rows}${this.warnings.status}${this.later?.waiting ?? ''}${await this.missing.status(namesIn(sql))}`
       this.context.status(`reading changes at ${lsnText(log.position.committed)}${more}`)
       const idle = log.idlePosition()
       if (idle !== null) items.push(idle)
@@ -176,19 +183,18 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
 
   /** Connects to the slot. After a crash the server may still hold it for the old connection: then this waits until it is free. */
   private async beginLog(): Promise<readonly SourceItem[]> {
-    const { context, events, newTables, partition, position, publications } = this
+    const { context, events, overlap, partition, position, publications, warnings } = this
     if (position === null) throw new Error('The log has no position to begin at.')
     const sql = this.sql as Client
     this.replication = await this.openSlot(sql, position)
     if (this.replication === null) return []
-    this.log = this.changeReader(position)
-    for (const table of this.newTables) this.log.tables.setReadAt(table)
-    await this.log.tables.keys.findGone(sql)
+    const log = this.changeReader(position)
+    this.log = log
+    await log.tables.keys.findGone(sql)
     const items = await this.nextChanges(sql)
     if (events.signals.path !== null) this.chunks = new PostgresChunks({ context, events, publications, sql })
-    const { own } = publications
     const { transaction } = position
-    if (own !== null) this.later = new LaterTables({ context, events, partition, own, newTables, transaction })
+    this.later = new LaterTables({ context, events, partition, publications, warnings, sql, log, overlap, transaction })
     return items
   }
 
@@ -222,10 +228,11 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   }
 
   private changeReader(position: Position): ChangeReader {
-    const { context, events, partition } = this
+    const { context, events, overlap, partition } = this
     const { config, log } = context
     const describe: ReaderParts['describe'] = (table, earlier) =>
       readableTable(this.sql as Client, config, table, earlier)
+    const wasMoved: ReaderParts['wasMoved'] = (table) => wasMovedTo(this.sql as Client, config['slot.name'], table)
     const includes = tableFilter(config, events)
     const tables = async (): Promise<readonly string[]> => {
       const published = await publishedTables(this.sql as Client, this.publications)
@@ -233,7 +240,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
         .filter(({ path }) => includes(path) && !events.signals.has(path))
         .map(({ path }) => path.join('.'))
     }
-    return new ChangeReader({ config, events, partition, position, describe, includes, tables, log })
+    return new ChangeReader({ config, events, partition, position, overlap, describe, wasMoved, includes, tables, log })
   }
 
   /** The server answers each report, unless it is lost or decodes a very large transaction. */

@@ -64,13 +64,19 @@ export class ChangeReader {
   private held: HeldRecord | null = null
   /** The place of the commit of the transaction. */
   private commitLsn = 0
+  /** Transactions that were committed from this place on wait. */
+  private limit = Infinity
+  private isHalted = false
+  /** What has come from the server, and waits behind the limit. */
+  private readonly waiting: Chunk[] = []
 
   constructor(parts: ReaderParts) {
     const { config, position } = parts
     this.parts = parts
     this.cursor = new LogCursor(position)
-    this.told = position.committed
-    this.tables = new LoggedTables(parts, position.keys ?? null)
+    // A start without a snapshot has no record that would tell its tables.
+    this.told = position.tables === undefined ? position.committed : -1
+    this.tables = new LoggedTables(parts, position)
     this.snapshot = new IncrementalSnapshot(position.progress, parts.log)
     this.info = new SourceInfo(config['topic.prefix'], config['database.dbname'])
     this.messages = new LogicalMessages(config, parts.events)
@@ -85,11 +91,37 @@ export class ChangeReader {
     return this.moment === null
   }
 
-  /** Returns the records of a chunk; after a failure only those that come before it. */
-  async read(chunk: Chunk): Promise<readonly SourceItem[]> {
+  /** Whether `read` has something to go on with. */
+  get hasWaiting(): boolean {
+    return this.waiting.length > 0
+  }
+
+  /** Whether exactly the transactions before the limit were returned. */
+  get isAtLimit(): boolean {
+    return this.moment === null && (this.isHalted || this.position.committed >= this.limit)
+  }
+
+  /** Lets the log be read up to a place that it has not passed yet; `Infinity` lifts the limit. */
+  stopAt(lsn: number): void {
+    this.limit = lsn
+    this.isHalted = false
+  }
+
+  /** What is known about the tables has changed between two transactions. The next offset tells it. */
+  noteTables(): void {
+    const tables = this.tables.topics.text
+    if (tables === this.position.tables) return
+    this.cursor.move({ tables })
+    this.told = -1
+  }
+
+  /** Returns the records of chunks, up to the limit; after a failure only those that come before it. */
+  async read(chunks: readonly Chunk[]): Promise<readonly SourceItem[]> {
     if (this.failure !== null) return []
+    const { waiting } = this
+    waiting.push(...chunks)
     try {
-      await this.readAll(chunk)
+      while (waiting.length > 0 && !this.isHalted) await this.readAll(waiting.shift() as Chunk)
     } catch (error) {
       this.failure = { error }
       this.release()
@@ -125,16 +157,18 @@ export class ChangeReader {
     let from = start
     for (const end of ends) {
       reader.move(bytes, from)
-      from = end
       if (reader.uint8() === KEEPALIVE) this.keepalive()
       else {
         const lsn = readPlace(reader)
         const kind = String.fromCharCode(reader.uint8())
+        this.isHalted = kind === 'B' && Number(bytes.readBigUInt64BE(reader.at)) >= this.limit
+        if (this.isHalted) return void this.waiting.unshift({ bytes, start: from, ends: ends.slice(ends.indexOf(end)) })
         if (kind === 'R') await this.describeTable()
         else if ((kind === 'I' || kind === 'D') && bytes.readUInt32BE(reader.at) === this.tables.signals)
           await this.signal(kind, lsn)
         else this.message(kind, lsn)
       }
+      from = end
     }
   }
 
@@ -276,8 +310,8 @@ export class ChangeReader {
     const committed = isOfTransaction ? position.committed : lsn
     const source = this.info.at(moment, { path: ['', ''], committed, lsn, snapshot: 'false' })
     if (isOfTransaction) return this.add(lsn, (place) => this.messages.records({ prefix, content, source }, place))
-    // It is sent at once, between two transactions.
-    this.cursor.pass(lsn + 1)
+    // It is sent at once, between two transactions. Its place is its end, where a commit may begin.
+    this.cursor.pass(lsn)
     const place = { sourcePartition: this.parts.partition, sourceOffset: this.cursor.offset }
     const records = this.messages.records({ prefix, content, source }, place)
     if (records.length > 0) this.told = this.position.committed
@@ -300,7 +334,8 @@ export class ChangeReader {
 
   private stateAt(moment: Moment | null): ChangeState {
     const { transaction = null, timeMicros = 0 } = moment ?? {}
-    return { transaction, timeMicros, progress: this.snapshot.progress, keys: this.tables.keys.text }
+    const { keys, topics } = this.tables
+    return { transaction, timeMicros, progress: this.snapshot.progress, keys: keys.text, tables: topics.text }
   }
 
   /** Returns the record that was held back: its transaction goes on. */

@@ -2,7 +2,7 @@ import type { SourceMap } from '@millrace/connect'
 import { offsetOf, type Position } from '../replication/position.ts'
 
 /** What the position behind a change tells besides its place. */
-export type ChangeState = Required<Pick<Position, 'transaction' | 'timeMicros' | 'progress' | 'keys'>>
+export type ChangeState = Required<Pick<Position, 'transaction' | 'timeMicros' | 'progress' | 'keys' | 'tables'>>
 
 /**
  * Follows the log and says where to go on after a restart. The server can only send whole transactions again, so a position within one counts its changes, and the
@@ -36,11 +36,11 @@ export class LogCursor {
   }
 
   /** Goes on to the next change, and returns the position behind it. */
-  next(lsn: number, { transaction, timeMicros, progress, keys }: ChangeState): Position {
+  next(lsn: number, { transaction, timeMicros, progress, keys, tables }: ChangeState): Position {
     this.countAtLsn = this.countOf(lsn)
     this.lastLsn = lsn
     const { committed, identity } = this.position
-    return { committed, transaction, change: lsn, done: this.countAtLsn, identity, timeMicros, progress, keys }
+    return { committed, transaction, change: lsn, done: this.countAtLsn, identity, timeMicros, progress, keys, tables }
   }
 
   /** Whether the change before a position was delivered before this connection. Debezium of older versions does not tell how many changes of one place were: they come again. */

@@ -1,79 +1,119 @@
 import type { ChangeEvents, TableEvents } from '@millrace/change-events'
 import type { PostgresConfig } from '../config.ts'
+import type { Position } from '../replication/position.ts'
 import { RowReader } from '../replication/rows.ts'
 import { type EarlierKey, type LoggedTable, marksKey, type ReadableTable } from '../tables/catalog.ts'
+import { hasTruncations } from '../tables/chosen-tables.ts'
 import { RememberedKeys } from '../tables/table-keys.ts'
+import { keyOf, type NamedTable, TopicTables } from '../tables/topic-tables.ts'
 
 export interface LoggedTablesParts {
   readonly config: PostgresConfig
   readonly events: ChangeEvents
   /** Asks the catalog about a table. */
   readonly describe: (table: LoggedTable, earlier: EarlierKey | undefined) => Promise<ReadableTable>
+  /** Asks the catalog whether a table has brought rows to its name. */
+  readonly wasMoved: (table: LoggedTable) => Promise<boolean>
   readonly includes: (path: readonly [string, string]) => boolean
+  readonly overlap: Overlap
 }
 
-/** A table whose rows are read although changes of others were written before. */
-export interface ReadTable {
-  readonly id: number
-  readonly path: readonly [string, string]
+/** The log may begin before the snapshot that was read last. */
+export interface Overlap {
   /** The rows have what was committed before this place in the log. */
   readonly lsn: number
+  /** Tables of which the log has only some of the changes before. */
+  readonly newTables: readonly number[]
 }
+
+export const NO_OVERLAP: Overlap = { lsn: 0, newTables: [] }
 
 /** A table whose changes are read. */
 export interface KnownTable {
   readonly path: readonly [string, string]
-  /** What was committed before this place in the log is older than the rows that were read since. */
-  readonly readAt: number
   readonly events: TableEvents
   readonly rows: RowReader
+}
+
+interface Description {
+  readonly logged: LoggedTable
+  readonly transaction: number | null
+  /** Null for a table that is left out. */
+  readonly table: KnownTable | null
+  /** Null for a table that is left out, and for signals. */
+  readonly name: string | null
+  readonly isMoved: boolean
 }
 
 /** The tables as the log has described them since the connection began. */
 export class LoggedTables {
   readonly keys: RememberedKeys
+  readonly topics: TopicTables
   /** The id of the table for signals. */
   signals: number | null = null
   private readonly parts: LoggedTablesParts
-  /** By id; null for tables that are left out. */
-  private readonly tables = new Map<number, KnownTable | null>()
-  /** Places in the log, by the names of tables. */
-  private readonly readAt = new Map<string, number>()
+  private readonly hasTruncations: boolean
+  private readonly tables = new Map<number, Description>()
 
-  constructor(parts: LoggedTablesParts, keys: string | null) {
+  constructor(parts: LoggedTablesParts, { keys = null, tables = null }: Position) {
     this.parts = parts
     this.keys = new RememberedKeys(keys)
+    this.topics = new TopicTables(tables)
+    this.hasTruncations = hasTruncations(parts.config)
   }
 
   /** The table of a change in a transaction that ends at a place in the log; null if the change is left out. */
   of(id: number, commitLsn: number): KnownTable | null {
-    const table = this.tables.get(id)
-    if (table === undefined) throw new Error('The log has a change of a table that it has not described.')
-    return table === null || commitLsn < table.readAt ? null : table
-  }
-
-  /** The rows of a table were read, with everything that was committed before a place in the log. */
-  setReadAt({ path, lsn }: ReadTable): void {
-    this.readAt.set(path.join('.'), lsn)
-    for (const [id, table] of this.tables)
-      if (table?.path.join('.') === path.join('.')) this.tables.set(id, { ...table, readAt: lsn })
+    const description = this.tables.get(id)
+    if (description === undefined) throw new Error('The log has a change of a table that it has not described.')
+    const { table, name } = description
+    const { overlap } = this.parts
+    const isRepeated = commitLsn < overlap.lsn
+    if (!isRepeated) this.topics.meet(id, name, description)
+    if (name === null) return table
+    if (isRepeated && overlap.newTables.includes(id)) return null
+    // The changes of a table that has taken a name are in the rows that follow the truncation. Without one, the topic needs each deletion.
+    return this.topics.hasOther(name, id) && (isRepeated || this.hasTruncations) ? null : table
   }
 
   /** Takes the description of a table, which comes before its first change and after each change of its shape. Returns whether its changes are read. */
   async describe(logged: LoggedTable, transaction: number | null): Promise<boolean> {
-    const { config, events, describe, includes } = this.parts
+    const { events, includes, wasMoved } = this.parts
     const { id, path } = logged
-    if (!includes(path)) {
-      this.tables.set(id, null)
-      return false
-    }
-    if (events.signals.has(path)) this.signals = id
-    const table = await describe(logged, this.earlierKey(id, transaction))
-    if (!marksKey(logged)) this.keys.set(id, table.key)
+    const isForSignals = events.signals.has(path)
+    if (isForSignals || this.signals === id) this.signals = isForSignals ? id : null
+    const table = includes(path) ? await this.known(logged, transaction) : null
+    const name = table === null || isForSignals ? null : keyOf(path)
+    const before = this.tables.get(id)?.logged.path ?? path
+    const isMoved = name !== null && !this.topics.has(name) && (keyOf(before) !== name || (await wasMoved(logged)))
+    this.tables.set(id, { logged, transaction, table, name, isMoved })
+    return table !== null
+  }
+
+  /** The log does not describe tables again when their schema is renamed. Returns whether a table has an old name here. */
+  hasOldSchemas(tables: readonly NamedTable[]): boolean {
+    return this.withNewSchemas(tables).length > 0
+  }
+
+  /** Gives tables the schemas that they have at the position of the log. */
+  async renameSchemas(tables: readonly NamedTable[]): Promise<void> {
+    for (const { logged, transaction } of this.withNewSchemas(tables)) await this.describe(logged, transaction)
+  }
+
+  private withNewSchemas(tables: readonly NamedTable[]): readonly Description[] {
+    return tables.flatMap(({ id, path }) => {
+      const known = this.tables.get(id)
+      const isOld = known !== undefined && known.logged.path[0] !== path[0] && known.logged.path[1] === path[1]
+      return isOld ? [{ ...known, logged: { ...known.logged, path } }] : []
+    })
+  }
+
+  private async known(logged: LoggedTable, transaction: number | null): Promise<KnownTable> {
+    const { config, events, describe } = this.parts
+    const table = await describe(logged, this.earlierKey(logged.id, transaction))
+    if (!marksKey(logged)) this.keys.set(logged.id, table.key)
     const own = events.table(table)
-    const rows = new RowReader(table, own, config['unavailable.value.placeholder'])
-    this.tables.set(id, { path, readAt: this.readAt.get(path.join('.')) ?? 0, events: own, rows })
-    return true
+    return { path: logged.path, events: own, rows: new RowReader(table, own, config['unavailable.value.placeholder']) }
   }
 
   private earlierKey(id: number, transaction: number | null): EarlierKey | undefined {

@@ -1,10 +1,10 @@
 import { type Client, DatabaseError, escapeIdentifier } from 'pg'
 import type { PostgresConfig } from '../config.ts'
-import { lsnOf } from '../replication/position.ts'
 import { quick } from '../server/connection.ts'
-import { INSUFFICIENT_PRIVILEGE, LOCK_NOT_AVAILABLE } from '../server/errors.ts'
+import { INSUFFICIENT_PRIVILEGE } from '../server/errors.ts'
+import { SHORT_PAUSES, unlessLocked } from '../server/locks.ts'
 import { IS_USER_TABLE } from '../tables/catalog.ts'
-import { nameOf, rowsOf } from '../tables/published-tables.ts'
+import { leavesOf, rowsOf } from '../tables/published-tables.ts'
 import { HAS_IDENTITY } from '../tables/replica-identity.ts'
 import {
   changeUnread,
@@ -30,18 +30,12 @@ export interface Placement {
   readonly isUnread: boolean
 }
 
-/** Less than `deadlock_timeout`, so that it is never a program that PostgreSQL ends because of the connector. */
-export const SHORT_LOCK_MS = 100
-export const SHORT_LOCKS = `SET LOCAL lock_timeout = ${SHORT_LOCK_MS}`
-/** PostgreSQL ends the session of a worker that stands still while programs wait for its locks. The worker connects again. */
-export const SHORT_PAUSES = 'SET LOCAL idle_in_transaction_session_timeout = 1000'
 const LONGEST_NAME = 63
 
 /** New partitions of a table with a primary key have it, too. */
 const IS_WHOLE = `CASE relkind WHEN 'r' THEN ${HAS_IDENTITY('c')} ELSE
   EXISTS (SELECT 1 FROM pg_index WHERE indrelid = c.oid AND indisprimary AND indimmediate) AND NOT EXISTS
-    (SELECT 1 FROM pg_partition_tree(c.oid) JOIN pg_class leaf ON leaf.oid = relid
-     WHERE leaf.relkind = 'r' AND NOT ${HAS_IDENTITY('leaf')}) END`
+    (SELECT 1 FROM pg_class part WHERE part.oid IN (${leavesOf('c.oid')}) AND NOT ${HAS_IDENTITY('part')}) END`
 
 const TABLES = `
   SELECT c.oid AS id, nspname AS schema, relname AS name, relkind = 'p' AS "isPartitioned", ${IS_WHOLE} AS "isWhole",
@@ -128,65 +122,22 @@ export class OwnPublications {
 
   /** Puts tables where they belong. Returns false if one of them is locked. */
   async place(sql: Client, tables: readonly Placement[]): Promise<boolean> {
-    return this.unlessLocked(sql, async () => {
-      for (const statement of placing(tables)) await sql.query(quick(statement))
+    const isPlaced = await unlessLocked(sql, async () => {
+      for (const statement of [SHORT_PAUSES, ...placing(tables)]) await sql.query(quick(statement))
+      return true
     })
+    return isPlaced ?? false
   }
 
-  /**
-   * Begins to publish a table, and lets `begin` take the snapshot that it exports: it has all changes before this moment, and the log all after it. Programs that write
-   * into the table have to wait for some milliseconds, and before for the programs that are writing, but not longer than `lockMs`. `lsn` is a place in the log between
-   * both. Returns false if the table is locked.
-   */
-  async publish(
-    sql: Client,
-    { table, lockMs }: { readonly table: Placement; readonly lockMs: number },
-    begin: (snapshot: string, lsn: string) => Promise<void>,
-  ): Promise<boolean> {
-    return this.unlessLocked(sql, async () => {
-      // Nobody can wait for this transaction yet, so a long wait ends no program. The lock of a partitioned table is one of many.
-      if (!table.isPartitioned) await sql.query(quick(`SET LOCAL lock_timeout = ${lockMs}`))
-      await sql.query(quick(`LOCK TABLE ${rowsOf(table)} IN SHARE ROW EXCLUSIVE MODE; ${SHORT_LOCKS}`))
-      const { rows } = await sql.query<{ id: number; snapshot: string; lsn: string }>(
-        quick(
-          'SELECT to_regclass($1)::oid AS id, pg_export_snapshot() AS snapshot, pg_current_wal_insert_lsn()::text AS lsn',
-          [nameOf(table)],
-        ),
-      )
-      const [row] = rows
-      // Another table may have the name now. It is found by the next search.
-      if (row?.id !== table.id) return
-      await begin(row.snapshot, row.lsn)
-      for (const statement of placing([table])) await sql.query(quick(statement))
-      await changeUnread(sql, this.names[0], (unread) => [...new Set([...unread, table.id])])
-    })
+  /** Notes that the rows of a table are being read, and puts it where it belongs if it is `misplaced`. The caller has locked it. */
+  async publish(sql: Client, id: number, misplaced: readonly Placement[]): Promise<void> {
+    for (const statement of placing(misplaced)) await sql.query(quick(statement))
+    await changeUnread(sql, this.names[0], (unread) => [...new Set([...unread, id])])
   }
 
   /** The rows of tables are in the topics. */
   async markRead(sql: Client, ids: readonly number[]): Promise<void> {
     await changeUnread(sql, this.names[0], (unread) => unread.filter((one) => !ids.includes(one)))
-  }
-
-  /** Returns a place in the log that its reader passes soon, also if nobody writes. The end of the log may be in the midst of a record. */
-  async markLog(sql: Client): Promise<number> {
-    await sql.query(quick('BEGIN'))
-    const { rows } = await sql.query<{ lsn: string }>(quick('SELECT pg_current_wal_insert_lsn()::text AS lsn'))
-    await changeUnread(sql, this.names[0], (unread) => unread)
-    await sql.query(quick('COMMIT'))
-    return lsnOf(rows[0]?.lsn ?? '')
-  }
-
-  private async unlessLocked(sql: Client, change: () => Promise<void>): Promise<boolean> {
-    await sql.query(quick(`BEGIN; ${SHORT_LOCKS}; ${SHORT_PAUSES}`))
-    try {
-      await change()
-      await sql.query(quick('COMMIT'))
-      return true
-    } catch (error) {
-      await sql.query(quick('ROLLBACK'))
-      if (error instanceof DatabaseError && error.code === LOCK_NOT_AVAILABLE) return false
-      throw error
-    }
   }
 }
 

@@ -54,7 +54,6 @@ export async function unreadTables(sql: Client, publication: string): Promise<re
   return notesIn(await commentOf(sql, publication)).unread
 }
 
-/** Writes the comment in any case, so that the log goes on. */
 export async function changeUnread(
   sql: Client,
   publication: string,

@@ -1,10 +1,11 @@
 import type { SourceContext } from '@millrace/connect'
 import { type Client, escapeIdentifier } from 'pg'
 import type { PostgresConfig } from '../config.ts'
+import { SHORT_PAUSES } from '../server/locks.ts'
 import { IS_USER_TABLE } from '../tables/catalog.ts'
 import { missingTables, namesIn } from '../tables/chosen-tables.ts'
 import { HAS_IDENTITY } from '../tables/replica-identity.ts'
-import { findOwnPublications, type Publications, SHORT_PAUSES, withAdvice } from './own-publications.ts'
+import { findOwnPublications, type Publications, withAdvice } from './own-publications.ts'
 import { commentOf, creationOf, isOwnComment, noteCreation } from './publication-comment.ts'
 
 /** Creates what is missing, as `publication.autocreate.mode` says. */

@@ -28,13 +28,16 @@ export interface Position {
   readonly progress: SourceMap
   /** The keys of tables whose changes do not tell them, as text; missing if there are none. */
   readonly keys?: string | null
+  /** Which table the topic of each name follows, as text; missing in offsets of Debezium and of earlier versions. */
+  readonly tables?: string | null
 }
 
 const KEYS = 'table_keys'
+const TABLES = 'table_ids'
 
 /** The offset in the format of Debezium, with the identity of the database. `done` is 0 between two transactions. */
 export function offsetOf(position: Position): SourceMap {
-  const { committed, transaction, change, done, identity, timeMicros, progress, keys } = position
+  const { committed, transaction, change, done, identity, timeMicros, progress, keys, tables } = position
   // Every change has one, so it is built without copies.
   const offset: Record<string, SourceMap[string]> = {
     lsn_proc: change,
@@ -49,6 +52,7 @@ export function offsetOf(position: Position): SourceMap {
     offset['timeline'] = identity.timeline
   }
   if (keys !== undefined && keys !== null) offset[KEYS] = keys
+  if (tables !== undefined && tables !== null) offset[TABLES] = tables
   for (const name in progress) offset[name] = progress[name] as SourceMap[string]
   return offset
 }
@@ -76,6 +80,7 @@ export function positionOf(offset: SourceMap): Position {
     throw new Error('An offset of this connector has the fields lsn, lsn_proc and lsn_commit, with numbers.')
   const { system_id: systemId, timeline } = offset
   const keys = offset[KEYS]
+  const tables = tablesIn(offset)
   const isOwn = typeof systemId === 'string' && typeof timeline === 'number'
   return {
     committed,
@@ -86,7 +91,14 @@ export function positionOf(offset: SourceMap): Position {
     timeMicros: number('ts_usec') ?? 0,
     progress: progressIn(offset),
     ...(typeof keys === 'string' && { keys }),
+    ...(tables !== null && { tables }),
   }
+}
+
+/** What an offset says about the tables of the topics, also one of a snapshot that is not complete. */
+export function tablesIn(offset: SourceMap | null): string | null {
+  const tables = offset?.[TABLES]
+  return typeof tables === 'string' ? tables : null
 }
 
 /** A place in the log as PostgreSQL writes it, such as `16/B374D848`. */

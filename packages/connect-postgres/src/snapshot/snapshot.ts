@@ -12,16 +12,23 @@ import {
 } from '@millrace/change-events'
 import type { Logger, Properties, SourceMap, SourceRecord } from '@millrace/connect'
 import { type Client, DatabaseError, escapeIdentifier } from 'pg'
-import type { ReadTable } from '../changes/logged-tables.ts'
 import { type Moment, momentOf, SourceInfo } from '../changes/source-info.ts'
 import type { PostgresConfig } from '../config.ts'
 import type { Publications } from '../publications/own-publications.ts'
-import { offsetOf, type Position, snapshotOffset } from '../replication/position.ts'
+import { offsetOf, type Position } from '../replication/position.ts'
 import { RowReader } from '../replication/rows.ts'
 import { closed, connect } from '../server/connection.ts'
 import { type Chunk, CopyReader } from '../server/copy-reader.ts'
 import { type LoggedColumn, readableTable } from '../tables/catalog.ts'
-import { describedTable, nameOf, type PublishedTable, publishedTables, rowsOf } from '../tables/published-tables.ts'
+import {
+  describedTable,
+  hasName,
+  leavesOf,
+  nameOf,
+  type PublishedTable,
+  publishedTables,
+  rowsOf,
+} from '../tables/published-tables.ts'
 
 interface CommonParts {
   readonly config: PostgresConfig
@@ -36,8 +43,10 @@ interface CommonParts {
   readonly present: Client
   readonly bufferBytes: number
   readonly log: Logger
-  /** Tables that came after others were read. Their topics may have rows of other tables, which had their names before. */
-  readonly newTables: readonly ReadTable[]
+  /** The offset of all records but the last. */
+  readonly offset: SourceMap
+  /** The ids of the tables whose topics may have rows of other tables, and get a truncation. */
+  readonly truncated: readonly number[]
 }
 
 interface AllTables {
@@ -70,28 +79,19 @@ export class Snapshot {
   isComplete = false
   /** Where the log goes on. */
   readonly position: Position
-  readonly newTables: readonly ReadTable[]
   private readonly parts: SnapshotParts
   private readonly info: SourceInfo
   private readonly moment: Moment
-  private readonly offset: SourceMap
   private tables: PublishedTable[] | null = null
   private table: OpenTable | null = null
   private readonly marked = new MarkedRows<OpenTable>()
 
   constructor(parts: SnapshotParts) {
-    const { config, later, position } = parts
+    const { config, position } = parts
     this.parts = parts
     this.position = position
-    this.newTables = parts.newTables
     this.info = new SourceInfo(config['topic.prefix'], config['database.dbname'])
     this.moment = momentOf(position.timeMicros, position.transaction)
-    this.offset = later === undefined ? snapshotOffset(position) : offsetOf(position)
-  }
-
-  /** Makes the connection see what an exported snapshot has. */
-  async begin(snapshot: string): Promise<void> {
-    await this.parts.sql.query(beginWith(snapshot))
   }
 
   /** The next records, or none yet after `timeoutMs`. The last ones have the position where the log goes on. Returns null when there are no more. */
@@ -103,7 +103,7 @@ export class Snapshot {
       if (next === undefined) return this.complete()
       this.table = await this.open(next)
       if (this.table === null) return []
-      if (this.parts.newTables.some(({ id }) => id === next.id)) return this.truncation(this.table)
+      if (this.parts.truncated.includes(next.id)) return this.truncation(this.table)
     }
     const { table } = this
     const chunks = await table.copy.next(timeoutMs)
@@ -148,7 +148,7 @@ export class Snapshot {
     try {
       return convert()
     } catch (error) {
-      this.parts.events.failed(error, { sourcePartition: this.parts.partition, sourceOffset: this.offset })
+      this.parts.events.failed(error, { sourcePartition: this.parts.partition, sourceOffset: this.parts.offset })
       return undefined
     }
   }
@@ -169,9 +169,19 @@ export class Snapshot {
       log.warn({ table: chosen.path.join('.') }, 'the snapshot leaves out a table that was dropped since it began')
       return null
     }
-    const { path } = published
+    // The statement of the user names the table, and would read another one now, or none.
+    if (nameOf(published) !== nameOf(chosen) && overriddenRows(this.parts.properties, chosen.path) !== null) {
+      log.warn(
+        { table: chosen.path.join('.') },
+        'the snapshot leaves out a table with its own SELECT that was renamed since it began',
+      )
+      await sql.query('ROLLBACK TO SAVEPOINT one_table')
+      return null
+    }
+    // The rows belong to the name that the table had at the moment of the snapshot. A later name gets them when the log has come to it.
+    const { path } = chosen
     this.status = `snapshot: reading ${path.join('.')} after ${this.marked.count} rows`
-    const described = await describedTable(present, published)
+    const described = await describedTable(present, chosen)
     const table = await readableTable(present, config, described)
     const own = events.table(table)
     // PostgreSQL shows no old snapshot the rows of a table that was rewritten. The log repeats what has changed in them since.
@@ -197,8 +207,7 @@ export class Snapshot {
       await sql.query('SAVEPOINT one_table')
       try {
         await sql.query(`LOCK TABLE ${rowsOf(table)} IN ACCESS SHARE MODE`)
-        const found = await present.query<{ id: number | null }>('SELECT to_regclass($1)::oid AS id', [nameOf(table)])
-        if (found.rows[0]?.id === chosen.id) return table
+        if (await hasName(present, table)) return table
       } catch (error) {
         if (!(error instanceof DatabaseError) || !MISSING.has(error.code ?? '')) throw error
       }
@@ -224,7 +233,8 @@ export class Snapshot {
     { path, events }: OpenTable,
     { operation, after, snapshot }: Pick<Change, 'operation' | 'after'> & { readonly snapshot: string },
   ): readonly SourceRecord[] {
-    const { info, moment, offset, parts } = this
+    const { info, moment, parts } = this
+    const { offset } = parts
     const source = info.at(moment, { path, committed: null, lsn: parts.position.committed, snapshot })
     const place = { sourcePartition: parts.partition, sourceOffset: offset, previousOffset: offset }
     return events.records({ operation, before: null, after, source, ...place })
@@ -246,7 +256,7 @@ const MISSING: ReadonlySet<string> = new Set(['42P01', '3F000'])
 async function filesOf(sql: Client, { id }: PublishedTable): Promise<string> {
   const { rows } = await sql.query<{ files: string }>(
     `SELECT string_agg(oid || ':' || relfilenode, ' ' ORDER BY oid) AS files FROM pg_class
-     WHERE oid = $1 OR oid IN (SELECT relid FROM pg_partition_tree($1::oid::regclass))`,
+     WHERE oid = $1 OR oid IN (${leavesOf('$1::oid')})`,
     [id],
   )
   return rows[0]?.files ?? ''

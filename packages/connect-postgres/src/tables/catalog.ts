@@ -48,9 +48,10 @@ interface ColumnRow {
   readonly default: string | null
 }
 
+/** With the id of the table, `pg_get_expr` would wait behind a migration, which may wait for a snapshot of the connector. Defaults name no columns. */
 const COLUMNS = `
   SELECT attname AS name, atttypid AS type, attnotnull AS required,
-    CASE attgenerated WHEN '' THEN pg_get_expr(adbin, adrelid) END AS default
+    CASE attgenerated WHEN '' THEN pg_get_expr(adbin, 0) END AS default
   FROM pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
   WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped
   ORDER BY attnum`

@@ -3,6 +3,7 @@ import type { Client } from 'pg'
 import type { PostgresConfig } from '../config.ts'
 import { quick } from '../server/connection.ts'
 import { IS_USER_TABLE } from './catalog.ts'
+import type { PresentTable } from './present-tables.ts'
 
 /** Whether the settings choose a table. */
 export function tableFilter(
@@ -11,6 +12,21 @@ export function tableFilter(
 ): (path: readonly [string, string]) => boolean {
   const includesSchema = filterOf(config['schema.include.list'], config['schema.exclude.list'])
   return (path) => events.includes(path) && (includesSchema(path[0]) || events.signals.has(path))
+}
+
+/** The tables that the settings choose, without the one for signals. */
+export function capturedOf(
+  tables: readonly PresentTable[],
+  config: PostgresConfig,
+  events: ChangeEvents,
+): readonly PresentTable[] {
+  const includes = tableFilter(config, events)
+  return tables.filter(({ path }) => includes(path) && !events.signals.has(path))
+}
+
+/** Whether topics get truncations. */
+export function hasTruncations(config: PostgresConfig): boolean {
+  return !config['skipped.operations'].includes('t')
 }
 
 /** The lists, by what their regular expressions match. */

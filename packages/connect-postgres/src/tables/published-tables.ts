@@ -80,6 +80,19 @@ export function rowsOf(table: Pick<PublishedTable, 'path' | 'isPartitioned'>): s
   return `${table.isPartitioned ? '' : 'ONLY '}${nameOf(table)}`
 }
 
+/** Whether a table has its name now, whatever the snapshot of the connection shows. */
+export async function hasName(sql: Client, table: Pick<PublishedTable, 'id' | 'path'>): Promise<boolean> {
+  const { rows } = await sql.query<{ id: number | null }>('SELECT to_regclass($1)::oid AS id', [nameOf(table)])
+  return rows[0]?.id === table.id
+}
+
+/** A query for the partitions of a table that have rows. Unlike `pg_partition_tree` it waits for no lock, and sees what the snapshot has. */
+export function leavesOf(id: string): string {
+  return `WITH RECURSIVE tree (id) AS (
+      SELECT inhrelid FROM pg_inherits WHERE inhparent = ${id} UNION SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = id)
+    SELECT id FROM tree JOIN pg_class leaf ON leaf.oid = id WHERE leaf.relispartition AND leaf.relkind = 'r' ORDER BY id`
+}
+
 export function nameOf({ path }: Pick<PublishedTable, 'path'>): string {
   return path.map((name) => escapeIdentifier(name)).join('.')
 }

@@ -1,0 +1,81 @@
+import type { Client } from 'pg'
+import { quick } from '../server/connection.ts'
+import { IS_USER_TABLE } from './catalog.ts'
+import { leavesOf } from './published-tables.ts'
+import { HAS_IDENTITY } from './replica-identity.ts'
+
+/** A table as the catalog has it. */
+export interface PresentTable {
+  readonly id: number
+  readonly path: readonly [string, string]
+  readonly isPartitioned: boolean
+  /** The log has its changes under its name. */
+  readonly isPublished: boolean
+  /** Programs could update and delete its rows if it were published. */
+  readonly hasIdentity: boolean
+  /** It was lately renamed, moved or attached, so it may have rows that the log does not have under its name. */
+  readonly isMoved: boolean
+  /** The partitions whose changes are published under its name. */
+  readonly partitions: readonly number[]
+}
+
+/** Whether a row of the catalog may have been written after the position of the slot `$1`. */
+const IS_RECENT = (row: string): string =>
+  `age(${row}.xmin) BETWEEN 0 AND (SELECT age(catalog_xmin) FROM pg_replication_slots WHERE slot_name = $1)`
+
+/** Nothing changes the system columns of a table, so their rows tell which command has created it. */
+const CREATION = 'JOIN pg_attribute creation ON creation.attrelid = c.oid AND creation.attnum = -1'
+
+/** `ATTACH PARTITION` changes all columns of a table, and `PARTITION OF` does not. */
+const WAS_ATTACHED = `NOT EXISTS (SELECT 1 FROM pg_attribute a
+  WHERE a.attrelid = c.oid AND a.attnum > 0 AND a.xmin = creation.xmin AND a.cmin = creation.cmin)`
+
+/** A table shares its name and schema with its row type, which other changes leave alone. A GRANT changes the row of a schema, too, so such schemas do not count. */
+const IS_MOVED = `coalesce(
+  EXISTS (SELECT 1 FROM pg_type t WHERE t.oid = reltype AND NOT t.xmin = creation.xmin AND ${IS_RECENT('t')})
+  OR (nspacl IS NULL AND age(n.xmin) < age(creation.xmin) AND ${IS_RECENT('n')})
+  OR (relispartition AND EXISTS (SELECT 1 FROM pg_inherits i WHERE inhrelid = c.oid AND ${IS_RECENT('i')}) AND ${WAS_ATTACHED}), false)`
+
+const FROM = `FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace ${CREATION}`
+
+const TABLES = `
+  SELECT c.oid AS id, ARRAY[nspname, relname]::text[] AS path, relkind = 'p' AS "isPartitioned",
+    (nspname, relname) IN (SELECT schemaname, tablename FROM pg_publication_tables WHERE pubname = ANY ($2)) AS "isPublished",
+    ${HAS_IDENTITY('c')} AS "hasIdentity", ${IS_MOVED} AS "isMoved",
+    CASE relkind WHEN 'p' THEN ARRAY(${leavesOf('c.oid')}) ELSE '{}' END AS partitions
+  ${FROM} WHERE relkind IN ('r', 'p') AND ${IS_USER_TABLE} ORDER BY nspname, relname`
+
+/** All tables of the database. */
+export async function presentTables(
+  sql: Client,
+  slot: string,
+  publications: readonly string[],
+): Promise<readonly PresentTable[]> {
+  return (await sql.query<PresentTable>(quick(TABLES, [slot, publications]))).rows
+}
+
+/** Whether a table has got its present name lately, and this is `path`. */
+export async function wasMovedTo(
+  sql: Client,
+  slot: string,
+  { id, path }: Pick<PresentTable, 'id' | 'path'>,
+): Promise<boolean> {
+  const text = `SELECT 1 ${FROM} WHERE c.oid = $2 AND nspname = $3 AND relname = $4 AND ${IS_MOVED}`
+  return (await sql.query(quick(text, [slot, id, ...path]))).rowCount === 1
+}
+
+/** Those of some partitions that were tables of their own before, and are not empty. */
+export async function filledPartitions(sql: Client, ids: readonly number[]): Promise<ReadonlySet<number>> {
+  if (ids.length === 0) return new Set()
+  // A partition of a table that is attached as a whole is older than its place in the tree, too.
+  const text = `SELECT leaf AS id FROM unnest($1::oid[]) AS leaf WHERE pg_relation_size(leaf) > 0 AND EXISTS
+    (SELECT 1 ${FROM} WHERE c.oid IN (SELECT relid FROM pg_partition_ancestors(leaf)) AND relispartition AND ${WAS_ATTACHED})`
+  const { rows } = await sql.query<{ id: number }>(quick(text, [ids]))
+  return new Set(rows.map(({ id }) => id))
+}
+
+/** The partitions of a table, as the connection sees them. */
+export async function partitionsOf(sql: Client, id: number): Promise<readonly number[]> {
+  const { rows } = await sql.query<{ id: number }>(quick(leavesOf('$1::oid'), [id]))
+  return rows.map((row) => row.id)
+}
