@@ -28,6 +28,8 @@ export interface LogConfig {
   readonly maxCompactionLagMs: number
   /** A log is compacted when a larger part of it is dirty. */
   readonly minCleanableDirtyRatio: number
+  /** Segments that wait for a compaction that is due do not count for `retentionBytes`. Default false, as in Kafka. */
+  readonly compactsFirst?: boolean
 }
 
 /** Counts of the compactions in a directory since it was opened. Times are wall time in milliseconds. */
@@ -255,9 +257,9 @@ export interface RetentionOptions {
 export interface LogInspection {
   /**
    * Oldest first, at least one. `size` counts bytes of complete batches. The file may be longer for a moment, and the last one lacks the
-   * bytes of `delayed`.
+   * bytes of `delayed`. `createdMs` of a file that was found is when it was last written before that.
    */
-  readonly segments: readonly { readonly baseOffset: number; readonly size: number; readonly logPath: string }[]
+  readonly segments: readonly Readonly<{ baseOffset: number; size: number; logPath: string; createdMs: number }>[]
   readonly delayed: readonly Uint8Array[]
   /** Below this offset the log is compacted. */
   readonly cleanedEnd: number

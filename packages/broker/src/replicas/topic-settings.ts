@@ -2,6 +2,7 @@ import { INTERNAL_TOPICS } from '@millrace/base'
 import {
   effectiveTopicConfig,
   layered,
+  mirrorOrigin,
   type MirrorSource,
   mirrorSource,
   type Properties,
@@ -62,6 +63,8 @@ export function topicSettings(image: ClusterImage, topic: string, properties: Pr
       minCompactionLagMs,
       maxCompactionLagMs,
       minCleanableDirtyRatio,
+      // A promoted copy may be far larger than its source until it is compacted.
+      compactsFirst: mirrorOrigin(configs) !== null,
       ...(mirror === null ? {} : KEPT_WHOLE),
     },
   }

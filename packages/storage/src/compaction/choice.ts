@@ -2,6 +2,7 @@ import { IoError, LIMITS, LONG_MAX, type Steps } from '@millrace/base'
 import { BATCH_HEADER_BYTES, maxTimestamp } from '@millrace/records'
 import { indexAt } from '../segment/lookup.ts'
 import type { Segment } from '../segment/segment.ts'
+import { dirtyStart, endOf, isYoung } from '../log/dirty-part.ts'
 import type { SegmentedLog } from '../log/partition-log.ts'
 
 /** The part of a log that can be compacted now. */
@@ -39,11 +40,10 @@ function planOf(log: SegmentedLog, nowMs: number): CompactionPlan | null {
   const { config } = log
   const resting = log.closed || log.quarantined !== null || log.truncation.isDelayed
   if (!config.cleanupPolicy.includes('compact') || resting) return null
-  const { cleanedEnd, logStart, endOffset } = log
-  const dirtyFrom = cleanedEnd < logStart || cleanedEnd > endOffset ? logStart : cleanedEnd
+  const dirtyFrom = dirtyStart(log)
   const count = cleanable(log, dirtyFrom, nowMs)
   const segments = log.segments.slice(0, count)
-  const end = log.segments[count]?.baseOffset ?? endOffset
+  const end = log.segments[count]?.baseOffset ?? log.endOffset
   const dirty = segments.filter((_, at) => endOf(log, at) > dirtyFrom)
   const [first] = dirty
   if (first === undefined) return null
@@ -65,17 +65,6 @@ function cleanable(log: SegmentedLog, dirtyFrom: number, nowMs: number): number 
     count++
   }
   return count
-}
-
-function endOf({ segments, endOffset }: SegmentedLog, at: number): number {
-  return segments[at + 1]?.baseOffset ?? endOffset
-}
-
-function isYoung(log: SegmentedLog, segment: Segment, nowMs: number): boolean {
-  const { minCompactionLagMs } = log.config
-  if (minCompactionLagMs <= 0) return false
-  const largest = segment.largestTimestampNow(log.services.world.disk)
-  return nowMs - (largest >= 0 ? largest : segment.modifiedMs) < minCompactionLagMs
 }
 
 /** Whether the first dirty record is older than `max.compaction.lag.ms`. */

@@ -3,6 +3,7 @@ import type { RetentionOptions } from '../types.ts'
 import { attempted, eachLimited } from '../disk/flow.ts'
 import type { Segment } from '../segment/segment.ts'
 import { Unreadable } from '../segment/segment-file.ts'
+import { dueBytes } from './dirty-part.ts'
 import type { SegmentedLog } from './partition-log.ts'
 
 /** Differences up to this between record timestamps and our clock are ignored. */
@@ -81,7 +82,7 @@ export class LogRetention {
     const { log } = this
     const { segments, config, services } = log
     const deletes = config.cleanupPolicy.includes('delete')
-    let excess = deletes && config.retentionBytes >= 0 ? log.sizeBytes - config.retentionBytes : -1
+    let excess = deletes && config.retentionBytes >= 0 ? this.countedBytes(nowMs) - config.retentionBytes : -1
     const reasons: Reason[] = []
     let reads = 0
     const mayRead = (): boolean => this.again === undefined || reads++ === 0 || services.background.mayContinue()
@@ -99,6 +100,13 @@ export class LogRetention {
       excess -= segment.size
     }
     return reasons
+  }
+
+  /** The size for `retention.bytes`. With `compactsFirst` no live key is deleted to make room for records that compaction is about to remove. */
+  private countedBytes(nowMs: number): number {
+    const { log } = this
+    const waits = log.config.compactsFirst === true && !this.makesRoom
+    return log.sizeBytes - (waits ? dueBytes(log, nowMs) : 0)
   }
 
   private isExpired(segment: Segment, nowMs: number, mayRead: () => boolean): boolean {

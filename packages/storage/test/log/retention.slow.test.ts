@@ -38,6 +38,18 @@ describe('delete retention', () => {
     expect(log.epochEnd(0)).toEqual({ epoch: 0, endOffset: 200 })
   })
 
+  it.each([
+    ['keeps what waits for compaction', {}, 0],
+    ['counts what is too young for compaction', { minCompactionLagMs: 2 ** 40 }, 120],
+    ['counts what is too little for compaction', { minCleanableDirtyRatio: 1 }, 120],
+    ['counts everything if the log is not compacted', { cleanupPolicy: ['delete'] as const }, 120],
+  ])('by size, if compaction comes first, %s', (_, config, logStart) => {
+    const { log, segment } = tenSegments()
+    const cleanupPolicy = ['compact', 'delete'] as const
+    log.configure({ ...FOREVER, retentionBytes: segment * 4, compactsFirst: true, cleanupPolicy, ...config })
+    expect(log.applyRetention(200, T0 + 100_000)).toBe(logStart)
+  })
+
   it('renames files at once, and removes them after the delay', () => {
     const { world, log, segment } = tenSegments()
     log.configure({ ...FOREVER, retentionBytes: segment * 9 })
