@@ -12,6 +12,9 @@ export function isCopiedEpoch(leaderEpoch: number): boolean {
   return leaderEpoch <= COPIED_OFFSET_EPOCH
 }
 
+/** Transactions that were copied from another cluster have their producer id plus this, which is above all ids that a cluster gives. */
+export const COPIED_IDS = 2 ** 52
+
 /** The internal topic that stores the state of transactions. */
 export const TRANSACTION_STATE_TOPIC = '__transaction_state'
 

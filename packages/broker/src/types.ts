@@ -183,6 +183,10 @@ export interface CopiedLog {
   readonly isCompacted: boolean
   /** For how long that compaction keeps tombstones. */
   readonly deleteRetentionMs: number
+  /** The wall time at which the log last got batches, also if that was before the start of the broker. */
+  readonly writtenMs: number
+  /** The producers with an open transaction, the oldest one first. */
+  openTransactions(): readonly ProducerView[]
   /**
    * Writes batches that continue the log, whose offsets stay. REQUEST_TIMED_OUT means that the disk does not keep up, POLICY_VIOLATION that the topic is no
    * copy, and OFFSET_OUT_OF_RANGE that the batches do not continue the log.

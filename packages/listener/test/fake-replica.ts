@@ -45,6 +45,8 @@ export class FakeReplica implements Replica {
     endOffset: 0,
     isCompacted: false,
     deleteRetentionMs: 0,
+    writtenMs: 0,
+    openTransactions: () => [],
     append: () => ErrorCode.POLICY_VIOLATION,
   }
   inSync: InSyncFollower[] = []

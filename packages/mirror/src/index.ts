@@ -1,7 +1,7 @@
 export type { Clusters } from './clusters.ts'
 export { Mirror } from './copy/mirror.ts'
 export type { MirrorParts } from './copy/mirror.ts'
-export type { CopiedPartition, CopyStatus } from './copy/partition-copy.ts'
+export type { CopiedPartition, CopyStatus } from './copy/copied-partition.ts'
 export { Follower } from './follow/follower.ts'
 export { copyOffsets, unlistedGroups } from './follow/groups.ts'
 export type { CopiedGroups } from './follow/groups.ts'

@@ -1,8 +1,11 @@
 import { ErrorCode } from '@millrace/base'
 import type { BatchPlace, ClientTimer, ClientWorld, StoredBatches } from '@millrace/client'
-import { encodeBatch, nextOffset } from '@millrace/records'
+import { baseOffset, encodeBatch, isControl, isTransactional, nextOffset, producerId } from '@millrace/records'
 import { onTestFinished } from 'vitest'
-import { type CopiedPartition, PartitionCopy } from '../src/copy/partition-copy.ts'
+import type { CopiedPartition } from '../src/copy/copied-partition.ts'
+import { GiveWay } from '../src/copy/give-way.ts'
+import type { OpenTransaction } from '../src/copy/lost-markers.ts'
+import { PartitionCopy } from '../src/copy/partition-copy.ts'
 import { SpeedLimit } from '../src/copy/speed-limit.ts'
 
 interface Made {
@@ -29,6 +32,7 @@ export class Time {
 
   readonly clock = {
     now: () => this.nowMs,
+    wallMs: () => this.nowMs,
     random: () => 0,
     after: (ms: number, run: () => void) => this.after(ms, run),
     afterReading: (run: () => void) => this.after(0, run),
@@ -67,6 +71,7 @@ export class Copied implements CopiedPartition {
   readonly isCompacted: boolean
   readonly batches: Uint8Array[]
   logStart = 0
+  writtenMs = 0
   /** The followers have nothing above this offset. */
   replicated = Number.POSITIVE_INFINITY
 
@@ -84,8 +89,19 @@ export class Copied implements CopiedPartition {
     return Math.min(this.endOffset, this.replicated)
   }
 
-  lastBatch(): Promise<Uint8Array | null> {
-    return Promise.resolve(this.logStart === this.endOffset ? null : (this.batches.at(-1) ?? null))
+  batchAt(offset: number): Promise<Uint8Array | null> {
+    return Promise.resolve(this.batches.find((one) => nextOffset(one, 0) > offset) ?? null)
+  }
+
+  openTransactions(): readonly OpenTransaction[] {
+    const open = new Map<number, OpenTransaction>()
+    for (const one of this.batches) {
+      const id = producerId(one, 0)
+      if (isControl(one, 0)) open.delete(id)
+      else if (isTransactional(one, 0) && !open.has(id))
+        open.set(id, { producerId: id, producerEpoch: 0, txnStartOffset: baseOffset(one, 0), lastTimestamp: 1_000 })
+    }
+    return [...open.values()]
   }
 
   append(batches: readonly Uint8Array[]): ErrorCode {
@@ -113,13 +129,13 @@ const ANSWER_MS = 100
 export function copying(local: Copied, answer: (place: BatchPlace, calls: number) => Answer, offsets: Offsets = {}) {
   const time = new Time()
   const warnings: string[] = []
-  const speed = { bytesPerSecond: Number.POSITIVE_INFINITY }
+  const speed = { bytesPerSecond: Number.POSITIVE_INFINITY, hasClients: false, answerMs: ANSWER_MS }
   let calls = 0
   const range = () => ({ earliest: offsets.earliest ?? 0, latest: offsets.latest ?? 3 })
   const read = async (place: BatchPlace): Promise<StoredBatches> => {
     const found = answer(place, calls++)
     const { earliest: logStart, latest: highWatermark } = range()
-    await time.sleep(ANSWER_MS)
+    await time.sleep(speed.answerMs)
     if (found instanceof Error) throw found
     const usual = { bytes: new Uint8Array(), wasFirst: true, highWatermark, lastStableOffset: highWatermark, logStart }
     return { ...usual, ...found }
@@ -130,6 +146,7 @@ export function copying(local: Copied, answer: (place: BatchPlace, calls: number
     clock: time.clock,
     offsets: { range: async () => range(), newestRecord: async () => offsets.newest ?? null },
     limit: new SpeedLimit(time.clock, () => speed.bytesPerSecond),
+    giveWay: new GiveWay(time.clock, () => speed.hasClients),
     warn: (warning) => void warnings.push(warning),
   })
   onTestFinished(() => copy.end())

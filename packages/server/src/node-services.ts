@@ -45,6 +45,7 @@ const CONSOLE: ServiceKind = {
 
 interface StartParts extends Omit<ServiceParts, 'at'> {
   readonly broker: BrokerContext
+  readonly fetchedBytes: () => number
   /** Opens a client of the cluster from which topics are copied, instead of `migration.source.config`. */
   readonly openSource: (() => Promise<Client>) | undefined
 }
@@ -81,13 +82,13 @@ export class NodeServices {
   }
 
   /** To be called when the node serves, because they use the cluster. */
-  start({ broker, openSource, ...parts }: StartParts): void {
+  start({ broker, fetchedBytes, openSource, ...parts }: StartParts): void {
     for (const place of this.places) place.start(parts)
     // A node can become ready while it stops.
     if (this.isStopped) return
     const source = openSource ?? sourceIn(this.sourceFile)
     if (source !== null) this.identity = new SourceIdentity(parts.world.clock, source)
-    this.copies = new NodeMigration({ ...parts, broker, openSource: source })
+    this.copies = new NodeMigration({ ...parts, broker, fetchedBytes, openSource: source })
     this.copies.start()
   }
 

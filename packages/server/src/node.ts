@@ -217,7 +217,9 @@ class RunningNode implements Node {
   private startServices(openSource: StartOptions['openSource']): void {
     const { world, broker, changed } = this
     const openCluster = (): Promise<NodeCluster> => this.openCluster()
-    if (broker !== null) this.services.start({ world, openCluster, changed, broker: broker.context, openSource })
+    if (broker === null) return
+    const fetchedBytes = (): number => broker.status().counters.fetchedBytes
+    this.services.start({ world, openCluster, changed, broker: broker.context, fetchedBytes, openSource })
   }
 
   /** Most nodes have nothing inside that uses the cluster, and do not need its packages. */

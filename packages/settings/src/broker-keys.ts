@@ -195,7 +195,7 @@ const OWN: Readonly<Record<string, Declared>> = {
   'migration.max.bytes.per.second': [
     long({ min: 1 }),
     '9223372036854775807',
-    'The maximum bytes per second that this broker reads, on average, from the cluster from which topics are copied.',
+    'The maximum bytes per second that this broker reads, on average, from the cluster from which topics are copied. Without a limit, copies slow down while clients use the broker.',
     'dynamic',
   ],
   'migration.source.config': [

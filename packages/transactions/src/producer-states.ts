@@ -1,4 +1,4 @@
-import { allSteps, assert, type ErrorCode, LIMITS, type Steps } from '@millrace/base'
+import { allSteps, assert, COPIED_IDS, type ErrorCode, LIMITS, type Steps } from '@millrace/base'
 import type {
   AbortedTransaction,
   AppendedBatch,
@@ -151,9 +151,16 @@ export class ProducerStates {
     return this.aborted.within(from, below)
   }
 
-  /** The log begins at `offset` now, so earlier aborted transactions are not needed. */
+  /** The log begins at `offset` now, so earlier aborted transactions are not needed. Nor is a copied transaction without records: no coordinator here ends it, and its source may have deleted the marker. */
   logStartMoved(offset: number): void {
     this.aborted.forgetBelow(offset)
+    if (this.firstOpenOffset >= offset) return
+    for (const producerId of this.open.producerIds()) {
+      const isDeleted = producerId >= COPIED_IDS && (this.lastOffset(producerId) ?? offset) < offset
+      if (!isDeleted || this.stagedTable.rowOf(producerId) >= 0) continue
+      this.open.end(producerId)
+      this.forget(this.table.rowOf(producerId))
+    }
   }
 
   /** Why a marker must not be written; NONE if it may. Then `check` it as a batch. */

@@ -1,6 +1,7 @@
 import { ErrorCode } from '@millrace/base'
 import { baseOffset, nextOffset, setLeaderEpoch } from '@millrace/records'
 import type { MirrorSource } from '@millrace/settings'
+import type { ProducerView } from '@millrace/transactions'
 import type { CopiedLog } from '../types.ts'
 import type { GuardedLog } from './guarded-log.ts'
 import type { BrokerReplica } from './replica.ts'
@@ -32,6 +33,19 @@ export class CopiedAppends implements CopiedLog {
 
   get deleteRetentionMs(): number {
     return this.replica.settings.config.deleteRetentionMs
+  }
+
+  get writtenMs(): number {
+    return this.log.writtenMs
+  }
+
+  openTransactions(): readonly ProducerView[] {
+    const open: ProducerView[] = []
+    for (const producer of this.replica.producers.all()) {
+      if (producer.txnStartOffset < 0) break
+      open.push(producer)
+    }
+    return open
   }
 
   /** Their leader epoch is changed in place. */

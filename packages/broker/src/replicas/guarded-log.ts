@@ -24,6 +24,8 @@ export class GuardedLog {
   private checkpointed: number
   /** Writes of checkpoints that the next append has to wait for. */
   private holds = 0
+  /** The wall time of the last append. What a start repeats from the journal does not count. */
+  writtenMs: number
 
   constructor(log: PartitionLog, directory: LogDirectory, timers: Timers, owner: GuardedLogOwner) {
     this.log = log
@@ -31,6 +33,7 @@ export class GuardedLog {
     this.timers = timers
     this.owner = owner
     this.checkpointed = log.highWatermark
+    this.writtenMs = log.inspection.segments.findLast(({ size }) => size > 0)?.createdMs ?? 0
   }
 
   /** Nothing may be appended until `released` is called. */
@@ -40,6 +43,7 @@ export class GuardedLog {
 
   /** Returns false if nothing was written. `atOnce` is that of `PartitionLog.append`. */
   append(batches: readonly Uint8Array[], nowMs: number, atOnce = false): boolean {
+    this.writtenMs = nowMs
     return this.write(() => this.log.append(batches, nowMs, atOnce))
   }
 

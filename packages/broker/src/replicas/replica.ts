@@ -388,6 +388,7 @@ export class BrokerReplica implements Replica, LogEvents, GuardedLogOwner {
     this.knownEpoch = epoch
     const { role, highWatermark } = this.machine
     if (epoch < 0) this.logStartWaiters.failAll(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    else this.producers.settled(highWatermark, this.machine.logStart)
     const fields = { ...this.fields(), role, leader: this.image.leader, endOffset: this.log.endOffset, highWatermark }
     this.services.partitionLogger.info(fields, epoch >= 0 ? 'leading partition' : 'no longer leading partition')
     this.touch()

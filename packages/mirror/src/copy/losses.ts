@@ -10,6 +10,8 @@ export class Losses {
   private countsFrom: number | null
   private deleted: { readonly from: number; readonly to: number; readonly count: number } | null = null
   private mayLackTombstones = false
+  /** Where a transaction begins that has ended at the source, but that the copy has no offset left to end. Null if there is none. */
+  withoutMarker: number | null = null
 
   constructor(endOffset: number, warn: (warning: string) => void) {
     this.countsFrom = endOffset > 0 ? 0 : null
@@ -17,8 +19,9 @@ export class Losses {
   }
 
   get warning(): string | null {
-    const { deleted, mayLackTombstones } = this
+    const { deleted, mayLackTombstones, withoutMarker } = this
     const all = [...(deleted === null ? [] : [deletedText(deleted)]), ...(mayLackTombstones ? [TOMBSTONES] : [])]
+    if (withoutMarker !== null) all.push(markerText(withoutMarker))
     return all.length === 0 ? null : all.join('; ')
   }
 
@@ -43,6 +46,10 @@ export class Losses {
     this.mayLackTombstones = true
     this.warn(TOMBSTONES)
   }
+}
+
+function markerText(offset: number): string {
+  return `the source has removed the marker of the transaction at offset ${offset}, so read_committed consumers here stop there until the promotion: to read on before, delete the copy and start again`
 }
 
 function deletedText({ from, to, count }: NonNullable<Losses['deleted']>): string {

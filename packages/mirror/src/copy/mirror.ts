@@ -1,6 +1,8 @@
 import type { Logger } from '@millrace/base'
 import type { BatchReader, Client, ClientTimer, ClientWorld } from '@millrace/client'
-import { type CopiedPartition, type CopyStatus, PartitionCopy } from './partition-copy.ts'
+import type { CopiedPartition, CopyStatus } from './copied-partition.ts'
+import { GiveWay } from './give-way.ts'
+import { PartitionCopy } from './partition-copy.ts'
 import { SourceOffsets } from './source-offsets.ts'
 import { SpeedLimit } from './speed-limit.ts'
 
@@ -13,6 +15,8 @@ export interface MirrorParts {
   readonly partitions: () => Iterable<CopiedPartition>
   /** How much all copies together may read now; may be infinite. */
   readonly bytesPerSecond: () => number
+  /** Whether the copies must leave room for clients of this cluster now. */
+  readonly givesWay: () => boolean
 }
 
 const LOOK_MS = 500
@@ -23,6 +27,7 @@ export class Mirror {
   private readonly reader: BatchReader
   private readonly offsets: SourceOffsets
   private readonly limit: SpeedLimit
+  private readonly giveWay: GiveWay
   private readonly copies = new Map<CopiedPartition, PartitionCopy>()
   private readonly looking: ClientTimer
 
@@ -31,6 +36,7 @@ export class Mirror {
     this.reader = parts.source.batchReader()
     this.offsets = new SourceOffsets(parts.source.admin, parts.clock)
     this.limit = new SpeedLimit(parts.clock, parts.bytesPerSecond)
+    this.giveWay = new GiveWay(parts.clock, parts.givesWay)
     this.looking = parts.clock.every(LOOK_MS, () => this.look())
     this.look()
   }
@@ -57,11 +63,11 @@ export class Mirror {
   }
 
   private begin(local: CopiedPartition): void {
-    const { reader, offsets, limit } = this
+    const { reader, offsets, limit, giveWay } = this
     const { clock, log } = this.parts
     const { topic, partition } = local
     const warn = (warning: string): void => log.warn({ topic, partition }, `copy of ${topic}-${partition}: ${warning}`)
-    const copy = new PartitionCopy({ local, clock, reader, offsets, limit, warn })
+    const copy = new PartitionCopy({ local, clock, reader, offsets, limit, giveWay, warn })
     this.copies.set(local, copy)
     void copy.run().then(() => {
       const { state, endOffset, problem } = copy.status

@@ -6,49 +6,24 @@ import {
   type StoredBatches,
   type TopicPartition,
 } from '@millrace/client'
-import type { MirrorSource } from '@millrace/settings'
-import { wholeBatchBytes } from '@millrace/records'
+import {
+  isControl,
+  lastOffset,
+  baseOffset,
+  nextOffset,
+  producerId,
+  recordCount,
+  wholeBatchBytes,
+} from '@millrace/records'
+import type { CopiedPartition, CopyStatus } from './copied-partition.ts'
+import { Backlog, type GiveWay } from './give-way.ts'
+import { isFiller, type OpenTransaction, withLostMarkers } from './lost-markers.ts'
 import { Losses } from './losses.ts'
 import { CopyStopped } from './problems.ts'
-import { hasSameRecords } from './same-records.ts'
+import { hasSameRecords, isRewritten, wholeBatches } from './same-records.ts'
 import type { SourceOffsets } from './source-offsets.ts'
 import type { SpeedLimit } from './speed-limit.ts'
-import { gaps, takeBatches } from './take-batches.ts'
-
-/** A partition of this cluster that copies another one, on the broker that leads it. */
-export interface CopiedPartition extends TopicPartition {
-  readonly source: MirrorSource
-  readonly logStart: number
-  /** Where the log ends. */
-  readonly endOffset: number
-  /** Where it ends for readers. */
-  readonly highWatermark: number
-  /** Compaction removes records of the source, also its last ones. */
-  readonly isCompacted: boolean
-  /** For how long compaction keeps tombstones. */
-  readonly deleteRetentionMs: number
-  /** The last batch; null if the log is empty. */
-  lastBatch(): Promise<Uint8Array | null>
-  /** Writes batches that continue the log. See `Replica.copied`. */
-  append(batches: readonly Uint8Array[]): ErrorCode
-  /** Deletes the records before this offset, which must not be above the high watermark. */
-  deleteBefore(offset: number): void
-}
-
-/** What a node says about a copy. */
-export interface CopyStatus extends TopicPartition {
-  readonly source: string
-  readonly state: 'copying' | 'in step' | 'stopped'
-  /** The end of the copy, and of the source when it last answered; null before. */
-  readonly endOffset: number
-  readonly sourceEnd: number | null
-  /** How long ago the copy had all that the source had, but not longer than this node leads it. What the source got since then may be missing. */
-  readonly behindMs: number
-  /** Why it stopped, or what fails at the moment; null if nothing does. */
-  readonly problem: string | null
-  /** What the source removed before this leader could copy it; null if nothing. The copy goes on. */
-  readonly warning: string | null
-}
+import { type CopiedEnd, copiedId, gaps, takeBatches } from './take-batches.ts'
 
 export interface CopyParts {
   readonly local: CopiedPartition
@@ -56,6 +31,7 @@ export interface CopyParts {
   readonly clock: ClientWorld
   readonly offsets: Pick<SourceOffsets, 'range' | 'newestRecord'>
   readonly limit: SpeedLimit
+  readonly giveWay: GiveWay
   readonly warn: (warning: string) => void
 }
 
@@ -76,6 +52,7 @@ export class PartitionCopy {
   readonly local: CopiedPartition
   private readonly parts: CopyParts
   private readonly losses: Losses
+  private readonly backlog = new Backlog()
   private isOver = false
   private isStopped = false
   private problem: string | null = null
@@ -86,9 +63,13 @@ export class PartitionCopy {
   private sourceEpoch: number | null = null
   /** The leader epoch of the batch that waits for the proof. */
   private nextEpoch: number | null = null
+  /** The last batch of the source that this leader has copied. */
+  private lastTaken: CopiedEnd = { endOffset: 0, sourceEpoch: null }
   private sourceStart = 0
   private sourceEnd: number | null = null
   private inStepMs: number
+  /** The same as far as the log can tell, so also before this node led it. */
+  private knownInStepMs: number
   private uncommitted = { bytes: 0, end: 0 }
   private emptyAnswers = { count: 0, highWatermark: -1 }
 
@@ -97,6 +78,8 @@ export class PartitionCopy {
     this.local = parts.local
     this.losses = new Losses(parts.local.endOffset, parts.warn)
     this.inStepMs = parts.clock.now()
+    const isEmpty = parts.local.endOffset === parts.local.logStart
+    this.knownInStepMs = this.inStepMs - (isEmpty ? 0 : Math.max(0, parts.clock.wallMs() - parts.local.writtenMs))
   }
 
   get status(): CopyStatus {
@@ -151,7 +134,12 @@ export class PartitionCopy {
     const { batches, sourceEpoch, nextEpoch } = takeBatches(answer.bytes, { endOffset, sourceEpoch: this.sourceEpoch })
     const taken = batches.length > 0 ? batches : await this.holeAtEnd(answer)
     this.noteLateness(taken)
-    await this.write(taken)
+    const whole = await withLostMarkers(taken, local.openTransactions(), (open) => this.hasRecordsOf(open))
+    const last = whole.at(-1)
+    const to = last === undefined ? endOffset : nextOffset(last, 0)
+    this.backlog.advance({ from: endOffset, to, sourceEnd: answer.highWatermark }, answeredMs)
+    await this.write(whole)
+    if (batches.length > 0) this.lastTaken = { endOffset: to, sourceEpoch }
     this.losses.passedDeleted(endOffset, Math.min(answer.logStart, local.endOffset))
     // A large batch may leave no room for the next one in the answer with the proof. That one is known by its epoch.
     this.sourceEpoch = (batches.length === 0 ? this.nextEpoch : null) ?? sourceEpoch
@@ -163,7 +151,9 @@ export class PartitionCopy {
   /** Null if the source has no such offset. */
   private async read(offset: number): Promise<StoredBatches | null> {
     const { reader, limit } = this.parts
-    for (let pause = limit.wait(); pause !== null && !this.isOver; pause = limit.wait()) await pause
+    // An answer would only wait in memory while the copy gives way.
+    const wait = (): Promise<void> | null => limit.wait() ?? this.givingWay
+    for (let pause = wait(); pause !== null && !this.isOver; pause = wait()) await pause
     if (this.isOver) return null
     const answer = await reader
       .read({ ...this.local.source, partition: this.local.partition, offset })
@@ -179,46 +169,93 @@ export class PartitionCopy {
     const { local } = this
     // What a new leader has above its high watermark may still be replaced.
     await this.replicated(local.endOffset)
-    const copied = this.isOver ? null : await local.lastBatch()
-    const answer = copied === null ? null : await this.lastOfSource()
-    if (copied !== null && answer !== null && !hasSameRecords(copied, answer.bytes))
-      throw new CopyStopped(`the source has other records at offset ${local.endOffset - 1} than were copied`)
+    const copied = await this.lateRecords()
+    const answer = copied === null ? null : await this.batchesFrom(lastOffset(copied, 0))
+    if (copied !== null && answer !== null) {
+      if (!hasSameRecords(copied, answer.bytes) || isRewritten(answer.bytes, this.lastTaken))
+        throw new CopyStopped(`the source has other records at offset ${local.endOffset - 1} than were copied`)
+      if (answer.highWatermark < local.endOffset) await this.checkRange()
+    }
     this.sourceEpoch = null
     this.isProven = true
     return answer
   }
 
-  /** What the source has from the last copied offset on; null if it has deleted that. */
-  private async lastOfSource(): Promise<StoredBatches | null> {
-    const last = this.local.endOffset - 1
+  /** The last batch of the copy, or an earlier one if that only fills a hole. Null if there are no records. */
+  private async lateRecords(): Promise<Uint8Array | null> {
+    const { local } = this
+    for (let back = 1, offset = local.endOffset; offset > local.logStart && !this.isOver; back *= 2) {
+      offset = Math.max(local.logStart, local.endOffset - back)
+      const batch = await local.batchAt(offset)
+      if (batch !== null && !isFiller(batch)) return batch
+    }
+    return null
+  }
+
+  /** What the source has from a copied offset on; null if it has deleted that, or has no batch from there on. */
+  private async batchesFrom(offset: number): Promise<StoredBatches | null> {
     while (!this.isOver) {
-      const answer = await this.read(last)
-      if (answer === null && this.sourceStart > last) break
+      const answer = await this.read(offset)
+      if (answer === null && this.sourceStart > offset) break
       if (answer !== null) {
         if (wholeBatchBytes(answer.bytes, 0) !== 0) return answer
-        if (answer.highWatermark <= last) await this.checkRange()
-        else if (await this.hasNothingFrom(last, answer)) break
+        if (answer.highWatermark <= offset) await this.checkRange()
+        else if (await this.hasNothingFrom(offset, answer)) break
       }
       await this.pause(BUSY_MS)
     }
     return null
   }
 
+  /** Whether the source still has any of the records that the copy has of a transaction. */
+  private async hasRecordsOf(transaction: OpenTransaction): Promise<boolean> {
+    const { endOffset } = this.local
+    const isOfIt = (batch: Uint8Array): boolean =>
+      copiedId(producerId(batch, 0)) === transaction.producerId &&
+      baseOffset(batch, 0) < endOffset &&
+      recordCount(batch, 0) > 0 &&
+      !isControl(batch, 0)
+    for (let offset = transaction.txnStartOffset; offset < endOffset;) {
+      const answer = await this.batchesFrom(offset)
+      const batches = answer === null ? [] : wholeBatches(answer.bytes)
+      if (batches.some(isOfIt)) return true
+      const last = batches.at(-1)
+      if (last === undefined && this.sourceStart <= offset) break
+      offset = last === undefined ? this.sourceStart : nextOffset(last, 0)
+    }
+    return false
+  }
+
+  private get givingWay(): Promise<void> | null {
+    return this.backlog.isAtWork ? this.parts.giveWay.wait() : null
+  }
+
   private async write(batches: readonly Uint8Array[]): Promise<void> {
     const { local, uncommitted } = this
     if (batches.length === 0) return
     this.emptyAnswers.count = 0
+    const bytes = batches.reduce((sum, { length }) => sum + length, 0)
     while (!this.isOver) {
-      const error = local.append(batches)
-      if (error === ErrorCode.NONE) break
-      // The disk does not keep up.
-      if (error !== ErrorCode.REQUEST_TIMED_OUT) throw new KafkaError(error, 'writing the copy')
-      await this.pause(BUSY_MS)
+      const pause = this.givingWay ?? this.append(batches, bytes)
+      if (pause === null) break
+      await pause
     }
-    uncommitted.bytes += batches.reduce((sum, { length }) => sum + length, 0)
+    uncommitted.bytes += bytes
     if (uncommitted.bytes < MOST_UNCOMMITTED_BYTES) return
     await this.replicated(uncommitted.end)
     this.uncommitted = { bytes: 0, end: local.endOffset }
+  }
+
+  /** Null if the batches are written; a pause if the disk does not keep up. */
+  private append(batches: readonly Uint8Array[], bytes: number): Promise<void> | null {
+    const { local, parts } = this
+    const beganMs = parts.clock.now()
+    const error = local.append(batches)
+    if (error === ErrorCode.REQUEST_TIMED_OUT) return this.pause(BUSY_MS)
+    if (error !== ErrorCode.NONE) throw new KafkaError(error, 'writing the copy')
+    const { endOffset } = local
+    if (this.backlog.isAtWork) parts.giveWay.wrote(bytes, beganMs, () => local.highWatermark >= endOffset)
+    return null
   }
 
   /** Waits until the followers have the log up to this offset. */
@@ -256,17 +293,22 @@ export class PartitionCopy {
 
   private noteLateness(batches: readonly Uint8Array[]): void {
     const { isCompacted, deleteRetentionMs, logStart, endOffset } = this.local
-    const isLate = this.parts.clock.now() - this.inStepMs > deleteRetentionMs
+    const isLate = this.parts.clock.now() - this.knownInStepMs > deleteRetentionMs
     if (isCompacted && isLate && endOffset > logStart) this.losses.cameLate(batches)
   }
 
   /** Begins where the source begins, and remembers how far that is. */
-  private follow({ highWatermark, logStart }: StoredBatches, answeredMs: number): void {
+  private follow({ highWatermark, lastStableOffset, logStart }: StoredBatches, answeredMs: number): void {
     const { local } = this
     const start = Math.min(logStart, local.highWatermark)
     if (start > local.logStart) local.deleteBefore(start)
     this.sourceEnd = highWatermark
-    if (local.endOffset >= highWatermark) this.inStepMs = answeredMs
+    if (local.endOffset < highWatermark) return
+    this.inStepMs = answeredMs
+    this.knownInStepMs = answeredMs
+    const isOver = ({ txnStartOffset: first }: OpenTransaction): boolean =>
+      first >= logStart && first < lastStableOffset
+    this.losses.withoutMarker = local.openTransactions().find(isOver)?.txnStartOffset ?? null
   }
 
   /** The source has no such offset. Records that it has deleted are missing here, too; but a log that has become shorter has lost some. */

@@ -6,6 +6,7 @@ import {
   inflate,
   isGap,
   lastOffset,
+  leaderEpoch,
   maxTimestamp,
   readRecords,
   recordCount,
@@ -13,29 +14,43 @@ import {
   wholeBatchBytes,
 } from '@millrace/records'
 import { checkCrc } from './problems.ts'
+import type { CopiedEnd } from './take-batches.ts'
 
 const LARGEST_BYTES = 256 * 1024 * 1024
 
 /**
- * Whether the source still has what was copied. `copied` is the last batch of the copy, and `bytes` what the source has from there on. The source may have
- * compacted it since, so only the records are compared that it still has.
+ * Whether the source still has a batch that was copied. `bytes` is what it has from there on. Each of its replicas compacts at its own time, so either side may
+ * lack records of the other. But compaction changes neither where a batch begins and ends, nor the records that stay.
  */
 export function hasSameRecords(copied: Uint8Array, bytes: Uint8Array): boolean {
-  const own = new Map<number, BatchRecord>()
-  const last = lastOffset(copied, 0)
-  for (let at = 0; ;) {
-    const size = wholeBatchBytes(bytes, at)
-    if (size <= 0 || baseOffset(bytes, at) > last) return true
-    const batch = bytes.subarray(at, at + size)
-    at += size
+  const [first, last] = [baseOffset(copied, 0), lastOffset(copied, 0)]
+  for (const batch of wholeBatches(bytes)) {
+    if (baseOffset(batch, 0) > last) break
     checkCrc(batch)
-    if (isGap(batch, 0) || hasEqualBytes(batch, copied)) continue
-    if (own.size === 0) for (const record of recordsOf(copied)) own.set(record.offset, record)
-    const theirs = recordsOf(batch).filter(({ offset }) => offset >= baseOffset(copied, 0) && offset <= last)
-    if (!theirs.every((record) => isEqual(record, own.get(record.offset)))) return false
-    // A batch that goes on behind the copy was written after the log became shorter.
-    if (lastOffset(batch, 0) > last) return false
+    if (isGap(batch, 0) || lastOffset(batch, 0) < first || hasEqualBytes(batch, copied)) continue
+    if (baseOffset(batch, 0) !== first || lastOffset(batch, 0) !== last) return false
+    const own = new Map(recordsOf(copied).map((record) => [record.offset, record]))
+    if (!recordsOf(batch).every((record) => isEqual(record, own.get(record.offset) ?? record))) return false
   }
+  return true
+}
+
+/** Whether the source has records below the end of a copy from a later leader epoch than the copy's last batch. That shows a loss also where the copy has only gaps. */
+export function isRewritten(bytes: Uint8Array, { endOffset, sourceEpoch }: CopiedEnd): boolean {
+  return wholeBatches(bytes).some(
+    (batch) =>
+      baseOffset(batch, 0) < endOffset &&
+      recordCount(batch, 0) > 0 &&
+      leaderEpoch(batch, 0) > (sourceEpoch ?? Infinity),
+  )
+}
+
+/** The batches of an answer, which may end with an incomplete one. */
+export function wholeBatches(bytes: Uint8Array): readonly Uint8Array[] {
+  const batches: Uint8Array[] = []
+  for (let at = 0, size = wholeBatchBytes(bytes, 0); size > 0; at += size, size = wholeBatchBytes(bytes, at))
+    batches.push(bytes.subarray(at, at + size))
+  return batches
 }
 
 /** The copy has another producer and leader epoch, but the same records. */
@@ -56,13 +71,8 @@ export function recordsOf(batch: Uint8Array): readonly BatchRecord[] {
   return readRecords(batch, 0, name === 'none' ? undefined : inflate(name, recordsSection(batch, 0), LARGEST_BYTES))
 }
 
-function isEqual(one: BatchRecord, other: BatchRecord | undefined): boolean {
-  return (
-    other !== undefined &&
-    one.timestamp === other.timestamp &&
-    areEqual(one.key, other.key) &&
-    areEqual(one.value, other.value)
-  )
+function isEqual(one: BatchRecord, other: BatchRecord): boolean {
+  return one.timestamp === other.timestamp && areEqual(one.key, other.key) && areEqual(one.value, other.value)
 }
 
 function areEqual(one: Uint8Array | null, other: Uint8Array | null): boolean {

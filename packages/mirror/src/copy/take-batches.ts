@@ -1,7 +1,7 @@
+import { COPIED_IDS } from '@millrace/base'
 import {
   baseOffset,
   encodeGap,
-  isGap,
   isTransactional,
   leaderEpoch,
   MALFORMED,
@@ -10,7 +10,7 @@ import {
   baseSequence,
   producerEpoch,
   producerId,
-  restOfGap,
+  recordCount,
   setProducer,
   wholeBatchBytes,
 } from '@millrace/records'
@@ -31,11 +31,8 @@ export interface TakenBatches {
   readonly nextEpoch: number | null
 }
 
-/**
- * Producers of the source and of this cluster may have the same ids. So copied transactions get ids above all that a cluster gives, and other batches lose theirs:
- * a leader would else take the first records of a new producer for a repetition.
- */
-export const COPIED_IDS = 2 ** 52
+export { COPIED_IDS }
+
 /** A gap holds its length in 32 bits. */
 const LONGEST_GAP = 2 ** 31 - 1
 
@@ -59,12 +56,13 @@ export function takeBatches(bytes: Uint8Array, { endOffset, sourceEpoch }: Copie
       continue
     }
     checkCrc(batch)
-    // Compaction in Millrace joins what it removes to one gap, which may begin within the copy.
-    if (base < end && !isGap(batch, 0))
+    // Compaction leaves batches without records, which may begin within the copy. An emptied marker would commit what it has aborted.
+    const isEmpty = recordCount(batch, 0) === 0
+    if (base < end && !isEmpty)
       throw new CopyStopped(`the source has other records: a batch from ${base} to ${nextOffset(batch, 0) - 1}`)
     const next = leaderEpoch(batch, 0)
     if (epoch !== null && next !== epoch) return { batches, sourceEpoch: epoch, nextEpoch: next }
-    batches.push(...gaps(end, base), base < end ? restOfGap(batch, 0, end) : withCopiedProducer(batch))
+    batches.push(...(isEmpty ? gaps(end, nextOffset(batch, 0)) : [...gaps(end, base), withCopiedProducer(batch)]))
     end = nextOffset(batch, 0)
     epoch = next
   }
@@ -82,12 +80,20 @@ export function gaps(from: number, to: number): readonly Uint8Array[] {
   })
 }
 
-/** Changes the producer of a batch in place. */
+/** The id that a producer of transactions at the source has in the copy. */
+export function copiedId(id: number): number {
+  return id < COPIED_IDS ? id + COPIED_IDS : id
+}
+
+/**
+ * Changes the producer of a batch in place. Producers of the source and of this cluster may have the same ids. So copied transactions get other ids, and other
+ * batches lose theirs: a leader would else take the first records of a new producer for a repetition.
+ */
 function withCopiedProducer(batch: Uint8Array): Uint8Array {
   const id = producerId(batch, 0)
   if (id === NONE || id >= COPIED_IDS) return batch
   const producer = isTransactional(batch, 0)
-    ? { producerId: id + COPIED_IDS, producerEpoch: producerEpoch(batch, 0), baseSequence: baseSequence(batch, 0) }
+    ? { producerId: copiedId(id), producerEpoch: producerEpoch(batch, 0), baseSequence: baseSequence(batch, 0) }
     : { producerId: NONE, producerEpoch: NONE, baseSequence: NONE }
   setProducer(batch, 0, producer)
   return batch

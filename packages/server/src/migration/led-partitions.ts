@@ -3,11 +3,13 @@ import type { BrokerContext, Replica } from '@millrace/broker'
 import type { CopiedPartition } from '@millrace/mirror'
 import type { MirrorSource } from '@millrace/settings'
 
-const TAIL = { maxBytes: 1, currentLeaderEpoch: -1, isolation: 0 } as const
+const ONE_BATCH = { maxBytes: 1, currentLeaderEpoch: -1, isolation: 0 } as const
 
 /** The partitions of copied topics that a broker leads. */
 export class LedPartitions {
   private readonly broker: BrokerContext
+  /** What the copies have read of their own logs. */
+  readonly reads = { bytes: 0 }
   private known = new Map<Replica, LedPartition>()
 
   constructor(broker: BrokerContext) {
@@ -25,12 +27,19 @@ export class LedPartitions {
       const known = this.known.get(replica)
       now.set(
         replica,
-        known?.isOf(leaderEpoch, source) === true ? known : new LedPartition(replica, leaderEpoch, source),
+        known?.isOf(leaderEpoch, source) === true
+          ? known
+          : new LedPartition(replica, { leaderEpoch, source }, this.reads),
       )
     }
     this.known = now
     return now.values()
   }
+}
+
+interface Leadership {
+  readonly leaderEpoch: number
+  readonly source: MirrorSource
 }
 
 class LedPartition implements CopiedPartition {
@@ -39,8 +48,10 @@ class LedPartition implements CopiedPartition {
   readonly source: MirrorSource
   private readonly replica: Replica
   private readonly leaderEpoch: number
+  private readonly reads: LedPartitions['reads']
 
-  constructor(replica: Replica, leaderEpoch: number, source: MirrorSource) {
+  constructor(replica: Replica, { leaderEpoch, source }: Leadership, reads: LedPartitions['reads']) {
+    this.reads = reads
     this.replica = replica
     this.leaderEpoch = leaderEpoch
     this.topic = replica.topic
@@ -72,13 +83,23 @@ class LedPartition implements CopiedPartition {
     return this.replica.earliestOffset(this.leaderEpoch).offset
   }
 
-  async lastBatch(): Promise<Uint8Array | null> {
-    const { replica, endOffset } = this
-    if (endOffset === this.logStart) return null
-    const slice = await new Promise<{ readonly parts: readonly Uint8Array[] }>((resolve, reject) => {
-      const now = replica.read(endOffset - 1, TAIL, (error, late) => (error === null ? resolve(late) : reject(error)))
-      if (now !== null) resolve(now)
-    })
+  get writtenMs(): number {
+    return this.replica.copied.writtenMs
+  }
+
+  openTransactions(): ReturnType<CopiedPartition['openTransactions']> {
+    return this.replica.copied.openTransactions()
+  }
+
+  async batchAt(offset: number): Promise<Uint8Array | null> {
+    const { replica } = this
+    const slice = await new Promise<{ readonly parts: readonly Uint8Array[]; readonly bytes: number }>(
+      (resolve, reject) => {
+        const now = replica.read(offset, ONE_BATCH, (error, late) => (error === null ? resolve(late) : reject(error)))
+        if (now !== null) resolve(now)
+      },
+    )
+    this.reads.bytes += slice.bytes
     return slice.parts.length === 0 ? null : Buffer.concat(slice.parts)
   }
 

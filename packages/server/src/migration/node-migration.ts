@@ -6,12 +6,15 @@ import { copyBytesPerSecond, layered, type MirrorSource, mirrorSource } from '@m
 import type { NodeCluster } from '../cluster/node-cluster.ts'
 import type { HealthReason } from '../http/health.ts'
 import { mirrorModule } from '../inside.ts'
+import { ClientActivity } from './client-activity.ts'
 import { LedPartitions } from './led-partitions.ts'
 import type { MigrationView } from './migration-view.ts'
 
 export interface NodeMigrationParts {
   readonly world: World
   readonly broker: BrokerContext
+  /** What was read from the logs of this broker since its start. */
+  readonly fetchedBytes: () => number
   readonly openCluster: () => Promise<NodeCluster>
   /** Opens a client of the cluster from which topics are copied. Null if the node does not know one. */
   readonly openSource: (() => Promise<Client>) | null
@@ -28,6 +31,7 @@ interface Running {
   readonly target: Client
   readonly mirror: Mirror
   readonly follower: Follower
+  readonly clients: ClientActivity
 }
 
 /** Copies topics of another cluster as long as there are any that copy. */
@@ -108,18 +112,23 @@ export class NodeMigration {
     const changed = [String(config.nodeId), ''].map((name) => image.configs({ kind: 'broker', name }))
     this.bytesPerSecond = copyBytesPerSecond(layered(...changed, config.properties))
     this.running ??= await this.begin()
+    this.running.clients.look()
   }
 
   private async begin(): Promise<Running> {
-    const { world, openCluster, openSource } = this.parts
+    const { world, broker, fetchedBytes, openCluster, openSource } = this.parts
     const [{ Mirror, Follower }, cluster] = await Promise.all([mirrorModule.get(), openCluster()])
     const source = await (openSource as () => Promise<Client>)()
     const target = cluster.client({ clientId: 'migration' })
     const { clock } = cluster
     const bytesPerSecond = (): number => this.bytesPerSecond
-    const mirror = new Mirror({ source, clock, log: world.log, partitions: () => this.led.all(), bytesPerSecond })
+    const clients = new ClientActivity(broker, () => fetchedBytes() - this.led.reads.bytes)
+    // An operator who sets a limit has decided what the copies may take.
+    const givesWay = (): boolean => clients.isActive && !Number.isFinite(this.bytesPerSecond)
+    const partitions = (): ReturnType<LedPartitions['all']> => this.led.all()
+    const mirror = new Mirror({ source, clock, log: world.log, partitions, bytesPerSecond, givesWay })
     const follower = new Follower({ clock, source, target, copies: () => (this.follows ? this.copies : null) })
-    return { source, target, mirror, follower }
+    return { source, target, mirror, follower, clients }
   }
 
   /** The leader of the first partition that has one does what only one node should do. */

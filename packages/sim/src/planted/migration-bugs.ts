@@ -12,8 +12,8 @@ export const MIGRATION_BUGS: readonly PlantedBug[] = [
     ['mirror/src/copy/partition-copy.ts', 'if (latest < endOffset)', 'if (latest < 0)'],
     [
       'mirror/src/copy/partition-copy.ts',
-      'if (copied !== null && answer !== null && !hasSameRecords(copied, answer.bytes))',
-      'if (copied !== null && copied.length === 0)',
+      'if (!hasSameRecords(copied, answer.bytes) || isRewritten(answer.bytes, this.lastTaken))',
+      'if (copied.length === 0)',
     ],
   ),
   bug('a copied offset is above the end of the copy', [

@@ -1,0 +1,159 @@
+import { COPIED_IDS } from '@millrace/base'
+import {
+  assembleBatch,
+  baseOffset,
+  encodeBatch,
+  encodeGap,
+  encodeMarker,
+  isControl,
+  nextOffset,
+  optionsOf,
+  producerId,
+  readControl,
+  recordCount,
+  RecordFilter,
+} from '@millrace/records'
+import { describe, expect, test } from 'vitest'
+import { batch, Copied, copying } from './copying.ts'
+
+/** What compaction leaves of a batch. */
+function keeping(whole: Uint8Array, ...offsets: readonly number[]): Uint8Array {
+  const filter = new RecordFilter(whole, whole.subarray(61))
+  while (filter.reader.next()) if (offsets.includes(filter.reader.offset)) filter.keep()
+  const encoded = filter.encode()
+  return assembleBatch(encoded, encoded.section, optionsOf(whole))
+}
+
+function gap(from: number, last: number): Uint8Array {
+  return encodeGap({ baseOffset: from, lastOffset: last, leaderEpoch: 0 })
+}
+
+function inTransaction(at: number, id: number): Uint8Array {
+  const producer = { producerId: id, producerEpoch: 0, baseSequence: 0, transactional: true }
+  return encodeBatch([{ timestamp: 1_000, key: null, value: Buffer.from('x') }], { baseOffset: at, ...producer })
+}
+
+function marker(offset: number, id: number, type: 'commit' | 'abort'): Uint8Array {
+  const producer = { producerId: id, producerEpoch: 0, coordinatorEpoch: 3 }
+  return encodeMarker({ type, offset, leaderEpoch: 0, timestamp: 1_000, ...producer })
+}
+
+/** Copies from a replica with these batches, which a test may replace. An answer has at most `most` of them. */
+function from(local: Copied, batches: readonly Uint8Array[], most = 10) {
+  const replica = { batches }
+  const end = (): number => nextOffset(replica.batches.at(-1) as Uint8Array, 0)
+  const answer = ({ offset }: { readonly offset: number }) => ({
+    bytes: Buffer.concat(replica.batches.filter((one) => nextOffset(one, 0) > offset).slice(0, most)),
+  })
+  const offsets = {
+    get latest() {
+      return end()
+    },
+  }
+  return { replica, ...copying(local, answer, offsets) }
+}
+
+function compacted(...batches: Uint8Array[]): Copied {
+  return new Copied({ batches, isCompacted: true })
+}
+
+function story({ batches }: Copied): readonly string[] {
+  return batches.map((one) => {
+    const kind = recordCount(one, 0) === 0 ? 'gap' : isControl(one, 0) ? readControl(one, 0).type : 'records'
+    const id = producerId(one, 0)
+    return `${baseOffset(one, 0)} ${kind}${id < 0 ? '' : ` of ${id - COPIED_IDS}`}`
+  })
+}
+
+describe('another replica of the source leads', () => {
+  const three = (text?: string): Uint8Array => batch(0, { records: 3, ...(text === undefined ? {} : { text }) })
+
+  test.each([
+    ['more records of the last batch', [keeping(three(), 1)], [three(), batch(3)]],
+    ['fewer records of the last batch', [three()], [keeping(three(), 1), batch(3)]],
+    ['records where the copy has a gap', [batch(0), gap(1, 2)], [batch(0), batch(1, { records: 2 }), batch(3)]],
+    ['records where the copy has nothing but a gap', [gap(0, 2)], [three(), batch(3)]],
+  ])('a copy goes on if it has %s', async (_, own, theirs) => {
+    for (const most of [1, 10]) {
+      const { copy, time } = from(compacted(...own), theirs, most)
+      await time.pass(2_000)
+      expect(copy.status).toMatchObject({ state: 'in step', endOffset: 4, problem: null })
+    }
+  })
+
+  test.each([
+    ['another record in a compacted batch', [keeping(three(), 1)], [three('other'), batch(3)]],
+    ['batches with other bounds', [keeping(three(), 0)], [batch(0), batch(1, { records: 2 }), batch(3)]],
+    ['other records before the gap', [batch(0), gap(1, 2)], [batch(0, { text: 'other' }), batch(1), batch(3)]],
+    ['an end within the gap', [batch(0), gap(1, 2)], [batch(0), batch(1)]],
+    ['a batch across the end of the gap', [batch(0), gap(1, 2)], [batch(0), batch(1, { records: 3 })]],
+  ])('a copy stops if it has %s', async (_, own, theirs) => {
+    const { copy, time } = from(compacted(...own), theirs)
+    await time.pass(2_000)
+    expect(copy.status).toMatchObject({ state: 'stopped', endOffset: 3 })
+  })
+
+  test('a copy stops if it has records of a later epoch where the copy has a gap', async () => {
+    const { copy, time, replica } = from(compacted(), [batch(0), gap(1, 2)])
+    await time.pass(1_000)
+    replica.batches = [batch(0), batch(1, { records: 2, epoch: 1 }), batch(3, { epoch: 1 })]
+    await time.pass(2_000)
+    expect(copy.status).toMatchObject({ state: 'stopped', endOffset: 3 })
+  })
+})
+
+describe('a transaction that is open in the copy', () => {
+  const copied = (at: number, id: number): Uint8Array => inTransaction(at, id + COPIED_IDS)
+
+  test('is aborted if the source has removed its records and its marker, before its producer commits the next one', async () => {
+    const local = compacted(copied(0, 7))
+    await from(local, [inTransaction(3, 7), marker(4, 7, 'commit')]).time.pass(2_000)
+    expect(story(local)).toEqual(['0 records of 7', '1 gap', '2 abort of 7', '3 records of 7', '4 commit of 7'])
+  })
+
+  test('is not committed by a marker of which Kafka has left only the header', async () => {
+    const local = compacted(copied(0, 7))
+    await from(local, [keeping(marker(1, 7, 'abort')), batch(2)]).time.pass(2_000)
+    expect(story(local)).toEqual(['0 records of 7', '1 abort of 7', '2 records'])
+  })
+
+  test('stays open across a gap as long as the source has any of its records', async () => {
+    const local = compacted(copied(0, 7), batch(1), copied(2, 7), copied(3, 7))
+    await from(local, [batch(1), inTransaction(2, 7), marker(6, 7, 'commit')], 1).time.pass(2_000)
+    expect(story(local).slice(4)).toEqual(['4 gap', '6 commit of 7'])
+  })
+
+  test('gets the only offset of a gap if its producer writes next', async () => {
+    const local = compacted(copied(0, 7), copied(1, 8))
+    await from(local, [inTransaction(3, 8), marker(5, 8, 'commit')]).time.pass(2_000)
+    expect(story(local).slice(2)).toEqual(['2 abort of 8', '3 records of 8', '4 abort of 7', '5 commit of 8'])
+  })
+
+  test('was aborted at an offset at which another replica still has a record, and the copy goes on', async () => {
+    const local = compacted(copied(0, 7))
+    const first = from(local, [gap(0, 2)])
+    await first.time.pass(2_000)
+    first.copy.end()
+    expect(story(local).at(-1)).toBe('2 abort of 7')
+    const { copy, time } = from(local, [inTransaction(0, 7), marker(1, 7, 'abort'), batch(2), batch(3)])
+    await time.pass(2_000)
+    expect(copy.status).toMatchObject({ state: 'in step', endOffset: 4 })
+  })
+
+  test('is named if an earlier release has passed the place of its marker', async () => {
+    const { copy, time } = from(compacted(copied(0, 7), gap(1, 1), batch(2)), [batch(2)])
+    await time.pass(2_000)
+    expect(copy.status.warning).toMatch(/marker of the transaction at offset 0/)
+  })
+})
+
+test.each([
+  ['warns', 60_001, expect.stringContaining('delete.retention.ms') as unknown],
+  ['does not warn', 30_000, null],
+])('a new leader %s of lost tombstones if the copy was last written %i ms ago', async (_, agoMs, warning) => {
+  const local = compacted(batch(0))
+  local.writtenMs = -agoMs
+  const { copy, time } = from(local, [batch(2)])
+  await time.pass(2_000)
+  expect(copy.status).toMatchObject({ state: 'in step', warning })
+})

@@ -1,0 +1,49 @@
+import { ErrorCode } from '@millrace/base'
+import { setBaseOffset } from '@millrace/records'
+import { expect, test } from 'vitest'
+import { batch, Copied, copying } from './copying.ts'
+
+const MEGABYTE = batch(0, { text: 'x'.repeat(1024 * 1024) })
+const REPLICATION_MS = 20
+
+/** Copies batches of a megabyte, each of which takes 10 ms to read and 20 ms to reach the followers. */
+function busy(backlog: number) {
+  const local = new Copied()
+  const source = { latest: backlog }
+  const bytesAt = (offset: number): Uint8Array => {
+    const bytes = Buffer.from(MEGABYTE)
+    setBaseOffset(bytes, 0, offset)
+    return bytes
+  }
+  const run = copying(local, ({ offset }) => (offset < source.latest ? { bytes: bytesAt(offset) } : {}), source)
+  run.speed.answerMs = 10
+  local.replicated = 0
+  local.append = (batches) => {
+    local.batches.push(...batches.map((one) => Uint8Array.from(one.subarray(0, 61))))
+    const { endOffset } = local
+    void run.time.sleep(REPLICATION_MS).then(() => (local.replicated = endOffset))
+    return ErrorCode.NONE
+  }
+  return { ...run, local, source }
+}
+
+test('a copy takes a sixth of the time of a node with clients, and all of it when they have left', async () => {
+  const { local, time, speed } = busy(1_000)
+  speed.hasClients = true
+  await time.pass(2_000)
+  expect(local.endOffset).toBeGreaterThanOrEqual(12)
+  expect(local.endOffset * REPLICATION_MS).toBeLessThanOrEqual(2_000 / 6)
+  speed.hasClients = false
+  await time.pass(600)
+  expect(local.endOffset).toBeGreaterThan(55)
+})
+
+test('a copy that gives way catches up with a source that gets more than its share', async () => {
+  const { local, source, time, speed } = busy(8)
+  speed.hasClients = true
+  for (let round = 0; round < 80; round++) {
+    source.latest++
+    await time.pass(40)
+  }
+  expect(local.endOffset).toBeGreaterThanOrEqual(source.latest - 1)
+})
