@@ -5,7 +5,7 @@ import { encodeValue, isUnavailable } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { changeOf, idsOf } from '../../change-events/test/records.ts'
-import { commitUntil, connectTo, createDatabase, startServer } from './databases.ts'
+import { commitUnseen, commitUntil, connectTo, createDatabase, startServer } from './databases.ts'
 
 const ROWS = 4_000
 /** Its rows are more than what the connector reads at once, so the snapshot has not begun with the next tables. */
@@ -48,6 +48,14 @@ describe.skipIf(!HAS_SERVERS)('a snapshot', () => {
     await database.sql.query(statement)
     await run.take(ROWS - 1)
     expect(idsOf(await run.take(ids.length))).toEqual(ids)
+  })
+
+  it('has the values of a column that is renamed before its table is read', async () => {
+    await using database = await createDatabase(server, `${LARGE}; CREATE TABLE b AS SELECT 1 AS id, 2 AS old`)
+    await using run = await database.read()
+    await run.take(1)
+    await database.sql.query('ALTER TABLE b RENAME old TO new')
+    expect((await run.take(ROWS)).map(changeOf).at(-1)).toEqual(['r', { id: 1, new: 2 }])
   })
 
   it('keeps nobody from changing a table that it has read', async () => {
@@ -155,6 +163,45 @@ describe.skipIf(!HAS_SERVERS)('a record', () => {
     const [record] = await run.take(1)
     const { schema = null, value } = record?.value ?? {}
     expect(encodeValue(schema, value)).toContain('"moods":["ok",null]')
+  })
+
+  it('allows the label that its enum has got since the last change', async () => {
+    const tables = "CREATE TYPE mood AS ENUM ('sad'); CREATE TABLE t (id integer PRIMARY KEY, mood mood)"
+    await using database = await createDatabase(server, tables)
+    await using run = await database.read()
+    await commitUntil(run, () => run.offsets.length > 0)
+    await database.sql.query("INSERT INTO t VALUES (1, 'sad')")
+    await run.take(1)
+    for (const one of ["ALTER TYPE mood ADD VALUE 'ok'", "INSERT INTO t VALUES (2, 'ok')"])
+      await database.sql.query(one)
+    expect(JSON.stringify((await run.take(1))[0]?.value.schema)).toContain('"allowed":"sad,ok"')
+  })
+
+  it('has the base type of a domain that was dropped since', async () => {
+    await using database = await createDatabase(
+      server,
+      'CREATE DOMAIN code AS integer; CREATE TABLE t (id code PRIMARY KEY)',
+    )
+    const first = await database.read()
+    await commitUntil(first, () => first.offsets.length > 0)
+    await first.stop()
+    await database.sql.query('INSERT INTO t VALUES (1); ALTER TABLE t ALTER id TYPE integer; DROP DOMAIN code')
+    await using second = await database.read({}, { offsets: first.offsets })
+    expect(idsOf(await second.take(1))).toEqual([1])
+  })
+
+  it('has the key of a table whose creation is in the log before others can see it', async () => {
+    await using database = await createDatabase(server, '')
+    const { sql, read } = database
+    await using run = await read({ 'publication.autocreate.mode': 'all_tables', 'message.prefix.exclude.list': '.*' })
+    await commitUntil(run, () => run.offsets.length > 0)
+    const table =
+      'CREATE TABLE t (id integer PRIMARY KEY); ALTER TABLE t REPLICA IDENTITY FULL; INSERT INTO t VALUES (1)'
+    await using creation = await commitUnseen(server, sql, table)
+    const waiting = "SELECT FROM pg_stat_activity WHERE application_name LIKE 'millrace%' AND query LIKE '%pg_locks%'"
+    await expect.poll(async () => (await sql.query(waiting)).rowCount).toBe(1)
+    await creation[Symbol.asyncDispose]()
+    expect((await run.take(1))[0]?.key?.value).toEqual({ id: 1 })
   })
 
   it.each([

@@ -80,6 +80,38 @@ async function dropSlots(admin: Client, database: string): Promise<void> {
   }
 }
 
+/** Runs statements whose commit is in the log, but waits for a standby that does not exist until the result is disposed. Other sessions need `synchronous_commit = local`. */
+export async function commitUnseen(server: TestServer, sql: Client, statements: string): Promise<AsyncDisposable> {
+  const configure = async (standbys: string): Promise<void> => {
+    await sql.query(`ALTER SYSTEM SET synchronous_standby_names = '${standbys}'`)
+    await sql.query('SELECT pg_reload_conf()')
+  }
+  const isWaiting = async (): Promise<boolean> =>
+    (await sql.query("SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep'")).rowCount === 1
+  await sql.query('SET synchronous_commit TO local')
+  await configure('missing')
+  const other = await connectTo(server, sql.database)
+  // The setting takes effect a moment later. Only a commit that waits proves it.
+  for (let isSet = false; !isSet;) {
+    const probe = { isDone: false }
+    const probing = other
+      .query("SELECT pg_logical_emit_message(true, 'probe', '')")
+      .finally(() => (probe.isDone = true))
+    while (!probe.isDone && !isSet) isSet = await isWaiting()
+    await sql.query("SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'")
+    await probing
+  }
+  const committing = other.query(statements)
+  while (!(await isWaiting())) await sleep(10)
+  let ended: Promise<void> | undefined
+  return {
+    [Symbol.asyncDispose]: () =>
+      (ended ??= configure('')
+        .then(() => committing)
+        .then(() => other.end())),
+  }
+}
+
 /** Takes what comes until a condition is true, and commits it. */
 export async function commitUntil(run: SourceRun, isTrue: () => Promise<boolean> | boolean): Promise<void> {
   while (!(await isTrue())) {

@@ -3,7 +3,7 @@ import type { SourceRecord, SourceRun } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { changeOf, idsOf } from '../../change-events/test/records.ts'
-import { commitUntil, connectTo, createDatabase, type Database, startServer } from './databases.ts'
+import { commitUnseen, commitUntil, connectTo, createDatabase, type Database, startServer } from './databases.ts'
 
 const SIGNALS = 'CREATE TABLE signals (id text PRIMARY KEY, type text, data text)'
 const SETTINGS = {
@@ -123,48 +123,62 @@ it.skipIf(!HAS_SERVERS)(
   },
 )
 
-it.skipIf(!HAS_SERVERS)(
-  'an incremental snapshot does not bring back a row whose deletion others cannot see yet',
-  async () => {
+it.skipIf(!HAS_SERVERS).each(['this run', 'an earlier run'])(
+  'an incremental snapshot does not bring back a row whose deletion %s has written, and others cannot see yet',
+  async (writer) => {
     await using database = await createDatabase(
       server,
       `${SIGNALS}; CREATE TABLE items (id integer PRIMARY KEY); INSERT INTO items VALUES (1), (2)`,
     )
-    const { sql } = database
-    const configure = async (standbys: string): Promise<void> => {
-      await sql.query(`ALTER SYSTEM SET synchronous_standby_names = '${standbys}'`)
-      await sql.query('SELECT pg_reload_conf()')
-    }
-    await sql.query('SET synchronous_commit TO local')
-    await using run = await database.read({
+    const settings = {
       ...SETTINGS,
       'database.initial.statements': 'SET synchronous_commit TO local',
-    })
-    await reading(run)
-    // The deletion is in the log, but waits for a standby that does not exist.
-    await using _ = { [Symbol.asyncDispose]: () => configure('') }
-    await configure('missing')
-    const other = await connectTo(server, sql.database)
-    await expect
-      .poll(async () => (await other.query('SHOW synchronous_standby_names')).rows[0])
-      .toEqual({
-        synchronous_standby_names: 'missing',
-      })
-    const text = 'DELETE FROM items WHERE id = 1'
-    const deletion = other.query(text)
-    expect((await take(run, 2)).map(changeOf)).toMatchObject([
+      'message.prefix.exclude.list': '.*',
+    }
+    const logged: string[] = []
+    await using first = await database.read(settings)
+    await reading(first)
+    await using deletion = await commitUnseen(server, database.sql, 'DELETE FROM items WHERE id = 1')
+    expect((await take(first, 2)).map(changeOf)).toMatchObject([
       ['d', { id: 1 }],
       ['tombstone', null],
     ])
+    await first.commit()
+    if (writer !== 'this run') await first.stop()
+    const options = { offsets: first.offsets, log: (_: unknown, text: string) => void logged.push(text) }
+    await using run = writer === 'this run' ? first : await database.read(settings, options)
     await signal(database, 'execute-snapshot', { 'data-collections': ['public.items'] })
     const rest = take(run, 1)
-    await expect.poll(async () => (await sql.query('SELECT FROM signals')).rowCount).toBeGreaterThan(4)
-    await sql.query('SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE query = $1', [text])
-    await deletion
+    const hasTried = async (): Promise<boolean> =>
+      logged.some((text) => text.includes('locked')) ||
+      Number((await database.sql.query('SELECT FROM signals')).rowCount) > 2
+    await expect.poll(hasTried).toBe(true)
+    await deletion[Symbol.asyncDispose]()
     expect((await rest).map(changeOf)).toMatchObject([['r', { id: 2 }]])
-    await other.end()
   },
 )
+
+it.skipIf(!HAS_SERVERS)('an incremental snapshot reads the columns and the table that a name has now', async () => {
+  await using database = await createDatabase(
+    server,
+    `${SIGNALS}; CREATE TABLE items (id integer PRIMARY KEY, a text); INSERT INTO items VALUES (1)`,
+  )
+  await using run = await database.read({ ...SETTINGS, 'publication.autocreate.mode': 'all_tables' })
+  await reading(run)
+  const snapshotAfter = async (statements: string): Promise<unknown> => {
+    await database.sql.query(statements)
+    await signal(database, 'execute-snapshot', { 'data-collections': ['public.items'] })
+    for (;;) {
+      const record = (await take(run, 1))[0] as SourceRecord
+      if ((record.value.value as { source: { snapshot: string } }).source.snapshot === 'incremental')
+        return changeOf(record)[1]
+    }
+  }
+  expect(await snapshotAfter('')).toEqual({ id: 1, a: null })
+  expect(await snapshotAfter('ALTER TABLE items ADD b integer DEFAULT 2')).toEqual({ id: 1, a: null, b: 2 })
+  const again = 'DROP TABLE items; CREATE TABLE items (id integer PRIMARY KEY, c text); INSERT INTO items VALUES (3)'
+  expect(await snapshotAfter(again)).toEqual({ id: 3, c: null })
+})
 
 it.skipIf(!HAS_SERVERS)(
   'an incremental snapshot goes on after the last row when the connector starts again',

@@ -15,6 +15,7 @@ import { findSlot, keepSlot } from './replication/slot.ts'
 import { closed, connect, quick } from './server/connection.ts'
 import { batchBytes } from './server/copy-reader.ts'
 import { asked, asLostConnection, LostConnection } from './server/errors.ts'
+import { committingTransactions, untilVisible } from './server/visibility.ts'
 import { PostgresChunks } from './snapshot/chunk-source.ts'
 import { LaterTables } from './snapshot/later-tables.ts'
 import type { Snapshot } from './snapshot/snapshot.ts'
@@ -191,8 +192,9 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     const log = this.changeReader(position)
     this.log = log
     await log.tables.keys.findGone(sql)
+    const earlier = await committingTransactions(sql)
     const items = await this.nextChanges(sql)
-    if (events.signals.path !== null) this.chunks = new PostgresChunks({ context, events, publications, sql })
+    if (events.signals.path !== null) this.chunks = new PostgresChunks({ context, events, publications, sql, earlier })
     const { transaction } = position
     this.later = new LaterTables({ context, events, partition, publications, warnings, sql, log, overlap, transaction })
     return items
@@ -230,8 +232,10 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   private changeReader(position: Position): ChangeReader {
     const { context, events, overlap, partition } = this
     const { config, log } = context
-    const describe: ReaderParts['describe'] = (table, earlier) =>
-      readableTable(this.sql as Client, config, table, earlier)
+    const describe: ReaderParts['describe'] = async (table, transaction, earlier) => {
+      if (transaction !== null) await untilVisible(this.sql as Client, transaction, table.id)
+      return readableTable(this.sql as Client, config, table, earlier)
+    }
     const wasMoved: ReaderParts['wasMoved'] = (table) => wasMovedTo(this.sql as Client, config['slot.name'], table)
     const includes = tableFilter(config, events)
     const tables = async (): Promise<readonly string[]> => {

@@ -22,6 +22,7 @@ import {
   readPlace,
   readTable,
   readTruncated,
+  readType,
 } from '../replication/messages.ts'
 import { type ChangeState, LogCursor } from './cursor.ts'
 import { type KnownTable, LoggedTables, type LoggedTablesParts } from './logged-tables.ts'
@@ -166,7 +167,10 @@ export class ChangeReader {
         if (kind === 'R') await this.describeTable()
         else if ((kind === 'I' || kind === 'D') && bytes.readUInt32BE(reader.at) === this.tables.signals)
           await this.signal(kind, lsn)
-        else this.message(kind, lsn)
+        else if (kind === 'I' || kind === 'U' || kind === 'D') {
+          const rest = this.rowChange(kind, lsn)
+          if (rest !== undefined) await rest
+        } else this.message(kind, lsn)
       }
       from = end
     }
@@ -176,6 +180,11 @@ export class ChangeReader {
     const table = readTable(this.reader)
     const isRead = await this.tables.describe(table, this.moment?.transaction ?? null)
     if (isRead) this.snapshot.altered(table.path)
+  }
+
+  private describeType(): void {
+    const { id, name } = readType(this.reader)
+    this.tables.typeNames.set(id, name)
   }
 
   private keepalive(): void {
@@ -188,10 +197,6 @@ export class ChangeReader {
 
   private message(kind: string, lsn: number): void {
     switch (kind) {
-      case 'I':
-      case 'U':
-      case 'D':
-        return this.rowChange(kind, lsn)
       case 'B':
         return this.begin(lsn)
       case 'C':
@@ -202,8 +207,9 @@ export class ChangeReader {
         return this.logicalMessage()
       case 'O':
         return this.origin()
+      case 'Y':
+        return this.describeType()
       default:
-        // Types are read from the catalog.
         return undefined
     }
   }
@@ -244,9 +250,16 @@ export class ChangeReader {
     if (held !== null || last.length > 0) this.told = end
   }
 
-  private rowChange(kind: 'I' | 'U' | 'D', lsn: number): void {
-    const table = this.tables.of(this.reader.uint32(), this.commitLsn)
-    if (table !== null) this.attempt(() => this.change(table, this.rowsOf(kind, table, lsn)))
+  /** Returns a promise only if the catalog has to be asked: one for each change would be slow. */
+  private rowChange(kind: 'I' | 'U' | 'D', lsn: number): Promise<void> | undefined {
+    const id = this.reader.uint32()
+    const table = this.tables.of(id, this.commitLsn)
+    const change = table === null ? undefined : this.attempt(() => this.rowsOf(kind, table, lsn))
+    if (table === null || change === undefined) return undefined
+    const write = (known: KnownTable): void => this.attempt(() => this.change(known, change))
+    if (table.labels.add(change.after)) return this.tables.withNewLabels(id, table).then(write)
+    write(table)
+    return undefined
   }
 
   private rowsOf(kind: 'I' | 'U' | 'D', { rows }: KnownTable, lsn: number): RowChange {
@@ -346,11 +359,12 @@ export class ChangeReader {
     this.held = null
   }
 
-  private attempt(convert: () => void): void {
+  private attempt<Result>(convert: () => Result): Result | undefined {
     try {
-      convert()
+      return convert()
     } catch (error) {
       this.parts.events.failed(error, { sourcePartition: this.parts.partition, sourceOffset: this.cursor.offset })
+      return undefined
     }
   }
 }

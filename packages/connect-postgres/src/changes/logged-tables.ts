@@ -6,12 +6,17 @@ import { type EarlierKey, type LoggedTable, marksKey, type ReadableTable } from 
 import { hasTruncations } from '../tables/chosen-tables.ts'
 import { RememberedKeys } from '../tables/table-keys.ts'
 import { keyOf, type NamedTable, TopicTables } from '../tables/topic-tables.ts'
+import { EnumLabels } from './enum-labels.ts'
 
 export interface LoggedTablesParts {
   readonly config: PostgresConfig
   readonly events: ChangeEvents
   /** Asks the catalog about a table. */
-  readonly describe: (table: LoggedTable, earlier: EarlierKey | undefined) => Promise<ReadableTable>
+  readonly describe: (
+    table: LoggedTable,
+    transaction: number | null,
+    earlier: EarlierKey | undefined,
+  ) => Promise<ReadableTable>
   /** Asks the catalog whether a table has brought rows to its name. */
   readonly wasMoved: (table: LoggedTable) => Promise<boolean>
   readonly includes: (path: readonly [string, string]) => boolean
@@ -33,6 +38,7 @@ export interface KnownTable {
   readonly path: readonly [string, string]
   readonly events: TableEvents
   readonly rows: RowReader
+  readonly labels: EnumLabels
 }
 
 interface Description {
@@ -51,6 +57,8 @@ export class LoggedTables {
   readonly topics: TopicTables
   /** The id of the table for signals. */
   signals: number | null = null
+  /** What the log has called types, by their ids. */
+  readonly typeNames = new Map<number, string>()
   private readonly parts: LoggedTablesParts
   private readonly hasTruncations: boolean
   private readonly tables = new Map<number, Description>()
@@ -90,6 +98,14 @@ export class LoggedTables {
     return table !== null
   }
 
+  /** A table whose enums have got labels, with schemas that have them. */
+  async withNewLabels(id: number, { labels }: KnownTable): Promise<KnownTable> {
+    const description = this.tables.get(id) as Description
+    const table = { ...(await this.known(description.logged, description.transaction)), labels }
+    this.tables.set(id, { ...description, table })
+    return table
+  }
+
   /** The log does not describe tables again when their schema is renamed. Returns whether a table has an old name here. */
   hasOldSchemas(tables: readonly NamedTable[]): boolean {
     return this.withNewSchemas(tables).length > 0
@@ -110,10 +126,12 @@ export class LoggedTables {
 
   private async known(logged: LoggedTable, transaction: number | null): Promise<KnownTable> {
     const { config, events, describe } = this.parts
-    const table = await describe(logged, this.earlierKey(logged.id, transaction))
+    const columns = logged.columns.map((column) => ({ ...column, typeName: this.typeNames.get(column.typeId) }))
+    const table = await describe({ ...logged, columns }, transaction, this.earlierKey(logged.id, transaction))
     if (!marksKey(logged)) this.keys.set(logged.id, table.key)
     const own = events.table(table)
-    return { path: logged.path, events: own, rows: new RowReader(table, own, config['unavailable.value.placeholder']) }
+    const rows = new RowReader(table, own, config['unavailable.value.placeholder'])
+    return { path: logged.path, events: own, rows, labels: new EnumLabels(table.columns) }
   }
 
   private earlierKey(id: number, transaction: number | null): EarlierKey | undefined {

@@ -57,6 +57,12 @@ export function readTable(reader: ByteReader): LoggedTable {
   return { id, path, identity, columns: Array.from({ length: reader.int16() }, () => readColumn(reader)) }
 }
 
+/** A type that is not built in, before the description of a table that has it. A domain has the name of its base type, if that is built in. */
+export function readType(reader: ByteReader): { readonly id: number; readonly name: string } {
+  const [id, schema, name] = [reader.uint32(), reader.text(), reader.text()]
+  return { id, name: schema === '' ? name : 'text' }
+}
+
 function readColumn(reader: ByteReader): LoggedColumn {
   const isIdentity = (reader.uint8() & 1) === 1
   return { isIdentity, name: reader.text(), typeId: reader.uint32(), modifier: reader.int32() }

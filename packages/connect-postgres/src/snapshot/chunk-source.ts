@@ -14,9 +14,10 @@ import { type Client, DatabaseError, escapeIdentifier } from 'pg'
 import { RowReader } from '../replication/rows.ts'
 import { batchBytes, CopyReader } from '../server/copy-reader.ts'
 import { asked, LOCK_NOT_AVAILABLE } from '../server/errors.ts'
+import { holdsLock, unseenTransactions } from '../server/visibility.ts'
 import type { StartParts } from '../start.ts'
 import { type LoggedTable, type ReadableTable, readableTable } from '../tables/catalog.ts'
-import { describedTable, type PublishedTable, publishedTables } from '../tables/published-tables.ts'
+import { describedTable, hasName, type PublishedTable, publishedTables, rowsOf } from '../tables/published-tables.ts'
 import { readText } from '../tables/text-values.ts'
 import { ChunkQuery } from './chunk-query.ts'
 import { ALL_ROWS } from './snapshot.ts'
@@ -24,9 +25,15 @@ import { ALL_ROWS } from './snapshot.ts'
 /** A table as it was when its last chunk was read. */
 interface OpenTable {
   readonly published: PublishedTable
-  readonly described: LoggedTable
+  /** With all its columns, published or not. */
+  readonly shape: LoggedTable
   readonly table: ReadableTable
   readonly events: TableEvents
+}
+
+interface ChunkParts extends Pick<StartParts, 'context' | 'events' | 'publications' | 'sql'> {
+  /** Transactions that may be in the log before the place where its reader began, so that it does not know them. */
+  readonly earlier?: readonly number[]
 }
 
 const TAB = 0x09
@@ -35,11 +42,11 @@ const LOCK_MS = 200
 
 /** Writes the signals of incremental snapshots, and reads their rows. */
 export class PostgresChunks implements ChunkSource {
-  private readonly parts: Pick<StartParts, 'context' | 'events' | 'publications' | 'sql'>
+  private readonly parts: ChunkParts
   private readonly signals: string
   private open: OpenTable | null = null
 
-  constructor(parts: Pick<StartParts, 'context' | 'events' | 'publications' | 'sql'>) {
+  constructor(parts: ChunkParts) {
     this.parts = parts
     this.signals = (parts.events.signals.path ?? []).map((name) => escapeIdentifier(name)).join('.')
   }
@@ -57,13 +64,13 @@ export class PostgresChunks implements ChunkSource {
   }
 
   private async readUnlessLocked(sql: Client, request: ChunkRequest): Promise<Chunk | null> {
-    await sql.query(`SET lock_timeout = ${LOCK_MS}; ${ALL_ROWS}`)
+    await sql.query(`BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = ${LOCK_MS}; ${ALL_ROWS}`)
     try {
       return await this.read(sql, request)
     } catch (error) {
       throw error instanceof DatabaseError && error.code === LOCK_NOT_AVAILABLE ? new TableLocked() : error
     } finally {
-      await sql.query('SET lock_timeout = 0; SET row_security = on')
+      await sql.query('ROLLBACK')
     }
   }
 
@@ -72,6 +79,8 @@ export class PostgresChunks implements ChunkSource {
     const { table, events, published } = open
     const { order, identity } = chunkColumns(table, events, request.table)
     const query = new ChunkQuery(published, order, request)
+    const { earlier: transactions = [] } = this.parts
+    if (await holdsLock(sql, { transactions, table: published.id, mode: 'RowExclusiveLock' })) throw new TableLocked()
     const mayLack = await unseenTransactions(sql)
     const until = request.until ?? (await highestKey(sql, query))
     if (until === null) return null
@@ -81,19 +90,30 @@ export class PostgresChunks implements ChunkSource {
     return rows.length === 0 ? null : { path: table.path, events, identity, rows, until, isLast, mayLack }
   }
 
-  /** The table as it is now. While it stays as it is, its records share their schemas. */
+  /** Locks the table that has a name now. While it stays as it is, its records share their schemas. */
   private async opened(sql: Client, name: string): Promise<OpenTable> {
-    const { context, publications } = this.parts
-    const { config } = context
-    const known = this.open?.published.path.join('.') === name ? this.open : null
-    const tables = known === null ? await publishedTables(sql, publications) : []
-    const published = known?.published ?? tables.find(({ path }) => path.join('.') === name)
-    if (published === undefined) throw new Error(`${name} is not in the publication ${publications.names.join(' or ')}`)
-    const described = await describedTable(sql, published)
-    if (known !== null && isDeepStrictEqual(described, known.described)) return known
-    const table = await readableTable(sql, config, described)
-    this.open = { published, described, table, events: this.parts.events.table(table) }
+    const { context, events } = this.parts
+    const known = this.open?.published.path.join('.') === name && (await this.isSame(sql, this.open)) ? this.open : null
+    const published = known?.published ?? (await this.lockedTable(sql, name))
+    const table = await readableTable(sql, context.config, await describedTable(sql, published))
+    if (known !== null && isDeepStrictEqual([table.key, table.columns], [known.table.key, known.table.columns]))
+      return known
+    this.open = { published, shape: await shapeOf(sql, published), table, events: events.table(table) }
     return this.open
+  }
+
+  private async isSame(sql: Client, { published, shape }: OpenTable): Promise<boolean> {
+    return (await lock(sql, published)) && isDeepStrictEqual(await shapeOf(sql, published), shape)
+  }
+
+  private async lockedTable(sql: Client, name: string): Promise<PublishedTable> {
+    const { publications } = this.parts
+    const found = (await publishedTables(sql, publications)).find(({ path }) => path.join('.') === name)
+    if (found === undefined) throw new Error(`${name} is not in the publication ${publications.names.join(' or ')}`)
+    // It may have been altered or replaced before the lock was granted.
+    const [published] = (await lock(sql, found)) ? await publishedTables(sql, publications, found.id) : []
+    if (published === undefined) throw new TableLocked()
+    return published
   }
 
   /** Reads as many of the rows as fit into the memory of the task, but at least one. */
@@ -126,17 +146,15 @@ export class PostgresChunks implements ChunkSource {
   }
 }
 
-/**
- * PostgreSQL writes a commit into the log, and waits for the disk, before others see the changes. So rows that are read after the first watermark may lack changes
- * that come before it in the log. Returns whether that is possible for a transaction.
- */
-async function unseenTransactions(sql: Client): Promise<(transaction: number) => boolean> {
-  const { rows } = await sql.query<{ snapshot: string }>('SELECT txid_current_snapshot()::text AS snapshot')
-  const [, next = '', running = ''] = (rows[0]?.snapshot ?? '').split(':')
-  // The log has only the last 32 bits of the ids.
-  const first = Number(BigInt.asUintN(32, BigInt(next)))
-  const open = new Set(running.split(',').map((id) => Number(BigInt.asUintN(32, BigInt(id)))))
-  return (transaction) => open.has(transaction) || (transaction - first) >>> 0 < 2 ** 31
+/** Keeps a table as it is until the transaction ends. Returns false if it has lost its name. */
+async function lock(sql: Client, table: PublishedTable): Promise<boolean> {
+  if (!(await hasName(sql, table))) return false
+  await sql.query(`LOCK TABLE ${rowsOf(table)} IN ACCESS SHARE MODE`)
+  return hasName(sql, table)
+}
+
+function shapeOf(sql: Client, table: PublishedTable): Promise<LoggedTable> {
+  return describedTable(sql, { ...table, columns: null })
 }
 
 async function highestKey(sql: Client, query: ChunkQuery): Promise<RowKey | null> {

@@ -19,6 +19,7 @@ import { offsetOf, type Position } from '../replication/position.ts'
 import { RowReader } from '../replication/rows.ts'
 import { closed, connect } from '../server/connection.ts'
 import { type Chunk, CopyReader } from '../server/copy-reader.ts'
+import { isLocked, SHORT_LOCKS } from '../server/locks.ts'
 import { type LoggedColumn, readableTable } from '../tables/catalog.ts'
 import {
   describedTable,
@@ -102,7 +103,7 @@ export class Snapshot {
       const next = this.tables.shift()
       if (next === undefined) return this.complete()
       this.table = await this.open(next)
-      if (this.table === null) return []
+      if (this.table === null) return this.unlock()
       if (this.parts.truncated.includes(next.id)) return this.truncation(this.table)
     }
     const { table } = this
@@ -110,7 +111,11 @@ export class Snapshot {
     if (chunks !== null) return asTransaction(chunks.flatMap((chunk) => this.rows(table, chunk)))
     this.table = null
     await closed(table.own)
-    // This also releases the lock, for which changes of the table wait.
+    return this.unlock()
+  }
+
+  /** Releases the lock of the last table, for which its migrations wait. */
+  private async unlock(): Promise<readonly SourceItem[]> {
     await this.parts.sql.query('ROLLBACK TO SAVEPOINT one_table')
     return []
   }
@@ -161,7 +166,7 @@ export class Snapshot {
     return [...inSnapshotOrder(included.filter(snapshotFilter(config, events)), config)]
   }
 
-  /** Begins with a table. It may have changed since the snapshot was taken, but not while it is read. Returns null if it was dropped. */
+  /** Begins with a table. It may have changed since the snapshot was taken, but not while it is read. Returns null if it is left out, or tried again. */
   private async open(chosen: PublishedTable): Promise<OpenTable | null> {
     const { config, events, sql, present, bufferBytes, log } = this.parts
     const published = await this.locked(chosen)
@@ -175,7 +180,6 @@ export class Snapshot {
         { table: chosen.path.join('.') },
         'the snapshot leaves out a table with its own SELECT that was renamed since it began',
       )
-      await sql.query('ROLLBACK TO SAVEPOINT one_table')
       return null
     }
     // The rows belong to the name that the table had at the moment of the snapshot. A later name gets them when the log has come to it.
@@ -186,8 +190,11 @@ export class Snapshot {
     const own = events.table(table)
     // PostgreSQL shows no old snapshot the rows of a table that was rewritten. The log repeats what has changed in them since.
     const isRewritten = (await filesOf(sql, published)) !== (await filesOf(present, published))
-    const reading = isRewritten ? await connect(config, 'sql') : null
-    await reading?.query(ALL_ROWS)
+    const reading = isRewritten ? await presentReader(config, published) : null
+    if (isRewritten && reading === null) {
+      this.tables?.unshift(chosen)
+      return null
+    }
     const copy = new CopyReader(this.statement(published, described.columns), bufferBytes)
     ;(reading ?? sql).query(copy)
     return { path, events: own, rows: new RowReader(table, own, ''), copy, own: reading }
@@ -196,6 +203,7 @@ export class Snapshot {
   /** Keeps others from changing the columns of a table while it is read. Returns it with its present name, and null if it was dropped. */
   private async locked(chosen: PublishedTable): Promise<PublishedTable | null> {
     const { sql, present } = this.parts
+    await sql.query('SAVEPOINT one_table')
     for (;;) {
       const { rows } = await present.query<{ schema: string; name: string }>(
         'SELECT nspname AS schema, relname AS name FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace WHERE pg_class.oid = $1',
@@ -204,7 +212,6 @@ export class Snapshot {
       const [row] = rows
       if (row === undefined) return null
       const table: PublishedTable = { ...chosen, path: [row.schema, row.name] }
-      await sql.query('SAVEPOINT one_table')
       try {
         await sql.query(`LOCK TABLE ${rowsOf(table)} IN ACCESS SHARE MODE`)
         if (await hasName(present, table)) return table
@@ -247,6 +254,19 @@ export const ALL_ROWS = 'SET row_security = off'
 /** Begins a transaction that sees what an exported snapshot has. */
 export function beginWith(snapshot: string): string {
   return `BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET TRANSACTION SNAPSHOT '${snapshot}'; ${ALL_ROWS}`
+}
+
+/** A connection that sees a table as it is now; null if a migration waits for the lock of the snapshot, so that it would wait behind it for ever. */
+async function presentReader(config: PostgresConfig, table: PublishedTable): Promise<Client | null> {
+  const reader = await connect(config, 'sql')
+  try {
+    await reader.query(`${ALL_ROWS}; BEGIN; ${SHORT_LOCKS}; LOCK TABLE ${rowsOf(table)} IN ACCESS SHARE MODE`)
+    return reader
+  } catch (error) {
+    await closed(reader)
+    if (isLocked(error)) return null
+    throw error
+  }
 }
 
 /** Undefined table, and undefined schema. */

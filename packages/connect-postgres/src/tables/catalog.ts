@@ -12,6 +12,8 @@ export interface LoggedColumn {
   readonly isIdentity: boolean
   readonly typeId: number
   readonly modifier: number
+  /** What the log calls a type that is not built in; for a domain its base type. */
+  readonly typeName?: string | undefined
 }
 
 /** A table as the log describes it before its first change, and again after each change of its shape. */
@@ -164,10 +166,11 @@ function isValid({ transaction, isFirst }: EarlierKey, { key, isGone }: Present)
 
 function resolved(
   types: ReadonlyMap<number, TypeRow>,
-  column: Pick<LoggedColumn, 'typeId' | 'modifier'>,
+  column: Pick<LoggedColumn, 'typeId' | 'modifier' | 'typeName'>,
 ): { readonly type: PostgresType; readonly modifier: number } {
   const row = types.get(column.typeId)
-  if (row === undefined) return { type: { name: 'text' }, modifier: -1 }
+  // The type was dropped since.
+  if (row === undefined) return { type: { name: column.typeName ?? 'text' }, modifier: -1 }
   if (row.base !== 0) return resolved(types, { typeId: row.base, modifier: row.modifier })
   if (row.element === 0) {
     const type = { name: row.name, ...(row.labels !== null && { labels: row.labels }) }

@@ -6,8 +6,8 @@ export interface PublishedTable {
   readonly id: number
   readonly path: readonly [string, string]
   readonly isPartitioned: boolean
-  /** The published columns; null for all. */
-  readonly columns: readonly string[] | null
+  /** The numbers of the published columns, which stay when they are renamed; null for all. */
+  readonly columns: readonly number[] | null
   /** Only rows for which this expression is true are published. */
   readonly condition: string | null
 }
@@ -24,11 +24,12 @@ export async function publishedTables(
     schema: string
     name: string
     kind: string
-    columns: readonly string[] | null
+    columns: readonly number[] | null
     condition: string | null
   }>(
     `SELECT DISTINCT ON (2, 3) c.oid AS id, schemaname AS schema, tablename AS name, relkind AS kind,
-       to_jsonb(t) -> 'attnames' AS columns, to_jsonb(t) ->> 'rowfilter' AS condition
+       (SELECT array_agg(attnum) FROM pg_attribute WHERE attrelid = c.oid AND to_jsonb(t) -> 'attnames' ? attname) AS columns,
+       to_jsonb(t) ->> 'rowfilter' AS condition
      FROM pg_publication_tables t JOIN pg_namespace ON nspname = schemaname
      JOIN pg_class c ON relnamespace = pg_namespace.oid AND relname = tablename
      WHERE pubname = ANY ($1) AND ($2::oid IS NULL OR c.oid = $2) ORDER BY 2, 3`,
@@ -45,6 +46,7 @@ export async function publishedTables(
 
 interface ColumnRow {
   readonly name: string
+  readonly number: number
   readonly type: number
   readonly modifier: number
   readonly identity: string
@@ -54,7 +56,7 @@ interface ColumnRow {
 
 /** Since version 18, PostgreSQL can publish generated columns. It lists them with the columns that are published. */
 const COLUMNS = `
-  SELECT attname AS name, atttypid AS type, atttypmod AS modifier, relreplident AS identity, attgenerated <> '' AS generated,
+  SELECT attname AS name, attnum AS number, atttypid AS type, atttypmod AS modifier, relreplident AS identity, attgenerated <> '' AS generated,
     coalesce(attnum = ANY ((indkey::smallint[])[:indnkeyatts - 1]), false) AS marked
   FROM pg_attribute JOIN pg_class ON pg_class.oid = attrelid
   LEFT JOIN pg_index ON indrelid = attrelid AND CASE relreplident WHEN 'd' THEN indisprimary WHEN 'i' THEN indisreplident END
@@ -70,7 +72,7 @@ export async function describedTable(sql: Client, { id, path, columns }: Publish
     path,
     identity: rows[0]?.identity ?? 'n',
     columns: rows
-      .filter(({ name, generated }) => columns?.includes(name) ?? !generated)
+      .filter(({ number, generated }) => columns?.includes(number) ?? !generated)
       .map(({ name, type, modifier, marked }) => ({ name, typeId: type, modifier, isIdentity: marked })),
   }
 }

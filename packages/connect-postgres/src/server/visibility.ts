@@ -1,0 +1,58 @@
+// PostgreSQL writes a commit into the log, and waits for the disk and for synchronous standbys, before others see the changes. The transaction keeps its locks until then.
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Client } from 'pg'
+import { quick } from './connection.ts'
+import { LostConnection } from './errors.ts'
+
+const POLL_MS = 50
+const ATTEMPTS = 200
+
+/** Returns whether what is read from now on may lack the changes of a transaction. */
+export async function unseenTransactions(sql: Client): Promise<(transaction: number) => boolean> {
+  const { rows } = await sql.query<{ snapshot: string }>(quick('SELECT txid_current_snapshot()::text AS snapshot'))
+  const [, next = '', running = ''] = (rows[0]?.snapshot ?? '').split(':')
+  // The log has only the last 32 bits of the ids.
+  const first = Number(BigInt.asUintN(32, BigInt(next)))
+  const open = new Set(running.split(',').map((id) => Number(BigInt.asUintN(32, BigInt(id)))))
+  return (transaction) => open.has(transaction) || (transaction - first) >>> 0 < 2 ** 31
+}
+
+/** The transactions that are perhaps in the log already, and that nobody sees yet. Not every user may know what others are doing. */
+export async function committingTransactions(sql: Client): Promise<readonly number[]> {
+  const { rows } = await sql.query<{ id: string }>(
+    quick(`SELECT backend_xid::text AS id FROM pg_stat_activity
+      WHERE backend_xid IS NOT NULL AND datname = current_database() AND state IS DISTINCT FROM 'idle in transaction'`),
+  )
+  return rows.map(({ id }) => Number(id))
+}
+
+interface Lock {
+  readonly transactions: readonly number[]
+  readonly table: number
+  readonly mode: 'RowExclusiveLock' | 'AccessExclusiveLock'
+}
+
+/** Whether one of some transactions still holds a lock of a table. */
+export async function holdsLock(sql: Client, { transactions, table, mode }: Lock): Promise<boolean> {
+  if (transactions.length === 0) return false
+  const { rowCount } = await sql.query(
+    quick(
+      `WITH locks AS (SELECT * FROM pg_locks WHERE granted) SELECT 1 FROM locks own JOIN locks held USING (virtualtransaction)
+       WHERE own.transactionid::text = ANY ($1) AND held.relation = $2 AND held.mode = $3 LIMIT 1`,
+      [transactions.map(String), table, mode],
+    ),
+  )
+  return rowCount === 1
+}
+
+/** Waits until the catalog has what a transaction of the log has created or altered in a table. */
+export async function untilVisible(sql: Client, transaction: number, table: number): Promise<void> {
+  if (!(await unseenTransactions(sql))(transaction)) return
+  for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+    if (!(await holdsLock(sql, { transactions: [transaction], table, mode: 'AccessExclusiveLock' }))) return
+    await sleep(POLL_MS)
+  }
+  throw new LostConnection(
+    `The transaction ${transaction} has altered a table and is in the log, but is not visible yet. Check whether it waits for a synchronous standby.`,
+  )
+}
