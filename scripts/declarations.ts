@@ -3,7 +3,7 @@
 // They are written as CommonJS, which both kinds of modules can import, so that a project with both has each type once.
 import { readFileSync } from 'node:fs'
 import { dirname, join, posix } from 'node:path'
-import { workspaceFolder } from './workspace.ts'
+import { publicEntry, workspaceFolder } from './workspace.ts'
 
 // The compiler writes every import and export in one line, in these forms.
 const NAMES = /^(import|export)( type)? \{ (.*?),? \} from '(@millrace\/[^']+)';$/gm
@@ -26,13 +26,16 @@ export class Declarations {
   private readonly compiled: string
   private readonly provided: ReadonlyMap<string, string>
   private readonly homes = new Map<string, ReadonlyMap<string, Home>>()
+  /** The compiler's files for the entry points, by their paths in `dist`. */
+  private readonly entries: ReadonlyMap<string, string>
   private readonly open: string[]
 
   /** `compiled` has the compiler's files. `provided` has the specifiers of workspace packages that come from a dependency. */
   constructor(compiled: string, entries: readonly string[], provided: ReadonlyMap<string, string>) {
     this.compiled = compiled
     this.provided = provided
-    this.open = entries.map((folder) => `${folder}/index.d.ts`)
+    this.entries = new Map(entries.map((folder) => [`${folder}/index.d.ts`, `${folder}/${publicEntry(folder)}.d.ts`]))
+    this.open = [...this.entries.keys()]
     for (const path of this.open) this.files.set(path, "export * from './index.cjs';\n")
     for (let path = this.open.pop(); path !== undefined; path = this.open.pop()) {
       const written = path.replace(/ts$/, 'cts')
@@ -42,7 +45,7 @@ export class Declarations {
 
   /** The text of a file with the imports that it has in `dist`. */
   private linked(path: string): string {
-    return this.read(path)
+    return this.read(this.entries.get(path) ?? path)
       .replace(NAMES, (line, keyword: string, type: string | undefined, names: string, specifier: string) =>
         this.isInside(specifier)
           ? names

@@ -15,6 +15,7 @@ import {
   libraryExport,
   libraryTypes,
   type Manifest,
+  publicEntry,
   readManifest,
   workspaceFolder,
   workspaceManifests,
@@ -22,6 +23,8 @@ import {
 
 /** Has the classes of errors, which users compare with `instanceof`. They must exist once, so a package imports them from the one that it depends on. */
 const SHARED = 'base'
+/** Neither depends on a package nor is a dependency of one, so that a connector is installed from a single tarball. Nothing in it must exist only once. */
+const SELF_CONTAINED = 'connect'
 /** Only an ES module. */
 const COMMAND_LINE = 'cli'
 /** A dependency that is only an ES module. The CommonJS files contain it, because their loaders could not require it. */
@@ -96,10 +99,12 @@ export class PackageBuilder {
 
   private providedTo(manifest: Manifest): Provided {
     const provided = new Map<string, string>()
+    if (workspaceFolder(manifest.name) === SELF_CONTAINED) return provided
     for (const name of Object.keys(manifest.dependencies ?? {})) {
       const folder = workspaceFolder(name)
       const dependency = folder === null ? undefined : this.manifests.get(folder)
-      if (folder === null || dependency === undefined || dependency.private === true) continue
+      if (folder === null || dependency === undefined || dependency.private === true || folder === SELF_CONTAINED)
+        continue
       provided.set(folder, name)
       provided.set(SHARED, this.providedTo(dependency).get(SHARED) ?? `${name}/internal/${SHARED}`)
     }
@@ -116,7 +121,7 @@ export class PackageBuilder {
     const dist = join(target, 'dist')
     rmSync(dist, { recursive: true, force: true })
     const inputOf = (names: readonly string[]): Input =>
-      Object.fromEntries(names.map((name) => [`${name}/index`, this.source(name, 'index.ts')]))
+      Object.fromEntries(names.map((name) => [`${name}/index`, this.source(name, `${publicEntry(name)}.ts`)]))
     const chunks = await this.writeModules(dist, { ...inputOf(entries), ...programs }, provided)
     await this.writeCommonJs(dist, inputOf(entries.filter((name) => name !== COMMAND_LINE)), provided)
     const { files, imports } = new Declarations(this.declarations, entries, provided)

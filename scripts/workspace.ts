@@ -40,6 +40,11 @@ export function libraryTypes(name: string): readonly string[] {
   return [`./dist/${name}/index.d.ts`]
 }
 
+/** The name, without its extension, of the source file with what users import from a package. The `index.ts` of `connect` also has the worker. */
+export function publicEntry(folder: string): string {
+  return folder === 'connect' ? 'public' : 'index'
+}
+
 /** The folders in `packages/` whose code the package `millrace` exports. */
 export function exportedFolders({ exports = {} }: Manifest): readonly string[] {
   const files = Object.values(exports).map((entry) => (typeof entry === 'string' ? entry : entry['default']))

@@ -11,6 +11,7 @@ import { freePorts } from '../../packages/testing/src/ports.ts'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { freePort } from '../../packages/cli/test/dev-ports.ts'
 import { FIRST_RELEASE, releasedFile, releases } from '../src/cluster/released-program.ts'
+import { testOwnConnector } from './own-connector.ts'
 import { testProjectKinds, TOOLS } from './project-kinds.ts'
 import { HAS_WINE, runOnWindows } from '../src/windows/wine.ts'
 
@@ -56,12 +57,18 @@ async function install(name: string, ...args: readonly string[]): Promise<string
   return project
 }
 
-let packWarnings: string | undefined
+const tarballs = join(folder, 'tarballs')
+let packing: Promise<{ readonly stderr: string }> | undefined
+
+/** Makes the tarballs at the first call. Resolves with the warnings. */
+async function pack(): Promise<string> {
+  const options = { cwd: root, env: environment(running) }
+  packing ??= promisify(execFile)(process.execPath, ['scripts/pack.ts', tarballs], options)
+  return (await packing).stderr
+}
 
 async function packAndInstall(): Promise<string> {
-  const tarballs = join(folder, 'tarballs')
-  const options = { cwd: root, env: environment(running) }
-  packWarnings = (await promisify(execFile)(process.execPath, ['scripts/pack.ts', tarballs], options)).stderr
+  await pack()
   const paths = readdirSync(tarballs).map((name) => join(tarballs, name))
   return install('from-tarballs', '--ignore-scripts', ...paths)
 }
@@ -147,16 +154,20 @@ const EXAMPLE_LINES = [
 /** The installations run at the same time, because most of it is waiting for the registry. */
 const installations: Record<string, Promise<string>> = {}
 
-beforeAll(async () => {
-  if (NODE_22 === undefined) return
+/** Begins them at the first call, so that a test that needs only the tarballs can run without them. */
+async function installAll(): Promise<void> {
+  if (Object.keys(installations).length === 0) beginInstallations()
+  await Promise.all(Object.values(installations))
+}
+
+function beginInstallations(): void {
   installations['node'] = install('node-22', `${NODE_22}@22`)
   installations['old-node'] = install('node-20', `${NODE_22}@20`)
   installations['oldest-node'] = install('node-oldest', `${NODE_22}@22.15.0`)
   installations['tools'] = install('tools', ...TOOLS)
   installations['tarballs'] = packAndInstall()
   installations['git'] = install('from-git', `git+file://${root}`)
-  await Promise.all(Object.values(installations))
-}, INSTALL_TIMEOUT_MS)
+}
 
 afterAll(async () => {
   await Promise.allSettled(Object.values(installations))
@@ -168,8 +179,9 @@ it.skipIf(!HAS_WINE)(
   'keeps records through a kill on Windows, under Wine',
   { timeout: INSTALL_TIMEOUT_MS },
   async () => {
-    const name = readdirSync(join(folder, 'tarballs')).find((one) => /^millrace-\d/.test(one)) as string
-    const tarball = join(folder, 'tarballs', name)
+    await pack()
+    const name = readdirSync(tarballs).find((one) => /^millrace-\d/.test(one)) as string
+    const tarball = join(tarballs, name)
     const { output } = await runOnWindows({ tarball, steps: ['data', 'test-cluster'], port: await freePort() })
     expect(output).toMatch(/on win32\s+ok {2}data .*\s+ok {2}test-cluster /)
   },
@@ -182,9 +194,10 @@ describe.skipIf(NODE_22 === undefined).each([
   let project: string
 
   beforeAll(async () => {
+    await installAll()
     project = (await installations[from]) as string
     await compile(project, scope, present)
-  })
+  }, INSTALL_TIMEOUT_MS)
 
   it('runs a program that was compiled with strict types', async () => {
     expect(await run(project, 'node', ['program.js'])).toMatch(/^v24\..* read 20 orders/)
@@ -289,15 +302,20 @@ process.stdout.write(String([style.includes('@media'), script.includes('addEvent
 })
 
 describe.skipIf(NODE_22 === undefined)('Packing', () => {
-  it('prints no warnings', () => {
-    expect(packWarnings).toBe('')
+  it('prints no warnings', { timeout: INSTALL_TIMEOUT_MS }, async () => {
+    expect(await pack()).toBe('')
   })
 })
 
 describe.skipIf(NODE_22 === undefined)('A service with the tarballs', () => {
+  beforeAll(installAll, INSTALL_TIMEOUT_MS)
   testProjectKinds({
     project: join(folder, 'from-tarballs'),
     tools: join(folder, 'tools', 'node_modules'),
     oldestNode: join(folder, 'node-oldest', 'node_modules', String(NODE_22), 'bin', 'node'),
   })
+})
+
+describe.skipIf(NODE_22 === undefined)('The connector of the manual', () => {
+  testOwnConnector(join(folder, 'own-connector'), () => pack().then(() => tarballs), INSTALL_TIMEOUT_MS)
 })

@@ -31,7 +31,7 @@ const SERVICE = readFileSync(join(import.meta.dirname, 'programs', 'service.ts')
 const IMPORT = "import { runService } from './service.mjs'"
 const REQUIRE = "const { runService } = require('./service.cjs')"
 const TEST = "test('the service', () => runService())"
-const LIBRARIES = ['client', 'registry', 'streams', 'testing'].flatMap((name) => [
+const LIBRARIES = ['client', 'connect', 'registry', 'streams', 'testing'].flatMap((name) => [
   `@millrace/${name}`,
   `millrace/${name}`,
 ])

@@ -6,7 +6,7 @@ export interface Data {
   readonly value: unknown
 }
 
-/** No key, or the value of a tombstone. */
+/** No key, or the value of a tombstone. To recognize one, compare its `value` with null: the worker has its own copy of this object. */
 export const NOTHING: Data = Object.freeze({ schema: null, value: null })
 
 /** A header of a record. A record can have several with the same key. */

@@ -1,0 +1,42 @@
+// What users import from the installed package, to write connectors. Every later version must keep these names. `index.ts` has them too, with the worker and
+// what the connectors of this repository share.
+export type { Logger } from '@millrace/base'
+export type { ConfigKey, ConfigKeys, ConfigOf, ConfigType } from './config.ts'
+export type {
+  ConfigContext,
+  ConfigProblem,
+  Connector,
+  Properties,
+  SinkClosing,
+  SinkConnector,
+  SinkContext,
+  SinkTask,
+  SourceConnector,
+  SourceContext,
+  SourceTask,
+  TaskContext,
+  TopicDescription,
+} from './connector.ts'
+export { headerText } from './converters/header-text.ts'
+export { runSink } from './harness/run-sink.ts'
+export type { RecordToPut, SinkRun, SinkRunOptions } from './harness/run-sink.ts'
+export { runSource } from './harness/run-source.ts'
+export type { SourceRun, SourceRunOptions } from './harness/run-source.ts'
+export type { HarnessOptions, Told } from './harness/task-contexts.ts'
+export { timeOf } from './logical-times.ts'
+export { pause } from './pause.ts'
+export type { PauseOptions } from './pause.ts'
+export { COPIED_FROM, isUnavailable, NOTHING } from './record.ts'
+export type {
+  Data,
+  Header,
+  SinkOffset,
+  SinkRecord,
+  SourceMap,
+  SourcePosition,
+  SourceRecord,
+  SourceRemoval,
+  TopicPartition,
+} from './record.ts'
+export { DATE, DECIMAL, OPTIONAL_STRING, STRING, TIME, TIMESTAMP } from './schema.ts'
+export type { Field, Schema, SchemaType } from './schema.ts'

@@ -1,0 +1,53 @@
+// Connectors that use the values of their own copy of @millrace/connect, in a worker that has another one.
+import { appendFileSync } from 'node:fs'
+import {
+  DECIMAL,
+  headerText,
+  NOTHING,
+  pause,
+  type Schema,
+  type SinkConnector,
+  type SourceConnector,
+  STRING,
+} from '@millrace/connect'
+
+const PRICE: Schema = { type: 'bytes', name: DECIMAL, version: 1, parameters: { scale: '2' } }
+
+/** Writes a price and a tombstone, after an error that the worker must retry: a new task would fail again. */
+export const prices: SourceConnector = {
+  kind: 'source',
+  name: 'prices',
+  version: '1.0.0',
+  config: {},
+  createTask() {
+    let signal: AbortSignal
+    let polls = 0
+    return {
+      start: (context) => void (signal = context.signal),
+      async poll() {
+        if (++polls === 1) throw Object.assign(new Error('not yet'), { retriable: true })
+        if (polls > 2) return pause(60_000, { signal }).then(() => [])
+        const place = { topic: 'prices', partition: 0, sourcePartition: {}, sourceOffset: { polls } }
+        const headers = [{ key: 'currency', schema: STRING, value: 'EUR' }]
+        return [
+          { ...place, key: NOTHING, value: { schema: PRICE, value: '12.50' }, headers },
+          { ...place, key: { schema: STRING, value: 'pen' }, value: NOTHING },
+        ]
+      },
+    }
+  },
+}
+
+/** Appends a line for each record to `prices.txt`. */
+export const lines: SinkConnector = {
+  kind: 'sink',
+  name: 'lines',
+  version: '1.0.0',
+  config: {},
+  createTask: () => ({
+    async put(records) {
+      for (const { key, value, headers } of records)
+        appendFileSync('prices.txt', `${JSON.stringify([key.value, value.value, ...headers.map(headerText)])}\n`)
+    },
+  }),
+}
