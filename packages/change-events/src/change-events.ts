@@ -107,14 +107,15 @@ export class ChangeEvents {
 
   /** The records of the rows that an incremental snapshot has read, at the end of their window. */
   *windowRecords(
-    { events, rows }: ClosedWindow,
+    { events, rows, isRemoval = false }: ClosedWindow,
     { source, sourcePartition, offsetWith }: WindowPlace,
   ): Generator<SourceRecord, void, void> {
     for (const { row, progress } of rows) {
       const sourceOffset = offsetWith(progress)
       const position = { sourcePartition, sourceOffset, previousOffset: sourceOffset }
       try {
-        yield* events.records({ operation: 'r', before: null, after: row, source, ...position })
+        if (isRemoval) yield* events.records({ operation: 'd', before: row, after: null, source, ...position })
+        else yield* events.records({ operation: 'r', before: null, after: row, source, ...position })
       } catch (error) {
         this.failed(error, position)
       }

@@ -4,6 +4,7 @@ import { isRetriable } from '@millrace/base'
 import type { Logger } from '@millrace/connect'
 import type { EventConfig } from './config.ts'
 import type { Chunk, ChunkRequest, IncrementalSnapshot } from './incremental-snapshot.ts'
+import type { DescribedTable } from './removals.ts'
 import { type Signal, type WantedTable, WINDOW_CLOSE, WINDOW_OPEN } from './signals.ts'
 import type { TableEvents } from './table-events.ts'
 import type { Table } from './types.ts'
@@ -13,6 +14,8 @@ export interface ChunkSource {
   /** Writes a row into the table for signals, in a transaction of its own. */
   insertSignal(signal: Signal): Promise<void>
   deleteSignal(id: string): Promise<void>
+  /** A table as it is now. */
+  describe(name: string): Promise<DescribedTable>
   /** The next rows as they are now; null if there are none. Rejects with `TableLocked` instead of waiting for long. */
   readChunk(request: ChunkRequest): Promise<Chunk | null>
 }
@@ -35,6 +38,7 @@ export async function readNextChunk(
   source: ChunkSource,
   { config, log }: ChunkOptions,
 ): Promise<void> {
+  await snapshot.removals.prepare((name) => source.describe(name))
   const { table } = snapshot
   if (snapshot.request === null || performance.now() < snapshot.notBefore) return
   if (snapshot.wasTooEarly) await sleep(TOO_EARLY_MS)

@@ -1,4 +1,5 @@
 import type { Logger, SourceMap } from '@millrace/connect'
+import { Removals } from './removals.ts'
 import { type Signal, stoppedTables, type WantedTable, wantedTables, WINDOW_CLOSE, WINDOW_OPEN } from './signals.ts'
 import type { TableEvents } from './table-events.ts'
 import type { Operation, Row, Table } from './types.ts'
@@ -26,10 +27,14 @@ export interface ChunkRequest {
   readonly table: WantedTable
   readonly after: RowKey | null
   readonly until: RowKey | null
+  /** How many rows, instead of `incremental.snapshot.chunk.size`. */
+  readonly size?: number
 }
 
 /** The rows of a window that has closed, without those that were changed in it. */
 export interface ClosedWindow extends Pick<Chunk, 'path' | 'events'> {
+  /** The rows are keys that the table does not have. */
+  readonly isRemoval?: boolean
   /** `progress` is that of the offset of the row. */
   readonly rows: readonly { readonly row: Row; readonly progress: SourceMap }[]
 }
@@ -70,6 +75,7 @@ const RECENT_TRANSACTIONS = 10_000
  * | `stop-snapshot`, or the table cannot be read | the table is left out |
  */
 export class IncrementalSnapshot {
+  readonly removals: Removals
   private readonly log: Logger
   private state: State
   private window: Window | null = null
@@ -86,6 +92,7 @@ export class IncrementalSnapshot {
   constructor(offset: SourceMap, log: Logger) {
     this.state = stateOf(offset)
     this.log = log
+    this.removals = new Removals(log)
   }
 
   /** The fields that offsets have now, so that a restart goes on here; none if nothing is to be read. */
@@ -109,7 +116,7 @@ export class IncrementalSnapshot {
   /** Follows a signal. `known` are the tables that the connector reads: only `execute-snapshot` needs them. Returns the rows to write before it, if it closes their window. */
   signal(signal: Signal, known: readonly string[]): ClosedWindow | null {
     try {
-      return this.follow(signal, known)
+      return Removals.follows(signal) ? this.remove(signal) : this.follow(signal, known)
     } catch (error) {
       this.log.warn({ signal: signal.id, type: signal.type, reason: (error as Error).message }, 'a signal was ignored')
       return null
@@ -141,6 +148,7 @@ export class IncrementalSnapshot {
     operation: Operation,
     { before, after }: { readonly before: Row | null; readonly after: Row | null },
   ): void {
+    this.removals.written(path, after)
     const { window } = this
     if (window === null || !window.isOpen || !isSame(window.chunk.path, path)) return
     if (operation === 't') window.rows.clear()
@@ -152,6 +160,7 @@ export class IncrementalSnapshot {
 
   /** A table may have other columns from now on. Rows that were read before are read again. */
   altered(path: Table['path']): void {
+    this.removals.altered(path)
     if (this.window !== null && isSame(this.window.chunk.path, path)) this.window = null
   }
 
@@ -178,6 +187,13 @@ export class IncrementalSnapshot {
       default:
         throw new Error('its type is unknown')
     }
+  }
+
+  private remove(signal: Signal): ClosedWindow | null {
+    const removed = this.removals.signal(signal)
+    if (removed === null) return null
+    const rows = removed.rows.map((row) => ({ row, progress: this.progress }))
+    return { path: removed.table.path, events: removed.events, rows, isRemoval: true }
   }
 
   private add(signal: Signal, known: readonly string[]): void {

@@ -10,6 +10,8 @@ export class TableEvents {
   readonly topic: string
   /** The names of the columns whose values records have, and those of the key. A connector need not read the others. */
   readonly columns: ReadonlySet<string>
+  /** The columns of the key of its records. */
+  readonly keyColumns: readonly Column[]
   private readonly settings: EventSettings
   private readonly name: string
   private readonly keyParts: readonly Part[]
@@ -27,7 +29,8 @@ export class TableEvents {
     this.name = table.path.join('.')
     this.topic = topicName([config['topic.prefix'], ...table.path].join(config['topic.delimiter']))
     this.columnCount = table.columns.length
-    this.keyParts = settings.keyOf(table).map((column) => this.partOf(column, column.schema))
+    this.keyColumns = settings.keyOf(table)
+    this.keyParts = this.keyColumns.map((column) => this.partOf(column, column.schema))
     this.keySchema = this.keyParts.length === 0 ? null : struct(this.schemaName('Key'), fieldsOf(this.keyParts))
     const included = table.columns.filter(({ name }) => settings.includesColumn([...table.path, name].join('.')))
     this.make(

@@ -40,6 +40,10 @@ class Rows implements ChunkSource {
     throw new Error('not used')
   }
 
+  async describe(): Promise<never> {
+    throw new Error('not used')
+  }
+
   async readChunk(request: ChunkRequest): Promise<Chunk | null> {
     this.requests.push(request)
     const { table, after } = request

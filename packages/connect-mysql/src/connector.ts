@@ -6,6 +6,7 @@ import { CONFIG, type MySqlConfig } from './config.ts'
 import { Database, DRIVER_KEYS, sslOptions } from './server/connection.ts'
 import { serverProblems } from './server/server-state.ts'
 import { MySqlTask } from './task.ts'
+import { MySqlVerifier } from './verify/verifier.ts'
 
 /** The changes of MySQL's tables as topics. It answers to the name, the settings and the offsets of Debezium's connector. */
 export const mysql = connector('mysql', ['MySqlConnector', 'io.debezium.connector.mysql.MySqlConnector'])
@@ -28,6 +29,7 @@ function connector(name: ConnectorName, aliases: readonly string[]): SourceConne
       if (table === undefined) positionOf(sourceOffset)
     },
     validate,
+    verifier: (context) => MySqlVerifier.open(name, context),
     createTask: () => new MySqlTask(name),
   }
 }

@@ -6,6 +6,7 @@ import { positionOf } from './replication/position.ts'
 import { closed, connect } from './server/connection.ts'
 import { identityRules } from './tables/replica-identity.ts'
 import { PostgresTask } from './task.ts'
+import { PostgresVerifier } from './verify/verifier.ts'
 
 /** Reads the rows of PostgreSQL and their changes into topics, in the format of Debezium. */
 export const postgres: SourceConnector<typeof CONFIG> = {
@@ -25,6 +26,7 @@ export const postgres: SourceConnector<typeof CONFIG> = {
     if (typeof server !== 'string') throw new Error('A partition of this connector is { "server": TOPIC_PREFIX }.')
     positionOf(sourceOffset)
   },
+  verifier: (context) => PostgresVerifier.open(context),
   createTask: () => new PostgresTask(),
 }
 

@@ -9,6 +9,7 @@ import type {
   SourceRemoval,
   TopicPartition,
 } from './record.ts'
+import type { SinkVerifier, SourceVerifier } from './verifier.ts'
 
 /** A configuration as Kafka Connect's REST API has it. */
 export type Properties = Readonly<Record<string, string>>
@@ -60,12 +61,16 @@ export interface SourceConnector<Keys extends ConfigKeys = ConfigKeys> extends C
   endsTransactions?(config: ConfigOf<Keys>): boolean
   /** Checks a position that a user sets through the REST API. Throws if the connector could not start there. */
   checkPosition?(position: SourcePosition): void
+  /** Lets `millrace connector verify` compare the tables with their topics. `offset` and `offsets` of the context follow the running tasks. */
+  verifier?(context: SourceContext<ConfigOf<Keys>>): Promise<SourceVerifier>
   createTask(): SourceTask<ConfigOf<Keys>>
 }
 
 /** Reads topics and writes to a system. */
 export interface SinkConnector<Keys extends ConfigKeys = ConfigKeys> extends ConnectorClass<Keys> {
   readonly kind: 'sink'
+  /** Lets `millrace connector verify` compare the topics with their tables. */
+  verifier?(context: TaskContext<ConfigOf<Keys>>): Promise<SinkVerifier>
   createTask(): SinkTask<ConfigOf<Keys>>
 }
 

@@ -52,5 +52,21 @@ export { withoutPasswords } from './settings/hidden-values.ts'
 export { missingNames } from './settings/missing-names.ts'
 export { readWorkerConfig } from './settings/worker-config.ts'
 export type { ReadWorkerConfig, WorkerConfig } from './settings/worker-config.ts'
+export type {
+  Cell,
+  ComparedColumn,
+  KeyedRow,
+  KeyWatch,
+  OpenSourceTable,
+  RowChange,
+  RowImage,
+  SinkChange,
+  SinkVerifier,
+  SourceRow,
+  SourceTable,
+  SourceVerifier,
+  Wait,
+} from './verifier.ts'
+export type { Differences, TableReport, VerifyLine, VerifyProgress, VerifyReport } from './verify/report.ts'
 export { startWorker } from './worker/worker.ts'
 export type { Worker, WorkerOptions } from './worker/worker.ts'

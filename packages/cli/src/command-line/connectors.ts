@@ -22,7 +22,9 @@ function withWorker(command: Command): Command {
 }
 
 export function addConnector(program: Command): void {
-  const connector = program.command('connector').description('create, show, restart, pause and delete connectors')
+  const connector = program
+    .command('connector')
+    .description('create, show, restart, pause, verify and delete connectors')
   const load = () => import('../commands/connector.ts')
   withWorker(connector.command('list'))
     .description('list the connectors, with what they do and their errors')
@@ -39,6 +41,11 @@ export function addConnector(program: Command): void {
     .description('start a connector and its tasks again')
     .option('--only-failed', 'restart only what has failed')
     .action(async (name, options) => (await load()).restartConnector(name, options))
+  withWorker(connector.command('verify <name>'))
+    .description('compare topics and tables; exit code 1 if keys differ, 3 if something could not be verified')
+    .option('--repair', 'let a source correct the keys that differ in its topics')
+    .option('--timeout <seconds>', 'how long to wait for a connector that stands still; default 60')
+    .action(async (name, options) => (await import('../commands/connector-verify.ts')).verifyConnector(name, options))
   const actions = {
     pause: 'let a connector rest; its tasks keep their place',
     resume: 'let a paused or stopped connector go on',

@@ -208,10 +208,22 @@ interface Question {
   readonly method?: string
   readonly path: string
   readonly body?: object
+  readonly signal?: AbortSignal
 }
 
 /** Asks the REST API. Throws `MillraceError` with the words of the worker. */
-async function ask<T>({ url }: WorkerOptions, { method = 'GET', path, body }: Question): Promise<T> {
+async function ask<T>(options: WorkerOptions, question: Question): Promise<T> {
+  return (await jsonOf(await request(options, question))) as T
+}
+
+async function jsonOf(answer: Response): Promise<unknown> {
+  const text = await answer.text()
+  return text === '' ? null : JSON.parse(text)
+}
+
+/** Resolves with an answer whose body is not read yet. Throws `MillraceError` with the words of the worker. */
+export async function request({ url }: WorkerOptions, question: Question): Promise<Response> {
+  const { method = 'GET', path, body, signal = AbortSignal.timeout(TIMEOUT_MS) } = question
   const base = url.includes('://') ? url : `http://${url}`
   if (!URL.canParse(base))
     throw new UsageError(`--url: "${url}" is no address`, 'Use the address of a worker, such as http://127.0.0.1:8083.')
@@ -219,7 +231,7 @@ async function ask<T>({ url }: WorkerOptions, { method = 'GET', path, body }: Qu
   const login = loginInUrl(parsed)
   const init = {
     method,
-    signal: AbortSignal.timeout(TIMEOUT_MS),
+    signal,
     headers: {
       ...(login !== null && { authorization: `Basic ${Buffer.from(login).toString('base64')}` }),
       ...(body !== undefined && { 'content-type': 'application/json' }),
@@ -234,9 +246,8 @@ async function ask<T>({ url }: WorkerOptions, { method = 'GET', path, body }: Qu
       fix: 'Start one with millrace dev --connect, or give the address of a worker with --url.',
     })
   })
-  const text = await answer.text()
-  const json = (text === '' ? null : JSON.parse(text)) as T & { readonly message?: string }
-  if (answer.ok) return json
+  if (answer.ok) return answer
+  const json = (await jsonOf(answer)) as { readonly message?: string } | null
   throw new MillraceError('REQUEST_REFUSED', json?.message ?? `The worker answered with status ${answer.status}.`, {
     ...(answer.status === 404 && { fix: 'List the connectors: millrace connector list.' }),
     ...(answer.status === 401 && { fix: 'Give a user with --url http://USER:PASSWORD@HOST:PORT.' }),

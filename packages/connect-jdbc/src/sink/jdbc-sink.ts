@@ -3,6 +3,7 @@ import { addressOf, loginProblems } from '../connection-config.ts'
 import { Session } from '../database/session.ts'
 import { RecordWriter } from './record-writer.ts'
 import { SINK_KEYS, type SinkConfig, sinkConnection, sinkProblems, sinkSettings } from './sink-config.ts'
+import { JdbcVerifier } from './verifier.ts'
 
 /** Writes topics into tables of PostgreSQL, MySQL, MariaDB and SQLite. It understands the settings of Confluent's and Debezium's JDBC sinks. */
 export const jdbcSink: SinkConnector<typeof SINK_KEYS> = {
@@ -19,6 +20,7 @@ export const jdbcSink: SinkConnector<typeof SINK_KEYS> = {
     const problems = sinkProblems(config, properties)
     return problems.length > 0 ? problems : loginProblems(sinkConnection(config))
   },
+  verifier: (context) => JdbcVerifier.open(context),
   createTask: () => new JdbcSinkTask(),
 }
 

@@ -164,7 +164,7 @@ export class Tables {
 }
 
 /** The columns of MySQL and SQLite have no upper and lower case. In PostgreSQL they do, but hardly ever two that differ in nothing else. */
-function columnNamed(columns: readonly Column[], name: string): Column | null {
+export function columnNamed(columns: readonly Column[], name: string): Column | null {
   const exact = columns.find((column) => column.name === name)
   if (exact !== undefined) return exact
   const [one, ...others] = columns.filter((column) => column.name.toLowerCase() === name.toLowerCase())

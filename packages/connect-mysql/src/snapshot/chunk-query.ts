@@ -1,7 +1,7 @@
 import type { ChunkRequest, RowKey } from '@millrace/change-events'
 import { parseType } from '../tables/sql-type.ts'
 import { quotedName } from '../tables/catalog.ts'
-import type { ColumnShape } from '../tables/shape.ts'
+import type { ColumnShape, TableShape } from '../tables/shape.ts'
 import { columnsOf } from './columns.ts'
 
 /** How a column of a key is read as text, and compared with it again. */
@@ -35,6 +35,13 @@ function keyColumn({ name, type }: ColumnShape): KeyColumn {
   if (kind === 'float') return { compared: column, text: `${column} + 0E0`, literal: numberLiteral }
   if (BYTES.test(kind)) return { compared: column, text: `HEX(${column})`, literal: (value) => hexOf(value, 'hex') }
   return { compared: column, text: column, literal: (value) => `_utf8mb4 ${hexOf(value, 'utf8')}` }
+}
+
+/** A condition for the rows with these keys. */
+export function amongKeys({ columns, key }: TableShape, keys: readonly RowKey[]): string {
+  const parts = key.flatMap((name) => columns.find((column) => column.name === name) ?? []).map(keyColumn)
+  const rows = keys.map((values) => `(${parts.map(({ literal }, at) => literal(values[at] ?? '')).join()})`)
+  return `(${parts.map(({ compared }) => compared).join()}) IN (${rows.join()})`
 }
 
 /** The statements that read a table in the order of some of its columns. The server compares their values. */

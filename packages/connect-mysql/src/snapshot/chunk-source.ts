@@ -5,6 +5,7 @@ import {
   chunkColumns,
   type ChunkRequest,
   type ChunkSource,
+  type DescribedTable,
   type RowKey,
   type Signal,
 } from '@millrace/change-events'
@@ -42,6 +43,11 @@ export class MySqlChunks implements ChunkSource {
     await this.parts.database.rows(`DELETE FROM ${this.signals} WHERE id = ?`, [id])
   }
 
+  async describe(name: string): Promise<DescribedTable> {
+    const { path, shape, events, values } = await this.opened(name)
+    return { table: { path, columns: values.map(({ column }) => column), key: shape.key }, events }
+  }
+
   async readChunk(request: ChunkRequest): Promise<Chunk | null> {
     const table = await this.opened(request.table.name)
     const { path, shape, events, values } = table
@@ -50,7 +56,7 @@ export class MySqlChunks implements ChunkSource {
     const query = new ChunkQuery({ path, columns: shape.columns }, order, request)
     const until = request.until ?? (await this.highestKey(query))
     if (until === null) return null
-    const size = this.parts.context.config['incremental.snapshot.chunk.size']
+    const size = request.size ?? this.parts.context.config['incremental.snapshot.chunk.size']
     const { rows, isCut } = await this.rowsOf(table, query.rows(until, size), order.length)
     return rows.length === 0 ? null : { path, events, identity, rows, until, isLast: !isCut && rows.length < size }
   }

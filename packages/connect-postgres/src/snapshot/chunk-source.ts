@@ -4,6 +4,7 @@ import {
   chunkColumns,
   type ChunkRequest,
   type ChunkSource,
+  type DescribedTable,
   type RowKey,
   type Signal,
   type TableEvents,
@@ -59,6 +60,10 @@ export class PostgresChunks implements ChunkSource {
     await asked(this.parts.sql.query(`DELETE FROM ${this.signals} WHERE id = $1`, [id]))
   }
 
+  describe(name: string): Promise<DescribedTable> {
+    return asked(this.opened(this.parts.sql, name))
+  }
+
   readChunk(request: ChunkRequest): Promise<Chunk | null> {
     return asked(this.readUnlessLocked(this.parts.sql, request))
   }
@@ -84,7 +89,7 @@ export class PostgresChunks implements ChunkSource {
     const mayLack = await unseenTransactions(sql)
     const until = request.until ?? (await highestKey(sql, query))
     if (until === null) return null
-    const size = this.parts.context.config['incremental.snapshot.chunk.size']
+    const size = request.size ?? this.parts.context.config['incremental.snapshot.chunk.size']
     const names = table.columns.map(({ name }) => name)
     const { rows, isLast } = await this.rowsOf(sql, query.rows(names, until, size), { open, keys: order.length, size })
     return rows.length === 0 ? null : { path: table.path, events, identity, rows, until, isLast, mayLack }

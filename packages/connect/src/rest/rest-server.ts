@@ -18,6 +18,7 @@ import { addLoggerRoutes } from './logger-routes.ts'
 import { addOffsetRoutes } from './offset-routes.ts'
 import { addPluginRoutes } from './plugin-routes.ts'
 import { RestError } from './rest-error.ts'
+import { addVerifyRoutes } from './verify-routes.ts'
 import { addWorkerRoutes } from './worker-routes.ts'
 
 /** Marks a request that another worker has passed on, so that it does not go round in circles. */
@@ -200,7 +201,7 @@ interface Listener {
   readonly routes: readonly ((place: RoutePlace) => void)[]
 }
 
-const ROUTES = [addWorkerRoutes, addPluginRoutes, addConnectorRoutes, addOffsetRoutes]
+const ROUTES = [addWorkerRoutes, addPluginRoutes, addConnectorRoutes, addOffsetRoutes, addVerifyRoutes]
 
 /** As in Kafka Connect, log levels are only at `admin.listeners` if the settings have these. */
 function listenersOf({ listeners, 'admin.listeners': admin }: RestWorker['config']): readonly Listener[] {

@@ -20,7 +20,7 @@ export interface RestWorker {
   /** For the cluster with the topics of the workers. */
   readonly client: Client
   /** For the topics and groups of connectors. */
-  readonly clients: { readonly admin: Client }
+  readonly clients: { readonly admin: Client; readonly consumer: Client }
   readonly configs: ConfigStore
   readonly statuses: StatusStore
   readonly offsets: OffsetStore

@@ -1,0 +1,131 @@
+import { createInterface } from 'node:readline'
+import { Readable } from 'node:stream'
+import { commandText, MillraceError } from '@millrace/base'
+import type { Differences, TableReport, VerifyLine, VerifyProgress, VerifyReport } from '@millrace/connect'
+import { commandProcess } from '../command-process.ts'
+import { report as reportError, UsageError } from '../failure.ts'
+import { counted, print, printError, printJson, printTable, shown } from '../output.ts'
+import { request, type WorkerOptions } from './connector.ts'
+
+export interface VerifyOptions extends WorkerOptions {
+  readonly repair?: boolean
+  readonly timeout?: string
+}
+
+/** 1 says that keys differ, and nothing else. */
+const EXIT_CODES = { equal: 0, different: 1, incomplete: 3 } as const
+/** The worker sends a line each second. */
+const SILENCE_MS = 90_000
+const PROGRESS_MS = 5_000
+const NAMED_UNVERIFIED = 5
+
+/** Compares the topics of a connector with its tables, and names the keys that differ. */
+export async function verifyConnector(name: string, options: VerifyOptions): Promise<void> {
+  const { timeout } = options
+  if (timeout !== undefined && !(Number(timeout) > 0))
+    throw new UsageError(`--timeout: "${timeout}" is no number of seconds`, 'Use, for example, --timeout 300.')
+  try {
+    const report = await verified(name, options)
+    if (options.json === true) printJson(report)
+    else printReport(report, options)
+    commandProcess().exitCode = EXIT_CODES[report.result]
+  } catch (error) {
+    if (error instanceof UsageError) throw error
+    reportError(error)
+    commandProcess().exitCode = EXIT_CODES.incomplete
+  }
+}
+
+async function verified(name: string, options: VerifyOptions): Promise<VerifyReport> {
+  const { repair = false, timeout } = options
+  const query = new URLSearchParams({ repair: String(repair), ...(timeout !== undefined && { timeout }) })
+  const silence = new AbortController()
+  const timer = setTimeout(() => silence.abort(), SILENCE_MS)
+  const tell = progressPrinter()
+  try {
+    const path = `/connectors/${encodeURIComponent(name)}/verify?${query}`
+    const { body } = await request(options, { method: 'POST', path, signal: silence.signal })
+    for await (const line of linesOf(body)) {
+      timer.refresh()
+      if ('report' in line) return line.report
+      if ('error' in line)
+        throw new MillraceError('REQUEST_REFUSED', `The verification has failed: ${shown(line.error)}`)
+      tell(line.progress)
+    }
+  } finally {
+    clearTimeout(timer)
+  }
+  throw new MillraceError('UNREACHABLE', 'The worker stopped answering before the verification was complete.', {
+    fix: 'Look at the log of the worker, and run the command again.',
+  })
+}
+
+/** Ends when the connection does. */
+async function* linesOf(body: Response['body']): AsyncGenerator<VerifyLine> {
+  try {
+    for await (const text of createInterface({ input: Readable.from(body ?? []) })) yield JSON.parse(text) as VerifyLine
+  } catch {
+    // The caller says that the report is missing.
+  }
+}
+
+function progressPrinter(): (progress: VerifyProgress) => void {
+  let lastMs = Number.NEGATIVE_INFINITY
+  return ({ step, records, rows }) => {
+    if (performance.now() < lastMs + PROGRESS_MS) return
+    lastMs = performance.now()
+    printError(`${shown(step)} (${counted(records, 'record')} and ${counted(rows, 'row')} read)\n`)
+  }
+}
+
+function printReport(report: VerifyReport, { repair }: VerifyOptions): void {
+  const { connector, kind, result, tables, advice } = report
+  const rows = tables.map(({ table, rows: count, differences: { missing, surplus, changed }, unverified }) => {
+    const isWhole = unverified.some((one) => one.count === undefined)
+    const open = unverified.reduce((sum, one) => sum + (one.count ?? 0), 0)
+    return [table, ...[count, missing, surplus, changed].map(String), isWhole ? 'all' : String(open)]
+  })
+  if (rows.length > 0) printTable(['TABLE', 'ROWS', 'MISSING', 'SURPLUS', 'CHANGED', 'NOT VERIFIED'], rows)
+  for (const table of tables) {
+    const lines = detailsOf(table, kind === 'source' ? 'topic' : 'table')
+    if (lines.length > 0) print(`\n${shown(table.table)}\n${lines.map((line) => `  ${shown(line)}\n`).join('')}`)
+  }
+  print(`\n${SUMMARIES[result]}\n`)
+  for (const line of advice) print(`${shown(line)}\n`)
+  if (result === 'different' && kind === 'source' && repair !== true)
+    print(`Correct the topics: millrace connector verify ${commandText(connector)} --repair\n`)
+}
+
+const SUMMARIES = {
+  equal: 'Topics and tables are equal.',
+  different: 'Topics and tables differ.',
+  incomplete: 'No difference was found, but not everything could be verified.',
+} as const
+
+function detailsOf(
+  { differences, beforeRepair, unverified, newColumns }: TableReport,
+  copy: string,
+): readonly string[] {
+  const open = unverified.map(({ reason, count, keys = [] }) => {
+    if (count === undefined) return `not verified: ${reason}`
+    const some = `${keys.slice(0, NAMED_UNVERIFIED).join(' ')}${count > NAMED_UNVERIFIED ? ' …' : ''}`
+    return `${counted(count, 'key')} not verified: ${reason}: ${some}`
+  })
+  const left = Object.entries(newColumns).map(
+    ([name, count]) => `${name} was left out in ${counted(count, 'row')} whose last record does not have the column`,
+  )
+  const before =
+    beforeRepair === undefined ? [] : keyLines(beforeRepair, copy).map((line) => `before the repair: ${line}`)
+  return [...before, ...keyLines(differences, copy), ...open, ...left]
+}
+
+function keyLines({ missing, surplus, changed, keys }: Differences, copy: string): readonly string[] {
+  const words = { missing: `missing in the ${copy}`, surplus: `surplus in the ${copy}`, changed: 'changed' }
+  const lines = keys
+    .map(
+      ({ kind, key, columns }) => `${words[kind]}: ${key}${columns === undefined ? '' : ` in ${columns.join(', ')}`}`,
+    )
+    .toSorted(new Intl.Collator('en', { numeric: true }).compare)
+  const more = missing + surplus + changed - keys.length
+  return more > 0 ? [...lines, `and ${counted(more, 'further key')}`] : lines
+}

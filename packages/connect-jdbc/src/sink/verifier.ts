@@ -1,0 +1,187 @@
+import type { ComparedColumn, KeyedRow, SinkChange, SinkRecord, SinkVerifier, TaskContext } from '@millrace/connect'
+import { addressOf } from '../connection-config.ts'
+import {
+  type Column,
+  type Database,
+  type ReadValue,
+  type SqlValue,
+  type TableName,
+  tableSql,
+} from '../database/database.ts'
+import { Session } from '../database/session.ts'
+import { plainName } from '../database/table-name.ts'
+import { type ChangeEvent, changeEvent } from './change-event.ts'
+import { type Layout, type LayoutField, Layouts } from './layout.ts'
+import { type SinkConfig, sinkConnection, type SinkSettings, sinkSettings } from './sink-config.ts'
+import { type ToSql, toSql } from './sql-values.ts'
+import { TableNames } from './table-names.ts'
+import { columnNamed } from './tables.ts'
+import { cellOf, comparedColumn, isExact } from './compared-values.ts'
+
+interface Target {
+  readonly name: TableName
+  /** Null if the table does not exist. */
+  readonly columns: readonly Column[] | null
+  key: readonly Column[] | null
+  /** The columns that records have. The table may have others. */
+  readonly written: Set<Column>
+  /** Or why records with the layout cannot be compared. */
+  readonly bindings: WeakMap<Layout, Binding | string>
+  readonly shapes: Map<string, readonly ComparedColumn[]>
+}
+
+interface Binding {
+  readonly parts: readonly { readonly field: LayoutField; readonly column: Column; readonly convert: ToSql }[]
+  readonly columns: readonly ComparedColumn[]
+}
+
+const PAGE_ROWS = 1_000
+
+/** Works out what the sink does with records, and reads its tables. */
+export class JdbcVerifier implements SinkVerifier {
+  private readonly settings: SinkSettings
+  private readonly session: Session
+  private readonly database: Database
+  private readonly names: TableNames
+  private readonly layouts: Layouts
+  private readonly targets = new Map<string, Target>()
+
+  private constructor(settings: SinkSettings, session: Session, database: Database) {
+    this.settings = settings
+    this.session = session
+    this.database = database
+    this.names = new TableNames(settings)
+    this.layouts = new Layouts(settings)
+  }
+
+  static async open({ config, properties }: TaskContext<SinkConfig>): Promise<JdbcVerifier> {
+    const session = new Session(addressOf(sinkConnection(config)))
+    return new JdbcVerifier(sinkSettings(config, properties), session, await session.open())
+  }
+
+  async changesOf(record: SinkRecord): Promise<readonly SinkChange[]> {
+    const { deletes, truncates, keyMode, mode } = this.settings
+    const event = changeEvent(record.value)
+    const hasEffect = { write: true, delete: deletes, truncate: truncates, none: false }[event.operation]
+    const name = hasEffect ? this.names.of(record.topic, event.source) : null
+    if (name === null) return []
+    const table = plainName(name)
+    if (keyMode === 'none') return [{ kind: 'unknown', table, reason: 'its rows have no key (pk.mode=none)' }]
+    if (mode === 'update')
+      return [{ kind: 'unknown', table, reason: 'the topics do not say which rows it has (insert.mode=update)' }]
+    if (event.operation === 'truncate') return [{ kind: 'truncate', table }]
+    const target = this.targets.get(table) ?? (await this.describe(name))
+    const layout = this.layouts.of(record, event)
+    const binding = target.bindings.get(layout) ?? this.bind(target, layout)
+    target.bindings.set(layout, binding)
+    if (typeof binding === 'string') return [{ kind: 'unknown', table, reason: binding }]
+    return this.rowChanges({ record, event, table }, binding, layout.keyLength)
+  }
+
+  async *rows(table: string): AsyncGenerator<readonly KeyedRow[]> {
+    const target = this.targets.get(table)
+    const key = target?.key ?? null
+    if (target === undefined || key === null) throw new Error('no record tells its key')
+    const columns = [...new Set([...key, ...target.written])]
+    const compared = columns.map(comparedColumn)
+    for await (const page of this.pages(target.name, columns, key))
+      yield page.map((values) => {
+        const cells = columns.map((column, at) => cellOf(values[at] ?? null, column))
+        return { key: keyText(key, cells), row: { columns: compared, cells } }
+      })
+  }
+
+  close(): Promise<void> {
+    return this.session.close()
+  }
+
+  private rowChanges(
+    { record, event, table }: { readonly record: SinkRecord; readonly event: ChangeEvent; readonly table: string },
+    { parts, columns }: Binding,
+    keyLength: number,
+  ): readonly SinkChange[] {
+    const cells = parts.map(({ field, column, convert }) => cellOf(convert(field.of(record, event.row)), column))
+    const ofKey = parts.slice(0, keyLength)
+    const keyColumns = ofKey.map(({ column }) => column)
+    const key = keyText(keyColumns, cells)
+    if (event.operation === 'delete') return [{ kind: 'delete', table, key }]
+    const write: SinkChange = { kind: 'write', table, key, row: { columns, cells } }
+    const { before } = event
+    if (before === null || !this.settings.deletes) return [write]
+    const old = ofKey.map(({ field, column, convert }) => cellOf(convert(before[field.name]) ?? null, column))
+    const former = old.includes(null) ? key : keyText(keyColumns, old)
+    return former === key ? [write] : [{ kind: 'delete', table, key: former }, write]
+  }
+
+  private async describe(name: TableName): Promise<Target> {
+    const columns = await this.database.target(name)
+    const text = plainName(name)
+    const target = { name, columns, key: null, written: new Set<Column>(), bindings: new WeakMap(), shapes: new Map() }
+    this.targets.set(text, target)
+    return target
+  }
+
+  /** Fields without a column are left out: the column may have been dropped since. */
+  private bind(target: Target, { fields, keyLength }: Layout): Binding | string {
+    if (target.columns === null) return 'it does not exist'
+    const all = fields.map((field) => ({ field, column: columnNamed(target.columns ?? [], field.name) }))
+    const parts = all.flatMap(({ field, column }, at) =>
+      column === null || (column.isComputed === true && at >= keyLength)
+        ? []
+        : [{ field, column, convert: toSql(field.schema, column, this.settings.zone) }],
+    )
+    const lacking = all.slice(0, keyLength).find(({ column }) => column === null || !isExact(column))
+    if (lacking !== undefined) return `the column ${lacking.field.name} of the key is missing, or cannot be compared`
+    const key = parts.slice(0, keyLength).map(({ column }) => column)
+    target.key ??= key
+    if (key.length !== target.key.length || key.some((column, at) => column !== target.key?.[at]))
+      return 'its records have different keys'
+    for (const { column } of parts) target.written.add(column)
+    const shape = parts.map(({ column }) => column.name).join('\0')
+    const columns = target.shapes.get(shape) ?? parts.map(({ column }) => comparedColumn(column))
+    target.shapes.set(shape, columns)
+    return { parts, columns }
+  }
+
+  /** Reads range by range where the order of the key is that of its literals, and else in one query. */
+  private async *pages(
+    table: TableName,
+    columns: readonly Column[],
+    key: readonly Column[],
+  ): ReturnType<Database['read']> {
+    const { database } = this
+    const names = (some: readonly Column[]): string => some.map(({ name }) => database.quote(name)).join()
+    const select = `SELECT ${names(columns)} FROM ${tableSql(database, table)}`
+    if (!key.every(isOrdered)) return yield* database.read({ sql: select, columns, pageRows: PAGE_ROWS })
+    const notNull = key.map(({ name }) => `${database.quote(name)} IS NOT NULL`).join(' AND ')
+    for (let after = ''; ;) {
+      const sql = `${select} WHERE ${notNull}${after} ORDER BY ${names(key)} LIMIT ${PAGE_ROWS}`
+      const page: (readonly ReadValue[])[] = []
+      for await (const rows of database.read({ sql, columns, pageRows: PAGE_ROWS + 1 })) page.push(...rows)
+      yield page
+      if (page.length < PAGE_ROWS) return
+      after = ` AND (${this.isAfter(key, page.at(-1) ?? [])})`
+    }
+  }
+
+  /** `a >= 1 AND (a > 1 OR b > 2)`: all databases use an index for it. */
+  private isAfter([column, ...rest]: readonly Column[], [value = null, ...values]: readonly ReadValue[]): string {
+    if (column === undefined) return '1 = 0'
+    const typed: SqlValue = column.kind === 'integer' ? BigInt(String(value)) : value
+    const [name, literal] = [this.database.quote(column.name), this.database.defaultSql(typed, column)]
+    return `${name} >= ${literal} AND (${name} > ${literal} OR (${this.isAfter(rest, values)}))`
+  }
+}
+
+/** MySQL orders an ENUM by its numbers and compares it as text. It has the type `text`, and is never loose. */
+function isOrdered({ kind, type, isLoose }: Column): boolean {
+  return kind === 'integer' || type === 'uuid' || (kind === 'text' && (isLoose === true || type !== 'text'))
+}
+
+function keyText(key: readonly Column[], cells: readonly (string | null | false)[]): string {
+  const fields = key.map(({ name, kind }, at) => {
+    const cell = cells[at] ?? null
+    return `${JSON.stringify(name)}:${kind === 'integer' && /^-?\d+$/.test(String(cell)) ? cell : JSON.stringify(cell)}`
+  })
+  return `{${fields.join()}}`
+}

@@ -1,0 +1,113 @@
+import { decimalText, isDecimal, wholeNumber } from '../converters/decimal.ts'
+import { anyJson, decodeValue, encodeValue } from '../converters/json-values.ts'
+import { parseExactly } from '../converters/json-text.ts'
+import { isUnavailable } from '../record.ts'
+import { DATE, type Schema, TIME, TIMESTAMP } from '../schema.ts'
+import type { Cell, ComparedColumn } from '../verifier.ts'
+
+const DAY = 86_400_000_000_000n
+/** The nanoseconds in the unit of a type, and where they are counted from. */
+const TIMES: Readonly<Record<string, readonly [type: string, nanos: bigint]>> = {
+  [DATE]: ['timestamp', DAY],
+  [TIMESTAMP]: ['timestamp', 1_000_000n],
+  [TIME]: ['time', 1_000_000n],
+  'io.debezium.time.Date': ['timestamp', DAY],
+  'io.debezium.time.Timestamp': ['timestamp', 1_000_000n],
+  'io.debezium.time.MicroTimestamp': ['timestamp', 1_000n],
+  'io.debezium.time.NanoTimestamp': ['timestamp', 1n],
+  'io.debezium.time.Time': ['time', 1_000_000n],
+  'io.debezium.time.MicroTime': ['time', 1_000n],
+  'io.debezium.time.NanoTime': ['time', 1n],
+}
+const VARIABLE_DECIMAL = 'io.debezium.data.VariableScaleDecimal'
+
+/** Makes the cells of a column, so that a value has the same one after its column was widened. */
+export function cellMaker(schema: Schema | null): (value: unknown) => Cell {
+  const text = textMaker(schema)
+  return (value) => (value === null || value === undefined ? null : !isUnavailable(value) && text(value))
+}
+
+function textMaker(schema: Schema | null): (value: unknown) => string {
+  const [, nanos] = TIMES[schema?.name ?? ''] ?? []
+  if (nanos !== undefined) return (value) => String(BigInt(value as number) * nanos)
+  if (schema?.name === VARIABLE_DECIMAL)
+    return (given) => {
+      const { scale, value } = given as { readonly scale: number; readonly value: Uint8Array }
+      return withoutLastZeros(decimalText(value, scale))
+    }
+  if (schema !== null && isDecimal(schema)) return (value) => withoutLastZeros(String(value))
+  return (value) => {
+    if (typeof value !== 'object') return String(value)
+    return value instanceof Uint8Array ? Buffer.from(value).toString('base64') : anyJson(value)
+  }
+}
+
+function withoutLastZeros(decimal: string): string {
+  return decimal.includes('.') ? decimal.replace(/\.?0*$/, '') : decimal
+}
+
+/** Types whose cells are comparable have the same name. */
+export function typeOf(schema: Schema | null): string | null {
+  if (schema === null) return null
+  const [time] = TIMES[schema.name ?? ''] ?? []
+  if (time !== undefined) return time
+  if (schema.type.startsWith('int') || isDecimal(schema) || schema.name === VARIABLE_DECIMAL) return 'number'
+  if (schema.type === 'array') return `${schema.values?.name}${anyJson(schema.values?.parameters)}[]`
+  return schema.type.startsWith('float') ? 'float' : `${schema.type} ${schema.name ?? ''}`
+}
+
+/**
+ * Records without schemas do not tell that a column was altered since, and converters write the present default for a null. A difference that either would
+ * explain is not certain. `schema` is that of the column now, `decoded` what the converter keeps of it.
+ */
+export function doubtOf(name: string, schema: Schema, decoded: Schema | null): NonNullable<ComparedColumn['doubt']> {
+  const standard = schema.optional === true ? defaultCell(schema, decoded) : null
+  const isWidened = wideningOf(schema, decoded)
+  return (old, now) => {
+    if (old === null || now === null)
+      return now !== null && now === standard ? `${name} may have got its default after the last record` : null
+    return isWidened(old, now) ? `${name} may have been widened after the last record` : null
+  }
+}
+
+function defaultCell(schema: Schema, decoded: Schema | null): Cell {
+  if (schema.default === undefined) return null
+  const value = decoded === null ? decodeValue(null, parseExactly(encodeValue(schema, schema.default))) : schema.default
+  return cellMaker(decoded)(value)
+}
+
+const WHOLE = /^-?\d+$/
+const BASE64 = /^[\w+/]+=*$/
+
+function wideningOf(schema: Schema, decoded: Schema | null): (old: string, now: string) => boolean {
+  if (schema.type === 'string') return (old, now) => old.trimEnd() === now.trimEnd() || isSameDecimal(old, now)
+  if (decoded !== null && decoded.name === schema.name) return () => false
+  if (schema.type === 'float64') return (old, now) => Math.fround(Number(old)) === Number(now)
+  if (schema.name === VARIABLE_DECIMAL) return (old) => !old.startsWith('{')
+  if (isDecimal(schema))
+    return (old, now) => BASE64.test(now) && unscaled(old).some((one) => isScaled(one, unscaledBytes(now)))
+  const [, nanos] = TIMES[schema.name ?? ''] ?? []
+  if (nanos === undefined) return () => false
+  return (old, now) =>
+    WHOLE.test(old) &&
+    WHOLE.test(now) &&
+    [DAY, 1_000_000n, 1_000n].some((unit) => BigInt(old) * unit === BigInt(now) * nanos)
+}
+
+function isSameDecimal(old: string, now: string): boolean {
+  return /^-?\d+\.\d+$/.test(now) && withoutLastZeros(old) === withoutLastZeros(now)
+}
+
+/** The column was an integer, or a decimal in Base64. */
+function unscaled(text: string): readonly bigint[] {
+  return [...(WHOLE.test(text) ? [BigInt(text)] : []), ...(BASE64.test(text) ? [unscaledBytes(text)] : [])]
+}
+
+function unscaledBytes(base64: string): bigint {
+  return wholeNumber(decimalText(Buffer.from(base64, 'base64'), 0))
+}
+
+function isScaled(old: bigint, now: bigint): boolean {
+  const [short, long] = [String(old), String(now)]
+  return long.startsWith(short) && /^0*$/.test(long.slice(short.length))
+}

@@ -1,0 +1,133 @@
+import type { Cell, RowImage } from '../verifier.ts'
+
+/** Where a record is. */
+export interface RecordPlace {
+  /** Stands for a partition of a topic. */
+  readonly stream: number
+  readonly offset: number
+  /** It orders the records of different partitions. */
+  readonly timestamp: number
+}
+
+/** The row that the records of a key have built; null after a deletion. */
+export interface Version extends RecordPlace {
+  readonly row: RowImage | null
+}
+
+export type Verdict =
+  | { readonly kind: 'equal'; readonly newColumns: readonly string[] }
+  | { readonly kind: 'onlyInTable' | 'onlyInTopic' | 'changing' }
+  | { readonly kind: 'changed'; readonly columns: readonly string[] }
+  | { readonly kind: 'doubtful'; readonly reason: string }
+
+/** The last truncation of a table in each partition, before the table was read and since. */
+export interface Truncations {
+  readonly early: readonly RecordPlace[]
+  readonly late: readonly RecordPlace[]
+}
+
+const EQUAL: Verdict = { kind: 'equal', newColumns: [] }
+
+/**
+ * What one round knows of a key. It is told the records from before the table was read, then the row, then the records since. The row was read at some moment in
+ * between, so it must be one of the versions from the last early record on. If it is none, and there is no late record, the difference is certain.
+ */
+export class KeyHistory {
+  /** Null if the topic has no record of the key. */
+  version: Version | null = null
+  /** Of the row in the table. */
+  place: string | null = null
+  /** It was not equal in the last round. */
+  isSuspect = false
+  private readonly truncations: Truncations
+  private row: RowImage | null = null
+  private isRepeated = false
+  private verdict: Verdict | null = null
+
+  constructor(truncations: Truncations) {
+    this.truncations = truncations
+  }
+
+  early(next: Version): void {
+    const { version } = this
+    if (version !== null && version.stream !== next.stream && next.timestamp < version.timestamp) return
+    this.version = next.row?.cells.includes(false) ? { ...next, row: completed(next.row, version?.row ?? null) } : next
+  }
+
+  read(row: RowImage, place: string | null): void {
+    this.isRepeated = this.row !== null
+    this.row = row
+    this.place = place
+  }
+
+  late(next: Version): void {
+    this.verdict ??= this.firstVerdict()
+    this.early(next)
+    if (this.verdict.kind === 'equal') return
+    const verdict = compared(this.version?.row ?? null, this.row)
+    this.verdict = verdict.kind === 'equal' || verdict.kind === 'doubtful' ? verdict : this.unsettled(this.verdict)
+  }
+
+  judge(): Verdict {
+    if (this.isRepeated) return { kind: 'doubtful', reason: 'several rows of the table have the same key' }
+    const verdict = this.verdict ?? this.firstVerdict()
+    if (this.truncations.late.length === 0 || verdict.kind === 'equal') return verdict
+    return this.row === null ? EQUAL : this.unsettled(verdict)
+  }
+
+  private unsettled(verdict: Verdict): Verdict {
+    return verdict.kind === 'doubtful' ? verdict : { kind: 'changing' }
+  }
+
+  private firstVerdict(): Verdict {
+    const { version, row } = this
+    if (version === null || version.row === null) return compared(null, row)
+    let order = -1
+    for (const truncation of this.truncations.early) order = Math.max(order, orderOf(truncation, version))
+    // Nothing orders the records of two partitions within one millisecond: either order counts.
+    const isGone = order > 0 || (order === 0 && row === null)
+    return compared(isGone ? null : version.row, row)
+  }
+}
+
+function orderOf(one: RecordPlace, other: RecordPlace): number {
+  return Math.sign(one.stream === other.stream ? one.offset - other.offset : one.timestamp - other.timestamp)
+}
+
+function cellOf(row: RowImage | null, name: string): Cell | undefined {
+  return row?.cells[row.columns.findIndex((column) => column.name === name)]
+}
+
+/** Takes the values that a record does not tell from the version before. */
+function completed({ columns, cells }: RowImage, before: RowImage | null): RowImage {
+  const known = (cell: Cell, at: number): Cell => {
+    const earlier = cell === false ? cellOf(before, columns[at]?.name ?? '') : cell
+    return earlier === undefined ? false : earlier
+  }
+  return { columns, cells: cells.map(known) }
+}
+
+/** Compares the columns that both have: a column may have been added or dropped since the record. */
+function compared(inTopic: RowImage | null, inTable: RowImage | null): Verdict {
+  if (inTopic === null) return inTable === null ? EQUAL : { kind: 'onlyInTable' }
+  if (inTable === null) return { kind: 'onlyInTopic' }
+  const [columns, newColumns]: [string[], string[]] = [[], []]
+  let reason: string | null = null
+  for (const [at, { name, type, doubt }] of inTable.columns.entries()) {
+    const place = inTopic.columns[at]?.name === name ? at : inTopic.columns.findIndex((one) => one.name === name)
+    const [old, now = null] = [inTopic.cells[place], inTable.cells[at]]
+    if (old === now) continue
+    const oldType = inTopic.columns[place]?.type ?? type
+    if (old === undefined) newColumns.push(name)
+    else if (old === false) reason ??= `the topic has only a placeholder for the large value of ${name}`
+    else if (oldType !== type) reason ??= `the type or default of ${name} has changed since the last record`
+    else {
+      const why = now === false ? null : (doubt?.(old, now) ?? null)
+      if (why === null) columns.push(name)
+      reason ??= why
+    }
+  }
+  if (columns.length > 0) return { kind: 'changed', columns }
+  if (newColumns.length === inTable.columns.length) reason = 'the last record has none of the columns of the table'
+  return reason === null ? { kind: 'equal', newColumns } : { kind: 'doubtful', reason }
+}

@@ -1,0 +1,89 @@
+import type { Data } from '../record.ts'
+import type { KeyWatch } from '../verifier.ts'
+import type { Comparison } from './comparison.ts'
+import type { Session } from './session.ts'
+import type { FollowedTable, SourceSides } from './source-sides.ts'
+
+/** With more keys to read again the whole table is read: each order is in every offset until it is done. */
+const MOST_PLACES = 2_000
+/** So many keys are removed in one attempt. */
+const MOST_REMOVALS = 100_000
+
+interface Work {
+  /** Null for all rows. */
+  places: string[] | null
+  readonly surplus: Set<string>
+}
+
+/** Lets the task of a source correct its topics. Only the task writes, in the order of the database's log, so that no newer change is undone. */
+export class Repair {
+  readonly advice = new Set<string>()
+  private readonly session: Session
+  private readonly sides: SourceSides
+  private readonly comparison: Comparison
+
+  constructor(session: Session, sides: SourceSides, comparison: Comparison) {
+    this.session = session
+    this.sides = sides
+    this.comparison = comparison
+  }
+
+  /** Repairs the suspects of the last round. Resolves with whether anything was ordered, when it is in the topics. */
+  async attempt(): Promise<boolean> {
+    const works = await this.collect()
+    if (works.size === 0 || !(await this.isDelivered())) return false
+    for (const [name, { places, surplus }] of works) {
+      const table = this.sides.followed.get(name) as FollowedTable
+      this.session.step(`repairing ${name}`)
+      if (surplus.size > 0) await this.remove(table, works)
+      if (places?.length !== 0) await table.open.reread(places)
+      if (!(await this.isDelivered())) break
+    }
+    return true
+  }
+
+  private async collect(): Promise<ReadonlyMap<string, Work>> {
+    const works = new Map<string, Work>()
+    let removals = 0
+    for await (const suspects of this.comparison.suspects())
+      for (const { table, key, place, isOnlyInTopic } of suspects) {
+        if (place === null && !(isOnlyInTopic && removals++ < MOST_REMOVALS)) continue
+        const work = works.get(table) ?? { places: [], surplus: new Set() }
+        works.set(table, work)
+        if (place === null) work.surplus.add(key)
+        else if (work.places !== null && work.places.push(place) > MOST_PLACES) work.places = null
+      }
+    return works
+  }
+
+  /**
+   * A surplus key may have been inserted since it was judged. If that was before the task began to watch, the topic has the record by the time the task has passed
+   * the order. If it was later, the task knows.
+   */
+  private async remove({ name, open, format }: FollowedTable, works: ReadonlyMap<string, Work>): Promise<void> {
+    const watch: KeyWatch = await open.watch()
+    try {
+      if (!(await this.isDelivered())) return
+      await this.comparison.follow((table, key) => {
+        if (key === null) works.get(table)?.surplus.clear()
+        else works.get(table)?.surplus.delete(key)
+      })
+      const keys: Data[] = []
+      for (const key of works.get(name)?.surplus ?? []) {
+        const found = await format.sourceKeyOf(key, open)
+        if (found === null)
+          this.advice.add(`Some keys of ${name} do not fit its present key. Write tombstones for them.`)
+        else keys.push(found)
+      }
+      await watch.remove(keys)
+    } finally {
+      if (!this.session.signal.aborted) await watch.end()
+    }
+  }
+
+  private async isDelivered(): Promise<boolean> {
+    const reason = await this.sides.topicsCaughtUp()
+    if (reason !== null) this.advice.add(`The repair is not complete, because ${reason}. Run it again later.`)
+    return reason === null
+  }
+}

@@ -1,0 +1,136 @@
+import { hash } from 'node:crypto'
+import type { Cell, ComparedColumn, KeyedRow, RowImage } from '../verifier.ts'
+import { KeyHistory, type RecordPlace, type Truncations, type Verdict, type Version } from './key-history.ts'
+import { Spill, type SpillOptions } from './spill.ts'
+
+/** A row of a table, with the text by which a source finds it again. */
+export interface TableRow extends KeyedRow {
+  readonly place?: string
+}
+
+/** What a round has found out about a key. */
+export interface Judged {
+  readonly table: string
+  readonly key: string
+  readonly verdict: Verdict
+  readonly version: Version | null
+  readonly place: string | null
+}
+
+/** Longer values are replaced by their SHA-256, which has 44 characters. */
+const LONGEST_CELL = 43
+
+/** Gives numbers to what many lines share. */
+class Numbers<Thing> {
+  readonly all: Thing[] = []
+  private readonly numbers = new Map<Thing, number>()
+
+  of(thing: Thing): number {
+    const known = this.numbers.get(thing)
+    if (known !== undefined) return known
+    this.numbers.set(thing, this.all.length)
+    return this.all.push(thing) - 1
+  }
+}
+
+/** Writes rows as arrays for JSON, and reads them back. */
+export class RowCodec {
+  readonly tables = new Numbers<string>()
+  private readonly shapes = new Numbers<readonly ComparedColumn[]>()
+
+  pack(row: RowImage | null): PackedRow {
+    return row === null ? null : [this.shapes.of(row.columns), row.cells.map(digest)]
+  }
+
+  unpack(row: PackedRow): RowImage | null {
+    return row === null ? null : { columns: this.shapes.all[row[0]] ?? [], cells: row[1] }
+  }
+}
+
+export type PackedRow = readonly [shape: number, cells: readonly Cell[]] | null
+
+function digest(cell: Cell): Cell {
+  if (typeof cell !== 'string' || cell.length <= LONGEST_CELL || cell.startsWith(DIGEST)) return cell
+  return DIGEST + hash('sha256', cell, 'base64')
+}
+
+/** Marks a value that is a digest already, so that a row can be packed again. No text of a real row begins with this noncharacter. */
+const DIGEST = '\uFFFF'
+
+type Line =
+  | readonly [key: string, table: number, kind: 'early' | 'late', PackedRow, stream: number, number, number]
+  | readonly [key: string, table: number, kind: 'row', PackedRow, place: string | null]
+  | readonly [key: string, table: number, kind: 'suspect']
+
+/** Collects records and rows in a spill, and then judges key by key. */
+export class Round {
+  private readonly codec: RowCodec
+  private readonly spill: Spill
+
+  constructor(codec: RowCodec, options: SpillOptions) {
+    this.codec = codec
+    this.spill = new Spill(options)
+  }
+
+  record(kind: 'early' | 'late', { table, key }: Pick<Judged, 'table' | 'key'>, version: Version): void {
+    const { row, stream, offset, timestamp } = version
+    this.add([key, this.codec.tables.of(table), kind, this.codec.pack(row), stream, offset, timestamp])
+  }
+
+  row(table: string, { key, row, place }: TableRow): void {
+    this.add([key, this.codec.tables.of(table), 'row', this.codec.pack(row), place ?? null])
+  }
+
+  /** Takes over a key from the round before. */
+  suspect(judged: Judged): void {
+    this.add([judged.key, this.codec.tables.of(judged.table), 'suspect'])
+    if (judged.version !== null) this.record('early', judged, judged.version)
+  }
+
+  drain(): Promise<void> {
+    return this.spill.drain()
+  }
+
+  close(): Promise<void> {
+    return this.spill.close()
+  }
+
+  /** The verdicts of all keys, or only of the suspects, bucket by bucket. */
+  async *judge(truncationsOf: (table: string) => Truncations, which: 'all' | 'suspects'): AsyncGenerator<Judged[]> {
+    const names = this.codec.tables.all
+    const truncations = names.map((table) => truncationsOf(table))
+    for await (const bucket of this.spill.take((line) => (JSON.parse(line) as Line)[0])) {
+      const tables = new Map<number, Map<string, KeyHistory>>()
+      for await (const lines of bucket.read())
+        for (const text of lines) {
+          const line = JSON.parse(text) as Line
+          const [key, table] = line
+          const keys = tables.get(table) ?? new Map<string, KeyHistory>()
+          const history = keys.get(key) ?? new KeyHistory(truncations[table] as Truncations)
+          tables.set(table, keys.set(key, history))
+          this.tell(history, line)
+        }
+      const judged: Judged[] = []
+      for (const [number, keys] of tables)
+        for (const [key, history] of keys) {
+          const { version, place, isSuspect } = history
+          if (which === 'all' || isSuspect)
+            judged.push({ table: names[number] as string, key, verdict: history.judge(), version, place })
+        }
+      yield judged
+    }
+  }
+
+  private tell(history: KeyHistory, line: Line): void {
+    if (line[2] === 'suspect') history.isSuspect = true
+    else if (line[2] === 'row') history.read(this.codec.unpack(line[3]) as RowImage, line[4])
+    else {
+      const place: RecordPlace = { stream: line[4], offset: line[5], timestamp: line[6] }
+      history[line[2]]({ ...place, row: this.codec.unpack(line[3]) })
+    }
+  }
+
+  private add(line: Line): void {
+    this.spill.add(line[0], JSON.stringify(line))
+  }
+}

@@ -1,0 +1,121 @@
+import type { ConsumedRecord } from '@millrace/client'
+import type { SinkOffset } from '../record.ts'
+import type { ConversionParts } from '../tasks/conversion-parts.ts'
+import { transformed } from '../transforms/chain.ts'
+import type { SinkChange, SinkVerifier } from '../verifier.ts'
+import type { Sides, TopicChange } from './comparison.ts'
+import type { Judged, TableRow } from './round.ts'
+import type { Session } from './session.ts'
+import { Topics } from './topics.ts'
+
+export interface SinkParts {
+  readonly verifier: SinkVerifier
+  readonly conversion: ConversionParts
+  readonly group: string
+  readonly reads: (topic: string) => boolean
+}
+
+/** The topics of a sink, and the tables that should have their rows. */
+export class SinkSides implements Sides {
+  readonly copy = 'table'
+  private readonly session: Session
+  private readonly parts: SinkParts
+  private readonly topics: Topics
+  private readonly topicsOfTables = new Map<string, Set<string>>()
+  private readonly problems = new Map<string, string>()
+  /** Behind the last record of each partition that does something to a table. */
+  private readonly ends = new Map<number, SinkOffset>()
+
+  constructor(session: Session, parts: SinkParts) {
+    this.session = session
+    this.parts = parts
+    this.topics = new Topics(session, parts.reads)
+  }
+
+  tables(): readonly string[] {
+    return [...new Set([...this.topicsOfTables.keys(), ...this.problems.keys()])]
+  }
+
+  problemOf(table: string): string | null {
+    return this.problems.get(table) ?? null
+  }
+
+  tablesCaughtUp(): Promise<string | null> {
+    return this.session.awaitConnector(async () => {
+      const committed = await this.session.clients.admin.admin.groups.offsets(this.parts.group)
+      const offsets = new Map(committed.map(({ topic, partition, offset }) => [`${topic} ${partition}`, offset]))
+      let behind = 0
+      for (const { topic, partition, offset } of this.ends.values())
+        behind += Math.max(0, offset - (offsets.get(`${topic} ${partition}`) ?? 0))
+      return behind === 0 ? null : `the connector is ${behind} offsets behind`
+    })
+  }
+
+  /** A sink stores only what is in its topics. */
+  topicsCaughtUp(): Promise<null> {
+    return Promise.resolve(null)
+  }
+
+  async *records(): AsyncGenerator<readonly TopicChange[]> {
+    for await (const records of this.topics.read()) {
+      const changes: TopicChange[] = []
+      for (const record of records) {
+        const { topic, partition, offset } = record
+        const at = this.topics.placeOf(record)
+        for (const change of await this.changesOf(record).catch((error: unknown) => this.failed(record, error))) {
+          if (change.kind === 'unknown') {
+            if (!this.problems.has(change.table)) this.problems.set(change.table, change.reason)
+            continue
+          }
+          this.topicsOfTables.set(change.table, (this.topicsOfTables.get(change.table) ?? new Set()).add(topic))
+          this.ends.set(at.stream, { topic, partition, offset: offset + 1 })
+          changes.push({ change, at })
+        }
+      }
+      yield changes
+    }
+  }
+
+  async *rows(table: string): AsyncGenerator<readonly TableRow[]> {
+    try {
+      for await (const rows of this.parts.verifier.rows(table)) {
+        this.session.step(`reading ${table}`)
+        this.session.counts.rows += rows.length
+        yield rows
+      }
+    } catch (error) {
+      this.problems.set(table, this.session.reasonOf(error))
+    }
+  }
+
+  doubtOf({ table, version }: Judged): string | null {
+    const topics = [...(this.topicsOfTables.get(table) ?? [])]
+    if (version === null && topics.some((topic) => this.topics.shortened.has(topic)))
+      return 'the topic has no record, but its oldest records were deleted'
+    return null
+  }
+
+  shown(_table: string, key: string): string {
+    return key
+  }
+
+  private async changesOf(record: ConsumedRecord): Promise<readonly SinkChange[]> {
+    const { converters, transforms } = this.parts.conversion
+    const { topic, partition, offset, timestamp } = record
+    const key = await converters.key.decode(topic, record.key, record.headers)
+    const value = await converters.value.decode(topic, record.value, record.headers)
+    const headers = []
+    for (const header of record.headers)
+      headers.push({ key: header.key, ...(await converters.header.decode(topic, header.value)) })
+    const source = { topic, partition }
+    const made = transformed(transforms, { topic, partition, offset, timestamp, key, value, headers, source })
+    return made === null ? [] : this.parts.verifier.changesOf(made)
+  }
+
+  /** The sink cannot have stored the record either, so the tables are compared without it. */
+  private failed({ topic, partition, offset }: ConsumedRecord, error: unknown): readonly SinkChange[] {
+    const reason = `offset ${offset} of partition ${partition} cannot be stored: ${this.session.reasonOf(error)}`
+    if ((error as { readonly retriable?: boolean }).retriable === true) throw error
+    return [{ kind: 'unknown', table: `topic ${topic}`, reason }]
+  }
+}

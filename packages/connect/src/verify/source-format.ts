@@ -1,0 +1,217 @@
+import type { ConsumedRecord } from '@millrace/client'
+import { isDecimal } from '../converters/decimal.ts'
+import { parseExactly } from '../converters/json-text.ts'
+import { anyJson, decodeValue } from '../converters/json-values.ts'
+import { type Data, NOTHING, type SourceRecord } from '../record.ts'
+import type { Schema } from '../schema.ts'
+import type { ConversionParts } from '../tasks/conversion-parts.ts'
+import { transformed } from '../transforms/chain.ts'
+import type { ConnectRecord, Fields } from '../transforms/transformation.ts'
+import type { Cell, ComparedColumn, KeyedRow, OpenSourceTable, RowChange, RowImage } from '../verifier.ts'
+import { cellMaker, doubtOf, typeOf } from './cells.ts'
+
+type Parts = Pick<ConversionParts, 'transforms' | 'converters'>
+
+interface Shape {
+  readonly columns: readonly ComparedColumn[]
+  readonly makers: readonly ((row: Fields) => Cell)[]
+}
+
+const CANNOT_FOLLOW = 'its transformations cannot be followed'
+
+/**
+ * How the rows of one table look in their topic. Rows of the table take the way of the connector's own records, through transformations and converters and back, so
+ * that both sides have lost the same. What the transformations do is found out by trying them on an example.
+ */
+export class SourceFormat {
+  readonly topic: string
+  /** Whether the deletion of a row leaves a record that says so. */
+  hasDeletions = false
+  private readonly table: string
+  private readonly parts: Parts
+  private readonly example: SourceRecord
+  private readonly isEnvelope: boolean
+  private readonly keyNames: readonly string[]
+  /** Fields that tell about the change instead of the row, such as `__op`. */
+  private metadata: ReadonlySet<string> = new Set()
+  private readonly shapes = new Map<string, Shape>()
+  private bySchema = new WeakMap<Schema, Shape>()
+
+  private constructor(table: string, parts: Parts, example: SourceRecord) {
+    this.table = table
+    this.parts = parts
+    this.example = example
+    const made = this.transform(example)
+    if (made === null) throw new Error('the transformations leave out its records')
+    if (made.key.value === null) throw new Error('its records have no key')
+    const fields = made.value.schema?.fields ?? []
+    this.topic = made.topic
+    this.isEnvelope = fields.some(({ name }) => name === 'op') && afterOf(made.value.schema)?.type === 'struct'
+    this.keyNames = Object.keys(fieldsIn(made.key.value))
+  }
+
+  /** Rejects with the reason if the topic cannot be compared with the table. */
+  static async of(table: string, open: OpenSourceTable, parts: Parts): Promise<SourceFormat> {
+    const format = new SourceFormat(table, parts, open.example)
+    await format.findMetadata()
+    for (const record of open.deletion()) {
+      const made = format.transform(record)
+      if (made?.topic === format.topic && format.rowIn(made.value) === null) format.hasDeletions = true
+    }
+    return format
+  }
+
+  /** What a record of the topic does; null if it names no row. */
+  async changeOf({ topic, key, value, headers }: ConsumedRecord): Promise<RowChange | null> {
+    const { table, parts } = this
+    const data = await parts.converters.value.decode(topic, value, headers)
+    if (this.isEnvelope && fieldsIn(data.value)['op'] === 't') return { kind: 'truncate', table }
+    if (key === null) return null
+    const text = keyText(await parts.converters.key.decode(topic, key, headers))
+    const row = this.rowIn(data)
+    if (row === null) return { kind: 'delete', table, key: text }
+    return { kind: 'write', table, key: text, row: this.imageOf(row, null) }
+  }
+
+  /** A row of the table as a consumer would get it; null if its key is not wanted. */
+  async rowOf(record: SourceRecord, wants: (key: string) => boolean): Promise<KeyedRow | null> {
+    const made = this.transform(record)
+    if (made?.topic !== this.topic) throw new Error(`${CANNOT_FOLLOW}: the topic depends on the row or the change`)
+    const key = keyText(await this.thereAndBack('key', made.key))
+    if (!wants(key)) return null
+    const row = this.rowIn(await this.thereAndBack('value', made.value))
+    if (row === null) throw new Error(`${CANNOT_FOLLOW}: a row has a record without a value`)
+    return { key, row: this.imageOf(row, this.isEnvelope ? afterOf(made.value.schema) : made.value.schema) }
+  }
+
+  /** The key of the connector that becomes a key of the topic; null if none is found. */
+  async sourceKeyOf(key: string, open: OpenSourceTable): Promise<Data | null> {
+    const schema = this.example.key?.schema ?? null
+    const values = parseExactly(key) as readonly unknown[]
+    // A decimal is text with its digits if the converter has schemas, and Base64 if it has none.
+    for (const hasDigits of [true, false])
+      try {
+        const fields = (schema?.fields ?? []).map(({ name, schema: own }, at) => {
+          return [name, hasDigits && isDecimal(own) ? values[at] : decodeValue(own, values[at])] as const
+        })
+        const candidate = { schema, value: Object.fromEntries(fields) }
+        const made = open.deletion(candidate).flatMap((record) => this.transform(record) ?? [])
+        if (made[0] !== undefined && keyText(await this.thereAndBack('key', made[0].key)) === key) return candidate
+      } catch {
+        // The values do not fit the key in this form.
+      }
+    return null
+  }
+
+  shown(key: string): string {
+    const values = decodeValue(null, parseExactly(key)) as readonly unknown[]
+    if (values.length !== this.keyNames.length) return key
+    return anyJson(new Map(this.keyNames.map((name, at) => [name, values[at]])))
+  }
+
+  private async findMetadata(): Promise<void> {
+    const one = await this.rowOf(this.example, () => true)
+    const other = await this.rowOf(asOtherChange(this.example), () => true)
+    if (one === null || one.key !== other?.key) throw new Error(`${CANNOT_FOLLOW}: the key depends on the change`)
+    const varying = one.row.columns.filter((_, at) => one.row.cells[at] !== other.row.cells[at])
+    if (varying.length === one.row.columns.length)
+      throw new Error(`${CANNOT_FOLLOW}: no field depends on the row alone`)
+    this.metadata = new Set(varying.map(({ name }) => name))
+    this.shapes.clear()
+    this.bySchema = new WeakMap()
+  }
+
+  private transform({ topic, key = NOTHING, value, headers = [] }: SourceRecord): ConnectRecord | null {
+    return transformed<ConnectRecord>(this.parts.transforms, { topic, key, value, headers })
+  }
+
+  private async thereAndBack(part: 'key' | 'value', data: Data): Promise<Data> {
+    const converter = this.parts.converters[part]
+    const encoded = await converter.encode(this.topic, data)
+    return converter.decode(this.topic, typeof encoded === 'string' ? Buffer.from(encoded) : encoded)
+  }
+
+  /** Null for a deletion. */
+  private rowIn({ schema, value }: Data): Data | null {
+    if (value === null || value === undefined) return null
+    const fields = fieldsIn(value)
+    if (!this.isEnvelope || !('op' in fields)) return fields['__deleted'] === 'true' ? null : { schema, value: fields }
+    const after = fields['after'] ?? null
+    return after === null || fields['op'] === 'd' ? null : { schema: afterOf(schema), value: after }
+  }
+
+  /** `before` is the schema that a row of the table had before the converter. */
+  private imageOf(row: Data, before: Schema | null): RowImage {
+    const schema = before ?? row.schema
+    let shape = schema === null ? undefined : this.bySchema.get(schema)
+    if (shape === undefined) {
+      shape = this.shapeOf(row, before)
+      if (schema !== null) this.bySchema.set(schema, shape)
+    }
+    return { columns: shape.columns, cells: shape.makers.map((make) => make(row.value as Fields)) }
+  }
+
+  private shapeOf({ schema, value }: Data, before: Schema | null): Shape {
+    const names = Object.keys(value as Fields)
+    const signature = schema === null && before === null ? names.join('\0') : anyJson([schema, before])
+    const known = this.shapes.get(signature)
+    if (known !== undefined) return known
+    const fields = (schema?.fields ?? names.map((name) => ({ name, schema: null }))).filter(
+      ({ name }) => !this.metadata.has(name),
+    )
+    const columns = fields.map(({ name, schema: own }): ComparedColumn => {
+      const original = before?.fields?.find((field) => field.name === name)?.schema
+      return { name, type: typeOf(own), ...(original !== undefined && { doubt: doubtOf(name, original, own) }) }
+    })
+    const makers = fields.map(({ name, schema: own }) => {
+      const make = cellMaker(own)
+      return (row: Fields): Cell => make(row[name])
+    })
+    this.shapes.set(signature, { columns, makers })
+    return { columns, makers }
+  }
+}
+
+function afterOf(envelope: Schema | null): Schema | null {
+  return envelope?.fields?.find(({ name }) => name === 'after')?.schema ?? null
+}
+
+/** `StringConverter` writes a struct as JSON. A single value is a field of its own. */
+function fieldsIn(value: unknown): Fields {
+  if (typeof value === 'string' && /^\{".*\}$/s.test(value))
+    try {
+      return decodeValue(null, parseExactly(value)) as Fields
+    } catch {
+      return { value }
+    }
+  const isStruct = typeof value === 'object' && value !== null && !Array.isArray(value) && !ArrayBuffer.isView(value)
+  return isStruct ? (value as Fields) : { value }
+}
+
+/** Without the names, so that a key stays the same when its column is renamed. */
+function keyText({ value }: Data): string {
+  return anyJson(Object.values(fieldsIn(value)))
+}
+
+/** What says which table a change is of. */
+const OF_TABLE: ReadonlySet<string> = new Set(['connector', 'name', 'db', 'schema', 'table', 'after'])
+
+/** The same row in a change event that differs in everything else. */
+function asOtherChange(record: SourceRecord): SourceRecord {
+  const { schema, value } = record.value
+  const event = schema === null ? {} : (otherValue(schema, value, OF_TABLE) as Fields)
+  return { ...record, value: { schema, value: { ...event, op: 'u' } } }
+}
+
+function otherValue(schema: Schema, value: unknown, kept: ReadonlySet<string>): unknown {
+  if (schema.type === 'struct') {
+    const fields = (schema.fields ?? []).map(({ name, schema: own }) => {
+      const old = (value as Fields | null)?.[name] ?? null
+      return [name, kept.has(name) && value !== null ? old : otherValue(own, old, kept)]
+    })
+    return Object.fromEntries(fields)
+  }
+  if (schema.type === 'string' || isDecimal(schema)) return value === '1' ? '2' : '1'
+  const others = { boolean: value !== true, bytes: Uint8Array.of(1), array: [], map: new Map() }
+  return schema.type in others ? others[schema.type as keyof typeof others] : Number(value ?? 0) + 1
+}

@@ -1,0 +1,126 @@
+import type { ConsumedRecord } from '@millrace/client'
+import type { ConversionParts } from '../tasks/conversion-parts.ts'
+import type { OpenSourceTable, SourceTable, SourceVerifier } from '../verifier.ts'
+import type { Sides, TopicChange } from './comparison.ts'
+import type { Judged, TableRow } from './round.ts'
+import type { Session } from './session.ts'
+import { SourceFormat } from './source-format.ts'
+import { Topics } from './topics.ts'
+
+/** A table with the way to its topic. */
+export interface FollowedTable {
+  readonly name: string
+  readonly open: OpenSourceTable
+  readonly format: SourceFormat
+}
+
+/** The tables of a source, and the topics that should have their rows. */
+export class SourceSides implements Sides {
+  readonly copy = 'topic'
+  readonly followed = new Map<string, FollowedTable>()
+  private readonly session: Session
+  private readonly verifier: SourceVerifier
+  private readonly topics: Topics
+  private readonly names: string[] = []
+  private readonly byTopic = new Map<string, FollowedTable>()
+  private readonly problems = new Map<string, string>()
+  private readonly withKeyless = new Set<string>()
+
+  private constructor(session: Session, verifier: SourceVerifier) {
+    this.session = session
+    this.verifier = verifier
+    this.topics = new Topics(session, (topic) => this.byTopic.has(topic))
+  }
+
+  static async of(session: Session, verifier: SourceVerifier, conversion: ConversionParts): Promise<SourceSides> {
+    const sides = new SourceSides(session, verifier)
+    // During a snapshot all rows would be suspects. If the connector stands still, the rounds say so.
+    await sides.topicsCaughtUp()
+    for (const table of await verifier.tables()) await sides.add(table, conversion)
+    return sides
+  }
+
+  tables(): readonly string[] {
+    return this.names
+  }
+
+  problemOf(table: string): string | null {
+    return this.problems.get(table) ?? null
+  }
+
+  async tablesCaughtUp(): Promise<string | null> {
+    return this.session.await(await this.verifier.visibility())
+  }
+
+  async topicsCaughtUp(): Promise<string | null> {
+    return this.session.awaitConnector(await this.verifier.delivery())
+  }
+
+  async *records(): AsyncGenerator<readonly TopicChange[]> {
+    for await (const records of this.topics.read()) {
+      const changes: TopicChange[] = []
+      for (const record of records) {
+        const { name, format } = this.byTopic.get(record.topic) as FollowedTable
+        if (this.problems.has(name)) continue
+        const change = await format.changeOf(record).catch((error: unknown) => this.unreadable(name, record, error))
+        if (change === null) this.withKeyless.add(name)
+        else changes.push({ change, at: this.topics.placeOf(record) })
+      }
+      yield changes
+    }
+  }
+
+  async *rows(table: string, wants: (key: string) => boolean): AsyncGenerator<readonly TableRow[]> {
+    const { open, format } = this.followed.get(table) as FollowedTable
+    try {
+      for await (const rows of open.rows()) {
+        this.session.step(`reading ${table}`)
+        this.session.counts.rows += rows.length
+        const made: TableRow[] = []
+        for (const { record, place } of rows) {
+          const row = await format.rowOf(record, wants)
+          if (row !== null) made.push({ key: row.key, row: row.row, place })
+        }
+        yield made
+      }
+    } catch (error) {
+      this.problems.set(table, this.session.reasonOf(error))
+    }
+  }
+
+  doubtOf({ table, verdict, version }: Judged): string | null {
+    const { format } = this.followed.get(table) as FollowedTable
+    if (verdict.kind === 'onlyInTopic' && !format.hasDeletions)
+      return 'only the topic has the rows, but the settings of the connector leave out deletions'
+    if (verdict.kind !== 'onlyInTable' || version !== null) return null
+    if (this.topics.shortened.has(format.topic)) return 'the topic has no record, but its oldest records were deleted'
+    return this.withKeyless.has(table) ? 'the topic has no record with the key, but records without a key' : null
+  }
+
+  shown(table: string, key: string): string {
+    return this.followed.get(table)?.format.shown(key) ?? key
+  }
+
+  private async add(table: SourceTable, conversion: ConversionParts): Promise<void> {
+    const { name } = table
+    this.session.step(`looking at ${name}`)
+    this.names.push(name)
+    try {
+      const open = await table.open()
+      const format = await SourceFormat.of(name, open, conversion)
+      const other = this.byTopic.get(format.topic)
+      for (const one of other === undefined ? [] : [name, other.name])
+        this.problems.set(one, `it shares the topic ${format.topic} with another table`)
+      this.followed.set(name, { name, open, format })
+      this.byTopic.set(format.topic, { name, open, format })
+    } catch (error) {
+      this.problems.set(name, this.session.reasonOf(error))
+    }
+  }
+
+  private unreadable(table: string, { topic, partition, offset }: ConsumedRecord, error: unknown): null {
+    const reason = this.session.reasonOf(error)
+    this.problems.set(table, `offset ${offset} of ${topic}-${partition} cannot be read: ${reason}`)
+    return null
+  }
+}

@@ -1,0 +1,151 @@
+import { randomUUID } from 'node:crypto'
+import { type FileHandle, open, unlink } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+
+/** Text that is appended and read back. */
+export interface Scratch {
+  append(text: string): Promise<void>
+  read(): AsyncIterable<string>
+  close(): Promise<void>
+}
+
+export interface SpillOptions {
+  readonly scratch: () => Scratch
+  /** So many characters wait in memory before they are written. */
+  readonly bufferSize: number
+  /** A larger bucket is divided before it is read. */
+  readonly bucketSize: number
+}
+
+export const ON_DISK: SpillOptions = { scratch: temporaryFile, bufferSize: 2 << 20, bucketSize: 6 << 20 }
+
+const BITS = 6
+/** The hash has no bits for further levels. A bucket that is still too large has many lines of few keys. */
+const LEVELS = 4
+
+/** Lines in the order in which they were added. */
+export class Lines {
+  size = 0
+  private readonly options: SpillOptions
+  private waiting: string[] = []
+  private file: Scratch | null = null
+
+  constructor(options: SpillOptions) {
+    this.options = options
+  }
+
+  add(line: string): void {
+    this.waiting.push(line)
+    this.size += line.length
+  }
+
+  async flush(): Promise<void> {
+    if (this.waiting.length === 0) return
+    const text = `${this.waiting.join('\n')}\n`
+    this.waiting = []
+    this.file ??= this.options.scratch()
+    await this.file.append(text)
+  }
+
+  async *read(): AsyncGenerator<readonly string[]> {
+    let rest = ''
+    for await (const text of this.file?.read() ?? []) {
+      const lines = (rest + text).split('\n')
+      rest = lines.pop() ?? ''
+      yield lines
+    }
+    yield this.waiting
+  }
+
+  async close(): Promise<void> {
+    const { file } = this
+    this.waiting = []
+    this.file = null
+    await file?.close()
+  }
+}
+
+/** Sorts lines into buckets by the hash of their keys, so that the keys of one bucket fit into memory. The lines of a key stay in order. */
+export class Spill {
+  private readonly options: SpillOptions
+  private readonly level: number
+  private readonly buckets: readonly Lines[]
+  private waiting = 0
+
+  constructor(options: SpillOptions, level = 0) {
+    this.options = options
+    this.level = level
+    this.buckets = Array.from({ length: 1 << BITS }, () => new Lines(options))
+  }
+
+  add(key: string, line: string): void {
+    this.buckets[(hashOf(key) >>> (this.level * BITS)) & ((1 << BITS) - 1)]?.add(line)
+    this.waiting += line.length
+  }
+
+  /** Call it after each batch of lines. */
+  async drain(): Promise<void> {
+    if (this.waiting < this.options.bufferSize) return
+    this.waiting = 0
+    for (const bucket of this.buckets) await bucket.flush()
+  }
+
+  /** Each bucket is gone when the next one is taken. */
+  async *take(keyOf: (line: string) => string): AsyncGenerator<Lines> {
+    for (const bucket of this.buckets) {
+      if (bucket.size > this.options.bucketSize && this.level < LEVELS) yield* this.divided(bucket, keyOf)
+      else if (bucket.size > 0) yield bucket
+      await bucket.close()
+    }
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.buckets.map((bucket) => bucket.close()))
+  }
+
+  private async *divided(bucket: Lines, keyOf: (line: string) => string): AsyncGenerator<Lines> {
+    const finer = new Spill(this.options, this.level + 1)
+    try {
+      for await (const lines of bucket.read()) {
+        for (const line of lines) finer.add(keyOf(line), line)
+        await finer.drain()
+      }
+      await bucket.close()
+      yield* finer.take(keyOf)
+    } finally {
+      await finer.close()
+    }
+  }
+}
+
+/** FNV-1a, with the high bits folded into the low ones. */
+function hashOf(text: string): number {
+  let hash = 0x81_1c_9d_c5
+  for (let at = 0; at < text.length; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01_00_01_93)
+  return hash ^ (hash >>> 15)
+}
+
+const READ_BYTES = 256 << 10
+
+/** The file loses its name at once, so that not even a killed worker leaves it behind. */
+function temporaryFile(): Scratch {
+  const path = join(tmpdir(), `millrace-verify-${randomUUID()}`)
+  const opening = open(path, 'ax+', 0o600).then(async (file): Promise<FileHandle> => {
+    await unlink(path)
+    return file
+  })
+  return {
+    append: async (text) => (await opening).appendFile(text),
+    async *read() {
+      const [file, buffer, decoder] = [await opening, Buffer.allocUnsafe(READ_BYTES), new TextDecoder()]
+      for (let position = 0; ;) {
+        const { bytesRead } = await file.read({ buffer, position })
+        if (bytesRead === 0) return
+        position += bytesRead
+        yield decoder.decode(buffer.subarray(0, bytesRead), { stream: true })
+      }
+    },
+    close: async () => (await opening.catch(() => null))?.close(),
+  }
+}

@@ -1,0 +1,82 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import type { Client, ConsumedRecord } from '@millrace/client'
+import type { RecordPlace } from './key-history.ts'
+import type { Session } from './session.ts'
+
+const PREFETCH_BYTES = 4 << 20
+
+interface Stream {
+  readonly number: number
+  readonly topicId: string
+  next: number
+}
+
+/** Reads the committed records of topics, each of them once, in several steps. */
+export class Topics {
+  /** Topics whose first records are gone for another reason than compaction. */
+  readonly shortened = new Set<string>()
+  private readonly session: Session
+  private readonly client: Client
+  private readonly isWanted: (topic: string) => boolean
+  private readonly streams = new Map<string, Stream>()
+
+  constructor(session: Session, isWanted: (topic: string) => boolean) {
+    this.session = session
+    this.client = session.clients.consumer
+    this.isWanted = isWanted
+  }
+
+  placeOf({ topic, partition, offset, timestamp }: ConsumedRecord): RecordPlace {
+    return { stream: this.streams.get(`${topic} ${partition}`)?.number ?? 0, offset, timestamp }
+  }
+
+  /** The records from where the last call has ended to the present end. Transactions that are open there are waited for. */
+  async *read(): AsyncGenerator<readonly ConsumedRecord[]> {
+    const { session } = this
+    session.step('reading the topics')
+    const assign = await this.unread()
+    if (assign.length === 0) return
+    const late = new AbortController()
+    const timer = setTimeout(() => late.abort(), 2 * session.timeoutMs)
+    const signal = AbortSignal.any([session.signal, late.signal])
+    const consumer = this.client.consumer({ assign, until: 'end', prefetchBytes: PREFETCH_BYTES, signal })
+    try {
+      for await (const records of consumer.batches()) {
+        session.counts.records += records.length
+        yield records
+        // Tasks and heartbeats of the worker share the thread.
+        await nextTurn()
+        timer.refresh()
+      }
+    } finally {
+      clearTimeout(timer)
+      consumer.close()
+    }
+    session.signal.throwIfAborted()
+    if (late.signal.aborted)
+      throw new Error(`The topics gave no record for ${session.timeoutMs / 500} s. A transaction may be open in them.`)
+  }
+
+  private async unread() {
+    const { admin } = this.session.clients.admin
+    const topics = (await admin.listTopics()).filter(({ name }) => this.isWanted(name))
+    const assign = []
+    for (const { name: topic, topicId, partitions } of topics)
+      for (const partition of partitions.keys()) {
+        const { earliest, latest } = await admin.offsets(topic, partition)
+        const name = `${topic} ${partition}`
+        const known = this.streams.get(name)
+        if (known === undefined && earliest > 0 && (await this.deletes(topic))) this.shortened.add(topic)
+        const stream = known ?? { number: this.streams.size, topicId, next: earliest }
+        if (stream.topicId !== topicId) throw new Error(`The topic ${topic} was deleted and created again meanwhile.`)
+        if (stream.next < latest) assign.push({ topic, partition, from: { offset: stream.next }, to: latest })
+        this.streams.set(name, { ...stream, next: latest })
+      }
+    return assign
+  }
+
+  private async deletes(topic: string): Promise<boolean> {
+    const configs = await this.session.clients.admin.admin.topicConfigs(topic)
+    return configs.find(({ name }) => name === 'cleanup.policy')?.value !== 'compact'
+  }
+}
