@@ -194,7 +194,7 @@ export class ClusterInvariants implements Invariants {
     let compacted: ReplicaInspection | null = null
     for (const replica of broker.replicas()) {
       if (replica.topic === COMPACTED_TOPIC) compacted = replica
-      if (replica === compacted) continue
+      if (this.isCompacted(replica.topic)) continue
       const known = watch.replicas.get(replica) ?? this.attach(node, watch, replica)
       known.pass = watch.pass
       known.brokerEpoch = broker.brokerEpoch
@@ -211,6 +211,10 @@ export class ClusterInvariants implements Invariants {
     watch.compacted = compacted
     // The coordinator may lead the partitions, too. So this comes when all replicas have been looked at.
     for (const ended of this.completed.splice(0)) this.hasMarkers(ended)
+  }
+
+  private isCompacted(topic: string): boolean {
+    return topic === COMPACTED_TOPIC || this.options.compacted?.includes(topic) === true
   }
 
   /** A transaction is complete when all its markers are committed. Otherwise a marker may get lost, and its partition hangs. */
@@ -313,7 +317,7 @@ export class ClusterInvariants implements Invariants {
   // Committed metadata.
 
   private decided(now: PartitionImage, old: PartitionImage | null): void {
-    if (now.topic === COMPACTED_TOPIC) return
+    if (this.isCompacted(now.topic)) return
     const key = partitionKey(now.topicId, now.partition)
     const model = this.partitions.get(key)
     if (model === undefined || old === null) this.partitions.set(key, new PartitionModel(now, this.rules))

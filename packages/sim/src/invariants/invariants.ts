@@ -13,6 +13,8 @@ export interface InvariantsOptions extends Files {
   readonly fsync?: boolean
   /** `unclean.leader.election.enable` in the properties of the nodes. The default is false. */
   readonly uncleanElection?: boolean
+  /** Topics besides `COMPACTED_TOPIC` whose replicas compact their logs. These are not compared with each other. */
+  readonly compacted?: readonly string[]
   /** The virtual time. The default is always 0. */
   readonly nowUs?: () => number
   /** Called when a partition goes on under a leader that has lost committed records to disk damage, because no other replica was known to have them. */

@@ -56,4 +56,38 @@ export const MIGRATION_BUGS: readonly PlantedBug[] = [
     'lane.asked.has(leader) || together.has(place)) left.push(wish)\n      else requests.get(lane)?.set(leader, together.set(place, wish))',
     'lane.asked.has(leader)) left.push(wish)\n      else requests.get(lane)?.set(leader, together.set(place + together.size, wish))',
   ]),
+  bug('a copy stops when a less compacted replica leads its source', [
+    'mirror/src/copy/same-records.ts',
+    'isEqual(record, own.get(record.offset) ?? record)',
+    'own.has(record.offset)',
+  ]),
+  bug(
+    'a transaction stays open when the source has deleted its marker',
+    [
+      'mirror/src/copy/lost-markers.ts',
+      'if (open.length === 0) return batches',
+      'if (open.length >= 0) return batches',
+    ],
+    ['transactions/src/producer-states.ts', 'if (this.firstOpenOffset >= offset) return', 'if (offset >= 0) return'],
+  ),
+  bug('a transaction is aborted at a gap although the source has its records', [
+    'mirror/src/copy/lost-markers.ts',
+    'before > firstGap && !(await hasRecords(transaction))',
+    'before > firstGap',
+  ]),
+  bug('a throttled fetch is an error', [
+    'client/src/batches/batch-reader.ts',
+    'data === undefined && throttleTimeMs > 0',
+    'data === undefined && throttleTimeMs < 0',
+  ]),
+  bug('retention by size comes before the compaction of a promoted copy', [
+    'broker/src/replicas/topic-settings.ts',
+    'compactsFirst: mirrorOrigin(configs) !== null',
+    'compactsFirst: false',
+  ]),
+  bug('a new leader does not know for how long its copy has stood', [
+    'mirror/src/copy/partition-copy.ts',
+    'parts.clock.wallMs() - parts.local.writtenMs',
+    '0',
+  ]),
 ].map((one) => rare('migration', { ...one, name: `migration: ${one.name}` }))

@@ -67,9 +67,9 @@ export class Judge {
   }
 
   /** Waits until `begin` has called its argument. */
-  async until(invariant: string, begin: (done: () => void) => void): Promise<void> {
+  async until(invariant: string, begin: (done: () => void) => void, limitUs = SETTLE_US): Promise<void> {
     let over = false
     this.after(0, () => begin(() => (over = true)))
-    await this.waitUntil(invariant, () => (over ? null : 'it has not ended'))
+    await this.waitUntil(invariant, () => (over ? null : 'it has not ended'), limitUs)
   }
 }

@@ -52,7 +52,8 @@ export function hasCaseTwins({ ignoresCase, clients: { topics } }: Plan): boolea
   return ignoresCase === true && new Set(topics.map(({ name }) => name.toLowerCase())).size < topics.length
 }
 
-function drawName(draw: Draw, before = 'journal'): string {
+/** A name that a node may take for something else, or for `before`. */
+export function drawName(draw: Draw, before = 'journal'): string {
   const names = {
     // Its files have numbers, as the folders of partitions have.
     journal: 'journal',

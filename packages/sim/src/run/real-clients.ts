@@ -1,6 +1,6 @@
 import { Draw } from '@millrace/base'
 import { SeededRandom } from '@millrace/host'
-import { trapOf } from '../user/moving-topics.ts'
+import { movePlanOf } from '../user/move-plan.ts'
 import { drawConsumers, SESSION_MS } from '../workload/consumers/plan.ts'
 import { drawPrograms } from '../workload/programs/plan.ts'
 import { CALM_DISK, CALM_NETWORK } from './calm.ts'
@@ -100,7 +100,10 @@ export function withMove(plan: Plan): Plan {
     properties: {
       ...plan.properties,
       'flush.mode': 'fsync',
-      'log.cleaner.enable': 'false',
+      // Only topics with a ratio of their own are compacted: the checkers expect that other logs keep what was written.
+      'log.cleaner.enable': 'true',
+      'log.cleaner.min.cleanable.ratio': '1',
+      'log.cleaner.backoff.ms': '700',
       'migration.source.config': 'itself',
     },
     clients: { count: 0, topics: [] },
@@ -109,7 +112,7 @@ export function withMove(plan: Plan): Plan {
 
 /** Whether the source of this seed's move loses records in an election, which needs three brokers. */
 export function losesElection(seed: number): boolean {
-  return trapOf(seed) === 'source loses an election'
+  return movePlanOf(seed).trap === 'source loses an election'
 }
 
 export function brokersOf({ nodes }: Plan): readonly number[] {

@@ -15,6 +15,7 @@ import { createInvariants, type Invariants } from '../invariants/invariants.ts'
 import { LimitChecks } from '../invariants/limit-checks.ts'
 import { LastingRun } from './lasting-run.ts'
 import type { Workload } from '../workload/types.ts'
+import { clientsEndUs, compactedTopicsOf } from '../user/move-plan.ts'
 import { type UserLoadParts, UserWorkload } from '../user/user-workload.ts'
 import { COMPACTED_TOPIC } from '../workload/compacted/compacted-topic.ts'
 import { releasingSignals } from '../workload/programs/client-process.ts'
@@ -180,7 +181,7 @@ export class Simulation implements NodeWatcher {
     await this.settling.converge(lost)
     for (const id of lost) this.cluster.bringBack(id)
     if (lost.length > 0) await this.settling.converge([])
-    await this.judge.until('clients-come-to-an-end', (done) => this.workload.quiesce(done))
+    await this.judge.until('clients-come-to-an-end', (done) => this.workload.quiesce(done), clientsEndUs(this.plan))
     await this.settling.replaceDisks()
     await this.judge.waitUntil('transactions-end', () => this.invariants.openTransaction(), TRANSACTIONS_END_US)
     await this.judge.drive(this.schedule.nowUs + QUIET_US)
@@ -300,6 +301,7 @@ export class Simulation implements NodeWatcher {
 
   line(node: SimNode, level: string, text: string): void {
     this.rarePaths.line(text)
+    if (level === 'warn') this.workload.warned?.(text)
     this.story.tell(hostOf(node.id), level === 'info' ? text : `${level}: ${text}`)
   }
 
@@ -310,6 +312,7 @@ export class Simulation implements NodeWatcher {
       peek: (node, path, at, into) => this.cluster.node(node).machine.storage.peek(path, at, into),
       damaged: (node) => this.faultBudget.isRotten(node),
       wipes: (node) => this.faultBudget.wipesOf(node),
+      compacted: compactedTopicsOf(this.plan),
       fsync: !this.losses.inPageCache,
       nowUs: () => this.schedule.nowUs,
       allowedLoss: (partition) => this.losses.allow(partition),

@@ -1,15 +1,15 @@
-import { broken, COPY, LOOKED_MS, type Move, SOURCE } from './move.ts'
+import { broken, LOOKED_MS, type Move } from './move.ts'
 
 const PARTITION = 1
 
 /** A consumer without membership commits in the copy. It keeps that offset, whatever is committed for the source. */
 export async function moveConsumer(move: Move): Promise<void> {
   const group = 'reports'
-  await commit(move, { group, topic: SOURCE, offset: 1_000_000 })
+  await commit(move, { group, topic: move.source, offset: 1_000_000 })
   const copied = await copiedOffset(move, group)
-  const [, end = 0] = await move.endsOf(COPY)
+  const [, end = 0] = await move.endsOf(move.copy)
   if (copied > end) broken(`the group would go on at ${copied} in a copy that ends at ${end}`)
-  await commit(move, { group, topic: COPY, offset: 1 })
+  await commit(move, { group, topic: move.copy, offset: 1 })
   await expectKept(move, group)
 }
 
@@ -18,20 +18,20 @@ export async function moveMember(move: Move): Promise<void> {
   const { client, mover } = move
   const group = 'billing'
   await move.repeat('there is a record', () =>
-    move.producer.send({ topic: SOURCE, partition: PARTITION, value: 'for the group' }),
+    move.producer.send({ topic: move.source, partition: PARTITION, value: 'for the group' }),
   )
   await move.caughtUp()
-  await commit(move, { group, topic: SOURCE, offset: 1_000_000 })
+  await commit(move, { group, topic: move.source, offset: 1_000_000 })
   await copiedOffset(move, group)
   await move.until('the group has had a member', async () => {
-    const reader = client.consumer({ group, topics: [COPY], from: 'latest' })
+    const reader = client.consumer({ group, topics: [move.copy], from: 'latest' })
     const read = reader[Symbol.asyncIterator]().next()
     await Promise.race([read.catch(() => undefined), mover.sleep(LOOKED_MS / 2)])
     await reader.close()
     return (await client.admin.groups.list()).some((one) => one.groupId === group && one.protocolType !== '')
   })
   await move.repeat('the group has an offset of its own', () =>
-    client.admin.groups.alterOffsets(group, [{ topic: COPY, partition: 1 - PARTITION, offset: 0 }]),
+    client.admin.groups.alterOffsets(group, [{ topic: move.copy, partition: 1 - PARTITION, offset: 0 }]),
   )
   // A look at the source that began before the member joined must not find the next commit.
   await move.cluster.healed
@@ -41,7 +41,7 @@ export async function moveMember(move: Move): Promise<void> {
 
 async function expectKept(move: Move, group: string): Promise<void> {
   const own = await copiedOffset(move, group)
-  await commit(move, { group, topic: SOURCE, offset: 0 })
+  await commit(move, { group, topic: move.source, offset: 0 })
   await move.mover.sleep(LOOKED_MS)
   const now = await copiedOffset(move, group)
   if (now !== own) broken(`group ${group} has gone on to ${own} in the copy, but is at ${now} again`)
@@ -61,7 +61,7 @@ async function copiedOffset(move: Move, group: string): Promise<number> {
   let offset = -1
   await move.until('the offset is copied', async () => {
     const all = await move.client.admin.groups.offsets(group)
-    offset = all.find(({ topic, partition }) => topic === COPY && partition === PARTITION)?.offset ?? -1
+    offset = all.find(({ topic, partition }) => topic === move.copy && partition === PARTITION)?.offset ?? -1
     return offset >= 0
   })
   return offset

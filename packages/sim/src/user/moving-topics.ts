@@ -1,28 +1,13 @@
 import { Draw, ZERO_UUID } from '@millrace/base'
 import { SeededRandom } from '@millrace/host'
-import { broken, COPY, LOOKED_MS, Move, partitionOf, SOURCE } from './move.ts'
+import { moveLivingSource } from './living-source.ts'
+import { broken, LOOKED_MS, Move, partitionOf } from './move.ts'
+import { isHabit, movePlanOf, type Trap } from './move-plan.ts'
 import { moveConsumer, moveMember } from './moving-groups.ts'
 import type { SimulatedCluster } from './user-workload.ts'
 
-/** The ways in which a move can lose records. Seeds take them in turn, and each of the last four may come with the other three. */
-const TRAPS = [
-  'source is replaced',
-  'producers have the same ids',
-  'source loses an election',
-  'groups move',
-  'transaction is open',
-  'producer is left behind',
-  'copy is slow',
-] as const
-
 /** Shortly before the plan kills the leader of the source. */
 const BEFORE_ELECTION_MS = 19_000
-
-export type Trap = (typeof TRAPS)[number]
-
-export function trapOf(seed: number): Trap {
-  return TRAPS[seed % TRAPS.length] as Trap
-}
 
 /**
  * A cluster copies one of its topics while programs write to it, and nodes fail. Then the copy is promoted, and the same programs write there. The copy must have the
@@ -30,15 +15,17 @@ export function trapOf(seed: number): Trap {
  */
 export function movingTopics(seed: number, brokers: readonly number[]): (cluster: SimulatedCluster) => Promise<void> {
   const draw = new Draw(new SeededRandom(`migration/${seed}`))
-  const trap = trapOf(seed)
+  const plan = movePlanOf(seed)
+  const { trap } = plan
   return async (cluster) => {
     const mover = cluster.startProcess('mover')
     await cluster.createTopic('others')
     await cluster.send('others', 0, 'what is not moved')
     await mover.run(async () => {
       const client = mover.client()
-      const move = new Move({ draw, mover, client, cluster })
-      if (trap === 'source loses an election') await loseElection(move, brokers)
+      const move = new Move({ draw, mover, client, cluster }, plan)
+      if (isHabit(trap)) await moveLivingSource(move, trap, brokers)
+      else if (trap === 'source loses an election') await loseElection(move, brokers)
       else if (trap === 'producers have the same ids') await repeatSequences(move)
       else {
         await begin(move)
@@ -51,33 +38,33 @@ export function movingTopics(seed: number, brokers: readonly number[]): (cluster
 
 /** The first batches that a producer writes to the copy have the id, the epoch and the sequence numbers of those that it wrote to the source. */
 async function repeatSequences(move: Move): Promise<void> {
-  await move.create({ name: SOURCE })
-  await move.writeToEach(SOURCE)
+  await move.create({ name: move.source })
+  await move.writeToEach(move.source)
   await move.begin()
   await move.promote(0, null)
-  await move.writeToEach(COPY)
-  await move.write(COPY, move.draw.between(5, 40))
+  await move.writeToEach(move.copy)
+  await move.write(move.copy, move.draw.between(5, 40))
   await move.cluster.healed
   await move.check()
 }
 
 async function begin(move: Move): Promise<void> {
   const { draw } = move
-  await move.create({ name: SOURCE })
-  await move.write(SOURCE, draw.pick([1, 3, 60]))
+  await move.create({ name: move.source })
+  await move.write(move.source, draw.pick([1, 3, 60]))
   await (draw.chance(30) ? beginSecond(move) : move.begin())
-  if (draw.chance(60)) await move.write(SOURCE, draw.between(1, 80))
+  if (draw.chance(60)) await move.write(move.source, draw.between(1, 80))
   if (draw.chance(40)) await move.deleteSome()
-  if (draw.chance(40)) await move.write(SOURCE, draw.between(1, 40))
+  if (draw.chance(40)) await move.write(move.source, draw.between(1, 40))
 }
 
 /** The source has another copy, which is further. The speed limit lets both go on in the same moment. */
 async function beginSecond(move: Move): Promise<void> {
-  await move.write(SOURCE, 30, 0)
+  await move.write(move.source, 30, 0)
   await move.limitSpeed('1')
   await move.begin('earlier.')
   await move.mover.sleep(3_000)
-  await move.write(SOURCE, 10, 0)
+  await move.write(move.source, 10, 0)
   await move.begin()
   await move.mover.sleep(3_000)
   await move.limitSpeed(null)
@@ -86,7 +73,10 @@ async function beginSecond(move: Move): Promise<void> {
 async function finish(move: Move, trap: Trap): Promise<void> {
   const { draw, cluster } = move
   const has = (one: Trap): boolean => trap === one || draw.chance(20)
-  if (draw.chance(50)) await cluster.healed
+  if (draw.chance(50)) {
+    await cluster.healed
+    await move.compareViews()
+  }
   if (has('groups move')) {
     await moveConsumer(move)
     await moveMember(move)
@@ -96,9 +86,9 @@ async function finish(move: Move, trap: Trap): Promise<void> {
   if (isLeft || trap === 'copy is slow' || trap === 'transaction is open') await cluster.healed
   if (isSlow) await fallBehind(move)
   if (isOpen) await leaveTransaction(move)
-  const forgotten = isLeft ? move.write(SOURCE, draw.between(30, 80), 500) : null
+  const forgotten = isLeft ? move.write(move.source, draw.between(30, 80), 500) : null
   await move.promote(isLeft ? 3_000 : draw.pick([0, 3_000]), forgotten)
-  await move.write(COPY, draw.between(5, 40))
+  await move.write(move.copy, draw.between(5, 40))
   await cluster.healed
   await move.check()
 }
@@ -108,18 +98,18 @@ async function fallBehind(move: Move): Promise<void> {
   const { draw, mover } = move
   await move.limitSpeed('200')
   await mover.sleep(2_000)
-  await move.write(SOURCE, 120, 0)
+  await move.write(move.source, 120, 0)
   if (draw.chance(50)) await move.deleteSome()
 }
 
 /** A program dies in a transaction, which its coordinator aborts later. */
-async function leaveTransaction({ cluster }: Move): Promise<void> {
+async function leaveTransaction({ cluster, source }: Move): Promise<void> {
   const dying = cluster.startProcess('dying')
   const producer = dying.client().producer({ transactionalId: 'dying', transactionTimeoutMs: 15_000 })
   const sent = Promise.withResolvers<void>()
   const transaction = dying.run(() =>
     producer.transaction(async (tx) => {
-      await tx.send({ topic: SOURCE, partition: 0, value: 'never committed' })
+      await tx.send({ topic: source, partition: 0, value: 'never committed' })
       sent.resolve()
       await dying.sleep(1_000_000)
     }),
@@ -134,19 +124,19 @@ async function replaceSource(move: Move): Promise<void> {
   const { client, mover, draw, cluster } = move
   await cluster.healed
   await move.caughtUp()
-  const withoutId = { 'mirror.source': `${ZERO_UUID}:${SOURCE}` }
-  await move.repeat('the copy knows no id', () => client.admin.alterTopicConfigs(COPY, withoutId))
-  const before = await move.read(COPY, false)
+  const withoutId = { 'mirror.source': `${ZERO_UUID}:${move.source}` }
+  await move.repeat('the copy knows no id', () => client.admin.alterTopicConfigs(move.copy, withoutId))
+  const before = await move.read(move.copy, false)
   await move.until('the source is gone', async () => {
-    await client.admin.deleteTopic(SOURCE).catch(() => undefined)
-    return (await client.admin.listTopics()).every(({ name }) => name !== SOURCE)
+    await client.admin.deleteTopic(move.source).catch(() => undefined)
+    return (await client.admin.listTopics()).every(({ name }) => name !== move.source)
   })
-  await move.create({ name: SOURCE })
-  await move.write(SOURCE, draw.between(1, 200))
+  await move.create({ name: move.source })
+  await move.write(move.source, draw.between(1, 200))
   await mover.sleep(LOOKED_MS)
   // A copy without records and without an id has nothing by which it could tell the topics apart.
   const known = new Set([...before.keys()].map(partitionOf))
-  for (const [place, value] of await move.read(COPY, false))
+  for (const [place, value] of await move.read(move.copy, false))
     if (known.has(partitionOf(place)) && before.get(place) !== value)
       broken(`the copy has ${value} of another topic at ${place}`)
 }
@@ -157,16 +147,20 @@ async function replaceSource(move: Move): Promise<void> {
  */
 async function loseElection(move: Move, [first = 0, second = 0, third = 0]: readonly number[]): Promise<void> {
   const configs = { 'unclean.leader.election.enable': 'true', 'min.insync.replicas': '1' }
-  await move.create({ name: SOURCE, assignments: [0, 1].map(() => [first, second]), configs })
+  await move.create({ name: move.source, assignments: [0, 1].map(() => [first, second]), configs })
   const assignments = [
     [third, first, second],
     [first, third, second],
   ]
-  await move.create({ name: COPY, assignments, configs: { ...configs, 'mirror.source': `${ZERO_UUID}:${SOURCE}` } })
+  await move.create({
+    name: move.copy,
+    assignments,
+    configs: { ...configs, 'mirror.source': `${ZERO_UUID}:${move.source}` },
+  })
   await writeThroughElection(move)
   await move.mover.sleep(LOOKED_MS)
-  const source = await move.read(SOURCE, false)
-  const copy = await move.read(COPY, false)
+  const source = await move.read(move.source, false)
+  const copy = await move.read(move.copy, false)
   const lostAt = new Map<string, string>()
   for (const [place, value] of copy) {
     const lost = lostAt.get(partitionOf(place))
@@ -186,7 +180,7 @@ async function writeThroughElection(move: Move): Promise<void> {
   let [sent, highest, isHealed] = [0, -1, false]
   void cluster.healed.then(() => (isHealed = true))
   const send = (partition: number): Promise<number> =>
-    producer.send({ topic: SOURCE, partition, value: `value ${++sent}` }).then(
+    producer.send({ topic: move.source, partition, value: `value ${++sent}` }).then(
       ({ offset }) => offset,
       () => highest + 1,
     )

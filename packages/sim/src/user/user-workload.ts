@@ -28,6 +28,8 @@ export interface SimulatedCluster {
   startProcess(name: string): SimulatedProcess
   /** Resolves when the faults have ended and the cluster has recovered. */
   readonly healed: Promise<void>
+  /** The warnings that the nodes have logged so far. */
+  readonly warnings: ReadonlySet<string>
 }
 
 /** The range of connection numbers of one client. No client has more connections. */
@@ -54,6 +56,7 @@ export class UserWorkload implements Workload, Crowd, SimulatedCluster {
   readonly ledger = null
   readonly recurring = null
   readonly healed: Promise<void>
+  readonly warnings = new Set<string>()
   progress = 0
   private readonly parts: UserLoadParts
   private readonly client: UserClient
@@ -91,6 +94,10 @@ export class UserWorkload implements Workload, Crowd, SimulatedCluster {
 
   readAll(done: () => void): void {
     done()
+  }
+
+  warned(text: string): void {
+    this.warnings.add(text)
   }
 
   lagging(): null {

@@ -20,6 +20,8 @@ export interface Workload {
   operate(next: () => AdminRequest | null): void
   /** Says which group makes no progress, or returns null if since then every group has committed offsets for all partitions that its members read. */
   lagging(sinceUs: number): string | null
+  /** A node has logged a warning. */
+  warned?(text: string): void
   /** The transactions of the run; null if it has none. They are not in the history. */
   readonly ledger: Ledger | null
   /** What clients were told about topics that are deleted and created again; null if the run has none. It is not in the history. */
