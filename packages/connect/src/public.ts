@@ -40,3 +40,18 @@ export type {
 } from './record.ts'
 export { DATE, DECIMAL, OPTIONAL_STRING, STRING, TIME, TIMESTAMP } from './schema.ts'
 export type { Field, Schema, SchemaType } from './schema.ts'
+export type {
+  Cell,
+  ComparedColumn,
+  KeyedRow,
+  KeyWatch,
+  OpenSourceTable,
+  RowChange,
+  RowImage,
+  SinkChange,
+  SinkVerifier,
+  SourceRow,
+  SourceTable,
+  SourceVerifier,
+  Wait,
+} from './verifier.ts'
