@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { createClient } from '@millrace/client'
 import { createTestCluster } from '@millrace/testing'
 import { afterAll, expect, it } from 'vitest'
 import { readDump } from '../src/migration/metadata-dump.ts'
@@ -82,4 +83,25 @@ it('a second import names the users that the source has removed since the first'
   const { stdout, stderr } = await takeOver([...FIRST, ...SECOND])
   expect(stdout).toBe('Took over 2 users: ann, dörte\n')
   expect(stderr).toMatch(/^bob was removed at the source, but can log in here.*\ncyd was removed/)
+})
+
+// As Apache Kafka 3.9.1 has printed it.
+const FROM_ZOOKEEPER =
+  "Configs for user-principal 'alice@example.com' are SCRAM-SHA-512=salt=eL26qZQOlKwiXdhP9jkgPX0cUTZTAhH0JWhKdWhghjc=,stored_key=Oi7TozcT+A2vINHAp3zh7B5LCG9C2hCO0UXqzybbAxqxnKe1Ytan8THA1ezJMCBze1fcZwEKuEDaTwLL6ViG8A==,server_key=AwYXEFwJe+VByQ5Zo2koBFZMEZLkaqwoV2LMlR/VfOwqTGlIY4bRFQJOp3JEy1zpZoQxoAnud/uw6Q1Y29AVvw==,iterations=4096,SCRAM-SHA-256=salt=66RdCy4aun6EetZzB0Hye08P0BlI0UgefmWmQOfz+Ok=,stored_key=/0pBcMna+7AVLyth8WyOc3yUbfjOyXNjEunaHtSj+FE=,server_key=VeT9QrnsCYdW/b+jdXIQW+JSuyCrJ1cOhjmPtgmuACg=,iterations=4096"
+
+it('users of a cluster with ZooKeeper keep their passwords', async () => {
+  await using cluster = await createTestCluster({ users: { admin: 'admin-secret' } })
+  const quotaOnly = "Configs for user-principal 'bob' are producer_byte_rate=1024"
+  const { credentials } = await readDump(saved(`Warning: --zookeeper is deprecated\r\n${FROM_ZOOKEEPER}\r\n${quotaOnly}\r\n`))
+  expect(credentials).toHaveLength(2)
+  for (const credential of credentials) {
+    await cluster.client.admin.scram.import([credential])
+    const sasl = { mechanism: credential.mechanism, username: 'alice@example.com', password: 'alice-secret' }
+    await using alice = createClient({ bootstrap: cluster.bootstrap, tls: { ca: cluster.authority ?? '' }, sasl })
+    expect((await alice.admin.describeCluster()).brokers).toHaveLength(1)
+  }
+})
+
+it('a credential from ZooKeeper that is cut off is refused', async () => {
+  await expect(usersIn(FROM_ZOOKEEPER.slice(0, -2))).rejects.toThrow('alice@example.com for SCRAM-SHA-256 is cut off')
 })

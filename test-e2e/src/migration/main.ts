@@ -1,5 +1,6 @@
 // Moves topics with their groups from Apache Kafka to Millrace by the commands of the manual, while clients of others write and read.
 // Takes some minutes. Needs Java, kcat and KAFKA_LIBS.
+import { spawnSync } from 'node:child_process'
 import { hasKafka } from '../cluster/clients/kafka-tools.ts'
 import { apacheKafka } from '../cluster/node-program.ts'
 import { exitWith, program } from '../program.ts'
@@ -50,6 +51,10 @@ async function main(): Promise<boolean> {
     return false
   }
   if (values.speed) return compareSpeed({ records: whole('records', 1), nodes }, say)
+  if (spawnSync('kcat', ['-V']).status !== 0) {
+    say('skipped: needs kcat. To get it: npm run setup -- programs')
+    return false
+  }
   // A broker that was killed cannot start again until its session in ZooKeeper has expired.
   if (values.kills && values.zookeeper !== undefined) throw new Error('--kills does not work with --zookeeper')
   const quota = whole('quota', 0)

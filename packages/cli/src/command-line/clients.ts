@@ -153,7 +153,7 @@ export function addUser(program: Command): void {
     .action(async (name, options) => (await load()).addUser(name, options))
   withCluster(user.command('import <file>'))
     .description(
-      'take over users with their passwords from another cluster, by what kafka-dump-log --cluster-metadata-decoder prints of its metadata log',
+      'take over users with their passwords from another cluster, by what kafka-dump-log --cluster-metadata-decoder prints of its metadata log, or kafka-configs --zookeeper of its users',
     )
     .option('--user <name>', 'only this user; can be repeated', collect)
     .action(async (file, options) => (await import('../commands/user-import.ts')).importUsers(file, options))
