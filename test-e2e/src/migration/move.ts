@@ -122,6 +122,8 @@ export class Move implements AsyncDisposable {
     await commands.underKills('the copy', async () => {
       await commands.repeat('migrate', 'start')
       await until('the copies are in step', async () => {
+        // Each look starts a process, and a quota makes the copy long.
+        if (this.parts.quota > 0) await sleep(WORK_MS)
         const { copies } = await this.status()
         return copies.filter(({ state }) => state === 'in step').length === 3
       })

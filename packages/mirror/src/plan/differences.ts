@@ -57,7 +57,7 @@ function aboutAcls({ acls, here, prefix }: Compared): readonly PlanNote[] {
   if (!hasAuthorizer(here))
     return [
       attend(
-        `The source has access control with ${acls.length} ACLs, but this cluster has none, so every client may do everything.`,
+        `The source has access control (ACLs: ${acls.length}), but this cluster has none, so every client may do everything.`,
         'Set authorizer.class.name on all nodes.',
       ),
     ]
@@ -141,7 +141,7 @@ function aboutLogins({ settings, hosts, scramUsers }: Compared): readonly PlanNo
     const fix = isMsk
       ? 'Set the passwords that AWS Secrets Manager has for them: millrace user add'
       : `Bring them over from ${dump}: millrace user import`
-    notes.push(attend(`The source has ${scramUsers} users with SCRAM passwords, which no client can read.`, fix))
+    notes.push(attend(`The source has SCRAM users (${scramUsers}), whose passwords no client can read.`, fix))
   }
   return notes
 }
