@@ -92,7 +92,9 @@ const FROM_ZOOKEEPER =
 it('users of a cluster with ZooKeeper keep their passwords', async () => {
   await using cluster = await createTestCluster({ users: { admin: 'admin-secret' } })
   const quotaOnly = "Configs for user-principal 'bob' are producer_byte_rate=1024"
-  const { credentials } = await readDump(saved(`Warning: --zookeeper is deprecated\r\n${FROM_ZOOKEEPER}\r\n${quotaOnly}\r\n`))
+  const { credentials } = await readDump(
+    saved(`Warning: --zookeeper is deprecated\r\n${FROM_ZOOKEEPER}\r\n${quotaOnly}\r\n`),
+  )
   expect(credentials).toHaveLength(2)
   for (const credential of credentials) {
     await cluster.client.admin.scram.import([credential])

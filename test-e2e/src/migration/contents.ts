@@ -21,6 +21,11 @@ const COMPACTED = {
 const WITHOUT_MARKERS = { 'delete.retention.ms': '1000' }
 const PRICE_PARTITIONS = [0, 1, 2]
 
+interface Stored {
+  readonly records: number
+  readonly markers: number
+}
+
 interface Sent {
   readonly topic: string
   readonly partition?: number
@@ -57,18 +62,9 @@ export class Contents {
     await using transactional = client.producer({ transactionalId: 'payments' })
     const transactions = await this.setPrices(transactional, fifth, draw)
     await this.pay(transactional, fifth, draw)
-    let left = { records: 0, markers: 0 }
-    await until('the source has compacted the prices', async () => {
-      // The cleaner needs a closed segment with new records.
-      await sleep(SEGMENT_MS)
-      await this.touchPrices(transactional)
-      left = await storedIn(client, 'prices')
-      return (
-        left.records < Math.min(fifth, 2 * KEYS) &&
-        (replicationFactor > 1 || left.markers < transactions * PRICE_PARTITIONS.length)
-      )
-    })
-    const prices = `${fifth} prices of ${this.prices.size} items with ${transactions * PRICE_PARTITIONS.length} markers (compacted to ${left.records} with ${left.markers})`
+    const written = { records: fifth, markers: transactions * PRICE_PARTITIONS.length }
+    const left = await this.compacted(client, transactional, { ...written, losesMarkers: replicationFactor === 1 })
+    const prices = `${fifth} prices of ${this.prices.size} items with ${written.markers} markers (compacted to ${left.records} with ${left.markers})`
     return `${this.orders.length} orders, ${prices}, ${this.payments.length} committed and ${this.aborted} aborted payments`
   }
 
@@ -89,6 +85,26 @@ export class Contents {
         else this.prices.set(key, id)
     }
     return transactions
+  }
+
+  /** Waits until the source has removed records, and markers if it may. Returns what is left. */
+  private async compacted(
+    client: Client,
+    producer: Producer,
+    written: Stored & { losesMarkers: boolean },
+  ): Promise<Stored> {
+    let left: Stored = written
+    let added = 0
+    await until('the source has compacted the prices', async () => {
+      // The cleaner needs a closed segment with new records.
+      await this.touchPrices(producer)
+      added += PRICE_PARTITIONS.length
+      await sleep(SEGMENT_MS)
+      left = await storedIn(client, 'prices')
+      const hasLostMarkers = left.markers < written.markers + added - PRICE_PARTITIONS.length
+      return left.records < Math.min(written.records + added, 2 * KEYS) && (hasLostMarkers || !written.losesMarkers)
+    })
+    return left
   }
 
   private async touchPrices(producer: Producer): Promise<void> {
@@ -143,7 +159,7 @@ async function transact(producer: Producer, records: readonly Sent[], end: 'comm
 }
 
 /** Counts what the leaders have in their logs, aborted records included. */
-async function storedIn(client: Client, topic: string): Promise<{ records: number; markers: number }> {
+async function storedIn(client: Client, topic: string): Promise<Stored> {
   const found = { records: 0, markers: 0 }
   const { topicId, partitions } = await client.admin.describeTopic(topic)
   const reader = client.batchReader()
