@@ -4,6 +4,8 @@ import mysql, { type ConnectionOptions } from 'mysql2/promise'
 import { Client } from 'pg'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { jdbcSink } from '../src/index.ts'
+import { describeMigrations } from '../test/suites/migration-suite.ts'
+import { describeOrder } from '../test/suites/order-suite.ts'
 import { keyed, type Place, struct, TEXT } from '../test/suites/place.ts'
 import { describeSink } from '../test/suites/sink-suite.ts'
 import { describeSource } from '../test/suites/source-suite.ts'
@@ -33,6 +35,8 @@ export function useServer(name: Name, ...statements: readonly string[]): ServerP
   })
   const shared = async (): Promise<Place> => ({ ...place, [Symbol.asyncDispose]: async () => undefined })
   describeSink(shared)
+  describeOrder(shared, 2)
+  describeMigrations(shared)
   describeSource(shared)
 
   it('waits for a server that was killed, and goes on', async () => {

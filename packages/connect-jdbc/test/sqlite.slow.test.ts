@@ -2,6 +2,8 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { DatabaseSync, type SQLOutputValue } from 'node:sqlite'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { describeMigrations } from './suites/migration-suite.ts'
+import { describeOrder } from './suites/order-suite.ts'
 import type { Place } from './suites/place.ts'
 import { describeSink } from './suites/sink-suite.ts'
 import { describeSource } from './suites/source-suite.ts'
@@ -30,4 +32,6 @@ async function openFile(): Promise<Place> {
 }
 
 describeSink(openFile)
+describeOrder(openFile, 30)
+describeMigrations(openFile)
 describeSource(openFile)

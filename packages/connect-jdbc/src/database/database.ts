@@ -39,8 +39,22 @@ export interface Column {
   readonly size?: number
   /** The digits after the point, also of the seconds of times. */
   readonly scale?: number
+  /** The most characters of a text. */
+  readonly length?: number
+  /** The declared type limits nothing, as in SQLite. */
+  readonly keepsDigits?: true
   /** Of an array. */
   readonly element?: Column
+}
+
+/** What a column must hold. Integers and floats get 64 bits, and times six digits of a second. */
+export interface WiderType {
+  readonly kind: 'integer' | 'decimal' | 'float' | 'text' | 'time' | 'timestamp' | 'instant'
+  /** The digits of a decimal before and after the point. */
+  readonly whole?: number
+  readonly scale?: number
+  /** Of a text. */
+  readonly length?: number
 }
 
 export interface TableName {
@@ -117,8 +131,20 @@ export interface Database {
   execute(sql: string): Promise<void>
   /** What a query with a star returns. Null if there is no such table. */
   describe(selection: Selection): Promise<readonly Column[] | null>
-  /** All columns of a table for rows that are written, also those that a star leaves out. Null if there is no such table. */
+  /** All columns of a table for rows that are written, also those that a star leaves out. Null if there is no such table. In a transaction they stay so until it ends. */
   target(table: TableName): Promise<readonly Column[] | null>
+  /** Whether the order of changes to different rows matters: foreign keys from or to the table, a second unique index, triggers, or the table behind a view. */
+  noticesOrder(table: TableName): Promise<boolean>
+  /** Changes when the name gets another table, and perhaps at other times. Null if the database cannot tell. */
+  identity(table: TableName): Promise<string | null>
+  /** Whether the table has a row with the key, which is the only one of `rows`. */
+  has(key: Omit<Write, 'action'>): Promise<boolean>
+  /** Deletes all rows, as a part of the transaction. */
+  empty(table: TableName): Promise<void>
+  /** The statement that changes the type of a column and nothing else; null if the database has no such type. */
+  widenSql(table: TableName, column: Column, wider: WiderType): Promise<string | null>
+  /** Whether a foreign key or a unique index has refused a row, so that it may fit when other rows have changed. */
+  isConflictOfRows(error: Error): boolean
   /** All tables of the database that users have created. */
   tables(types: readonly string[]): Promise<readonly TableName[]>
   write(write: Write): Promise<void>
@@ -202,7 +228,7 @@ export async function inSavepoint(database: Database, work: () => Promise<void>)
     await database.execute('RELEASE SAVEPOINT part')
   } catch (error) {
     // Where the whole transaction is undone already, the first error counts.
-    await database.execute('ROLLBACK TO SAVEPOINT part').catch(() => undefined)
+    await database.execute('ROLLBACK TO SAVEPOINT part; RELEASE SAVEPOINT part').catch(() => undefined)
     throw error
   }
 }

@@ -10,8 +10,11 @@ const EXACT = /^(?:binary|utf8mb4_0900_bin|\w+_nopad_bin)$/
 
 export function targetColumn(column: Column, { Type: type, Collation: collation, Extra: extra }: NamedRow): Column {
   const isText = column.kind === 'text' && /^(?:var)?char|text/i.test(type ?? '')
+  const [, length] = /^varchar\((\d+)\)/i.exec(type ?? '') ?? []
   return {
     ...column,
+    ...(length !== undefined && { length: Number(length) }),
+    ...(column.type === 'mediumint' && { size: /unsigned/i.test(type ?? '') ? 25 : 24 }),
     ...(isText && { type: /^char/i.test(type ?? '') ? 'char' : 'text' }),
     ...(isText && !EXACT.test(collation ?? '') && { isLoose: true as const }),
     ...(/\b(?:VIRTUAL|STORED|PERSISTENT)\b/i.test(extra ?? '') && { isComputed: true as const }),

@@ -7,7 +7,6 @@ import {
   type Column,
   type Database,
   type Driver,
-  type Fault,
   fromSql,
   type Read,
   type ReadValue,
@@ -18,10 +17,13 @@ import {
   type SqlValue,
   type TableName,
   tableSql,
+  type WiderType,
   withoutRows,
   type Write,
 } from './database.ts'
+import { creationSql, dependentsSql, hasConstraints, referrersSql, tableIdSql, widerColumn } from './mysql-catalog.ts'
 import { columnOf, type NamedRow, newType, readValue, targetColumn } from './mysql-columns.ts'
+import { CONFLICTS_OF_ROWS, faultOf, NO_SUCH_TABLE, numberOf, OUT_OF_RANGE } from './mysql-errors.ts'
 import { countOf, literal, type Statement, statementOf } from './mysql-statements.ts'
 
 /** How long the end of a connection may wait for a statement. */
@@ -42,6 +44,7 @@ interface Abilities {
   readonly hasLongDefaults: boolean
   /** A collation for keys that tells all texts apart, also those that differ in spaces at the end. Old servers have none for the latter. */
   readonly keyCollation: string
+  readonly isMariadb: boolean
 }
 
 async function abilitiesOf(connection: mysql.Connection): Promise<Abilities> {
@@ -55,9 +58,11 @@ async function abilitiesOf(connection: mysql.Connection): Promise<Abilities> {
   const [bytes, version, collation] = row.map((value) => value?.toString())
   const [major = 0, minor = 0, patch = 0] = (version ?? '').split(/[.-]/).map(Number)
   const number = major * 10_000 + minor * 100 + patch
+  const isMariadb = /mariadb/i.test(version ?? '')
   return {
+    isMariadb,
     mostBytes: Number(bytes),
-    hasLongDefaults: number >= (/mariadb/i.test(version ?? '') ? 100_201 : 80_013),
+    hasLongDefaults: number >= (isMariadb ? 100_201 : 80_013),
     keyCollation: collation ?? 'utf8mb4_bin',
   }
 }
@@ -82,7 +87,7 @@ class MysqlDatabase implements Database {
   private readonly connection: mysql.Connection
   private readonly promised: ReturnType<mysql.Connection['promise']>
   private readonly abilities: Abilities
-  /** The tables and keys for which there is a unique index. */
+  /** The tables and keys for which this transaction has found a unique index. */
   private readonly checkedKeys = new Set<string>()
 
   private constructor(connection: mysql.Connection, abilities: Abilities) {
@@ -130,6 +135,7 @@ class MysqlDatabase implements Database {
   }
 
   async execute(sql: string): Promise<void> {
+    if (sql === this.begin) this.checkedKeys.clear()
     await this.promised.query(sql)
   }
 
@@ -144,17 +150,59 @@ class MysqlDatabase implements Database {
   }
 
   async target(table: TableName): Promise<readonly Column[] | null> {
-    let shown: readonly NamedRow[]
-    try {
-      shown = await this.show(`SHOW FULL COLUMNS FROM ${tableSql(this, table)}`)
-    } catch (error) {
-      if (numberOf(error) === NO_SUCH_TABLE) return null
-      throw error
-    }
+    // A query keeps others from changing the table until the transaction ends, and SHOW does not.
+    if ((await this.describe(table)) === null) return null
+    const shown = await this.show(`SHOW FULL COLUMNS FROM ${tableSql(this, table)}`)
     // A star would leave out invisible columns.
     const names = shown.map(({ Field: name }) => this.quote(name ?? ''))
     const [, fields] = await this.promised.query(`SELECT ${names.join()} FROM ${tableSql(this, table)} LIMIT 0`)
     return fields.map((field, at) => targetColumn(columnOf(field), shown[at] as NamedRow))
+  }
+
+  async noticesOrder(table: TableName): Promise<boolean> {
+    return (
+      hasConstraints(await this.definitionOf(table)) || (await rowsOf(this.connection, dependentsSql(table))).length > 0
+    )
+  }
+
+  /** Without the id there is only the second in which the table was created. */
+  async identity(table: TableName): Promise<string | null> {
+    const ids = await rowsOf(this.connection, tableIdSql(table, this.abilities.isMariadb)).catch((error: unknown) => {
+      if (faultOf(error) === 'lost') throw error
+      return []
+    })
+    const [[id = null] = []] = ids.length > 0 ? ids : await rowsOf(this.connection, creationSql(table))
+    return id === null ? null : String(id)
+  }
+
+  async has(key: Omit<Write, 'action'>): Promise<boolean> {
+    const write = { ...key, action: 'add' } as const
+    return String((await this.run(write, countOf(this, write)))[0]) !== '0'
+  }
+
+  /** InnoDB checks after each row, so that rows which point to each other could not be deleted together. */
+  async empty(table: TableName): Promise<void> {
+    const referrers = (await rowsOf(this.connection, referrersSql(table))).map(([name]) => String(name))
+    const isOwn = referrers.length > 0 && referrers.every((name) => name === table.name)
+    if (isOwn) await this.execute('SET foreign_key_checks = 0')
+    try {
+      await this.execute(`DELETE FROM ${tableSql(this, table)}`)
+    } finally {
+      if (isOwn) await this.execute('SET foreign_key_checks = @@GLOBAL.foreign_key_checks')
+    }
+  }
+
+  async widenSql(table: TableName, { name }: Column, wider: WiderType): Promise<string | null> {
+    const column = widerColumn(await this.definitionOf(table), this.quote(name), wider)
+    return column === null ? null : `ALTER TABLE ${tableSql(this, table)} MODIFY COLUMN ${column}`
+  }
+
+  isConflictOfRows(error: Error): boolean {
+    return CONFLICTS_OF_ROWS.has(numberOf(error.cause ?? error) ?? 0)
+  }
+
+  private async definitionOf(table: TableName): Promise<string> {
+    return String((await rowsOf(this.connection, `SHOW CREATE TABLE ${tableSql(this, table)}`))[0]?.[1])
   }
 
   private async show(sql: string): Promise<readonly NamedRow[]> {
@@ -326,29 +374,6 @@ export const mysqlAndMariadb: Driver = {
   open: (address) => MysqlDatabase.open(address),
   faultOf,
   lacksTls: (error) => (error as { readonly code?: string }).code === 'HANDSHAKE_NO_SSL_SUPPORT',
-}
-
-function faultOf(error: unknown): Fault {
-  const number = numberOf(error)
-  if (number === null) return 'lost'
-  if (CONFLICTS.has(number)) return 'conflict'
-  if (LOSSES.has(number)) return 'lost'
-  return SETUPS.has(number) ? 'setup' : 'refused'
-}
-
-const NO_SUCH_TABLE = 1146
-const OUT_OF_RANGE = 1690
-/** Deadlock, lock wait timeout, and a row that has changed since it was read. */
-const CONFLICTS = new Set([1213, 1205, 1020])
-/** Shutdown, too many connections of all or of the user, a host with too many failures, a full disk, a server that only reads since another one leads, and queries and connections that somebody has ended. */
-const LOSSES = new Set([1053, 1040, 1203, 1226, 1129, 1021, 1114, 1290, 1836, 1317, 1927, 3024, 4031])
-/** Missing rights, databases and tables. */
-const SETUPS = new Set([1044, 1045, 1049, 1142, 1143, 1227, 1698, NO_SUCH_TABLE])
-
-/** The number of an error of the server; null for errors of the connection. */
-function numberOf(error: unknown): number | null {
-  const { errno, sqlState } = error as { readonly errno?: number; readonly sqlState?: string }
-  return errno !== undefined && errno > 0 && sqlState !== undefined ? errno : null
 }
 
 /** The server would close the connection instead of an answer. */

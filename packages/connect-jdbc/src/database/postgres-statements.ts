@@ -1,4 +1,15 @@
-import { changed, type Column, type Database, type SqlValue, tableSql, type Write, written } from './database.ts'
+import {
+  changed,
+  type Column,
+  type Database,
+  type SqlValue,
+  tableSql,
+  type WiderType,
+  type Write,
+  written,
+} from './database.ts'
+
+type Search = Omit<Write, 'action'> & { readonly action: 'find' }
 
 interface WrittenColumn {
   readonly column: Column
@@ -7,7 +18,7 @@ interface WrittenColumn {
 }
 
 /** The statement takes one array for each column, so that its text is the same for any number of rows. */
-export function writeSql(database: Database, { action, table, columns, keyLength }: Write): string {
+export function writeSql(database: Database, { action, table, columns, keyLength }: Write | Search): string {
   const to = tableSql(database, table)
   const all = columns.map((column, at): WrittenColumn => {
     const value = isSentAsText(column) ? `v.c${at}::${column.type}` : `v.c${at}`
@@ -18,6 +29,7 @@ export function writeSql(database: Database, { action, table, columns, keyLength
   const key = all.slice(0, keyLength)
   const isSame = key.map((one) => sameSql(one, one.value)).join(' AND ')
   const others = changed(all, keyLength)
+  if (action === 'find') return `SELECT FROM ${to} AS t, ${from} WHERE ${isSame}`
   if (action === 'delete') return `DELETE FROM ${to} AS t USING ${from} WHERE ${isSame}`
   if (action === 'update')
     return `UPDATE ${to} AS t SET ${others.map(({ name, value }) => `${name} = ${value}`).join()} FROM ${from} WHERE ${isSame}`
@@ -50,8 +62,29 @@ function isSentAsText({ kind }: Column): boolean {
   return kind === 'array' || kind === 'other'
 }
 
+export function arraysOf({ columns, rows }: Pick<Write, 'columns' | 'rows'>): string[] {
+  return columns.map((_, at) => arrayText(rows.map((row) => elementText(row[at] as SqlValue))))
+}
+
+/** Foreign keys have triggers at both ends. Each partition of a table may have constraints of its own. */
+export const NOTICES_ORDER = `
+  SELECT FROM pg_class c WHERE (c.oid = to_regclass($1) OR c.oid IN (SELECT inhrelid FROM pg_inherits WHERE inhparent = to_regclass($1)))
+  AND (relkind NOT IN ('r', 'p') OR relhasrules OR EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid)
+    OR (SELECT count(*) FROM pg_index WHERE indrelid = c.oid AND (indisunique OR indisexclusion)) > 1) LIMIT 1`
+
+/** The types without limits. */
+export const WIDEST: Readonly<Record<WiderType['kind'], string>> = {
+  integer: 'BIGINT',
+  decimal: 'NUMERIC',
+  float: 'DOUBLE PRECISION',
+  text: 'VARCHAR',
+  time: 'TIME',
+  timestamp: 'TIMESTAMP',
+  instant: 'TIMESTAMPTZ',
+}
+
 /** An array inside of the array of a column is sent as text. */
-export function elementText(value: SqlValue): string {
+function elementText(value: SqlValue): string {
   return Array.isArray(value) ? quoted(valueText(value)) : valueText(value)
 }
 
@@ -76,7 +109,7 @@ export function plainText(value: SqlValue): string {
   return Array.isArray(value) ? arrayText(value.map(valueText)) : String(value)
 }
 
-export function arrayText(elements: readonly string[]): string {
+function arrayText(elements: readonly string[]): string {
   return `{${elements.join()}}`
 }
 

@@ -1,8 +1,7 @@
-import { DATE, DECIMAL, type Schema, TIME, TIMESTAMP } from '@millrace/connect'
+import type { Schema } from '@millrace/connect'
 import { Client, DatabaseError, type FieldDef, types as parsers } from 'pg'
 import type { Address } from './connection-url.ts'
 import {
-  bitsType,
   type Column,
   type ColumnKind,
   type Database,
@@ -15,10 +14,13 @@ import {
   type Selection,
   type SqlValue,
   type TableName,
+  tableSql,
+  type WiderType,
   withoutRows,
   type Write,
 } from './database.ts'
-import { arrayText, elementText, plainText, writeSql } from './postgres-statements.ts'
+import { arraysOf, NOTICES_ORDER, plainText, WIDEST, writeSql } from './postgres-statements.ts'
+import { newType } from './postgres-types.ts'
 
 /** The kinds of the types in `pg_type`. */
 const KINDS: Readonly<Record<string, ColumnKind>> = {
@@ -57,7 +59,8 @@ const UNLIMITED = `SELECT set_config(name, '0', true) FROM pg_settings
   WHERE name IN ('statement_timeout', 'lock_timeout', 'transaction_timeout', 'idle_in_transaction_session_timeout')`
 
 class PostgresDatabase implements Database {
-  readonly begin = 'BEGIN'
+  // A worker that stands still must not keep its locks from the task that takes over.
+  readonly begin = `BEGIN; SET LOCAL idle_in_transaction_session_timeout = '5min'`
   private readonly client: Client
 
   private constructor(client: Client) {
@@ -100,7 +103,11 @@ class PostgresDatabase implements Database {
     await this.client.query(sql)
   }
 
-  async describe(selection: Selection): Promise<readonly Column[] | null> {
+  describe(selection: Selection): Promise<readonly Column[] | null> {
+    return this.columnsOf(selection, 'read')
+  }
+
+  private async columnsOf(selection: Selection, use: Use): Promise<readonly Column[] | null> {
     let fields: readonly FieldDef[]
     try {
       fields = (await this.client.query(`SELECT * FROM ${fromSql(this, selection)} LIMIT 0`)).fields
@@ -114,11 +121,43 @@ class PostgresDatabase implements Database {
       fields.map(({ tableID }) => tableID),
       fields.map(({ columnID }) => columnID),
     ])
-    return rows.map((row, at) => columnOf((fields[at] as FieldDef).name, row))
+    return rows.map((row, at) => columnOf((fields[at] as FieldDef).name, row, use))
   }
 
-  target(table: TableName): Promise<readonly Column[] | null> {
-    return this.describe(table)
+  async target(table: TableName): Promise<readonly Column[] | null> {
+    // The query for the columns of a missing table would end the transaction.
+    if ((await this.identity(table)) === null) return null
+    const columns = await this.columnsOf(table, 'write')
+    if (columns === null) throw new Error(`the table ${tableSql(this, table)} was dropped or renamed`)
+    return columns
+  }
+
+  async noticesOrder(table: TableName): Promise<boolean> {
+    return (await this.client.query(NOTICES_ORDER, [tableSql(this, table)])).rowCount === 1
+  }
+
+  /** TRUNCATE gives a table another file. */
+  async identity(table: TableName): Promise<string | null> {
+    const sql = `SELECT oid || '.' || relfilenode AS id FROM pg_class WHERE oid = to_regclass($1)`
+    return (await this.client.query<{ id: string }>(sql, [tableSql(this, table)])).rows[0]?.id ?? null
+  }
+
+  async has(key: Omit<Write, 'action'>): Promise<boolean> {
+    const sql = writeSql(this, { ...key, action: 'find' })
+    return (await this.client.query(sql, arraysOf(key)).catch(withoutRows)).rowCount !== 0
+  }
+
+  async empty(table: TableName): Promise<void> {
+    await this.client.query(`DELETE FROM ${tableSql(this, table)}`).catch(withoutRows)
+  }
+
+  async widenSql(table: TableName, { name, kind }: Column, wider: WiderType): Promise<string> {
+    const type = `${WIDEST[wider.kind]}${kind === 'array' ? '[]' : ''}`
+    return `ALTER TABLE ${tableSql(this, table)} ALTER COLUMN ${this.quote(name)} TYPE ${type}`
+  }
+
+  isConflictOfRows(error: Error): boolean {
+    return /^23(001|503|505|P01)$/.test((error as DatabaseError).code ?? '')
   }
 
   async tables(types: readonly string[]): Promise<readonly TableName[]> {
@@ -134,8 +173,7 @@ class PostgresDatabase implements Database {
 
   async write(write: Write): Promise<void> {
     const { columns, rows } = write
-    const values = columns.map((_, at) => arrayText(rows.map((row) => elementText(row[at] as SqlValue))))
-    const { rowCount } = await this.client.query(writeSql(this, write), values).catch(withoutRows)
+    const { rowCount } = await this.client.query(writeSql(this, write), arraysOf(write)).catch(withoutRows)
     const key = columns.slice(0, write.keyLength)
     if (write.action === 'upsert' && key.some(({ isLoose }) => isLoose) && rowCount !== rows.length)
       throw sameKeyError(key)
@@ -165,8 +203,7 @@ class PostgresDatabase implements Database {
   }
 
   typeFor(schema: Schema): string {
-    if (schema.type === 'array') return `${this.typeFor(schema.values as Schema)}[]`
-    return bitsType(schema, MOST_BITS) ?? NAMED_TYPES[schema.name ?? ''] ?? TYPES[schema.type]
+    return newType(schema)
   }
 
   defaultSql(value: SqlValue): string {
@@ -189,7 +226,7 @@ function faultOf(error: unknown): Fault {
   if (!(error instanceof DatabaseError)) return 'lost'
   const { code = '' } = error
   if (/^(40|55P03)/.test(code)) return 'conflict'
-  if (/^(08|53|57|58|25006)/.test(code)) return 'lost'
+  if (/^(08|53|57|58|25006|25P03)/.test(code)) return 'lost'
   return /^(28|3D|3F|42501|42P01|42P10)/.test(code) ? 'setup' : 'refused'
 }
 
@@ -206,6 +243,8 @@ interface TypeRow {
   readonly type: string
   readonly name: string
   readonly modifier: string
+  /** Also that of the type behind a domain. */
+  readonly inner_modifier: string
   readonly element_type: string | null
   readonly element_name: string | null
   readonly required: 't' | 'f'
@@ -219,7 +258,8 @@ interface TypeRow {
 
 /** A domain counts as the type that it is made from. Boxes, and types such as `int2vector`, have elements without commas between them: they remain text. */
 const COLUMNS = `
-  SELECT format_type(t.oid, -1) AS type, coalesce(base.typname, t.typname) AS name, modifier,
+  SELECT format_type(t.oid, -1) AS type, coalesce(base.typname, t.typname) AS name,
+    modifier, CASE WHEN base.oid IS NULL THEN modifier ELSE t.typtypmod END AS inner_modifier,
     format_type(element.oid, -1) AS element_type, element.typname AS element_name,
     coalesce(attnotnull, false) AS required,
     coalesce(attidentity <> '' OR pg_get_expr(adbin, adrelid) LIKE 'nextval(%', false) AS automatic,
@@ -238,13 +278,21 @@ const COLUMNS = `
 
 const INTERVALS_WITH_INFINITY = 170_000
 
-function columnOf(name: string, row: TypeRow): Column {
-  const modifier = Number(row.modifier)
+/** The limits of domains and of the elements of arrays count when rows are written. The schemas of the source do not depend on them. */
+type Use = 'read' | 'write'
+
+function columnOf(name: string, row: TypeRow, use: Use): Column {
+  const modifier = Number(use === 'write' ? row.inner_modifier : row.modifier)
   const infinity = Number(row.version) >= INTERVALS_WITH_INFINITY ? { hasInfinity: true as const } : {}
   const element =
     row.element_name === null
       ? {}
-      : { element: { ...elementOf(row.element_name, row.element_type as string), ...infinity } }
+      : {
+          element: {
+            ...elementOf(row.element_name, row.element_type as string, use === 'write' ? modifier : -1),
+            ...infinity,
+          },
+        }
   return {
     name,
     type: row.type,
@@ -260,11 +308,12 @@ function columnOf(name: string, row: TypeRow): Column {
   }
 }
 
-function elementOf(name: string, type: string): Column {
-  return { name, type, kind: KINDS[name] ?? 'other', isOptional: true, isAutomatic: false, ...sizeOf(name, -1) }
+function elementOf(name: string, type: string, modifier: number): Column {
+  return { name, type, kind: KINDS[name] ?? 'other', isOptional: true, isAutomatic: false, ...sizeOf(name, modifier) }
 }
 
-function sizeOf(name: string, modifier: number): Pick<Column, 'size' | 'scale'> {
+function sizeOf(name: string, modifier: number): Pick<Column, 'size' | 'scale' | 'length'> {
+  if (name === 'varchar' && modifier >= 4) return { length: modifier - 4 }
   if (BITS[name] !== undefined) return { size: BITS[name] }
   if (name === 'numeric' && modifier >= 4)
     // The scale has eleven bits, and may be negative.
@@ -285,50 +334,4 @@ function readValue(value: string | null, column: Column | undefined): ReadValue 
       .flat(MOST_DIMENSIONS)
       .map((one) => readValue(one as string | null, column.element))
   return column?.kind === 'bytes' ? Buffer.from(value.slice(2), 'hex') : value
-}
-
-const TYPES: Readonly<Record<Exclude<Schema['type'], 'array'>, string>> = {
-  int8: 'SMALLINT',
-  int16: 'SMALLINT',
-  int32: 'INTEGER',
-  int64: 'BIGINT',
-  float32: 'REAL',
-  float64: 'DOUBLE PRECISION',
-  boolean: 'BOOLEAN',
-  string: 'TEXT',
-  bytes: 'BYTEA',
-  map: 'JSONB',
-  struct: 'JSONB',
-}
-
-/** Sources give bit strings without a limit the length of the largest number. */
-const MOST_BITS = 83_886_080
-
-const NAMED_TYPES: Readonly<Record<string, string>> = {
-  'io.debezium.data.Bits': 'VARBIT',
-  'io.debezium.data.geometry.Circle': 'CIRCLE',
-  'io.debezium.data.geometry.Line': 'LINE',
-  'io.debezium.data.geometry.Point': 'POINT',
-  [DECIMAL]: 'NUMERIC',
-  [DATE]: 'DATE',
-  [TIME]: 'TIME',
-  [TIMESTAMP]: 'TIMESTAMP',
-  'io.debezium.data.Json': 'JSON',
-  'io.debezium.data.Uuid': 'UUID',
-  'io.debezium.data.VariableScaleDecimal': 'NUMERIC',
-  'io.debezium.data.Xml': 'XML',
-  'io.debezium.time.Date': 'DATE',
-  'io.debezium.time.IsoDate': 'DATE',
-  'io.debezium.time.IsoTime': 'TIME',
-  'io.debezium.time.IsoTimestamp': 'TIMESTAMP',
-  'io.debezium.time.Interval': 'INTERVAL',
-  'io.debezium.time.MicroDuration': 'INTERVAL',
-  'io.debezium.time.MicroTime': 'TIME',
-  'io.debezium.time.MicroTimestamp': 'TIMESTAMP',
-  'io.debezium.time.NanoTime': 'TIME',
-  'io.debezium.time.NanoTimestamp': 'TIMESTAMP',
-  'io.debezium.time.Time': 'TIME',
-  'io.debezium.time.Timestamp': 'TIMESTAMP',
-  'io.debezium.time.ZonedTime': 'TIMETZ',
-  'io.debezium.time.ZonedTimestamp': 'TIMESTAMPTZ',
 }

@@ -63,7 +63,43 @@ class SqliteDatabase implements Database {
   async target(table: TableName): Promise<readonly Column[] | null> {
     const columns = await this.describe(table)
     const loose = this.looseColumns(table)
-    return columns?.map((column) => (loose.has(column.name) ? { ...column, isLoose: true } : column)) ?? null
+    return columns?.map((one) => ({ ...one, keepsDigits: true, ...(loose.has(one.name) && { isLoose: true }) })) ?? null
+  }
+
+  async noticesOrder({ schema, name }: TableName): Promise<boolean> {
+    const of = schema ?? 'main'
+    const sql = `SELECT 1 FROM ${this.quote(of)}.sqlite_schema AS s WHERE (type IN ('trigger', 'view') AND tbl_name = :name COLLATE NOCASE)
+      OR (type = 'table' AND EXISTS (SELECT 1 FROM pragma_foreign_key_list(s.name, :of) WHERE :name COLLATE NOCASE IN (s.name, "table")))
+      OR (SELECT count(*) FROM pragma_index_list(:name, :of) WHERE "unique" AND origin <> 'pk')
+        + EXISTS (SELECT 1 FROM pragma_table_info(:name, :of) WHERE pk) > 1`
+    return this.database.prepare(sql).get({ name, of }) !== undefined
+  }
+
+  /** SQLite counts only the changes of all tables together. */
+  async identity({ schema }: TableName): Promise<string> {
+    const { schema_version: version } =
+      this.database.prepare(`PRAGMA ${this.quote(schema ?? 'main')}.schema_version`).get() ?? {}
+    return String(version)
+  }
+
+  async has({ table, columns, rows: [row = []] }: Omit<Write, 'action'>): Promise<boolean> {
+    const isSame = columns.map(({ name }) => `${this.quote(name)} COLLATE BINARY = ?`).join(' AND ')
+    const isIndexed = columns.map(({ name }) => `${this.quote(name)} = ?`).join(' AND ')
+    const values = columns.map((column, at) => inputOf(row[at] as SqlValue, column))
+    const sql = `SELECT 1 FROM ${tableSql(this, table)} WHERE ${isSame} AND ${isIndexed}`
+    return this.database.prepare(sql).get(...values, ...values) !== undefined
+  }
+
+  async empty(table: TableName): Promise<void> {
+    this.database.exec(`DELETE FROM ${tableSql(this, table)}`)
+  }
+
+  async widenSql(): Promise<null> {
+    return null
+  }
+
+  isConflictOfRows({ message }: Error): boolean {
+    return /^(?:FOREIGN KEY|UNIQUE) constraint failed/.test(message)
   }
 
   /** The columns that a unique index compares without regard to case or to spaces at the end. */

@@ -1,5 +1,8 @@
 import type { TableName } from './database.ts'
 
+/** The default of `progress.table`. */
+export const PROGRESS_TABLE = 'millrace_sink_progress'
+
 const PART = /"(?:[^"]|"")+"|`(?:[^`]|``)+`|[^."`]+/g
 
 /** Splits `schema."my table"` at the dots that are not quoted. Quotes are `"` or those of MySQL. */

@@ -14,10 +14,12 @@ export interface ChangeEvent {
   readonly before: Fields | null
   /** Where the change comes from, of an event of Debezium. */
   readonly source: Fields | null
+  /** It is the change of one row, and not a row that a snapshot has read. */
+  readonly isFromLog: boolean
 }
 
 /** A record as it is: a row, or null for a deletion. */
-const PLAIN = { before: null, source: null } as const
+const PLAIN = { before: null, source: null, isFromLog: false } as const
 
 /** Reads a row, a tombstone, or a change event in the format of Debezium. Throws if the value is something else. */
 export function changeEvent({ schema, value }: Data): ChangeEvent {
@@ -39,6 +41,7 @@ function unwrapped(envelope: Schema | null, event: Fields): ChangeEvent {
     schema,
     before: fieldsOrNull(event['before']),
     source: fieldsOrNull(event['source']),
+    isFromLog: /^[cud]$/.test(String(event['op'])),
   }
 }
 

@@ -1,8 +1,18 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { SinkConnector, SinkContext, SinkOffset, SinkRecord, SinkTask, TopicPartition } from '@millrace/connect'
 import { addressOf, loginProblems } from '../connection-config.ts'
 import { Session } from '../database/session.ts'
+import { leavesKey, unfinished } from './key-changes.ts'
+import { Progress } from './progress.ts'
 import { RecordWriter } from './record-writer.ts'
-import { SINK_KEYS, type SinkConfig, sinkConnection, sinkProblems, sinkSettings } from './sink-config.ts'
+import {
+  SINK_KEYS,
+  type SinkConfig,
+  type SinkSettings,
+  sinkConnection,
+  sinkProblems,
+  sinkSettings,
+} from './sink-config.ts'
 import { JdbcVerifier } from './verifier.ts'
 
 /** Writes topics into tables of PostgreSQL, MySQL, MariaDB and SQLite. It understands the settings of Confluent's and Debezium's JDBC sinks. */
@@ -24,43 +34,99 @@ export const jdbcSink: SinkConnector<typeof SINK_KEYS> = {
   createTask: () => new JdbcSinkTask(),
 }
 
+/** How long the deletion of a key change waits for its creation, which a filter may have dropped. */
+const KEY_CHANGE_MS = 5 * 60_000
+/** How long the end of a task waits for the database. */
+const STOP_MS = 2_000
+
 class JdbcSinkTask implements SinkTask<SinkConfig> {
+  private context!: SinkContext<SinkConfig>
+  private settings!: SinkSettings
   private session: Session | null = null
+  private progress: Progress | null = null
   private writer!: RecordWriter
-  private batchSize = 1
   /** The next offsets of the partitions, by the objects that their records share. */
   private readonly stored = new Map<TopicPartition, number>()
-  /** What was stored of a call that has failed since. Its records come again, and would be inserted twice. */
+  /** What was taken of a call that has failed since. Its records come again, and would be inserted twice. */
   private readonly done = new Set<SinkRecord>()
+  /** The first records of a key change whose last one has not come yet. */
+  private readonly held = new Map<TopicPartition, { readonly records: readonly SinkRecord[]; readonly dueMs: number }>()
+  private isWriting = false
 
   start(context: SinkContext<SinkConfig>): void {
     const settings = sinkSettings(context.config, context.properties)
-    this.session = new Session(addressOf(sinkConnection(context.config)))
-    this.writer = new RecordWriter(settings, this.session, context)
-    this.batchSize = settings.batchSize
+    const session = new Session(addressOf(sinkConnection(context.config)))
+    this.context = context
+    this.settings = settings
+    this.session = session
+    this.progress = settings.progressTable === null ? null : new Progress(settings.progressTable, session, context)
+    this.writer = new RecordWriter(settings, { session, context, progress: this.progress })
   }
 
   async put(records: readonly SinkRecord[]): Promise<void> {
+    const { batchSize } = this.settings
     const open = this.done.size === 0 ? records : records.filter((record) => !this.done.has(record))
-    for (let at = 0; at < open.length; at += this.batchSize) {
-      const batch = open.slice(at, at + this.batchSize)
-      await this.writer.store(batch)
-      for (const record of batch) {
-        this.stored.set(record.source, record.offset + 1)
-        this.done.add(record)
-      }
+    for (let at = 0; at < open.length; at += batchSize) {
+      const batch = open.slice(at, at + batchSize)
+      const held = [...this.held].filter(([source]) => batch.some((record) => record.source === source))
+      const all = [...held.flatMap(([, one]) => one.records), ...batch]
+      const whole = await this.wholeTopics(all)
+      const later = unfinished(all, whole)
+      await this.store(later.length === 0 ? all : all.filter((record) => !later.includes(record)), whole)
+      for (const [source, own] of Map.groupBy(later, (record) => record.source))
+        this.held.set(source, { records: own, dueMs: Date.now() + KEY_CHANGE_MS })
+      for (const record of batch) this.done.add(record)
     }
     this.done.clear()
   }
 
-  /** After a failure the next task goes on behind the last batch that was stored. */
-  flush(): readonly SinkOffset[] {
-    const offsets = Array.from(this.stored, ([{ topic, partition }, offset]) => ({ topic, partition, offset }))
-    this.stored.clear()
-    return offsets
+  async flush(): Promise<readonly SinkOffset[]> {
+    for (const { records, dueMs } of this.held.values()) if (Date.now() >= dueMs) await this.store(records, new Set())
+    await this.saveCommitted()
+    return this.offsets()
+  }
+
+  committed(offsets: readonly SinkOffset[]): void {
+    for (const { offset, ...partition } of offsets) this.progress?.committed(partition, offset)
+  }
+
+  /** The next task goes on behind the last batch that was stored, and reads an unfinished key change again. */
+  close(partitions: readonly TopicPartition[]): readonly SinkOffset[] {
+    for (const partition of partitions) this.held.delete(partition)
+    return this.offsets()
   }
 
   async stop(): Promise<void> {
+    if (!this.isWriting) await Promise.race([this.saveCommitted(), sleep(STOP_MS, undefined, { ref: false })])
     await this.session?.close()
+  }
+
+  private async store(records: readonly SinkRecord[], whole: ReadonlySet<TopicPartition>): Promise<void> {
+    this.isWriting = true
+    await this.writer.store(records, whole).finally(() => (this.isWriting = false))
+    for (const { source, offset } of records) {
+      this.stored.set(source, offset + 1)
+      this.held.delete(source)
+    }
+  }
+
+  /** Of the partitions with key changes, those that are the only ones of their topics. Elsewhere the creation may be in another partition. */
+  private async wholeTopics(records: readonly SinkRecord[]): Promise<ReadonlySet<TopicPartition>> {
+    const sources = new Set(this.settings.deletes ? records.filter(leavesKey).map(({ source }) => source) : [])
+    for (const source of sources) if ((await this.context.topic(source.topic)).partitions > 1) sources.delete(source)
+    return sources
+  }
+
+  private async saveCommitted(): Promise<void> {
+    await this.progress?.saveCommitted().catch((error: unknown) => {
+      this.context.log.warn({ error }, 'committed offsets cannot be noted in the progress table now')
+      return this.session?.close()
+    })
+  }
+
+  private offsets(): readonly SinkOffset[] {
+    const offsets = Array.from(this.stored, ([{ topic, partition }, offset]) => ({ topic, partition, offset }))
+    this.stored.clear()
+    return offsets
   }
 }

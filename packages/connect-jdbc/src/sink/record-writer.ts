@@ -1,157 +1,121 @@
-import type { SinkContext, SinkRecord } from '@millrace/connect'
-import {
-  type Database,
-  inSavepoint,
-  inTransaction,
-  RefusedError,
-  SetupError,
-  type SqlValue,
-  type TableName,
-} from '../database/database.ts'
+import { isUnavailable, type SinkContext, type SinkRecord, type TopicPartition } from '@millrace/connect'
+import { type Database, inTransaction, RefusedError, SetupError, type TableName } from '../database/database.ts'
 import type { Session } from '../database/session.ts'
 import { plainName } from '../database/table-name.ts'
 import { type ChangeEvent, changeEvent } from './change-event.ts'
+import { type Change, ChangeWriter } from './change-writer.ts'
+import { joinKeyChanges, leavesKey, type Step } from './key-changes.ts'
 import { type Layout, Layouts } from './layout.ts'
+import type { Notes, Progress } from './progress.ts'
 import type { SinkConfig, SinkSettings } from './sink-config.ts'
-import { keyText, type Row, TableBatch } from './table-batch.ts'
 import { TableNames } from './table-names.ts'
-import { type Binding, Tables } from './tables.ts'
+import { type TableChange, Tables } from './tables.ts'
+import { NeedsChange, Target } from './target.ts'
 
-/** What a record does to its table, ready for the database. */
-interface Change {
-  readonly record: SinkRecord
+/** A step that has an effect on a table. */
+interface Placed extends Step {
   readonly table: TableName
-  readonly operation: ChangeEvent['operation']
-  readonly row: Row
-  /** The row under its former key, which has changed. */
-  readonly former: Row | null
+  /** Null for a truncation. */
+  readonly layout: Layout | null
 }
 
-/** Carries the error of a rejected record out of the transaction, which is undone. */
-class RejectionError extends SetupError {}
+/** The records of a transaction, and what its attempts have found out. */
+interface Batch {
+  readonly steps: readonly Step[]
+  readonly sources: readonly TopicPartition[]
+  /** The changes of tables that were tried, with the error if the database has refused them. */
+  readonly tried: Map<string, Error | null>
+  /** The database has refused a record. */
+  isSuspect: boolean
+}
 
-/** Stores batches of records, each in one transaction. */
+export interface WriterParts {
+  readonly session: Session
+  readonly context: SinkContext<SinkConfig>
+  readonly progress: Progress | null
+}
+
+/** Carries an error that is not the database's out of the transaction, which is undone. */
+class Interruption extends SetupError {}
+
+/** Ends a transaction for a step that cannot be part of it. */
+class Detour extends SetupError {
+  readonly step: () => Promise<void>
+
+  constructor(step: () => Promise<void>) {
+    super('A table must be changed first.')
+    this.step = step
+  }
+}
+
+/** Stores batches of records, each in one transaction, which looks at its tables anew. */
 export class RecordWriter {
   private readonly settings: SinkSettings
   private readonly session: Session
   private readonly context: SinkContext<SinkConfig>
+  private readonly progress: Progress | null
   private readonly names: TableNames
   private readonly layouts: Layouts
   private readonly tables: Tables
   /** They must not be rejected again when their batch is repeated. */
   private readonly rejected = new WeakSet<SinkRecord>()
 
-  constructor(settings: SinkSettings, session: Session, context: SinkContext<SinkConfig>) {
+  constructor(settings: SinkSettings, { session, context, progress }: WriterParts) {
     this.settings = settings
     this.session = session
     this.context = context
+    this.progress = progress
     this.names = new TableNames(settings)
     this.layouts = new Layouts(settings)
     this.tables = new Tables(settings, context.log)
   }
 
-  /** Records that cannot be stored are rejected. If that is not allowed, nothing of the batch is stored, so that no row comes twice after a restart. */
-  async store(records: readonly SinkRecord[]): Promise<void> {
-    const changes = await this.prepare(records)
-    if (changes.length === 0) return
+  /**
+   * Records that cannot be stored are rejected. If that is not allowed, nothing of the batch is stored, so that no row comes twice after a restart. `whole` has
+   * the partitions with key changes that are the only ones of their topics.
+   */
+  async store(records: readonly SinkRecord[], whole: ReadonlySet<TopicPartition>): Promise<void> {
     try {
-      await this.transaction((database) => this.write(database, changes))
+      const read = await this.read(records)
+      const steps = await this.place(
+        records.some(leavesKey) && this.settings.deletes ? joinKeyChanges(read, whole) : read,
+      )
+      if (!steps.some(isPlaced)) return
+      const sources = [...new Set(steps.map(({ record }) => record.source))]
+      await this.progress?.identify(sources)
+      const batch = { steps, sources, tried: new Map(), isSuspect: false }
+      await this.retried((database) => this.attempt(database, batch))
     } catch (error) {
-      if (this.session.faultOf(error) !== 'refused') throw error
-      // The reason may also be that somebody has changed the table.
-      this.tables.clear()
-      const open = new Set(await this.prepare(changes.map(({ record }) => record)))
-      await this.transaction((database) => this.writeParts(database, [...open], open)).catch((problem: unknown) => {
-        throw problem instanceof RejectionError ? problem.cause : problem
-      })
+      throw error instanceof Interruption ? error.cause : error
     }
   }
 
-  /** Halves a part that the database refuses, until the record that it does not accept is alone. */
-  private async writeParts(database: Database, part: readonly Change[], open: Set<Change>): Promise<void> {
-    const changes = part.filter((change) => open.has(change))
-    const [first] = changes
-    if (first === undefined) return
-    try {
-      await inSavepoint(database, () => this.write(database, changes))
-    } catch (error) {
-      if (this.session.faultOf(error) !== 'refused') throw error
-      if (changes.length === 1) {
-        await this.reject(first.record, error as Error).catch((cause: unknown) => {
-          throw new RejectionError('A record was rejected.', { cause })
-        })
-        return void open.delete(first)
-      }
-      const middle = Math.ceil(changes.length / 2)
-      await this.writeParts(database, changes.slice(0, middle), open)
-      await this.writeParts(database, changes.slice(middle), open)
-    }
-  }
-
-  private async write(database: Database, changes: readonly Change[]): Promise<void> {
-    const batches = new Map<string, TableBatch>()
-    for (const { table, operation, row, former } of changes) {
-      const name = plainName(table)
-      const batch = batches.get(name) ?? new TableBatch(table, this.settings.mode)
-      batches.set(name, batch)
-      if (former !== null) batch.delete(former)
-      if (operation === 'write') batch.write(row)
-      else if (operation === 'delete') batch.delete(row)
-      else batch.truncate()
-    }
-    for (const batch of batches.values()) await batch.store(database)
-  }
-
-  private transaction(work: (database: Database) => Promise<void>): Promise<void> {
-    return this.retried((database) => inTransaction(database, () => work(database)))
-  }
-
-  private async retried<T>(step: (database: Database) => Promise<T>): Promise<T> {
-    const { signal } = this.context
-    let hasFailed = false
-    const failed = (error: Error, pauseMs: number): void => {
-      hasFailed = true
-      this.context.status(`waiting ${Math.ceil(pauseMs / 1000)} s for the database: ${error.message}`)
-    }
-    const result = await this.session.retried(step, { ...this.settings.retries, signal, failed })
-    if (hasFailed) this.context.status('storing records again')
-    return result
-  }
-
-  private async prepare(records: readonly SinkRecord[]): Promise<readonly Change[]> {
-    const changes: Change[] = []
+  private async read(records: readonly SinkRecord[]): Promise<readonly Step[]> {
+    const steps: Step[] = []
     for (const record of records)
       try {
-        if (this.rejected.has(record)) continue
-        const prepared = this.prepareOne(record)
-        const change = prepared instanceof Promise ? await prepared : prepared
-        if (change !== null) changes.push(change)
+        steps.push({ record, event: changeEvent(record.value) })
       } catch (error) {
-        if (this.session.faultOf(error) !== 'refused') throw error
-        await this.reject(record, error as Error)
+        await this.refused(record, error)
       }
-    return changes
+    return steps
   }
 
-  private async reject(record: SinkRecord, error: Error): Promise<void> {
-    await this.context.reject(record, error)
-    this.rejected.add(record)
-  }
-
-  /** Only the first record with a layout waits for the database. */
-  private prepareOne(record: SinkRecord): Change | null | Promise<Change | null> {
-    const event = changeEvent(record.value)
-    if (!this.hasEffect(event)) return null
-    const table = this.names.of(record.topic, event.source)
-    if (table === null) return null
-    if (event.operation === 'truncate') return { record, table, operation: 'truncate', row: NO_ROW, former: null }
-    const layout = this.layouts.of(record, event)
-    const place = { record, event, table, layout }
-    const known = this.tables.knownBinding(table, layout)
-    if (known !== null) return this.changeOf(place, known)
-    return this.retried((database) => this.tables.bind(database, table, layout)).then((binding) =>
-      binding === null ? null : this.changeOf(place, binding),
-    )
+  /** Steps without an effect stay, because they tell how far the partition is. */
+  private async place(steps: readonly Step[]): Promise<readonly Step[]> {
+    const placed: (Step | Placed)[] = []
+    for (const step of steps) {
+      const { record, event } = step
+      try {
+        const table = this.hasEffect(event) ? this.names.of(record.topic, event.source) : null
+        if (table === null) placed.push(step)
+        else if (event.operation !== 'truncate') placed.push({ ...step, table, layout: this.layouts.of(record, event) })
+        else placed.push({ ...step, table: await this.truncated(table, record.source), layout: null })
+      } catch (error) {
+        await this.refused(record, error)
+      }
+    }
+    return placed
   }
 
   private hasEffect({ operation }: ChangeEvent): boolean {
@@ -159,51 +123,131 @@ export class RecordWriter {
     return operation === 'write' || (operation === 'delete' && deletes) || (operation === 'truncate' && truncates)
   }
 
-  private changeOf({ record, event, table, layout }: Place, { fields, columns, conversions }: Binding): Change {
-    const { keyLength } = layout
-    const values = fields.map(({ name, of }, at) => converted(name, of(record, event.row), conversions[at]))
-    const former = this.settings.deletes ? formerKey(event, layout, conversions) : null
-    const hasMoved = former !== null && former.some((value, at) => keyText(value) !== keyText(values[at]))
-    return {
-      record,
-      table,
-      operation: event.operation,
-      row: { columns, values, keyLength },
-      former: hasMoved ? { columns, values: former, keyLength } : null,
+  private async truncated(table: TableName, { topic }: TopicPartition): Promise<TableName> {
+    const { partitions } = await this.context.topic(topic)
+    if (partitions === 1) return table
+    throw new RefusedError(
+      `The table ${plainName(table)} cannot be truncated, because the topic ${topic} has ${partitions} partitions: which rows of the others came before the truncation is unknown. Use a topic with one partition, or set truncate.enabled=false and remove the former rows yourself.`,
+    )
+  }
+
+  private async attempt(database: Database, batch: Batch): Promise<void> {
+    for (;;)
+      try {
+        const isNoted = (await this.progress?.load(database, batch.sources)) === true
+        const notes = await inTransaction(database, () => this.write(database, batch, isNoted))
+        return this.progress?.confirm(notes)
+      } catch (error) {
+        this.progress?.forget()
+        if (error instanceof Detour) await error.step()
+        else if (this.session.faultOf(error) === 'refused' && !batch.isSuspect) batch.isSuspect = true
+        else throw error
+      }
+  }
+
+  private async write(database: Database, batch: Batch, isNoted: boolean): Promise<Notes> {
+    const { targets, isOrdered } = await this.describe(database, batch.steps.filter(isPlaced))
+    const progress = isNoted || isOrdered || this.mustNotRepeat(batch.steps) ? this.progress : null
+    if (progress?.isMissing === true) throw new Detour(() => progress.create(database))
+    const { fresh = batch.steps, notes = new Map() } = (await progress?.advance(database, batch.steps)) ?? {}
+    const changes: Change[] = []
+    for (const step of fresh)
+      try {
+        if (!isPlaced(step) || this.rejected.has(step.record)) continue
+        const change = targets.get(step.table)?.changeOf(step, step.layout) ?? null
+        if (change !== null) changes.push(change)
+      } catch (error) {
+        await this.refused(step.record, error instanceof NeedsChange ? this.detour(database, batch, error) : error)
+      }
+    const writer = new ChangeWriter(database, {
+      mode: this.settings.mode,
+      isOrdered,
+      isRefusal: (error) => this.session.faultOf(error) === 'refused',
+      reject: (record, error) => this.reject(record, error),
+    })
+    await (batch.isSuspect ? writer.sift(changes) : writer.write(changes))
+    await this.checkOwnership()
+    const repeats = batch.steps.length - fresh.length
+    if (repeats > 0) this.context.log.info({ records: repeats }, 'records were stored before, and are left out')
+    return notes
+  }
+
+  /** Until the transaction ends, nobody can alter, rename or drop these tables. */
+  private async describe(database: Database, steps: readonly Placed[]) {
+    const targets = new Map<TableName, Target>()
+    let isOrdered = false
+    for (const table of new Set(steps.map((step) => step.table))) {
+      const columns = await database.target(table)
+      if (columns === null && !this.settings.creates)
+        throw new SetupError(`The table ${plainName(table)} does not exist. Create it, or set auto.create=true.`)
+      isOrdered ||= columns !== null && (await database.noticesOrder(table))
+      targets.set(table, new Target(table, columns, this.settings))
     }
+    return { targets, isOrdered }
+  }
+
+  /** Whether a repetition would fail or lose a value, also in a table without constraints. */
+  private mustNotRepeat(steps: readonly Step[]): boolean {
+    const { mode, keyMode } = this.settings
+    if (keyMode === 'none') return false
+    return mode === 'insert' || steps.some(({ event }) => Object.values(event.row ?? {}).some(isUnavailable))
+  }
+
+  /** A change of a table is tried once for a batch. If it has failed or has not helped, the records that need it are refused. */
+  private detour(database: Database, { tried }: Batch, { change, message }: NeedsChange): Error {
+    const name = changeName(change)
+    if (tried.has(name))
+      return new RefusedError(
+        `${message} The sink could not change that: ${tried.get(name)?.message ?? 'do it yourself.'}`,
+      )
+    return new Detour(async () => {
+      const failure = await this.tables.change(database, change).catch((error: unknown) => {
+        if (this.session.faultOf(error) !== 'refused') throw error
+        return error as Error
+      })
+      tried.set(name, failure ?? null)
+    })
+  }
+
+  /** After a standstill another task may have stored newer values. From here to the commit, the locks of the transaction keep it behind this one. */
+  private async checkOwnership(): Promise<void> {
+    await this.context.certainty().catch((cause: unknown) => {
+      throw new Interruption('The task has lost its partitions.', { cause })
+    })
+  }
+
+  private async retried(step: (database: Database) => Promise<void>): Promise<void> {
+    const { signal } = this.context
+    let hasFailed = false
+    const failed = (error: Error, pauseMs: number): void => {
+      hasFailed = true
+      this.context.status(`waiting ${Math.ceil(pauseMs / 1000)} s for the database: ${error.message}`)
+    }
+    await this.session.retried(step, { ...this.settings.retries, signal, failed })
+    if (hasFailed) this.context.status('storing records again')
+  }
+
+  /** Rejects the record if it is to blame, and throws the error otherwise. */
+  private async refused(record: SinkRecord, error: unknown): Promise<void> {
+    if (error instanceof RefusedError) return this.reject(record, error)
+    throw error instanceof SetupError ? error : new Interruption((error as Error).message, { cause: error })
+  }
+
+  private async reject(record: SinkRecord, error: Error): Promise<void> {
+    if (this.rejected.has(record)) return
+    await this.context.reject(record, error).catch((cause: unknown) => {
+      throw new Interruption('A record was rejected.', { cause })
+    })
+    this.rejected.add(record)
   }
 }
 
-interface Place {
-  readonly record: SinkRecord
-  readonly event: ChangeEvent
-  readonly table: TableName
-  readonly layout: Layout
+function isPlaced(step: Step): step is Placed {
+  return 'table' in step
 }
 
-const NO_ROW: Row = { columns: [], values: [], keyLength: 0 }
-
-function converted(
-  name: string,
-  value: unknown,
-  convert: Binding['conversions'][number] | undefined,
-): SqlValue | undefined {
-  try {
-    return convert?.(value)
-  } catch (error) {
-    throw new RefusedError(`field ${name}: ${(error as Error).message}`, { cause: error })
-  }
-}
-
-/** The primary key before the change, if the event has all of it. */
-function formerKey(
-  { operation, before }: ChangeEvent,
-  { fields, keyLength }: Layout,
-  conversions: Binding['conversions'],
-): readonly SqlValue[] | null {
-  if (operation !== 'write' || before === null) return null
-  const values = fields
-    .slice(0, keyLength)
-    .map(({ name }, at) => converted(name, before[name], conversions[at]) ?? null)
-  return values.includes(null) ? null : values
+function changeName(change: TableChange): string {
+  const table = plainName(change.table)
+  if (change.kind === 'widen') return JSON.stringify([table, change.column.name, change.wider])
+  return JSON.stringify([table, change.kind === 'add' ? change.fields.map(({ name }) => name) : null])
 }

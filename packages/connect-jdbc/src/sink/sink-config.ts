@@ -1,5 +1,7 @@
 import type { ConfigKeys, ConfigOf, ConfigProblem, Properties } from '@millrace/connect'
 import { addressOf, CONNECTION_KEYS, connectionProblems, ignored } from '../connection-config.ts'
+import type { TableName } from '../database/database.ts'
+import { nameParts, PROGRESS_TABLE, tableOf } from '../database/table-name.ts'
 
 const KEY_MODES = ['none', 'kafka', 'record_key', 'record_value'] as const
 
@@ -30,7 +32,19 @@ export const SINK_KEYS = {
     type: 'BOOLEAN',
     default: false,
     group: 'Writes',
-    doc: 'Delete all rows when a change event says that the table was truncated.',
+    doc: 'Delete all rows when a change event says that the table was truncated. The topic must have one partition.',
+  },
+  'progress.table': {
+    type: 'STRING',
+    default: PROGRESS_TABLE,
+    group: 'Writes',
+    doc: 'Where the sink notes how far it has come, if records that come again after a crash could do harm. It creates the table when it needs it. Empty: nowhere.',
+  },
+  'rounding.enabled': {
+    type: 'BOOLEAN',
+    default: false,
+    group: 'Data Mapping',
+    doc: 'Let the database round or cut numbers and times that have more digits than their column. Otherwise auto.evolve widens the column, or the record is refused.',
   },
   'table.name.format': {
     type: 'STRING',
@@ -68,7 +82,7 @@ export const SINK_KEYS = {
     type: 'BOOLEAN',
     default: false,
     group: 'DDL Support',
-    doc: 'Add missing columns by the schema of the records, with its defaults. Columns are never changed or removed.',
+    doc: 'Add missing columns by the schema of the records, with its defaults, and widen columns that are too narrow for a value. Columns are never removed.',
   },
   'max.retries': {
     type: 'INT',
@@ -86,7 +100,7 @@ export const SINK_KEYS = {
   },
   'replace.null.with.default': ignored('BOOLEAN', 'the converters have a setting of this name'),
   'table.types': ignored('LIST', 'the table may also be a view or a partitioned table'),
-  'timestamp.precision.mode': ignored('STRING', 'times keep all digits that the column has'),
+  'timestamp.precision.mode': ignored('STRING', 'times keep all their digits, up to microseconds'),
   'mssql.use.merge.holdlock': ignored('BOOLEAN', 'it is for SQL Server'),
 
   // The keys of Debezium's connector, where their names differ.
@@ -146,6 +160,8 @@ export interface SinkSettings {
   readonly keyFields: readonly string[]
   readonly deletes: boolean
   readonly truncates: boolean
+  readonly rounds: boolean
+  readonly progressTable: TableName | null
   readonly tableFormat: string
   /** Debezium's connector writes the dots of a topic as underscores; with the other one they separate schema and table. */
   readonly joinsTopic: boolean
@@ -172,6 +188,8 @@ export function sinkSettings(config: SinkConfig, properties: Properties): SinkSe
     keyFields: config['primary.key.fields'].length > 0 ? config['primary.key.fields'] : config['pk.fields'],
     deletes: config['delete.enabled'],
     truncates: config['truncate.enabled'],
+    rounds: config['rounding.enabled'],
+    progressTable: config['progress.table'] === '' ? null : tableOf(nameParts(config['progress.table'])),
     tableFormat: config['collection.name.format'] ?? config['table.name.format'],
     joinsTopic: isDebezium,
     inSmallLetters: !quotes && isPostgres,
@@ -196,6 +214,11 @@ export function sinkConnection(config: SinkConfig): SinkConfig {
 
 export function sinkProblems(config: SinkConfig, properties: Properties): readonly ConfigProblem[] {
   const problems: ConfigProblem[] = [...connectionProblems(sinkConnection(config))]
+  try {
+    if (config['progress.table'] !== '') nameParts(config['progress.table'])
+  } catch (error) {
+    problems.push({ key: 'progress.table', message: (error as Error).message })
+  }
   if (problems.length > 0) return problems
   const { mode, keyMode, keyFields, deletes } = sinkSettings(config, properties)
   const problem = (key: string, message: string): void => void problems.push({ key, message })

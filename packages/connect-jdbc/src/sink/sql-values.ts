@@ -7,8 +7,13 @@ import { dateText, dateTimeText, hasOffset, type Moment, momentAfter, parseDateT
 export type ToSql = (value: unknown) => SqlValue | undefined
 
 /** The conversion of the values of a field. `zone` is that of the clocks by which the database keeps times without a zone. */
-export function toSql(schema: Schema | null, column: Column, zone: string): ToSql {
-  const convert = conversion(schema, column, zone)
+export function toSql(
+  schema: Schema | null,
+  column: Column,
+  { zone, rounds = false }: { readonly zone: string; readonly rounds?: boolean },
+): ToSql {
+  const whole = conversion(schema, column, zone)
+  const convert = column.kind === 'date' ? dayConversion(whole, rounds ? ANY_CLOCK : MIDNIGHT) : whole
   return (value) => {
     if (value === null || value === undefined) return null
     return isUnavailable(value) ? undefined : convert(value)
@@ -18,6 +23,16 @@ export function toSql(schema: Schema | null, column: Column, zone: string): ToSq
 type Convert = (value: unknown) => SqlValue
 
 const DAY_MS = 86_400_000
+const ANY_CLOCK = /(?<=\d) [\d.:]+/
+const MIDNIGHT = /(?<=\d) 00:00:00(?:\.0+)?(?![\d.])/
+
+/** A time of day that stays in the value shows that the column is too narrow. */
+function dayConversion(convert: Convert, clock: RegExp): Convert {
+  return (value) => {
+    const text = convert(value)
+    return typeof text === 'string' ? text.replace(clock, '') : text
+  }
+}
 
 function conversion(schema: Schema | null, column: Column, zone: string): Convert {
   const geometry = isGeometry(schema?.name) ? geometryConversion(column) : null
@@ -98,7 +113,6 @@ function timeConversion({ of, perMs, isMoment = false }: TimeType, column: Colum
 
 function momentText({ kind }: Column, zone: string): (moment: Moment) => string {
   if (kind === 'instant') return (moment) => dateTimeText(moment)
-  if (kind === 'date') return (moment) => dateTimeText(moment, zone).replace(/ [\d.:]+/, '')
   return (moment) => dateTimeText(moment, zone)
 }
 
@@ -144,7 +158,7 @@ function bytesOfJson(value: unknown): SqlValue {
 }
 
 function arrayConversion(schema: Schema | null, column: Column, zone: string): Convert {
-  const element = toSql(schema?.values ?? null, column.element as Column, zone)
+  const element = toSql(schema?.values ?? null, column.element as Column, { zone })
   const convert = (value: unknown): SqlValue => (Array.isArray(value) ? value.map(convert) : (element(value) ?? null))
   // Debezium hands arrays of other types over as the text that PostgreSQL writes.
   return (value) => (typeof value === 'string' ? value : convert(value))
@@ -160,7 +174,10 @@ function bitsText(value: unknown): string {
 /** Bytes do not tell how many zeros a string of any length begins with. */
 function fitted(bits: string, { size, type }: Column): string {
   if (type === 'bit varying') return bits.replace(/^0+/, '')
-  return size === undefined ? bits : bits.padStart(size, '0').slice(-size)
+  if (size === undefined) return bits
+  if (bits.slice(0, -size).includes('1'))
+    throw new RefusedError(`The value has more bits than the column, which has ${size}.`)
+  return bits.padStart(size, '0').slice(-size)
 }
 
 /** Sources write the last numbers of 64 bits for infinity. */

@@ -5,7 +5,6 @@ import {
   type Database,
   type SqlValue,
   type TableName,
-  tableSql,
 } from '../database/database.ts'
 import type { SinkSettings } from './sink-config.ts'
 
@@ -25,22 +24,35 @@ interface KeyChange {
 }
 
 /**
- * The changes of a table in one transaction. Of several changes of a row only the last one counts, so that a statement names each row once, and the order in which
- * statements run makes no difference.
+ * Changes of a table that are written together. Of several changes of a row only the last one counts, so that a statement names each row once, and deletions come
+ * first. A table that would notice this gets a batch for each run of changes of the same kind.
  */
 export class TableBatch {
   private readonly table: TableName
   private readonly mode: SinkSettings['mode']
   private readonly changes = new Map<string, KeyChange>()
   private readonly keyless: Row[] = []
-  private isTruncated = false
+  private readonly isOrdered: boolean
+  private last: { readonly operation: 'write' | 'delete'; readonly row: Row } | null = null
 
-  constructor(table: TableName, mode: SinkSettings['mode']) {
+  constructor(table: TableName, { mode, isOrdered }: Pick<SinkSettings, 'mode'> & { readonly isOrdered: boolean }) {
+    this.isOrdered = isOrdered
     this.table = table
     this.mode = mode
   }
 
+  /** Whether the same statement can take this change after the others. */
+  continues(operation: 'write' | 'delete', row: Row): boolean {
+    const { last } = this
+    if (last?.operation !== operation) return false
+    if (operation === 'delete') return true
+    const isAlike = (value: SqlValue | undefined, at: number): boolean =>
+      (value === undefined) === (last.row.values[at] === undefined)
+    return last.row.columns === row.columns && row.values.every(isAlike) && !this.changes.has(keyOf(row))
+  }
+
   write(row: Row): void {
+    if (this.isOrdered) this.last = { operation: 'write', row }
     if (row.keyLength === 0) return void this.keyless.push(row)
     const change = this.changeOf(row)
     const last = change.rows.at(-1)
@@ -50,24 +62,15 @@ export class TableBatch {
   }
 
   delete(row: Row): void {
+    if (this.isOrdered) this.last = { operation: 'delete', row }
     const { columns, values, keyLength } = row
     const change = this.changeOf(row)
     change.deleted = { columns: columns.slice(0, keyLength), values: values.slice(0, keyLength), keyLength }
     change.rows = []
   }
 
-  truncate(): void {
-    this.isTruncated = true
-    this.changes.clear()
-    this.keyless.length = 0
-  }
-
-  /** Runs the statements. Rows are sorted by their keys, so that transactions of several tasks lock them in the same order. */
   async store(database: Database): Promise<void> {
-    if (this.isTruncated) await database.execute(`DELETE FROM ${tableSql(database, this.table)}`)
-    const sorted = Array.from(this.changes, ([key, change]) => ({ key: folded(key), change }))
-      .toSorted((one, other) => (one.key < other.key ? -1 : one.key > other.key ? 1 : 0))
-      .map(({ change }) => change)
+    const sorted = this.isOrdered ? [...this.changes.values()] : this.byKey()
     await this.run(
       database,
       'delete',
@@ -98,14 +101,25 @@ export class TableBatch {
     }
   }
 
-  private changeOf({ values, keyLength }: Row): KeyChange {
-    const key = keyLength === 1 ? keyText(values[0]) : values.slice(0, keyLength).map(keyText).join('\0')
+  /** Transactions of several tasks then lock rows in the same order. */
+  private byKey(): readonly KeyChange[] {
+    return Array.from(this.changes, ([key, change]) => ({ key: folded(key), change }))
+      .toSorted((one, other) => (one.key < other.key ? -1 : one.key > other.key ? 1 : 0))
+      .map(({ change }) => change)
+  }
+
+  private changeOf(row: Row): KeyChange {
+    const key = keyOf(row)
     const change = this.changes.get(key) ?? { deleted: null, rows: [] }
     // The last change comes last, also among keys that only the database takes for the same.
     this.changes.delete(key)
     this.changes.set(key, change)
     return change
   }
+}
+
+export function keyOf({ values, keyLength }: Row): string {
+  return keyLength === 1 ? keyText(values[0]) : values.slice(0, keyLength).map(keyText).join('\0')
 }
 
 /** Tells values of a key apart. Bytes get a character each: as UTF-8, many that differ would be the same text. */
@@ -115,7 +129,7 @@ export function keyText(value: SqlValue | undefined): string {
 }
 
 /** The later row, with what only the earlier one has. */
-function merged(earlier: Row, later: Row): Row {
+export function merged(earlier: Row, later: Row): Row {
   if (earlier.columns === later.columns && !isPartial(later)) return later
   if (earlier.columns === later.columns)
     return { ...later, values: later.values.map((value, at) => (value === undefined ? earlier.values[at] : value)) }
@@ -127,7 +141,7 @@ function merged(earlier: Row, later: Row): Row {
   return { ...later, columns: all.map(({ column }) => column), values: all.map(({ value }) => value) }
 }
 
-function isPartial({ values }: Row): boolean {
+export function isPartial({ values }: Row): boolean {
   return values.includes(undefined)
 }
 

@@ -5,10 +5,12 @@ import { addressOf, loginProblems } from '../connection-config.ts'
 import type { Selection } from '../database/database.ts'
 import { Session } from '../database/session.ts'
 import { parseDateTime } from '../times.ts'
+import { NO_LANDMARKS } from './landmarks.ts'
+import { checkNotNull, markersOf } from './markers.ts'
 import { BEGINNING, checkPosition, committedPosition, type Position } from './position.ts'
 import { readsNumbers, readsTimes, SOURCE_KEYS, type SourceConfig, sourceProblems } from './source-config.ts'
 import { chosenTables, missingTables, tablesOfTask, taskTables } from './table-choice.ts'
-import { checkNotNull, markersOf, TableReader } from './table-reader.ts'
+import { TableReader } from './table-reader.ts'
 
 /** Reads tables of PostgreSQL, MySQL, MariaDB and SQLite by query. Its settings and offsets are those of Confluent's JDBC source. */
 export const jdbcSource: SourceConnector<typeof SOURCE_KEYS> = {
@@ -45,7 +47,8 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
   private context!: SourceContext<SourceConfig>
   private session: Session | null = null
   private readings: readonly Reading[] = []
-  private open: AsyncGenerator<readonly SourceRecord[]> | null = null
+  private open: AsyncGenerator<readonly (SourceRecord | SourcePosition)[]> | null = null
+  private current: TableReader | null = null
   private tablesDueMs = 0
   /** What the status says about tables that the connector is to read and that are not there; null before it has looked. */
   private missing: string | null = null
@@ -62,7 +65,11 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
     const starts: SourcePosition[] = []
     for (const selection of selections) {
       const committed = config.mode === 'bulk' ? null : await committedPosition(context, selection)
-      const reader = new TableReader(selection, config, committed ?? (await this.firstPosition()))
+      const reader = new TableReader(
+        selection,
+        context,
+        committed ?? { position: await this.firstPosition(), landmarks: NO_LANDMARKS },
+      )
       readings.push({ reader, dueMs: 0 })
       if (committed === null && config['timestamp.initial'] === -1 && readsTimes(config)) starts.push(reader.start)
     }
@@ -85,7 +92,7 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
     } catch (error) {
       this.open = null
       const fault = this.session?.faultOf(error)
-      if (fault !== 'lost' && fault !== 'conflict') throw error
+      if (fault !== 'lost' && fault !== 'conflict' && !(await this.hasChanged())) throw error
       void this.session?.close()
       throw new MillraceError('UNREACHABLE', (error as Error).message, { retriable: true, cause: error })
     }
@@ -96,6 +103,16 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
     // A query that still runs ends with its connection.
     await this.session?.close()
     await ended
+  }
+
+  /** Whether a migration has come between the look at the columns and the query. */
+  private async hasChanged(): Promise<boolean> {
+    const { session, current } = this
+    if (session === null || current === null) return false
+    return session
+      .open()
+      .then((database) => current.hasChanged(database))
+      .catch(() => false)
   }
 
   /** Begins to read the table that has waited longest, when its pause is over. */
@@ -111,6 +128,7 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
     this.lookForTables()
     if (next === undefined || next.dueMs > Date.now()) return
     next.dueMs = Date.now() + this.context.config['poll.interval.ms']
+    this.current = next.reader
     this.open = await next.reader.read(await (this.session as Session).open())
     const hints = this.readings.flatMap(({ reader }) => reader.hint ?? [])
     this.context.status(`${hints.length > 0 ? hints.join('; ') : `reading ${next.reader.name}`}${this.missing ?? ''}`)

@@ -2,6 +2,7 @@ import type { SourceContext, SourceMap } from '@millrace/connect'
 import { isTable, type Selection } from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
 import type { Moment } from '../times.ts'
+import { type Landmarks, landmarksOf } from './landmarks.ts'
 import type { SourceConfig } from './source-config.ts'
 
 /** How far a table was read: up to a number, a time, or both. */
@@ -9,6 +10,12 @@ export interface Position {
   /** The greatest number, in the digits of the database. */
   readonly number: string | null
   readonly time: Moment | null
+}
+
+/** Where a task begins to read a table. */
+export interface Start {
+  readonly position: Position
+  readonly landmarks: Landmarks
 }
 
 export const BEGINNING: Position = { number: null, time: null }
@@ -53,6 +60,7 @@ export function checkPosition({
     throw new Error(
       'A partition of this connector is { "protocol": "1", "table": "SCHEMA.TABLE" } or { "query": "query" }.',
     )
+  landmarksOf(sourceOffset)
   const isWhole = (value: unknown): boolean =>
     value === undefined || typeof value === 'bigint' || Number.isSafeInteger(value)
   if (!['incrementing', 'timestamp', 'timestamp_nanos'].every((name) => isWhole(sourceOffset[name])))
@@ -65,13 +73,14 @@ export function checkPosition({
 export async function committedPosition(
   { offset }: Pick<SourceContext<SourceConfig>, 'offset'>,
   selection: Selection,
-): Promise<Position | null> {
+): Promise<Start | null> {
   const partitions = isTable(selection)
     ? [partitionOf(selection, false), { table: selection.name }]
     : [partitionOf(selection, false)]
   for (const partition of partitions) {
     const found = await offset(partition)
-    if (found !== null && Object.keys(found).length > 0) return positionOf(found)
+    if (found !== null && Object.keys(found).length > 0)
+      return { position: positionOf(found), landmarks: landmarksOf(found) }
   }
   return null
 }

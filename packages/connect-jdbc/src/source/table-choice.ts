@@ -1,6 +1,6 @@
 import { missingNames, type Properties } from '@millrace/connect'
 import { type Database, type TableName, tableSql } from '../database/database.ts'
-import { nameParts, plainName, tableOf } from '../database/table-name.ts'
+import { nameParts, plainName, PROGRESS_TABLE, tableOf } from '../database/table-name.ts'
 import { patternOf, type SourceConfig, TABLES } from './source-config.ts'
 
 /** The tables that the connector reads. Throws if two of them would share a topic. */
@@ -51,7 +51,7 @@ function chooser(database: Database, config: SourceConfig): (table: TableName) =
       list.has(plain) || list.has(table.name) || list.has(tableSql(database, table))
     return (
       (table.schema === null || schemas.test(table.schema)) &&
-      (white.size === 0 || isIn(white)) &&
+      (white.size === 0 ? table.name !== PROGRESS_TABLE : isIn(white)) &&
       !isIn(black) &&
       (included.length === 0 || included.some((pattern) => pattern.test(plain))) &&
       !excluded.some((pattern) => pattern.test(plain))

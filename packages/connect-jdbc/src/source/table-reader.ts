@@ -1,10 +1,14 @@
-import type { SourcePosition, SourceRecord } from '@millrace/connect'
+import { isDeepStrictEqual } from 'node:util'
+import type { Logger, SourceMap, SourcePosition, SourceRecord } from '@millrace/connect'
 import { type Column, type Database, fromSql, isTable, type ReadValue, type Selection } from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
 import { dateTimeText, type Moment, parseDateTime } from '../times.ts'
-import { offsetOf, partitionOf, type Position } from './position.ts'
+import { digestOf, type Landmark, type Landmarks, landmarksOffset } from './landmarks.ts'
+import { type Markers, markersOf } from './markers.ts'
+import { BEGINNING, offsetOf, partitionOf, type Position, type Start } from './position.ts'
 import { type RowSchema, momentOf, rowSchema } from './row-schema.ts'
-import { readsNumbers, readsTimes, type SourceConfig } from './source-config.ts'
+import { readsTimes, type SourceConfig } from './source-config.ts'
+import { checkTable, type RowFinder } from './table-check.ts'
 
 /** A row with what its position depends on, as the database has written it. */
 interface Row {
@@ -13,12 +17,14 @@ interface Row {
   readonly time: string | null
 }
 
-/** The columns that tell which rows are new. */
-interface Markers {
-  readonly number: Column | null
-  readonly times: readonly Column[]
+/** A table as one query finds it. */
+interface Version {
+  readonly columns: readonly Column[]
+  readonly markers: Markers
 }
 
+/** Among how many rows with the same time a landmark is looked for. */
+const MOST_TIES = 10_000
 const HINT_INTERVAL_MS = 60_000
 /** Clocks of computers differ less, and time zones more. */
 const CLOCK_DIFFERENCE_MS = 10 * 60_000
@@ -27,14 +33,26 @@ const CLOCK_DIFFERENCE_MS = 10 * 60_000
 export class TableReader {
   readonly selection: Selection
   private readonly config: SourceConfig
+  private readonly log: Logger
   private position: Position
+  private landmarks!: Landmarks
+  /** The landmarks as offsets have them, which many records share. */
+  private landmarksOffset: SourceMap = {}
+  /** What the last query has found; null while that is not known. */
+  private seen: { readonly columns: readonly Column[]; readonly identity: string | null } | null = null
   private hintDueMs = 0
   private lastHint: string | null = null
 
-  constructor(selection: Selection, config: SourceConfig, position: Position) {
+  constructor(
+    selection: Selection,
+    { config, log }: { config: SourceConfig; log: Logger },
+    { position, landmarks }: Start,
+  ) {
     this.selection = selection
     this.config = config
+    this.log = log
     this.position = position
+    this.mark(landmarks)
   }
 
   get name(): string {
@@ -42,14 +60,29 @@ export class TableReader {
   }
 
   /** The new rows, as records. If it ends early, the next call goes on after the records that were returned. Null if there is no such table. */
-  async read(database: Database): Promise<AsyncGenerator<readonly SourceRecord[]> | null> {
-    const columns = await database.describe(this.selection)
+  async read(database: Database): Promise<AsyncGenerator<readonly (SourceRecord | SourcePosition)[]> | null> {
+    const { selection } = this
+    this.seen = null
+    const identity = isTable(selection) ? await database.identity(selection) : null
+    const columns = await database.describe(selection)
     if (columns === null) return null
-    const markers = markersOf(columns, this.config, this.name)
-    const sql = await this.sql(database, columns, markers)
-    const name = isTable(this.selection) ? this.selection.name : null
+    this.seen = { columns, identity }
+    const version = { columns, markers: markersOf(columns, this.config, this.name) }
+    const moved = await this.check(database, version, identity)
+    const sql = await this.sql(database, version)
     const pages = database.read({ sql, columns, pageRows: this.config['batch.max.rows'] })
-    return this.records(pages, rowSchema(name, columns, this.config), { width: columns.length, markers })
+    return this.records(pages, rowSchema(isTable(selection) ? selection.name : null, columns, this.config), {
+      ...version,
+      moved,
+    })
+  }
+
+  /** Whether the table is gone or another one since the last query began. */
+  async hasChanged(database: Database): Promise<boolean> {
+    const { selection, seen } = this
+    if (seen === null) return false
+    const identity = isTable(selection) ? await database.identity(selection) : null
+    return !isDeepStrictEqual(seen, { columns: await database.describe(selection), identity })
   }
 
   /** Why rows may not be read although they are there; null if nothing seems wrong. */
@@ -59,7 +92,72 @@ export class TableReader {
 
   /** The source partition and the position at which the table begins, so that a restart before the first row goes on there. */
   get start(): SourcePosition {
-    return { sourcePartition: partitionOf(this.selection, false), sourceOffset: offsetOf(this.position) }
+    return { sourcePartition: partitionOf(this.selection, false), sourceOffset: this.offset }
+  }
+
+  private get offset(): SourceMap {
+    return { ...offsetOf(this.position), ...this.landmarksOffset }
+  }
+
+  /** A query has no identity, and the mode `bulk` no position. */
+  private get hasLandmarks(): boolean {
+    return isTable(this.selection) && this.config.mode !== 'bulk'
+  }
+
+  private mark(landmarks: Landmarks): void {
+    this.landmarks = landmarks
+    this.landmarksOffset = landmarksOffset(landmarks)
+  }
+
+  /** Moves the position back if it is not valid in this table. Returns the offset if that has changed. */
+  private async check(
+    database: Database,
+    version: Version,
+    identity: string | null,
+  ): Promise<readonly SourcePosition[]> {
+    if (!this.hasLandmarks) return []
+    const before = this.offset
+    const number = version.markers.times.length === 0 ? this.position.number : null
+    const { goOn, landmarks } = await checkTable(this.landmarks, {
+      identity,
+      number,
+      rows: this.finder(database, version),
+    })
+    this.mark(landmarks)
+    if (goOn === 'number') this.position = { number: landmarks.last?.number ?? null, time: null }
+    if (goOn === 'beginning') {
+      const ms = readsTimes(this.config) ? (this.config['timestamp.initial'] ?? -1) : -1
+      this.position = ms === -1 ? BEGINNING : { number: null, time: { ms, nanos: 0 } }
+      this.log.warn({ table: this.name }, 'table was replaced or emptied, and is read from its beginning')
+    }
+    return isDeepStrictEqual(before, this.offset) ? [] : [this.start]
+  }
+
+  private finder(database: Database, { columns, markers }: Version): RowFinder {
+    const { number, time, order, select } = expressionsOf(database, this.selection, { columns, markers })
+    const find = async (rest: string): Promise<readonly Landmark[]> => {
+      const found: Landmark[] = []
+      for await (const page of database.read({ sql: `${select} ${rest}`, columns, pageRows: 100 }))
+        found.push(...page.map((values) => landmarkOf(rowOf(values, columns.length, markers), columns)))
+      return found
+    }
+    const text = (value: string | null): string | null => (value === null ? null : database.defaultSql(value, TEXT))
+    return {
+      edge: async (end, among) => {
+        if (among === 'read' && this.position.number === null && this.position.time === null) return null
+        const unread = among === 'read' ? this.knownRows(number, time, markers) : []
+        const conditions = [...order.map((one) => `${one} IS NOT NULL`), ...unread.map((one) => `NOT (${one})`)]
+        const sorted = order.map((one) => (end === 'last' ? `${one} DESC` : one))
+        return (await find(`WHERE ${conditions.join(' AND ')} ORDER BY ${sorted.join()} LIMIT 1`))[0] ?? null
+      },
+      at: (landmark) => {
+        const conditions = [
+          ...(number === null || landmark.number === null ? [] : [`${number} = ${landmark.number}`]),
+          ...(time === null || landmark.time === null ? [] : [`${time} = ${text(landmark.time)}`]),
+        ]
+        return find(`WHERE ${conditions.join(' AND ') || '1 = 0'} LIMIT ${MOST_TIES}`)
+      },
+    }
   }
 
   /** Rows whose time is far in the future wait until it has passed. Most often the column has the time of local clocks. */
@@ -79,21 +177,29 @@ export class TableReader {
   private async *records(
     pages: AsyncIterable<readonly (readonly ReadValue[])[]>,
     dataOf: RowSchema,
-    { width, markers }: { readonly width: number; readonly markers: Markers },
-  ): AsyncGenerator<readonly SourceRecord[]> {
+    { columns, markers, moved }: Version & { readonly moved: readonly SourcePosition[] },
+  ): AsyncGenerator<readonly (SourceRecord | SourcePosition)[]> {
+    if (moved.length > 0) yield moved
     const zone = zoneOf(markers, this.config)
     /** Only the next row shows whether a row is the last one with its time. */
     let held: Row | null = null
-    const released = (next: Row | null): readonly SourceRecord[] => {
+    const released = (next: Row | null, at = 0): readonly SourceRecord[] => {
       const row = held
       held = next
       if (row === null) return []
       // Rows that share a time are read again together, unless a number tells them apart.
       if (markers.number !== null || next?.time !== row.time || next === null)
         this.position = { number: row.number, time: row.time === null ? null : momentOf(row.time, zone) }
+      // A digest of every row would cost too much: one of each page and the last one are enough.
+      const { identity, first } = this.landmarks
+      if (this.hasLandmarks && (at === 0 || first === null)) {
+        const last = landmarkOf(row, columns)
+        this.mark({ identity, first: first ?? last, last })
+      }
       return [this.record(dataOf, row)]
     }
-    for await (const page of pages) yield page.flatMap((values) => released(rowOf(values, width, markers)))
+    for await (const page of pages)
+      yield page.flatMap((values, at) => released(rowOf(values, columns.length, markers), at))
     yield released(null)
   }
 
@@ -103,24 +209,18 @@ export class TableReader {
       topic: isTable(this.selection) ? prefix + this.selection.name : prefix,
       value: dataOf(values),
       sourcePartition: partitionOf(this.selection, mode === 'bulk'),
-      sourceOffset: mode === 'bulk' ? {} : offsetOf(this.position),
+      sourceOffset: mode === 'bulk' ? {} : this.offset,
     }
   }
 
-  private async sql(database: Database, columns: readonly Column[], markers: Markers): Promise<string> {
-    const number = markers.number === null ? null : database.quote(markers.number.name)
-    const times = markers.times.map((column) => database.timeExpression(column))
-    const time = times.length > 1 ? `COALESCE(${times.join()})` : (times[0] ?? null)
+  private async sql(database: Database, version: Version): Promise<string> {
+    const { markers } = version
+    const { number, time, order, select } = expressionsOf(database, this.selection, version)
     if (time !== null && markers.times.every(({ kind }) => kind !== 'date'))
       await this.lookAhead(database, time, markers)
-    const order = [time, number].flatMap((expression) => expression ?? [])
     const conditions = [...(await this.lateRows(database, time, markers)), ...this.knownRows(number, time, markers)]
-    // The names must not be those of columns, which the conditions mean.
-    const selected = [...columns.map(({ name }) => database.quote(name)), ...order].map(
-      (one, at) => `${one} AS millrace_${at}`,
-    )
     return [
-      `SELECT ${selected.join()} FROM ${fromSql(database, this.selection)}`,
+      select,
       ...(conditions.length > 0 ? [`WHERE ${conditions.join(' AND ')}`] : []),
       ...(order.length > 0 ? [`ORDER BY ${order.join()}`] : []),
       this.config['query.suffix'],
@@ -148,6 +248,25 @@ export class TableReader {
   }
 }
 
+const TEXT: Column = { name: '', kind: 'text', type: 'text', isOptional: true, isAutomatic: false }
+
+/** The SQL for the columns of the mode, and a query for all rows, which has them behind the others. */
+function expressionsOf(database: Database, selection: Selection, { columns, markers }: Version) {
+  const number = markers.number === null ? null : database.quote(markers.number.name)
+  const times = markers.times.map((column) => database.timeExpression(column))
+  const time = times.length > 1 ? `COALESCE(${times.join()})` : (times[0] ?? null)
+  const order = [time, number].flatMap((expression) => expression ?? [])
+  // The names must not be those of columns, which the conditions mean.
+  const selected = [...columns.map(({ name }) => database.quote(name)), ...order].map(
+    (one, at) => `${one} AS millrace_${at}`,
+  )
+  return { number, time, order, select: `SELECT ${selected.join()} FROM ${fromSql(database, selection)}` }
+}
+
+function landmarkOf({ number, time, values }: Row, columns: readonly Column[]): Landmark {
+  return { number, time, digest: digestOf(columns, values) }
+}
+
 function rowOf(values: readonly ReadValue[], width: number, { number, times }: Markers): Row {
   const more = values.slice(width) as readonly (string | null)[]
   const time = times.length > 0 ? (more[0] ?? null) : null
@@ -157,47 +276,4 @@ function rowOf(values: readonly ReadValue[], width: number, { number, times }: M
 /** Columns with a time zone are compared in UTC. */
 function zoneOf({ times: [first] }: Markers, config: SourceConfig): string {
   return first?.kind === 'instant' ? 'UTC' : config['db.timezone']
-}
-
-/** Finds the columns of the mode. Throws if they are missing, or may be null although that is not allowed. */
-export function markersOf(columns: readonly Column[], config: SourceConfig, table: string): Markers {
-  const named = (name: string, key: string): Column => {
-    const found =
-      columns.find((column) => column.name === name) ??
-      columns.find((column) => column.name.toLowerCase() === name.toLowerCase())
-    if (found === undefined) throw new Error(`${table} has no column ${name}, which ${key} names.`)
-    return found
-  }
-  const number = readsNumbers(config) ? numberColumn(columns, config, { table, named }) : null
-  const times = readsTimes(config)
-    ? config['timestamp.column.name'].map((name) => named(name, 'timestamp.column.name'))
-    : []
-  return { number, times }
-}
-
-function numberColumn(
-  columns: readonly Column[],
-  config: SourceConfig,
-  { table, named }: { readonly table: string; readonly named: (name: string, key: string) => Column },
-): Column {
-  const name = config['incrementing.column.name']
-  const column = name === '' ? columns.find(({ isAutomatic }) => isAutomatic) : named(name, 'incrementing.column.name')
-  if (column === undefined)
-    throw new Error(`${table} has no column that the database counts up. Name one in incrementing.column.name.`)
-  // SQLite does not know the types of expressions.
-  if (column.kind !== 'integer' && column.kind !== 'decimal' && column.type !== '')
-    throw new Error(
-      `The column ${column.name} of ${table} has the type ${column.type}, but incrementing columns must be whole numbers.`,
-    )
-  return column
-}
-
-/** Throws if rows could be left out because a column of the mode is null. */
-export function checkNotNull({ number, times }: Markers, table: string): void {
-  const problem = (name: string): Error =>
-    new Error(
-      `The column ${name} of ${table} may be null, and rows with null there would never be read. Make it NOT NULL, or set validate.non.null=false.`,
-    )
-  if (number?.isOptional === true) throw problem(number.name)
-  if (times.length > 0 && times.every(({ isOptional }) => isOptional)) throw problem((times[0] as Column).name)
 }

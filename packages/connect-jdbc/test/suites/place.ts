@@ -1,4 +1,5 @@
-import type { Data, RecordToPut, Schema } from '@millrace/connect'
+import type { Data, RecordToPut, Schema, SinkContext } from '@millrace/connect'
+import { jdbcSink } from '../../src/index.ts'
 
 /** A database for a suite. */
 export interface Place extends AsyncDisposable {
@@ -36,4 +37,17 @@ export function envelope(row: Schema): Schema {
 export function change(schema: Schema, op: string, rows: { before?: object; after?: object }): Data {
   const source = { db: 'shop', schema: 'public', table: 'orders' }
   return { schema, value: { before: rows.before ?? null, after: rows.after ?? null, source, op } }
+}
+
+/** The sink with other parts in its context. */
+export function sinkWith(parts: Partial<Pick<SinkContext<never>, 'reject' | 'certainty'>>): typeof jdbcSink {
+  return {
+    ...jdbcSink,
+    createTask() {
+      const task = jdbcSink.createTask()
+      const start = task.start?.bind(task)
+      task.start = (context) => start?.({ ...context, ...parts })
+      return task
+    },
+  }
 }

@@ -1,7 +1,7 @@
 import { DATE, DECIMAL, runSink, type SinkContext, TIMESTAMP } from '@millrace/connect'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { jdbcSink } from '../../src/index.ts'
-import { change, envelope, INT32, keyed, type Place, struct, TEXT } from './place.ts'
+import { change, envelope, INT32, keyed, type Place, sinkWith, struct, TEXT } from './place.ts'
 
 const ROW = struct({ id: INT32, name: TEXT })
 const row = (id: number, name: string | null) => ({ schema: ROW, value: { id, name } })
@@ -382,17 +382,7 @@ export function describeSink(open: () => Promise<Place>): void {
   })
 }
 
-/** The sink with another way to reject records. */
-function rejecting(reject: SinkContext<never>['reject']): typeof jdbcSink {
-  return {
-    ...jdbcSink,
-    createTask() {
-      const task = jdbcSink.createTask()
-      const start: typeof task.start = (context) => task.start?.({ ...context, reject })
-      return Object.assign(Object.create(task) as typeof task, { start })
-    },
-  }
-}
+const rejecting = (reject: SinkContext<never>['reject']): typeof jdbcSink => sinkWith({ reject })
 
 /** Without errors.tolerance=all a rejected record ends the task. */
 const strictSink = rejecting((_record, error) => Promise.reject(error))

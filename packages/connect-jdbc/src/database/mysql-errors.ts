@@ -1,0 +1,26 @@
+import type { Fault } from './database.ts'
+
+export function faultOf(error: unknown): Fault {
+  const number = numberOf(error)
+  if (number === null) return 'lost'
+  if (CONFLICTS.has(number)) return 'conflict'
+  if (LOSSES.has(number)) return 'lost'
+  return SETUPS.has(number) ? 'setup' : 'refused'
+}
+
+export const NO_SUCH_TABLE = 1146
+export const OUT_OF_RANGE = 1690
+/** Deadlock, lock wait timeout, and a row or a table that has changed since the transaction began. */
+const CONFLICTS = new Set([1213, 1205, 1020, 1412])
+/** A duplicate, and foreign keys. */
+export const CONFLICTS_OF_ROWS = new Set([1062, 1216, 1217, 1451, 1452])
+/** Shutdown, too many connections of all or of the user, a host with too many failures, a full disk, a server that only reads since another one leads, and queries and connections that somebody has ended. */
+const LOSSES = new Set([1053, 1040, 1203, 1226, 1129, 1021, 1114, 1290, 1836, 1317, 1927, 3024, 4031])
+/** Missing rights, databases and tables. */
+const SETUPS = new Set([1044, 1045, 1049, 1142, 1143, 1227, 1698, NO_SUCH_TABLE])
+
+/** The number of an error of the server; null for errors of the connection. */
+export function numberOf(error: unknown): number | null {
+  const { errno, sqlState } = error as { readonly errno?: number; readonly sqlState?: string }
+  return errno !== undefined && errno > 0 && sqlState !== undefined ? errno : null
+}

@@ -1,0 +1,184 @@
+import type { SinkRecord } from '@millrace/connect'
+import { type Database, inSavepoint, RefusedError, type SqlValue, type TableName } from '../database/database.ts'
+import { plainName } from '../database/table-name.ts'
+import type { SinkSettings } from './sink-config.ts'
+import { isPartial, keyOf, merged, type Row, TableBatch } from './table-batch.ts'
+
+/** What a record does to its table, ready for the database. */
+export interface Change {
+  readonly record: SinkRecord
+  readonly table: TableName
+  readonly operation: 'write' | 'delete' | 'truncate'
+  readonly row: Row
+  /** The keys that the row had before, the latest first. */
+  readonly formers: readonly Row[]
+  /** The row had another key, also if that is not known. */
+  readonly hasMoved: boolean
+}
+
+export interface WriteRules {
+  readonly mode: SinkSettings['mode']
+  /** One of the tables notices the order of changes to different rows. */
+  readonly isOrdered: boolean
+  readonly isRefusal: (error: unknown) => boolean
+  readonly reject: (record: SinkRecord, error: Error) => Promise<void>
+}
+
+/** Writes changes in an open transaction, with the effect of their order. */
+export class ChangeWriter {
+  private readonly database: Database
+  private readonly rules: WriteRules
+  /** What the database has refused so far, by the name of its row. */
+  private readonly waiting = new Map<string, { readonly change: Change; readonly error: Error }>()
+
+  constructor(database: Database, rules: WriteRules) {
+    this.database = database
+    this.rules = rules
+  }
+
+  /** Throws if the database refuses any of them. */
+  async write(changes: readonly Change[]): Promise<void> {
+    const { mode, isOrdered } = this.rules
+    const batches = new Map<string, TableBatch>()
+    const store = async (): Promise<void> => {
+      for (const batch of batches.values()) await batch.store(this.database)
+      batches.clear()
+    }
+    for (const change of changes) {
+      const { table, operation, row } = change
+      const name = plainName(table)
+      const isAlone = operation === 'truncate' || change.formers.length > 0 || (change.hasMoved && isPartial(row))
+      if (isAlone || (isOrdered && batches.get(name)?.continues(operation, row) !== true)) await store()
+      if (isAlone) await (operation === 'truncate' ? this.database.empty(table) : this.move(change))
+      else {
+        const batch = batches.get(name) ?? new TableBatch(table, { mode, isOrdered })
+        batches.set(name, batch)
+        batch[operation](row)
+      }
+    }
+    await store()
+  }
+
+  /**
+   * Finds the changes that the database refuses, and rejects them. Each gets a second chance: a later change of its row replaces it, or the rest of the batch
+   * makes room for it, as when the source has checked a constraint only at the end of a statement.
+   */
+  async sift(changes: readonly Change[]): Promise<void> {
+    await this.halve(changes)
+    for (let before = Infinity, isBackwards = true; this.waiting.size < before; isBackwards = !isBackwards) {
+      before = this.waiting.size
+      const entries = [...this.waiting]
+      for (const [name, { change }] of isBackwards ? entries.toReversed() : entries)
+        if ((await this.tried([change])) === null) this.waiting.delete(name)
+    }
+    for (const { change, error } of this.waiting.values()) await this.rules.reject(change.record, error)
+  }
+
+  private async halve(changes: readonly Change[]): Promise<void> {
+    const [first] = changes
+    if (first === undefined) return
+    if (changes.length === 1) return this.single(first)
+    if (this.waitingBefore(changes).length === 0 && (await this.tried(changes)) === null) return
+    const middle = Math.ceil(changes.length / 2)
+    await this.halve(changes.slice(0, middle))
+    await this.halve(changes.slice(middle))
+  }
+
+  private async single(given: Change): Promise<void> {
+    const change = await this.withWaiting(given)
+    const error = await this.tried([change])
+    if (error === null) return
+    if (this.canWait(change, error)) this.waiting.set(rowName(change, change.row), { change, error })
+    else await this.rules.reject(change.record, error)
+  }
+
+  /** A value that the table does not take stays wrong, whatever comes later. */
+  private canWait({ operation, row }: Change, error: Error): boolean {
+    if (operation !== 'truncate' && (row.keyLength === 0 || this.rules.mode === 'insert')) return false
+    return isPartial(row) || this.database.isConflictOfRows(error)
+  }
+
+  /** Settles what must not be written after this change, and takes over what it replaces. */
+  private async withWaiting(given: Change): Promise<Change> {
+    let change = given
+    const names = namesOf(given)
+    for (const [name, earlier] of this.waitingBefore([given])) {
+      this.waiting.delete(name)
+      const error = await this.tried([earlier])
+      if (error === null || given.operation === 'truncate') continue
+      if (names.includes(name)) change = replacing(earlier, change)
+      else await this.rules.reject(earlier.record, error)
+    }
+    return change
+  }
+
+  /** The waiting changes that concern the same rows as one of these. */
+  private waitingBefore(changes: readonly Change[]): readonly (readonly [string, Change])[] {
+    if (this.waiting.size === 0) return []
+    const names = new Set(changes.flatMap(namesOf))
+    const tables = new Set(changes.map((change) => rowName(change, NO_ROW)))
+    const isMet = (change: Change): boolean =>
+      change.operation === 'truncate'
+        ? tables.has(rowName(change, NO_ROW))
+        : [...namesOf(change), rowName(change, NO_ROW)].some((name) => names.has(name))
+    return [...this.waiting].flatMap(([name, { change }]) => (isMet(change) ? [[name, change] as const] : []))
+  }
+
+  private async tried(changes: readonly Change[]): Promise<Error | null> {
+    try {
+      await inSavepoint(this.database, () => this.write(changes))
+      return null
+    } catch (error) {
+      if (!this.rules.isRefusal(error)) throw error
+      return error as Error
+    }
+  }
+
+  /** Gives the row its new key, as the source did. If there is a row with that key, this has happened before. */
+  private async move({ table, operation, row, formers }: Change): Promise<void> {
+    const { database } = this
+    const keyed = ({ columns, values, keyLength }: Row) => ({
+      table,
+      keyLength,
+      columns: columns.slice(0, keyLength),
+      rows: [values.slice(0, keyLength) as SqlValue[]] as const,
+    })
+    const key = keyed(row)
+    let isRenamed = false
+    let isThere = await database.has(key)
+    const canRename = operation === 'write' && key.columns.every((one) => !(one.isFixed ?? one.isComputed))
+    for (const former of formers.map(keyed))
+      if (!isThere && canRename && (await database.has(former))) {
+        const rows = [[...former.rows[0], ...key.rows[0]]]
+        await database.write({ ...key, action: 'update', columns: [...former.columns, ...key.columns], rows })
+        isThere = isRenamed = true
+      } else await database.write({ ...former, action: 'delete' })
+    if (operation === 'write' && !isThere && isPartial(row) && this.rules.mode !== 'update') throw lostValueError(row)
+    const batch = new TableBatch(table, { mode: isRenamed ? 'update' : this.rules.mode, isOrdered: true })
+    batch[operation === 'delete' ? 'delete' : 'write'](row)
+    await batch.store(database)
+  }
+}
+
+export const NO_ROW: Row = { columns: [], values: [], keyLength: 0 }
+
+function rowName({ table }: Change, row: Row): string {
+  return `${plainName(table)}\0${row.keyLength}\0${keyOf(row)}`
+}
+
+function namesOf(change: Change): readonly string[] {
+  return [change.row, ...change.formers].map((row) => rowName(change, row))
+}
+
+function replacing(earlier: Change, later: Change): Change {
+  const formers = [...later.formers, ...earlier.formers]
+  if (later.operation !== 'write' || earlier.operation !== 'write') return { ...later, formers }
+  return { ...later, formers, row: merged(earlier.row, later.row), hasMoved: later.hasMoved || earlier.hasMoved }
+}
+
+function lostValueError({ columns, values }: Row): RefusedError {
+  const names = columns.filter((_, at) => values[at] === undefined).map(({ name }) => name)
+  return new RefusedError(
+    `The key of a row has changed, and neither the record nor the table has its value of ${names.join(', ')}. Use delete.enabled=true and a topic with one partition, or REPLICA IDENTITY FULL at the source. With errors.tolerance=all the record is left out, and the source can read the row again.`,
+  )
+}

@@ -1,0 +1,60 @@
+// Sources write a changed key as a deletion, a tombstone and a creation, with headers that say so. The sink makes one step of them again, so that the row keeps
+// what the records do not have: its large values, and the rows whose foreign keys point to it.
+import { isDeepStrictEqual } from 'node:util'
+import type { SinkRecord, TopicPartition } from '@millrace/connect'
+import type { ChangeEvent } from './change-event.ts'
+import { isBefore, positionOf } from './source-position.ts'
+
+/** A record, and what it says. */
+export interface Step {
+  readonly record: SinkRecord
+  readonly event: ChangeEvent
+  /** The deletion under the former key. */
+  readonly left?: SinkRecord
+}
+
+/** Whether the record deletes a row because it gets another key. */
+export function leavesKey({ headers }: SinkRecord): boolean {
+  return headers.some(({ key }) => key === '__debezium.newkey')
+}
+
+/** Whether the record creates a row that had another key. */
+export function takesKey({ headers }: SinkRecord): boolean {
+  return headers.some(({ key }) => key === '__debezium.oldkey')
+}
+
+/** Joins the records of each key change. `whole` has the partitions that have all records of their topics. */
+export function joinKeyChanges(steps: readonly Step[], whole: ReadonlySet<TopicPartition>): readonly Step[] {
+  const open = new Map<TopicPartition, Step[]>()
+  const joined: Step[] = []
+  const needless = new Set<Step>()
+  for (const step of steps) {
+    const { record, event } = step
+    const halves = open.get(record.source) ?? []
+    const [first] = halves
+    const isTombstone = leavesKey(record) && event.source === null && isDeepStrictEqual(record.key, first?.record.key)
+    const isPair = first !== undefined && takesKey(record) && (whole.has(record.source) || isSameChange(first, step))
+    // A source that has started again within a key change writes all of it once more.
+    const comesAgain = first !== undefined && leavesKey(record) && isSameChange(first, step)
+    if (isPair || comesAgain || (first !== undefined && isBefore(positionOf(event), positionOf(first.event))))
+      for (const half of halves) needless.add(half)
+    if (isTombstone) halves.push(step)
+    else open.set(record.source, leavesKey(record) ? [step] : [])
+    joined.push(isPair ? { ...step, left: first.record } : step)
+  }
+  return joined.filter((step) => !needless.has(step))
+}
+
+function isSameChange(one: Step, other: Step): boolean {
+  if (leavesKey(other.record) && !isDeepStrictEqual(one.record.key.value, other.record.key.value)) return false
+  return one.event.source !== null && isDeepStrictEqual(one.event.source, other.event.source)
+}
+
+/** The records at the end of each partition whose key change is not complete. */
+export function unfinished(records: readonly SinkRecord[], whole: ReadonlySet<TopicPartition>): readonly SinkRecord[] {
+  return [...whole].flatMap((source) => {
+    const own = records.filter((record) => record.source === source)
+    const key = own.at(-1)?.key.value
+    return own.slice(own.findLastIndex((one) => !leavesKey(one) || !isDeepStrictEqual(one.key.value, key)) + 1)
+  })
+}

@@ -1,0 +1,200 @@
+// Records come again after a crash of the sink or of the source. On a table that is further than they are, some do harm that later records do not repair: a
+// deletion cascades to newer rows, a large value is gone, a constraint refuses. So the transaction that writes such a table also notes how far it has come.
+import { type Schema, type SinkContext, STRING, type TopicPartition } from '@millrace/connect'
+import { type Column, type Database, type TableName, tableSql } from '../database/database.ts'
+import type { Session } from '../database/session.ts'
+import { plainName } from '../database/table-name.ts'
+import type { Step } from './key-changes.ts'
+import { isBefore, type LogPosition, positionOf } from './source-position.ts'
+
+/** What is stored of a partition. */
+interface Applied {
+  readonly topicId: string
+  /** The offset after the last record. */
+  readonly next: number
+  /** The greatest timestamp so far. A later record at an earlier offset is another record. */
+  readonly timestamp: number
+  /** Of the last change that was applied, with the greatest time so far. */
+  readonly position: LogPosition | null
+  /** The last record was a repeated deletion, whose tombstone has no position of its own. */
+  readonly skipsTombstone: boolean
+}
+
+interface Noted {
+  /** Null if there is no note. */
+  readonly applied: Applied | null
+  /** The group has this offset, or a later one. Only a user makes the sink read before it. */
+  readonly committed: number
+}
+
+export type Notes = ReadonlyMap<TopicPartition, Noted>
+
+const INT64: Schema = { type: 'int64' }
+const COLUMNS = { connector: STRING, topic: STRING, topic_partition: INT64, committed_offset: INT64, applied: STRING }
+const KEY_LENGTH = 3
+
+/** The table of `progress.table`. */
+export class Progress {
+  private readonly table: TableName
+  private readonly session: Session
+  private readonly context: SinkContext<unknown>
+  /** Null while the table does not exist. */
+  private columns: readonly Column[] | null = null
+  private isRefused = false
+  private known = new WeakMap<TopicPartition, Noted>()
+  private readonly topicIds = new WeakMap<TopicPartition, string>()
+  private readonly noted = new Map<string, TopicPartition>()
+  private readonly unsaved = new Map<TopicPartition, number>()
+
+  constructor(table: TableName, session: Session, context: SinkContext<unknown>) {
+    this.table = table
+    this.session = session
+    this.context = context
+  }
+
+  /** The table must be created before a transaction can note anything. */
+  get isMissing(): boolean {
+    return this.columns === null && !this.isRefused
+  }
+
+  /** Asks the cluster, so it runs outside of the attempts at the database. */
+  async identify(sources: Iterable<TopicPartition>): Promise<void> {
+    for (const source of sources)
+      if (!this.topicIds.has(source)) this.topicIds.set(source, (await this.context.topic(source.topic)).id)
+  }
+
+  /** Reads the notes of new partitions, outside of a transaction. Returns whether any of the partitions has one. */
+  async load(database: Database, sources: readonly TopicPartition[]): Promise<boolean> {
+    const unknown = sources.filter((source) => !this.known.has(source))
+    if (unknown.length > 0 && !this.isRefused)
+      await this.unlessRefused(async () => {
+        this.columns = await database.target(this.table)
+        for (const source of unknown) this.known.set(source, await this.read(database, source))
+      })
+    return sources.some((source) => (this.known.get(source)?.applied ?? null) !== null)
+  }
+
+  /** After a failure nobody knows whether the last transaction was committed. */
+  forget(): void {
+    this.known = new WeakMap()
+  }
+
+  async create(database: Database): Promise<void> {
+    const columns = Object.entries(COLUMNS).map(
+      ([name, schema], at) => `${name} ${database.typeFor(schema, at < KEY_LENGTH)} NOT NULL`,
+    )
+    const key = Object.keys(COLUMNS).slice(0, KEY_LENGTH).join()
+    const sql = `CREATE TABLE IF NOT EXISTS ${tableSql(database, this.table)} (${columns.join(', ')}, PRIMARY KEY (${key}))`
+    await this.unlessRefused(async () => {
+      // Another task may create it at the same time.
+      await database.execute(sql).catch(async (error: unknown) => {
+        if ((await database.target(this.table)) === null) throw error
+      })
+    })
+    this.forget()
+  }
+
+  /** Leaves out the steps that were applied before, and notes the others in the open transaction. */
+  async advance(database: Database, steps: readonly Step[]): Promise<{ fresh: readonly Step[]; notes: Notes }> {
+    const notes = new Map<TopicPartition, Noted>()
+    if (this.columns === null) return { fresh: steps, notes }
+    const fresh = steps.filter((step) => {
+      const { source, offset } = step.record
+      const last = notes.get(source) ?? this.known.get(source) ?? NOTHING_NOTED
+      const committed = this.unsaved.get(source) ?? last.committed
+      const isRewound = offset < committed
+      const former = isRewound ? null : last.applied
+      const { applied, isRepeat } = after(former ?? { ...BEGINNING, topicId: this.topicIds.get(source) ?? '' }, step)
+      notes.set(source, { applied, committed: isRewound ? 0 : committed })
+      return !isRepeat
+    })
+    const rows = Array.from(notes, ([source, one]) => [
+      ...this.keyOf(source),
+      one.committed,
+      JSON.stringify(one.applied),
+    ])
+    await database.write({ action: 'upsert', table: this.table, columns: this.columns, keyLength: KEY_LENGTH, rows })
+    return { fresh, notes }
+  }
+
+  /** The transaction with these notes is committed. */
+  confirm(notes: Notes): void {
+    for (const [source, note] of notes) {
+      this.known.set(source, note)
+      this.noted.set(`${source.topic} ${source.partition}`, source)
+    }
+  }
+
+  committed({ topic, partition }: TopicPartition, offset: number): void {
+    const source = this.noted.get(`${topic} ${partition}`)
+    if (source !== undefined) this.unsaved.set(source, offset)
+  }
+
+  /** Notes the committed offsets, by which the next task tells a reset of the offsets from a crash. */
+  async saveCommitted(): Promise<void> {
+    const { table, columns } = this
+    const offsets = [...this.unsaved]
+    if (columns === null || offsets.length === 0) return
+    const rows = offsets.map(([source, offset]) => [...this.keyOf(source), offset])
+    const database = await this.session.open()
+    await database.write({ action: 'update', table, columns: columns.slice(0, -1), keyLength: KEY_LENGTH, rows })
+    for (const [source, committed] of offsets) {
+      const note = this.known.get(source)
+      if (note !== undefined) this.known.set(source, { ...note, committed })
+      if (this.unsaved.get(source) === committed) this.unsaved.delete(source)
+    }
+  }
+
+  private keyOf({ topic, partition }: TopicPartition): readonly (string | number)[] {
+    return [this.context.connector, topic, partition]
+  }
+
+  private async read(database: Database, source: TopicPartition): Promise<Noted> {
+    const { columns } = this
+    if (columns === null) return NOTHING_NOTED
+    const isOwn = this.keyOf(source).map((value, at) => {
+      const column = columns[at] as Column
+      return `${column.name} = ${database.defaultSql(value, column)}`
+    })
+    const sql = `SELECT committed_offset, applied FROM ${tableSql(database, this.table)} WHERE ${isOwn.join(' AND ')}`
+    let found = NOTHING_NOTED
+    for await (const page of database.read({ sql, columns: [], pageRows: 2 }))
+      for (const [committed, text] of page) {
+        const applied = JSON.parse(String(text)) as Applied
+        if (applied.topicId === this.topicIds.get(source)) found = { applied, committed: Number(committed) }
+      }
+    return found
+  }
+
+  /** A user without the right to the table could run the sink before it had one. */
+  private async unlessRefused(step: () => Promise<void>): Promise<void> {
+    try {
+      await step()
+    } catch (error) {
+      if (/lost|conflict/.test(this.session.faultOf(error))) throw error
+      this.isRefused = true
+      this.columns = null
+      const table = plainName(this.table)
+      this.context.log.warn({ table, error }, 'progress table cannot be used')
+      this.context.status(
+        `storing records, but those that come again after a crash are not recognized, because the table ${table} cannot be used: ${(error as Error).message}. Grant the right to it, or set progress.table`,
+      )
+    }
+  }
+}
+
+const NOTHING_NOTED: Noted = { applied: null, committed: 0 }
+const BEGINNING = { next: 0, timestamp: -1, position: null, skipsTombstone: false } as const
+
+function after(last: Applied, { record, event }: Step): { readonly applied: Applied; readonly isRepeat: boolean } {
+  if (record.offset < last.next && record.timestamp <= last.timestamp) return { applied: last, isRepeat: true }
+  const read = { ...last, next: record.offset + 1, timestamp: Math.max(last.timestamp, record.timestamp) }
+  if (event.source === null && event.operation === 'delete')
+    return { applied: { ...read, skipsTombstone: false }, isRepeat: last.skipsTombstone }
+  const found = positionOf(event)
+  if (isBefore(found, last.position))
+    return { applied: { ...read, skipsTombstone: event.operation === 'delete' }, isRepeat: true }
+  // Once a record is applied, all after it must be, also if they were before.
+  const position = found === null ? null : { ...found, ms: Math.max(found.ms, last.position?.ms ?? 0) }
+  return { applied: { ...read, position, skipsTombstone: false }, isRepeat: false }
+}

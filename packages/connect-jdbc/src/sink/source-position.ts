@@ -1,0 +1,52 @@
+import type { ChangeEvent, Fields } from './change-event.ts'
+
+/** Where a change stands in the log of its database. The numbers are text, because JSON would round them. */
+export interface LogPosition {
+  /** Only positions with the same origin can be compared. */
+  readonly origin: string
+  readonly transaction: string
+  /** Each of them grows from one transaction to the next. */
+  readonly outer: readonly string[]
+  /** It grows within a transaction. */
+  readonly inner: string
+  /** The time of the change. A database that was restored or replaced uses positions again, but at later times. */
+  readonly ms: number
+}
+
+/** Null for records that do not come from the log of PostgreSQL, MySQL or MariaDB, and for truncations, which may be followed by a snapshot. */
+export function positionOf({ source, isFromLog }: ChangeEvent): LogPosition | null {
+  if (source === null || !isFromLog || String(source['snapshot'] ?? false) !== 'false') return null
+  const place = 'sequence' in source && 'lsn' in source ? inWal(source) : inBinlog(source)
+  const ms = Number(source['ts_ms'] ?? Number.NaN)
+  if (place === null || Number.isNaN(ms)) return null
+  const table = ['name', 'db', 'schema', 'table'].map((name) => String(source[name])).join()
+  return { ...place, origin: `${table},${place.origin}`, ms }
+}
+
+/** Changes of concurrent transactions are interleaved in the log, so the order is that of the commit before each. */
+function inWal({ sequence, txId }: Fields): Omit<LogPosition, 'ms'> | null {
+  const [, committed, inner] = /^\["(\d+)", ?"(\d+)"\]$/.exec(String(sequence)) ?? []
+  if (committed === undefined || inner === undefined || (txId ?? null) === null) return null
+  return { origin: '', transaction: String(txId), outer: [committed], inner }
+}
+
+/** After a failover the files are those of another server, so the GTID must agree. */
+function inBinlog({ file, pos, gtid, server_id: server }: Fields): Omit<LogPosition, 'ms'> | null {
+  const [, files, number] = /^(.*)\.(\d+)$/.exec(String(file)) ?? []
+  if (number === undefined || !/^\d+$/.test(String(pos))) return null
+  const [, issuer = '', count] = /^(.*)[:-](\d+)$/.exec(String(gtid)) ?? []
+  const place = String((BigInt(number) << 64n) + BigInt(String(pos)))
+  return {
+    origin: `${String(server)},${files},${issuer}`,
+    transaction: `${number},${count}`,
+    outer: count === undefined ? [place] : [place, count],
+    inner: String(pos),
+  }
+}
+
+/** Whether a change certainly came before another one. */
+export function isBefore(one: LogPosition | null, other: LogPosition | null): boolean {
+  if (one === null || other === null || one.origin !== other.origin || one.ms > other.ms) return false
+  if (one.transaction === other.transaction) return BigInt(one.inner) < BigInt(other.inner)
+  return one.outer.every((number, at) => BigInt(number) < BigInt(other.outer[at] ?? 0))
+}

@@ -1,0 +1,123 @@
+import { type Column, RefusedError, type SqlValue, type TableName } from '../database/database.ts'
+import { plainName } from '../database/table-name.ts'
+import { type Change, NO_ROW } from './change-writer.ts'
+import { type Fit, fitOf, type Misfit } from './fit.ts'
+import { type Step, takesKey } from './key-changes.ts'
+import type { Layout, LayoutField } from './layout.ts'
+import type { SinkSettings } from './sink-config.ts'
+import { type ToSql, toSql } from './sql-values.ts'
+import { keyOf, type Row } from './table-batch.ts'
+import { columnNamed, type TableChange } from './tables.ts'
+
+/** A field of the records with its column. */
+interface Bound {
+  readonly field: LayoutField
+  readonly column: Column
+  readonly convert: ToSql
+  readonly fit: Fit | null
+}
+
+/** Without the fields whose values the database makes itself, except for those of the key. */
+interface Binding {
+  readonly fields: readonly Bound[]
+  readonly columns: readonly Column[]
+}
+
+/** The table must be changed before it can take a record. */
+export class NeedsChange extends Error {
+  readonly change: TableChange
+
+  constructor(message: string, change: TableChange) {
+    super(message)
+    this.change = change
+  }
+}
+
+/** A table as it is in one transaction. It turns records into changes of its rows. */
+export class Target {
+  private readonly table: TableName
+  /** Null if there is no such table. */
+  private readonly columns: readonly Column[] | null
+  private readonly settings: SinkSettings
+  private readonly bindings = new Map<Layout, Binding>()
+
+  constructor(table: TableName, columns: readonly Column[] | null, settings: SinkSettings) {
+    this.table = table
+    this.columns = columns
+    this.settings = settings
+  }
+
+  /** Null for a deletion from a table that does not exist yet. A truncation has no layout. */
+  changeOf(step: Step, layout: Layout | null): Change | null {
+    const { table } = this
+    const { record, event } = step
+    if (this.columns === null) {
+      if (layout === null || layout.isDeletion) return null
+      throw new NeedsChange(`The table ${plainName(table)} does not exist.`, { kind: 'create', table, layout })
+    }
+    if (layout === null) return { record, table, operation: 'truncate', row: NO_ROW, formers: [], hasMoved: false }
+    const { fields, columns } = this.bindings.get(layout) ?? this.bind(this.columns, layout)
+    const values = fields.map((one) => this.valueOf(one, one.field.of(record, event.row)))
+    const row = { columns, values, keyLength: layout.keyLength }
+    if (layout.isDeletion) return { record, table, operation: 'delete', row, formers: NONE, hasMoved: false }
+    const formers = this.settings.deletes ? this.formerKeys(step, fields, row) : NONE
+    return { record, table, operation: 'write', row, formers, hasMoved: formers.length > 0 || takesKey(record) }
+  }
+
+  private bind(columns: readonly Column[], layout: Layout): Binding {
+    const { table, settings } = this
+    const missing = layout.fields.filter(({ name }) => columnNamed(columns, name) === null)
+    if (missing.length > 0) {
+      const lack = `The table ${plainName(table)} has no column ${missing.map(({ name }) => name).join(', ')}.`
+      if (settings.evolves) throw new NeedsChange(lack, { kind: 'add', table, fields: missing })
+      throw new RefusedError(
+        `${lack} Add it, set auto.evolve=true, or choose the fields to store with fields.whitelist.`,
+      )
+    }
+    const fields = layout.fields.flatMap((field, at): Bound | [] => {
+      const column = columnNamed(columns, field.name) as Column
+      if (at >= layout.keyLength && column.isComputed === true) return []
+      return { field, column, convert: toSql(field.schema, column, settings), fit: fitOf(field.schema, column) }
+    })
+    const binding = { fields, columns: fields.map(({ column }) => column) }
+    this.bindings.set(layout, binding)
+    return binding
+  }
+
+  private valueOf(bound: Bound, given: unknown): SqlValue | undefined {
+    let value: SqlValue | undefined
+    try {
+      value = bound.convert(given)
+    } catch (error) {
+      throw new RefusedError(`field ${bound.field.name}: ${(error as Error).message}`, { cause: error })
+    }
+    const misfit = value === null || value === undefined ? null : (bound.fit?.(value) ?? null)
+    if (misfit !== null) this.makeRoom(bound, misfit)
+    return value
+  }
+
+  /** Throws, unless the value is left to the database. */
+  private makeRoom({ field, column }: Bound, { wider, isSilent }: Misfit): void {
+    const { table, settings } = this
+    if (isSilent && settings.rounds) return
+    const problem = `The column ${column.name} of ${plainName(table)} is too narrow for the value of the field ${field.name}.`
+    const canWiden = wider !== null && field.schema !== null
+    if (canWiden && settings.evolves) throw new NeedsChange(problem, { kind: 'widen', table, column, wider })
+    if (isSilent)
+      throw new RefusedError(
+        `${problem} Widen the column${canWiden ? ', set auto.evolve=true' : ''}, or let the database round with rounding.enabled=true.`,
+      )
+  }
+
+  /** The key before the change, if the records have all of it and it was another one. */
+  private formerKeys({ event, left }: Step, fields: readonly Bound[], row: Row): readonly Row[] {
+    const { before } = event
+    if (left === undefined && before === null) return NONE
+    const givenOf = ({ of, name }: LayoutField): unknown => (left ? of(left, null) : before?.[name])
+    const values = fields.slice(0, row.keyLength).map((one) => this.valueOf(one, givenOf(one.field)) ?? null)
+    const former = { ...row, values }
+    return values.includes(null) || keyOf(former) === keyOf(row) ? NONE : [former]
+  }
+}
+
+const NONE: readonly Row[] = []

@@ -1,0 +1,51 @@
+import type { Column } from '../database/database.ts'
+import { readsNumbers, readsTimes, type SourceConfig } from './source-config.ts'
+
+/** The columns that tell which rows are new. */
+export interface Markers {
+  readonly number: Column | null
+  readonly times: readonly Column[]
+}
+
+/** Finds the columns of the mode. Throws if they are missing, or may be null although that is not allowed. */
+export function markersOf(columns: readonly Column[], config: SourceConfig, table: string): Markers {
+  const named = (name: string, key: string): Column => {
+    const found =
+      columns.find((column) => column.name === name) ??
+      columns.find((column) => column.name.toLowerCase() === name.toLowerCase())
+    if (found === undefined) throw new Error(`${table} has no column ${name}, which ${key} names.`)
+    return found
+  }
+  const number = readsNumbers(config) ? numberColumn(columns, config, { table, named }) : null
+  const times = readsTimes(config)
+    ? config['timestamp.column.name'].map((name) => named(name, 'timestamp.column.name'))
+    : []
+  return { number, times }
+}
+
+function numberColumn(
+  columns: readonly Column[],
+  config: SourceConfig,
+  { table, named }: { readonly table: string; readonly named: (name: string, key: string) => Column },
+): Column {
+  const name = config['incrementing.column.name']
+  const column = name === '' ? columns.find(({ isAutomatic }) => isAutomatic) : named(name, 'incrementing.column.name')
+  if (column === undefined)
+    throw new Error(`${table} has no column that the database counts up. Name one in incrementing.column.name.`)
+  // SQLite does not know the types of expressions.
+  if (column.kind !== 'integer' && column.kind !== 'decimal' && column.type !== '')
+    throw new Error(
+      `The column ${column.name} of ${table} has the type ${column.type}, but incrementing columns must be whole numbers.`,
+    )
+  return column
+}
+
+/** Throws if rows could be left out because a column of the mode is null. */
+export function checkNotNull({ number, times }: Markers, table: string): void {
+  const problem = (name: string): Error =>
+    new Error(
+      `The column ${name} of ${table} may be null, and rows with null there would never be read. Make it NOT NULL, or set validate.non.null=false.`,
+    )
+  if (number?.isOptional === true) throw problem(number.name)
+  if (times.length > 0 && times.every(({ isOptional }) => isOptional)) throw problem((times[0] as Column).name)
+}

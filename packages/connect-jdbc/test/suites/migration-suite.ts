@@ -1,0 +1,178 @@
+import { DECIMAL, runSink, runSource, type Schema, type SourceRun, TIMESTAMP } from '@millrace/connect'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { jdbcSink, jdbcSource } from '../../src/index.ts'
+import { keyed, type Place, struct, TEXT } from './place.ts'
+
+type Settings = Readonly<Record<string, string>>
+
+const MOMENT: Schema = { type: 'int64', name: TIMESTAMP }
+const WIDE = struct({
+  due: MOMENT,
+  total: { type: 'float64' },
+  price: { type: 'bytes', name: DECIMAL, parameters: { scale: '4' } },
+  amount: { type: 'int64' },
+  name: TEXT,
+})
+const FITTING = { due: Date.UTC(2024, 1, 12), total: 0.1, price: '1.5000', amount: 1, name: 'a' }
+const WIDER = { due: FITTING.due + 36_672_125, total: 1234567.89, price: '1.2345', amount: 2 ** 40, name: 'abcdef' }
+
+/** What both connectors must do when tables are altered, swapped, emptied or created again. */
+export function describeMigrations(open: () => Promise<Place>): void {
+  let place: Place
+  beforeAll(async () => {
+    place = await open()
+  })
+  afterAll(async () => {
+    await place?.[Symbol.asyncDispose]()
+  })
+  const ask = async (...statements: readonly string[]): Promise<void> => {
+    for (const statement of statements) await place.ask(statement)
+  }
+  const isSqlite = (): boolean => place.url.includes('sqlite')
+
+  describe('the sink under migrations', () => {
+    const start = (more: Settings = {}) =>
+      runSink(jdbcSink, { 'connection.url': place.url, 'insert.mode': 'upsert', 'pk.mode': 'record_key', ...more })
+    const narrow = (table: string) =>
+      ask(`CREATE TABLE ${table} (id INTEGER PRIMARY KEY, due DATE, total FLOAT(20), price DECIMAL(5,2),
+        amount INTEGER, name VARCHAR(3) NOT NULL DEFAULT 'x')`)
+    const expectWhole = async (table: string): Promise<void> => {
+      const [row] = await place.ask(`SELECT * FROM ${table} WHERE id = 2`)
+      expect(row).toMatchObject({ total: '1234567.89', price: '1.2345', amount: String(2 ** 40), name: 'abcdef' })
+      expect(row?.['due']).toMatch(/^2024-02-12 10:11:12\.125/)
+    }
+
+    it('stores whole values in a wider table that has taken the place of its own', async () => {
+      await narrow('replaced')
+      await using run = await start()
+      await run.put([keyed('replaced', 1, { schema: WIDE, value: FITTING })])
+      await ask(
+        `CREATE TABLE wider (name VARCHAR(20), id INTEGER PRIMARY KEY, due ${place.timestamp}, total DOUBLE PRECISION, price DECIMAL(9,4), amount BIGINT)`,
+        'DROP TABLE replaced',
+        'ALTER TABLE wider RENAME TO replaced',
+      )
+      await run.put([keyed('replaced', 2, { schema: WIDE, value: WIDER })])
+      expect(run.rejected).toEqual([])
+      await expectWhole('replaced')
+    })
+
+    it('widens columns with auto.evolve, keeps their defaults, and creates a dropped table again', async () => {
+      await narrow('widened')
+      await using run = await start({ 'auto.evolve': 'true', 'auto.create': 'true' })
+      await run.put([FITTING, WIDER].map((value, at) => keyed('widened', at + 1, { schema: WIDE, value })))
+      await expectWhole('widened')
+      await ask('INSERT INTO widened (id) VALUES (3)')
+      expect(await place.ask('SELECT name FROM widened WHERE id = 3')).toEqual([{ name: 'x' }])
+      await ask('DROP TABLE widened')
+      await run.put([keyed('widened', 2, { schema: WIDE, value: WIDER })])
+      await expectWhole('widened')
+      expect(run.rejected).toEqual([])
+    })
+
+    it('refuses each value that a column would cut, unless rounding is enabled', async () => {
+      await narrow('too_narrow')
+      // The types of SQLite limit only numbers with more digits than a float has.
+      const cut = isSqlite()
+        ? { price: '12345678901234567.8901' }
+        : { due: WIDER.due, total: WIDER.total, price: WIDER.price }
+      const records = Object.entries(cut).map(([name, value], id) =>
+        keyed('too_narrow', id, { schema: WIDE, value: { ...FITTING, [name]: value } }),
+      )
+      await using run = await start()
+      await run.put(records)
+      expect(run.rejected.map(({ error }) => /^The column (\w+) .* too narrow/.exec(error.message)?.[1])).toEqual(
+        Object.keys(cut),
+      )
+      await using rounding = await start({ 'rounding.enabled': 'true' })
+      await rounding.put(records)
+      expect(await place.ask('SELECT due FROM too_narrow')).toEqual(records.map(() => ({ due: '2024-02-12' })))
+    })
+  })
+
+  describe('the source under migrations', () => {
+    const settings = (table: string, mode: string): Settings => ({
+      'connection.url': place.url,
+      'topic.prefix': '',
+      'table.whitelist': table,
+      'poll.interval.ms': '20',
+      mode,
+      ...(mode.includes('incrementing') && { 'incrementing.column.name': 'id' }),
+      ...(mode.includes('timestamp') && { 'timestamp.column.name': 'at' }),
+    })
+    const insert = (table: string, name: string, ids: readonly number[]) =>
+      ask(
+        `INSERT INTO ${table} (id, name, at) VALUES ${ids.map((id) => `(${id}, '${name}${id}', '2024-02-12 10:00:0${id}')`).join()}`,
+      )
+    const create = async (table: string, name: string, ids: readonly number[]): Promise<void> => {
+      await ask(
+        `CREATE TABLE ${table} (id INTEGER NOT NULL PRIMARY KEY, name VARCHAR(20), at ${place.timestamp} NOT NULL)`,
+      )
+      await insert(table, name, ids)
+    }
+    const names = async (run: SourceRun, count: number): Promise<readonly unknown[]> =>
+      (await run.take(count)).map(({ value }) => (value.value as { readonly name: string }).name)
+
+    describe.each(['incrementing', 'timestamp', 'timestamp+incrementing'])('in the mode %s', (mode) => {
+      const named = (name: string): string => `${name}_${mode.replace('+', '_')}`
+
+      it('reads all of a table that was created again, while it runs and while it is stopped', async () => {
+        const table = named('anew')
+        await create(table, 'old', [1, 2])
+        const first = await runSource(jdbcSource, settings(table, mode))
+        await first.take(2)
+        await ask(`DROP TABLE ${table}`)
+        await create(table, 'new', [1, 2])
+        expect(await names(first, 2)).toEqual(['new1', 'new2'])
+        await first.commit()
+        await first.stop()
+        await ask(`DROP TABLE ${table}`)
+        await create(table, 'third', [1, 2, 3])
+        await using second = await runSource(jdbcSource, settings(table, mode), { offsets: first.offsets })
+        expect(await names(second, 3)).toEqual(['third1', 'third2', 'third3'])
+      })
+
+      it('goes on in a copy with another column that was swapped in', async () => {
+        const table = named('swapped')
+        await create(table, 'row', [1, 2])
+        await using run = await runSource(jdbcSource, settings(table, mode))
+        await run.take(2)
+        await create(`${table}_copy`, 'row', [1, 2, 3])
+        await ask(
+          `ALTER TABLE ${table}_copy ADD COLUMN more INTEGER`,
+          `DROP TABLE ${table}`,
+          `ALTER TABLE ${table}_copy RENAME TO ${table}`,
+        )
+        expect(await names(run, 1)).toEqual(['row3'])
+      })
+
+      // Both versions wrote exactly these offsets after the second row.
+      it('goes on at an offset of the releases bfbfe45b and 3521d7e3, and notices another table from then on', async () => {
+        const table = named('released')
+        await create(table, 'row', [1, 2, 3])
+        const schema = isSqlite() ? '' : place.url.includes('postgres') ? 'public.' : 'test.'
+        const sourceOffset = {
+          ...(mode.includes('incrementing') && { incrementing: 2 }),
+          ...(mode.includes('timestamp') && { timestamp: 1_707_732_002_000, timestamp_nanos: 0 }),
+        }
+        const offsets = [{ sourcePartition: { protocol: '1', table: schema + table }, sourceOffset }]
+        await using run = await runSource(jdbcSource, settings(table, mode), { offsets })
+        expect(await names(run, 1)).toEqual(['row3'])
+        await ask(`DROP TABLE ${table}`)
+        await create(table, 'new', [1])
+        expect(await names(run, 1)).toEqual(['new1'])
+      })
+    })
+
+    it('reads a table that was emptied, and nothing twice when rows are only changed or deleted', async () => {
+      await create('refilled', 'old', [1, 2, 3, 4])
+      await using run = await runSource(jdbcSource, settings('refilled', 'incrementing'))
+      await run.take(4)
+      await ask(`UPDATE refilled SET name = 'changed'`, 'DELETE FROM refilled WHERE id = 1')
+      await insert('refilled', 'old', [5])
+      expect(await names(run, 1)).toEqual(['old5'])
+      await ask('DELETE FROM refilled')
+      await insert('refilled', 'new', [1, 2])
+      expect(await names(run, 2)).toEqual(['new1', 'new2'])
+    })
+  })
+}

@@ -1,0 +1,170 @@
+import { type RecordToPut, runSink } from '@millrace/connect'
+import { afterAll, beforeAll, describe, expect, inject, it } from 'vitest'
+import { type Draw, drawOf } from '../../../connect/test/draw.ts'
+import { jdbcSink } from '../../src/index.ts'
+import { Folders, foldersSql } from './folders.ts'
+import { keyed, type Place, sinkWith, struct, TEXT } from './place.ts'
+
+const FIRST_SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
+
+/** The records as a topic has them, which gives the same offsets and timestamps each time. */
+function inTopic(records: readonly RecordToPut[]): readonly RecordToPut[] {
+  return records.map((record, offset) => ({ ...record, offset, timestamp: 1_000 + offset }))
+}
+
+/** What a source writes that crashes now and then, and goes on at an earlier change. */
+function withRepeats(folders: Folders, starts: readonly number[], draw: Draw): readonly RecordToPut[] {
+  const written: RecordToPut[] = []
+  let reached = 0
+  for (let at = 0; at < folders.records.length;) {
+    written.push(folders.records[at++] as RecordToPut)
+    if (at <= reached) continue
+    reached = at
+    if (draw(1, 25) === 1) at = starts.findLast((start) => start <= reached - draw(1, 20)) ?? 0
+  }
+  return written
+}
+
+/** What the sink must do with tables that notice the order of changes, and with records that come again. */
+export function describeOrder(open: () => Promise<Place>, seeds: number): void {
+  let place: Place
+  beforeAll(async () => {
+    place = await open()
+  })
+  afterAll(async () => {
+    await place?.[Symbol.asyncDispose]()
+  })
+
+  const config = (more: Readonly<Record<string, string>> = {}): Readonly<Record<string, string>> => ({
+    'connection.url': place.url,
+    'insert.mode': 'upsert',
+    'pk.mode': 'record_key',
+    'delete.enabled': 'true',
+    'truncate.enabled': 'true',
+    ...more,
+  })
+  const create = async (table: string): Promise<Folders> => {
+    await place.ask(foldersSql(table))
+    return new Folders(table)
+  }
+  const rowsOf = (table: string) => place.ask(`SELECT * FROM ${table} ORDER BY id`)
+
+  describe('the order of the sink', () => {
+    const all = Array.from({ length: seeds * inject('depth') }, (_, at) => FIRST_SEED + at)
+    it.each(all)('gives the table of the source, whatever comes again after crashes (seed %i)', async (seed) => {
+      const draw = drawOf(seed)
+      const folders = await create(`random_${seed}`)
+      const starts = Array.from({ length: 200 }, () => {
+        const start = folders.records.length
+        folders.change(draw, { movesParents: !/^jdbc:m/.test(place.url) })
+        return start
+      })
+      const records = inTopic(withRepeats(folders, starts, draw))
+      for (let committed = 0, at = 0; at < records.length;) {
+        const run = await runSink(jdbcSink, config({ 'batch.size': String(draw(1, 60)) }))
+        for (at = committed; at < records.length && draw(1, 6) > 1;) {
+          await run.put(records.slice(at, (at += draw(1, 50))))
+          if (draw(1, 3) === 1) committed = (await run.flush())[0]?.offset ?? committed
+        }
+        await run.stop()
+        expect(run.rejected.map(({ error }) => error.message)).toEqual([])
+      }
+      expect(await rowsOf(`random_${seed}`)).toEqual(folders.expected)
+    })
+
+    it('keeps the rows below one that was moved before its parent was deleted', async () => {
+      const folders = await create('moved_first')
+      for (const [id, parent] of [null, null, 0, 2, 3].entries()) folders.insert(id, parent)
+      await using run = await runSink(jdbcSink, config())
+      await run.put(folders.records.splice(0))
+      folders.update(2, { parent: 1 })
+      folders.delete(0)
+      await run.put(folders.records)
+      expect(await rowsOf('moved_first')).toEqual(folders.expected)
+    })
+
+    it('passes over a repeated record that a later one replaces, also without a progress table', async () => {
+      const folders = await create('unnoted')
+      folders.insert(1, null)
+      folders.insert(2, 1)
+      folders.update(2, { name: 'taken' })
+      folders.move(2, 3)
+      folders.delete(3)
+      folders.delete(1)
+      folders.insert(4, null, 'taken')
+      await using run = await runSink(jdbcSink, config({ 'progress.table': '' }))
+      for (const from of [0, 1, 2, 3]) await run.put(folders.records.slice(from))
+      expect(run.rejected).toEqual([])
+      expect(await rowsOf('unnoted')).toEqual(folders.expected)
+    })
+
+    it('stores rows that come before their parents in a batch, and rejects one that has none', async () => {
+      const folders = await create('backwards')
+      for (const id of [4, 3, 2]) folders.insert(id, id - 1)
+      folders.insert(9, 8)
+      folders.insert(1, null)
+      folders.rows.delete(9)
+      await using run = await runSink(jdbcSink, config())
+      await run.put(folders.records)
+      expect(run.rejected.map(({ record }) => record.offset)).toEqual([3])
+      expect(await rowsOf('backwards')).toEqual(folders.expected)
+    })
+
+    it('writes everything again when a user has reset its offsets', async () => {
+      const folders = await create('reset_by_user')
+      for (const id of [1, 2]) folders.insert(id, null)
+      for (let round = 0; round < 2; round++) {
+        await place.ask('DELETE FROM reset_by_user')
+        await using run = await runSink(jdbcSink, config())
+        await run.put(inTopic(folders.records))
+        await run.flush()
+        expect(await rowsOf('reset_by_user')).toEqual(folders.expected)
+      }
+    })
+
+    it('inserts a record once that comes again after a crash', async () => {
+      const folders = await create('inserted_once')
+      for (const id of [1, 2]) folders.insert(id, null)
+      for (const count of [1, 2]) {
+        await using run = await runSink(jdbcSink, config({ 'insert.mode': 'insert' }))
+        await run.put(inTopic(folders.records.slice(0, count)))
+        expect(run.rejected).toEqual([])
+      }
+      expect(await rowsOf('inserted_once')).toEqual(folders.expected)
+    })
+
+    it('commits no offset within a key change', async () => {
+      const folders = await create('half_moved')
+      folders.insert(1, null)
+      folders.move(1, 2)
+      await using run = await runSink(jdbcSink, config())
+      await run.put(folders.records.slice(0, 3))
+      expect(await run.flush()).toMatchObject([{ offset: 1 }])
+      await run.put(folders.records.slice(3))
+      expect(await run.flush()).toMatchObject([{ offset: 4 }])
+      expect(await rowsOf('half_moved')).toEqual(folders.expected)
+    })
+
+    it('refuses what several partitions cannot tell: the place of a truncation, and the value of a moved row', async () => {
+      const folders = await create('spread')
+      for (const id of [1, 2]) folders.insert(id, null)
+      folders.move(2, 3)
+      folders.truncate()
+      await using run = await runSink(jdbcSink, config(), { topics: { spread: { id: 'a', partitions: 2 } } })
+      for (const [at, record] of folders.records.entries()) await run.put([{ ...record, partition: at === 4 ? 1 : 0 }])
+      expect(run.rejected.map(({ error }) => error.message)).toEqual([
+        expect.stringContaining('neither the record nor the table has its value of body'),
+        expect.stringContaining('the topic spread has 2 partitions'),
+      ])
+      expect(await rowsOf('spread')).toMatchObject([{ id: '1' }])
+    })
+
+    it('commits nothing when another task has got its partitions meanwhile', async () => {
+      await place.ask('CREATE TABLE taken_over (id INTEGER PRIMARY KEY, name VARCHAR(20))')
+      await using run = await runSink(sinkWith({ certainty: () => Promise.reject(new Error('excluded')) }), config())
+      const value = { schema: struct({ name: TEXT }), value: { name: 'old' } }
+      await expect(run.put([keyed('taken_over', 1, value)])).rejects.toThrow('excluded')
+      expect(await rowsOf('taken_over')).toEqual([])
+    })
+  })
+}
