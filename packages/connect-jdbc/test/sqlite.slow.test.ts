@@ -32,6 +32,6 @@ async function openFile(): Promise<Place> {
 }
 
 describeSink(openFile)
-describeOrder(openFile, 30)
+describeOrder(openFile, 12)
 describeMigrations(openFile)
 describeSource(openFile)

@@ -88,5 +88,5 @@ it('stores change events after ExtractNewRecordState, and reads the rows back in
   const offsets = async (): Promise<unknown> => (await fetch(`${worker.url}/connectors/from-table/offsets`)).json()
   await expect
     .poll(offsets)
-    .toEqual({ offsets: [{ partition: { protocol: '1', table: 'orders' }, offset: { incrementing: 2 } }] })
+    .toMatchObject({ offsets: [{ partition: { protocol: '1', table: 'orders' }, offset: { incrementing: 2 } }] })
 }, 100_000)

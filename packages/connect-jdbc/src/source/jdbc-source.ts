@@ -109,6 +109,8 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
   private async hasChanged(): Promise<boolean> {
     const { session, current } = this
     if (session === null || current === null) return false
+    // A query that has failed may have ended its connection.
+    await session.close()
     return session
       .open()
       .then((database) => current.hasChanged(database))

@@ -17,12 +17,12 @@ export interface Verdict {
 export interface Checked {
   readonly identity: string | null
   readonly rows: RowFinder
-  /** The position, if it is only a number. */
-  readonly number: string | null
+  /** The position is only a number. */
+  readonly isCounted: boolean
 }
 
 /** Finds out whether the position is valid in the table that has the name now. In doubt rows are read again. */
-export async function checkTable(landmarks: Landmarks, { identity, rows, number }: Checked): Promise<Verdict> {
+export async function checkTable(landmarks: Landmarks, { identity, rows, isCounted }: Checked): Promise<Verdict> {
   const { first, last } = landmarks
   const anew: Verdict = { goOn: 'beginning', landmarks: { identity, first: null, last: null } }
   if (first === null || last === null) return { goOn: 'position', landmarks: await adopted(identity, rows) }
@@ -30,9 +30,9 @@ export async function checkTable(landmarks: Landmarks, { identity, rows, number 
     const isCopy = (await stateOf(last, rows)) === 'same' && (await stateOf(first, rows)) !== 'other'
     if (!isCopy) return anew
   }
-  const highest = number === null ? last : await rows.edge('last', 'all')
+  const highest = isCounted ? await rows.edge('last', 'all') : last
   if (highest === null) return anew
-  if (number === null || wholeOf(highest.number) >= wholeOf(number))
+  if (wholeOf(highest.number) >= wholeOf(last.number))
     return { goOn: 'position', landmarks: { ...landmarks, identity } }
   // The last rows are gone, and their numbers may be used again. If the table begins with another row, it was emptied.
   const lowest = await rows.edge('first', 'all')

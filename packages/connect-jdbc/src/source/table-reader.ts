@@ -117,10 +117,10 @@ export class TableReader {
   ): Promise<readonly SourcePosition[]> {
     if (!this.hasLandmarks) return []
     const before = this.offset
-    const number = version.markers.times.length === 0 ? this.position.number : null
+    const isCounted = version.markers.times.length === 0
     const { goOn, landmarks } = await checkTable(this.landmarks, {
       identity,
-      number,
+      isCounted,
       rows: this.finder(database, version),
     })
     this.mark(landmarks)
