@@ -128,7 +128,7 @@ export class JdbcVerifier implements SinkVerifier {
     const parts = all.flatMap(({ field, column }, at) =>
       column === null || (column.isComputed === true && at >= keyLength)
         ? []
-        : [{ field, column, convert: toSql(field.schema, column, this.settings.zone) }],
+        : [{ field, column, convert: toSql(field.schema, column, this.settings) }],
     )
     const lacking = all.slice(0, keyLength).find(({ column }) => column === null || !isExact(column))
     if (lacking !== undefined) return `the column ${lacking.field.name} of the key is missing, or cannot be compared`
