@@ -24,7 +24,7 @@ export interface VerifiedDatabase {
   /** The field `source` of records that belong to no place in the log. */
   source(path: Table['path']): Row
   /** A condition in SQL for the rows with these primary keys. */
-  among(table: string, keys: readonly RowKey[]): Promise<string>
+  among(table: Table, keys: readonly RowKey[]): string
 }
 
 const FIRST_ROWS = 64
@@ -49,6 +49,7 @@ export function sourceTable(name: string, database: VerifiedDatabase): SourceTab
 class VerifiedTable implements OpenSourceTable {
   private readonly name: string
   private readonly database: VerifiedDatabase
+  private readonly table: Table
   private readonly events: TableEvents
   private readonly source: Row
   private row: Row
@@ -56,6 +57,7 @@ class VerifiedTable implements OpenSourceTable {
   private constructor(name: string, database: VerifiedDatabase, { table, events }: DescribedTable) {
     this.name = name
     this.database = database
+    this.table = table
     this.events = events
     this.source = database.source(table.path)
     const neutral = table.columns.map((one) => [one.name, neutralValue(one.schema, one.type.scale)] as const)
@@ -63,7 +65,7 @@ class VerifiedTable implements OpenSourceTable {
   }
 
   static async open(name: string, database: VerifiedDatabase): Promise<VerifiedTable> {
-    const described = await database.chunks.describe(name)
+    const described = await whenUnlocked(database, (chunks) => chunks.describe(name))
     if (described.table.key.length === 0) throw new Error('it has no primary key')
     const table = new VerifiedTable(name, database, described)
     const first = await table.chunk({ after: null, until: null, size: 1 })
@@ -99,8 +101,8 @@ class VerifiedTable implements OpenSourceTable {
     const order = { 'data-collections': [pattern] }
     if (places === null) return void (await this.send('execute-snapshot', JSON.stringify(order)))
     const keys = places.map((place) => JSON.parse(place) as RowKey)
-    await this.sendInParts('execute-snapshot', keys, async (part) => {
-      const filter = await this.database.among(name, part)
+    await this.sendInParts('execute-snapshot', keys, (part) => {
+      const filter = this.database.among(this.table, part)
       return JSON.stringify({ ...order, 'additional-conditions': [{ 'data-collection': pattern, filter }] })
     })
   }
@@ -117,7 +119,7 @@ class VerifiedTable implements OpenSourceTable {
         .join()}]`
     return {
       remove: (keys) =>
-        this.sendInParts(REMOVE_KEYS, keys.map(textOf), async (part) => `{"watch":"${watch}","keys":[${part.join()}]}`),
+        this.sendInParts(REMOVE_KEYS, keys.map(textOf), (part) => `{"watch":"${watch}","keys":[${part.join()}]}`),
       end: async () => void (await this.send(END_WATCH, JSON.stringify({ watch }))),
     }
   }
@@ -135,17 +137,9 @@ class VerifiedTable implements OpenSourceTable {
     return record
   }
 
-  private async chunk(range: Omit<ChunkRequest, 'table'>): Promise<Chunk | null> {
-    const { chunks, signal } = this.database
+  private chunk(range: Omit<ChunkRequest, 'table'>): Promise<Chunk | null> {
     const table = { name: this.name, filter: null, surrogateKey: null, signal: null }
-    for (let attempt = 0; attempt < LOCKED_ATTEMPTS; attempt++)
-      try {
-        return await chunks.readChunk({ table, ...range })
-      } catch (error) {
-        if (!(error instanceof TableLocked)) throw error
-        await pause(LOCKED_MS, { signal })
-      }
-    throw new Error('it stayed locked for more than a minute')
+    return whenUnlocked(this.database, (chunks) => chunks.readChunk({ table, ...range }))
   }
 
   private async send(type: string, data: string): Promise<string> {
@@ -158,12 +152,26 @@ class VerifiedTable implements OpenSourceTable {
   private async sendInParts<Item>(
     type: string,
     items: readonly Item[],
-    dataOf: (part: readonly Item[]) => Promise<string>,
+    dataOf: (part: readonly Item[]) => string,
   ): Promise<void> {
     if (items.length === 0) return
-    const data = await dataOf(items)
+    const data = dataOf(items)
     if (data.length <= SIGNAL_LENGTH || items.length === 1) return void (await this.send(type, data))
     const half = items.length >> 1
     for (const part of [items.slice(0, half), items.slice(half)]) await this.sendInParts(type, part, dataOf)
   }
+}
+
+async function whenUnlocked<Result>(
+  { chunks, signal }: VerifiedDatabase,
+  read: (chunks: ChunkSource) => Promise<Result>,
+): Promise<Result> {
+  for (let attempt = 0; attempt < LOCKED_ATTEMPTS; attempt++)
+    try {
+      return await read(chunks)
+    } catch (error) {
+      if (!(error instanceof TableLocked)) throw error
+      await pause(LOCKED_MS, { signal })
+    }
+  throw new Error('it stayed locked for more than a minute')
 }

@@ -55,7 +55,7 @@ export class MySqlVerifier implements SourceVerifier {
       chunks: new MySqlChunks({ context, events, database }),
       signal: context.signal,
       source: (path) => info.at(moment, { path, snapshot: 'true', serverId: 0, file: '', pos: 0, row: 0 }),
-      among: async (name, keys) => amongKeys(byName.get(name)?.shape ?? { columns: [], key: [] }, keys),
+      among: ({ path }, keys) => amongKeys(byName.get(path.join('.'))?.shape ?? { columns: [], key: [] }, keys),
     }
     return Array.from(byName.keys(), (name) => sourceTable(name, verified))
   }

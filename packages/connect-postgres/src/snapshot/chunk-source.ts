@@ -61,17 +61,18 @@ export class PostgresChunks implements ChunkSource {
   }
 
   describe(name: string): Promise<DescribedTable> {
-    return asked(this.opened(this.parts.sql, name))
+    return asked(this.unlessLocked((sql) => this.opened(sql, name)))
   }
 
   readChunk(request: ChunkRequest): Promise<Chunk | null> {
-    return asked(this.readUnlessLocked(this.parts.sql, request))
+    return asked(this.unlessLocked((sql) => this.read(sql, request)))
   }
 
-  private async readUnlessLocked(sql: Client, request: ChunkRequest): Promise<Chunk | null> {
+  private async unlessLocked<Result>(read: (sql: Client) => Promise<Result>): Promise<Result> {
+    const { sql } = this.parts
     await sql.query(`BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = ${LOCK_MS}; ${ALL_ROWS}`)
     try {
-      return await this.read(sql, request)
+      return await read(sql)
     } catch (error) {
       throw error instanceof DatabaseError && error.code === LOCK_NOT_AVAILABLE ? new TableLocked() : error
     } finally {

@@ -5,19 +5,14 @@ import { momentOf, SOURCE, SourceInfo } from '../changes/source-info.ts'
 import type { PostgresConfig } from '../config.ts'
 import { OwnPublications, type Publications } from '../publications/own-publications.ts'
 import { commentOf, isOfSlot } from '../publications/publication-comment.ts'
-import { isPartOfSnapshot, lsnOf, lsnText, positionOf } from '../replication/position.ts'
+import { isPartOfSnapshot, lsnText, positionOf } from '../replication/position.ts'
 import { closed, connect, quick } from '../server/connection.ts'
 import { PostgresChunks } from '../snapshot/chunk-source.ts'
+import { markLog } from '../snapshot/table-snapshot.ts'
 import { IS_USER_TABLE } from '../tables/catalog.ts'
 import { tableFilter } from '../tables/chosen-tables.ts'
 import { publishedTables } from '../tables/published-tables.ts'
-
-/**
- * Where the log ends. An id makes this a transaction with a commit behind that place, so that the server writes and sends the log up to there at once, also if others
- * commit asynchronously.
- */
-const LOG_END = `SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()
-  WHEN txid_current() > 0 THEN pg_current_wal_insert_lsn() END::text AS lsn`
+import { keyOf, TopicTables } from '../tables/topic-tables.ts'
 
 /** Transactions that have written to one of the tables, and may have their commit in the log although nobody sees it yet. They keep their locks until everybody does. */
 const WRITERS = `
@@ -56,15 +51,14 @@ export class PostgresVerifier implements SourceVerifier {
 
   async tables(): Promise<readonly SourceTable[]> {
     const publications = await this.publications()
-    const isRead = (path: readonly [string, string]): boolean => this.includes(path) && !this.events.signals.has(path)
-    const published = (await publishedTables(this.sql, publications)).filter(({ path }) => isRead(path))
+    const published = (await publishedTables(this.sql, publications)).filter(({ path }) => this.isRead(path))
     const names = new Set(published.map(({ path }) => path.join('.')))
     this.ids = published.map(({ id }) => id)
     const database = this.database(publications)
     // Without a list, a publication of the user is the list.
     const isListed = publications.own !== null || this.context.config['table.include.list'].length > 0
     const { rows } = await this.sql.query<{ schema: string; name: string }>(quick(PLAIN_TABLES))
-    for (const { schema, name } of rows) if (isListed && isRead([schema, name])) names.add(`${schema}.${name}`)
+    for (const { schema, name } of rows) if (isListed && this.isRead([schema, name])) names.add(`${schema}.${name}`)
     return Array.from(names, (name) => sourceTable(name, database))
   }
 
@@ -79,14 +73,13 @@ export class PostgresVerifier implements SourceVerifier {
   }
 
   async delivery(): Promise<Wait> {
-    const { rows } = await this.sql.query<{ lsn: string }>(quick(LOG_END))
-    const end = lsnOf(rows[0]?.lsn ?? '')
+    const end = await markLog(this.sql)
     return async () => {
-      const [unread] = (await (await this.publications()).own?.misplaced(this.sql)) ?? []
       const offset = await this.context.offset({ server: this.context.config['topic.prefix'] })
       if (offset === null || isPartOfSnapshot(offset)) return 'the first snapshot is not complete'
-      const { committed, progress } = positionOf(offset)
-      if (unread?.wanted) return `the connector has not read the rows of ${unread.path.join('.')} yet`
+      const { committed, progress, tables = null } = positionOf(offset)
+      const unread = await this.unreadTable(new TopicTables(tables))
+      if (unread !== null) return `the connector has not read the rows of ${unread} yet`
       if (Object.keys(progress).length > 0) return `an incremental snapshot is at ${lsnText(committed)}`
       return committed >= end ? null : `the connector is at ${lsnText(committed)}`
     }
@@ -94,6 +87,21 @@ export class PostgresVerifier implements SourceVerifier {
 
   close(): Promise<void> {
     return closed(this.sql)
+  }
+
+  /** A table that is new, or has taken the name of another one. The log does not tell of it. */
+  private async unreadTable(topics: TopicTables): Promise<string | null> {
+    const publications = await this.publications()
+    const misplaced = (await publications.own?.misplaced(this.sql))?.find(({ wanted }) => wanted !== null)
+    const published = await publishedTables(this.sql, publications)
+    const replaced = published.find(
+      ({ id, path }) => this.isRead(path) && (topics.lacksRows(keyOf(path)) || topics.hasOther(keyOf(path), id)),
+    )
+    return (misplaced ?? replaced)?.path.join('.') ?? null
+  }
+
+  private isRead(path: readonly [string, string]): boolean {
+    return this.includes(path) && !this.events.signals.has(path)
   }
 
   private async publications(): Promise<Publications> {
@@ -116,8 +124,8 @@ export class PostgresVerifier implements SourceVerifier {
       chunks,
       signal: context.signal,
       source: (path) => info.at(momentOf(0, null), { path, committed: null, lsn: 0, snapshot: 'true' }),
-      async among(name, keys) {
-        const columns = (await chunks.describe(name)).table.key.map((column) => escapeIdentifier(column))
+      among(table, keys) {
+        const columns = table.key.map((column) => escapeIdentifier(column))
         const rows = keys.map((key) => `(${key.map((value) => escapeLiteral(value)).join()})`)
         return `(${columns.join()}) IN (${rows.join()})`
       },
