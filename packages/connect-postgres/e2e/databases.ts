@@ -122,11 +122,19 @@ export async function commitUntil(run: SourceRun, isTrue: () => Promise<boolean>
   }
 }
 
+let skippedMs = 0
+
 /** Moves `Date.now` forward for the rest of the test, which ends the connector's pauses between its searches. */
 export function skipAhead(ms: number): void {
-  const { now } = Date
-  Date.now = () => now() + ms
-  onTestFinished(() => void (Date.now = now))
+  if (skippedMs === 0) {
+    const { now } = Date
+    Date.now = () => now() + skippedMs
+    onTestFinished(() => {
+      Date.now = now
+      skippedMs = 0
+    })
+  }
+  skippedMs += ms
 }
 
 export { startServer }

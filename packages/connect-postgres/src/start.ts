@@ -1,5 +1,5 @@
 import { type ChangeEvents, snapshotFilter } from '@millrace/change-events'
-import { pause, type SourceContext, type SourceMap } from '@millrace/connect'
+import { type Logger, pause, type SourceContext, type SourceMap } from '@millrace/connect'
 import type { Client } from 'pg'
 import { NO_OVERLAP, type Overlap } from './changes/logged-tables.ts'
 import type { PostgresConfig } from './config.ts'
@@ -66,7 +66,7 @@ export async function prepareStart(parts: StartParts): Promise<Start> {
     const slot = await findSlot(parts.sql, config['slot.name'])
     checkSlot(config, slot)
     const offset = parts.last === null ? await committedOffset(parts.partition) : null
-    const before = parts.last ?? knownPosition(offset, slot, config)
+    const before = parts.last ?? knownPosition(offset, slot, parts.context)
     const position = before === null ? null : await usablePosition(before, slot, { parts, server, replication })
     const isWanted = parts.last === null ? isSnapshotWanted(config['snapshot.mode'], position) : position === null
     // The changes from here on belong to the present timeline, also after a failover.
@@ -112,17 +112,27 @@ interface Link {
 }
 
 /** The position of the last run; null if its snapshot was not finished, or if there was none. */
-function knownPosition(offset: SourceMap | null, slot: Slot | null, config: PostgresConfig): Position | null {
-  if (offset !== null && !isPartOfSnapshot(offset)) return atMessageEnd(positionOf(offset), slot)
+function knownPosition(
+  offset: SourceMap | null,
+  slot: Slot | null,
+  { config, log }: StartParts['context'],
+): Position | null {
+  if (offset !== null && !isPartOfSnapshot(offset)) return atMessageEnd(positionOf(offset), slot, log)
   if (offset !== null && slot?.isLost === true) throw doomed(config, slot)
   return null
 }
 
 /** Earlier versions stored the end of a logical message plus 1, which skips a commit that begins there. Records begin at multiples of 8. */
-function atMessageEnd(position: Position, slot: Slot | null): Position {
-  const { committed, identity } = position
-  const isBehind = identity !== null && committed % 8 === 1 && slot !== null && slot.confirmed < committed
-  return isBehind ? { ...position, committed: committed - 1 } : position
+function atMessageEnd(position: Position, slot: Slot | null, log: Logger): Position {
+  const { committed, done, identity, transaction } = position
+  if (identity === null || slot === null || committed % 8 !== 1) return position
+  if (slot.confirmed < committed) return { ...position, committed: committed - 1 }
+  if (done !== 0)
+    log.warn(
+      { transaction, lsn: lsnText(committed) },
+      'an earlier version has moved the slot behind a logical message, and may have skipped the rest of a transaction; read its tables again with a signal',
+    )
+  return position
 }
 
 /** The position, or null if changes after it are missing and the configuration allows a new snapshot. Throws if it does not. */
