@@ -3,7 +3,7 @@ import type { SourceRecord, SourceRun } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { changeOf, idsOf } from '../../change-events/test/records.ts'
-import { commitUnseen, commitUntil, connectTo, createDatabase, type Database, startServer } from './databases.ts'
+import { commitUnseen, commitUntil, createDatabase, type Database, startServer } from './databases.ts'
 
 const SIGNALS = 'CREATE TABLE signals (id text PRIMARY KEY, type text, data text)'
 const SETTINGS = {

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { SourceRun } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import type { Client } from 'pg'
-import { afterAll, beforeAll, expect, inject, it } from 'vitest'
+import { afterAll, beforeAll, expect, inject, it, onTestFailed } from 'vitest'
 import { changeOf } from '../../change-events/test/records.ts'
 import { type Draw, drawOf } from '../../connect/test/draw.ts'
 import { commitUntil, createDatabase, skipAhead, startServer } from './databases.ts'
@@ -91,6 +91,7 @@ it.skipIf(!HAS_SERVERS).each(['', 'all_tables', 'filtered'])(
     const settings = { ...lists, ...(mode !== '' && { 'publication.autocreate.mode': mode }) }
     const topics: Tables = Object.fromEntries(CAPTURED.map((name) => [name, {}]))
     const story: string[] = []
+    onTestFailed(() => console.error(story.join('\n')))
     let run = await read(settings)
     await using _ = { [Symbol.asyncDispose]: () => run.stop() }
     await commitUntil(run, () => run.offsets.length > 0)
@@ -106,7 +107,7 @@ it.skipIf(!HAS_SERVERS).each(['', 'all_tables', 'filtered'])(
       const wanted = await tablesOf(sql)
       const late = AbortSignal.timeout(60_000)
       while (!isDeepStrictEqual(topics, wanted) && !late.aborted) await replay(run, topics)
-      expect(topics, story.slice(-2 * STEPS).join('\n')).toEqual(wanted)
+      expect(topics).toEqual(wanted)
     }
   },
 )

@@ -101,7 +101,7 @@ export class TopicTables {
   /** Takes the captured tables of the catalog. Returns the names of those that have lost partitions, and are not read again for it. */
   compare(tables: readonly PresentTable[], rules: PartitionRules): readonly string[] {
     const present = new Map(tables.map((table) => [keyOf(table.path), table]))
-    for (const [name, [id]] of [...this.entries])
+    for (const [name, [id]] of new Map(this.entries))
       if (present.get(name)?.id !== id || present.get(name)?.isPublished !== true) this.release(name)
     const shrunk: string[] = []
     for (const [name, table] of present) {
