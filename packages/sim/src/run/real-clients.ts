@@ -1,4 +1,4 @@
-import { Draw } from '@millrace/base'
+import { Draw, LIMIT_TABLE } from '@millrace/base'
 import { SeededRandom } from '@millrace/host'
 import { movePlanOf } from '../user/move-plan.ts'
 import { drawConsumers, SESSION_MS } from '../workload/consumers/plan.ts'
@@ -97,6 +97,8 @@ export function withMove(plan: Plan): Plan {
     ...plan,
     ...(losesElection(plan.seed) ? uncleanElection(brokersOf(plan)) : {}),
     isMoving: true,
+    // With a small budget no answer has room for the settings of two topics.
+    limits: { responseBudgetBytes: LIMIT_TABLE.responseBudgetBytes.value },
     properties: {
       ...plan.properties,
       'flush.mode': 'fsync',

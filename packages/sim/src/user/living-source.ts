@@ -17,8 +17,13 @@ export async function moveLivingSource(move: Move, habit: Habit, brokers: readon
   const isThrottled = has('reads are throttled')
   await move.create({ name: move.source, configs: move.isCompacted ? COMPACTED : SHORT_SEGMENTS })
   if (draw.chance(40)) await cluster.healed
-  if (move.isCompacted) await story.stopCleaners(draw.subset(brokers, 50))
-  await move.write(move.source, draw.between(60, 140))
+  if (move.isCompacted) await story.compactOnOneLeader()
+  for (let rounds = draw.between(3, 6); rounds > 0; rounds--) {
+    await move.write(move.source, draw.between(10, 30))
+    if (move.isCompacted) await story.repeatKey()
+    await move.mover.sleep(500)
+  }
+  await move.writeToEach(move.source)
   if (isThrottled) await story.throttle(draw.pick([300, 1_000]))
   await story.copyInSteps()
   if (has('markers are deleted')) await story.deleteMarker()
@@ -170,6 +175,26 @@ class Story {
     return move.repeat('the quota is set', () => move.client.admin.quotas.alter([quota]))
   }
 
+  /** Only the leader of one partition of the source compacts, so the next one has more records. */
+  async compactOnOneLeader(): Promise<void> {
+    const { move } = this
+    const { partitions = [] } = (await move.client.admin.describeTopic(move.source).catch(() => null)) ?? {}
+    const leader = partitions[move.draw.between(0, 1)]?.leader
+    await this.stopCleaners(this.brokers.filter((id) => id !== leader))
+  }
+
+  /** Only what a batch itself replaces is removed from the last one of a compacted segment, where answers end. */
+  async repeatKey(): Promise<void> {
+    const { producer, source: topic } = this.move
+    const records = [0, 1, 0, 1, 0, 1].map((partition, at) => ({
+      topic,
+      partition,
+      key: 'again',
+      value: `again ${at}`,
+    }))
+    await Promise.allSettled(records.map((record) => producer.send(record)))
+  }
+
   /** These brokers do not compact any more, and the others do. */
   async stopCleaners(stopped: readonly number[]): Promise<void> {
     const { move } = this
@@ -179,6 +204,8 @@ class Story {
       changes: { 'log.cleaner.backoff.ms': stopped.includes(id) ? '3600000' : null },
     }))
     await move.repeat('the cleaners are set', () => move.client.admin.configs.alter(changes))
+    // A cleaner that was about to run still does.
+    await move.mover.sleep(ROUND_MS / 2)
   }
 
   /** Tries to make the next replica the leader of each partition. */

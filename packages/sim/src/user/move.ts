@@ -6,7 +6,7 @@ import type { MovePlan } from './move-plan.ts'
 import type { SimulatedCluster, SimulatedProcess } from './user-workload.ts'
 
 const PARTITIONS = 2
-const KEYS = 6
+const KEYS = 3
 const PAUSE_MS = 200
 /** Long enough for the next look at the groups. */
 export const LOOKED_MS = 12_000
@@ -56,7 +56,7 @@ export class Move {
   async write(topic: string, records: number, pauseMs?: number): Promise<void> {
     const { draw, mover } = this
     for (let left = records; left > 0;) {
-      const count = Math.min(left, draw.pick([1, 1, 2, 8]))
+      const count = Math.min(left, draw.pick(this.isCompacted ? [1, 8, 16] : [1, 1, 2, 8]))
       left -= count
       const batch = Array.from({ length: count }, () => this.record(topic))
       if (this.transactional !== null && draw.chance(30)) await this.inTransaction(batch)
