@@ -80,7 +80,7 @@ const SILENCE_MS = 30_000
 export function s3Client(config: ConnectionConfig): S3Client {
   const { 'store.url': endpoint } = config
   const credentials = credentialsOf(config)
-  return new S3Client({
+  const client = new S3Client({
     region: config['s3.region'],
     forcePathStyle: config['s3.path.style.access.enabled'],
     maxAttempts: config['s3.part.retries'] + 1,
@@ -93,6 +93,13 @@ export function s3Client(config: ConnectionConfig): S3Client {
       responseChecksumValidation: 'WHEN_REQUIRED',
     }),
   })
+  client.middlewareStack.add((next) => (request) => next(request).catch(throwAsS3Error), { step: 'initialize' })
+  return client
+}
+
+/** `$metadata` tells a failed request from a damaged object. The SDK leaves it out if a request fails before it is sent, for example without credentials. */
+function throwAsS3Error(error: S3Error): never {
+  throw Object.assign(error, { $metadata: error.$metadata ?? {} })
 }
 
 type Credentials = NonNullable<S3ClientConfig['credentials']>

@@ -1,6 +1,6 @@
 import { HeadObjectCommand, paginateListObjectsV2, type S3Client } from '@aws-sdk/client-s3'
 import type { Logger, SinkRecord } from '@millrace/connect'
-import { isTemporary, reasonOf } from '../connection.ts'
+import { isTemporary, reasonOf, type S3Error } from '../connection.ts'
 import { markOf, nameIn, nameStart, TOPIC_ID } from '../object-names.ts'
 import type { SinkConfig } from './sink-config.ts'
 
@@ -32,10 +32,20 @@ export async function findArchive(
   } catch (error) {
     if (isTemporary(error))
       throw Object.assign(new Error(`S3 cannot be reached: ${reasonOf(error)}`), { retriable: true })
+    if (!isNeverAnswered(error as S3Error))
+      throw new Error(`S3 has refused a request: ${reasonOf(error)}`, { cause: error })
     const fix = 'the sink needs s3:ListBucket and s3:GetObject to keep the objects of a topic that is created again'
     place.log.warn({ topic: record.source.topic, error, fix }, 'objects of an earlier topic cannot be looked for')
     return { topicId, mark: '' }
   }
+}
+
+/** S3 answers these with the same status as a missing right. */
+const NOT_AUTHENTICATED = /^(?:InvalidAccessKeyId|SignatureDoesNotMatch|RequestTimeTooSkewed)$/
+
+/** Whether the sink may not ask, or the service cannot tell. After any other error a later upload can succeed, and must not replace objects that were not seen. */
+function isNeverAnswered({ name, $metadata }: S3Error): boolean {
+  return [403, 405, 501].includes($metadata?.httpStatusCode ?? 0) && !NOT_AUTHENTICATED.test(name)
 }
 
 async function findMark(
