@@ -245,4 +245,15 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
       c: { n: 3 },
     })
   })
+
+  it('waits while an index is closed, and does not take its documents for malformed', async () => {
+    await using sink = await run({ 'behavior.on.malformed.documents': 'warn' })
+    await sink.put([record('closed', 'a', { n: 1 })])
+    await ask('POST', '/closed/_close')
+    const putting = sink.put([record('closed', 'b', { n: 2 })])
+    await expect.poll(() => sink.told.statuses.join()).toContain('index_closed_exception')
+    await ask('POST', '/closed/_open')
+    await putting
+    expect(await documents('closed')).toEqual({ a: { n: 1 }, b: { n: 2 } })
+  })
 })
