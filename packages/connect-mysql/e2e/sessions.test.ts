@@ -1,5 +1,9 @@
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { describe, expect, it } from 'vitest'
+import type { MySqlConfig } from '../src/config.ts'
+import { Database } from '../src/server/connection.ts'
 import { type Flavour, rowsOf, useDatabase } from './databases.ts'
 
 describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour) => {
@@ -13,6 +17,25 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
       `INSERT INTO ${name}.orders VALUES (1, 'new', 12.5)`,
     )
   }
+
+  it('frees the answers of a connection while it stays open', async () => {
+    const settings = database.config('test')
+    const config = {
+      ...settings,
+      'database.port': Number(settings['database.port']),
+      'database.ssl.mode': 'preferred',
+      'database.ssl.keystore': null,
+      'database.ssl.truststore': null,
+      'database.ssl.keystore.password': null,
+      'database.initial.statements': null,
+    }
+    await using connection = await Database.connect(config as unknown as MySqlConfig, {})
+    const answer = new WeakRef(await connection.rows('SELECT 1'))
+    await connection.run('SELECT 2')
+    setFlagsFromString('--expose-gc')
+    ;(runInNewContext('gc') as () => void)()
+    expect(answer.deref()).toBeUndefined()
+  })
 
   it.each([
     "UPDATE image.orders SET state = 'paid'",

@@ -1,3 +1,4 @@
+import type { SourceRun } from '@millrace/connect'
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { describe, expect, it } from 'vitest'
 import { idsOf } from '../../change-events/test/records.ts'
@@ -35,6 +36,62 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     const found = [...idsOf(await run.take(ROWS - 1))]
     while (found.at(-1) !== -1) found.push(...idsOf(await run.take(1)))
     expect(found).toHaveLength(statement.startsWith('DROP') ? ROWS : ROWS + 1)
+  })
+
+  /** The ids until the row 4, which is written when the snapshot is done. */
+  async function idsUntilEnd(run: SourceRun, name: string): Promise<ReadonlySet<unknown>> {
+    const ids = [...idsOf(await run.take(1))]
+    await database.run(`INSERT INTO ${name}.t VALUES (4)`)
+    while (ids.at(-1) !== 4) ids.push(...idsOf(await run.take(1)))
+    return new Set(ids)
+  }
+
+  it.runIf(flavour === 'mariadb').each(['minimal', 'none'])(
+    'has a transaction that is in the binlog and not yet visible, with snapshot.locking.mode=%s',
+    async (mode) => {
+      await database.empty('late')
+      await database.run(
+        'CREATE TABLE late.t (id int PRIMARY KEY)',
+        'INSERT INTO late.t VALUES (1)',
+        'SET GLOBAL rpl_semi_sync_master_wait_point = AFTER_SYNC, GLOBAL rpl_semi_sync_master_timeout = 3600000',
+        'SET GLOBAL rpl_semi_sync_master_enabled = ON',
+      )
+      const committing = database.run('INSERT INTO late.t VALUES (2), (3)')
+      const waiting = (): Promise<unknown> => database.run("SHOW STATUS LIKE 'Rpl_semi_sync_master_wait_sessions'")
+      await expect.poll(waiting).toMatchObject([{ Value: '1' }])
+      await using run = await database.source('late', { 'snapshot.locking.mode': mode })
+      await expect.poll(() => run.told.statuses[0]).toMatch(/^reading changes/)
+      await database.run('SET GLOBAL rpl_semi_sync_master_enabled = OFF')
+      await committing
+      expect(await idsUntilEnd(run, 'late')).toEqual(new Set([1, 2, 3, 4]))
+    },
+  )
+
+  it('waits for an XA transaction that is prepared when the snapshot begins', async () => {
+    await database.empty('prepared')
+    await database.run('CREATE TABLE prepared.t (id int PRIMARY KEY)', 'INSERT INTO prepared.t VALUES (1)')
+    await using stack = new AsyncDisposableStack()
+    const program = stack.adopt(await database.connect(), (connection) => connection.destroy())
+    for (const sql of ["XA START 'a'", 'INSERT INTO prepared.t VALUES (2), (3)', "XA END 'a'", "XA PREPARE 'a'"])
+      await program.query(sql)
+    const asked = async (): Promise<number> =>
+      Number((await database.run("SHOW GLOBAL STATUS LIKE 'Com_xa_recover'"))[0]?.['Value'])
+    const before = await asked()
+    const run = stack.use(await database.source('prepared', { 'snapshot.locking.mode': 'none' }))
+    await expect.poll(asked).toBeGreaterThan(before + 2)
+    await program.query("XA COMMIT 'a'")
+    expect(await idsUntilEnd(run, 'prepared')).toEqual(new Set([1, 2, 3, 4]))
+  })
+
+  it('fails if the statement of a table in the settings lacks one of its columns', async () => {
+    await database.empty('chosen')
+    await database.run('CREATE TABLE chosen.t (id int PRIMARY KEY, note text)')
+    const run = await database.source('chosen', {
+      'snapshot.select.statement.overrides': 'chosen.t',
+      'snapshot.select.statement.overrides.chosen.t': 'SELECT id FROM chosen.t',
+    })
+    await expect(run.take(1)).rejects.toThrow(/overrides\.chosen\.t must select all columns .*'note'/)
+    await run.stop().catch(() => undefined)
   })
 
   it('takes longer for a snapshot than the limits that the server has for programs, and reads all rows', async () => {

@@ -81,6 +81,24 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect(idsOf(await run.take(7))).toEqual([0, 1, 2, 3, 4, 12, 13])
   })
 
+  it.runIf(flavour === 'mariadb')('lets the server wait for longer than its net_write_timeout', async () => {
+    await database.empty('slow')
+    await database.run('CREATE TABLE slow.t (id int PRIMARY KEY, note text)', 'SET GLOBAL net_write_timeout = 1')
+    const sender = async (): Promise<Readonly<Record<string, unknown>> | undefined> =>
+      (await database.run("SELECT max(ID) AS id FROM information_schema.PROCESSLIST WHERE COMMAND = 'Binlog Dump'"))[0]
+    await using run = await database.source('slow', { 'snapshot.mode': 'no_data' })
+    await expect.poll(() => run.told.statuses[0]).toMatch(/^reading changes/)
+    await database.run('INSERT INTO slow.t VALUES (0, null)')
+    await run.take(1)
+    await database.run('SET GLOBAL net_write_timeout = DEFAULT')
+    const before = await sender()
+    // The connector takes the first transaction, and the second one is too large for the buffers of the connection.
+    const insert = (rows: string, bytes: number): string => `INSERT INTO t SELECT seq, repeat('x', ${bytes}) FROM ${rows}`
+    await database.run('USE slow', insert('seq_1_to_3000', 1), insert('seq_3001_to_3400', 60_000), 'DO sleep(3)')
+    expect(idsOf(await run.take(3_400)).at(-1)).toBe(3_400)
+    expect(await sender()).toEqual(before)
+  })
+
   it('delivers all rows of an XA transaction, although it restarts within it', async () => {
     await database.empty('xa')
     await database.run('CREATE TABLE xa.t (id int PRIMARY KEY, note text)')

@@ -2,6 +2,7 @@
 import { type Logger, pause } from '@millrace/connect'
 import { type BinlogPosition, startOf } from '../binlog/position.ts'
 import type { Database } from './connection.ts'
+import { codeOf } from './errors.ts'
 import { currentPosition, gtidsAt, usesGtids } from './server-state.ts'
 
 interface Waiting {
@@ -11,7 +12,7 @@ interface Waiting {
 
 /** Longer than a server waits for a semi-synchronous replica by default. */
 const MOST_WAIT_MS = 30_000
-const POLL_MS = 5
+const POLL_MS = 10
 
 /** Begins a transaction, and returns a position of the binlog up to which it sees all changes. `hasLock`: the tables that it reads are locked. */
 export async function beginView(
@@ -47,18 +48,44 @@ export async function awaitEarlierCommits(database: Database, waiting: Waiting):
 }
 
 /** Waits until the transactions are visible that MySQL has in its binlog now. */
-async function awaitCommits(database: Database, { log, signal }: Waiting): Promise<void> {
-  const isDone = await commitsInProgress(database)
+async function awaitCommits(database: Database, waiting: Waiting): Promise<void> {
+  if (await waitFor(await commitsInProgress(database), waiting)) return
+  waiting.log.warn(
+    { afterMs: MOST_WAIT_MS },
+    'commits are still in progress, and the rows that are read now may lack them: set gtid_mode=ON and binlog_order_commits=ON',
+  )
+}
+
+/** The XA transactions that are prepared. Their rows are in the binlog, but not visible until they are committed. */
+export async function preparedTransactions(database: Database): Promise<readonly string[]> {
+  const rows = await database.rows<{ readonly data: unknown }>('XA RECOVER').catch((error: unknown) => {
+    // MySQL tells only users with the right XA_RECOVER_ADMIN.
+    if (['ER_XAER_RMERR', 'ER_SPECIFIC_ACCESS_DENIED_ERROR'].includes(codeOf(error))) return []
+    throw error
+  })
+  return rows.map(({ data }) => String(data))
+}
+
+/** Waits for the end of the XA transactions that are prepared now, but not for ever: their program may be gone. */
+export async function awaitPrepared(database: Database, waiting: Waiting): Promise<void> {
+  await waitFor(await endOf(() => preparedTransactions(database)), waiting)
+}
+
+/** Returns false if the time is over. */
+async function waitFor(isDone: () => Promise<boolean>, { signal }: Waiting): Promise<boolean> {
   const endMs = performance.now() + MOST_WAIT_MS
   while (!(await isDone())) {
-    if (performance.now() > endMs)
-      return log.warn(
-        { afterMs: MOST_WAIT_MS },
-        'commits are still in progress, and the rows that are read now may lack them: set gtid_mode=ON and binlog_order_commits=ON',
-      )
+    if (performance.now() > endMs) return false
     await pause(POLL_MS, { signal })
     signal.throwIfAborted()
   }
+  return true
+}
+
+/** Returns how to tell that none of the transactions which are listed now is listed any more. */
+async function endOf(list: () => Promise<readonly string[]>): Promise<() => Promise<boolean>> {
+  const first = new Set(await list())
+  return async () => first.size === 0 || !(await list()).some((one) => first.has(one))
 }
 
 /** Returns how to tell that the commits which are in progress now have ended. Those without a GTID can only be counted. */
@@ -67,11 +94,9 @@ async function commitsInProgress(database: Database): Promise<() => Promise<bool
     const count = "SHOW GLOBAL STATUS LIKE 'Ongoing_anonymous_transaction_count'"
     return async () => Number((await database.one<{ Value: string }>(count)).Value) === 0
   }
-  const owned = async (): Promise<readonly string[]> => {
+  return endOf(async () => {
     const { gtids } = await database.one<{ gtids: string }>('SELECT @@GLOBAL.gtid_owned AS gtids')
     // Each transaction is `NUMBER#THREAD`.
     return gtids.match(/\d+#\d+/g) ?? []
-  }
-  const first = new Set(await owned())
-  return async () => first.size === 0 || !(await owned()).some((one) => first.has(one))
+  })
 }

@@ -37,6 +37,7 @@ export async function* tableRows(
   try {
     yield* heldRows(database, path, parts)
   } catch (error) {
+    if (codeOf(error) === 'ER_BAD_FIELD_ERROR') throw lacksColumns(path, error as Error)
     if (codeOf(error) !== 'ER_TABLE_DEF_CHANGED') throw error
     isRefused = true
   }
@@ -46,6 +47,11 @@ export async function* tableRows(
   await using now = await parts.connect()
   await now.run('START TRANSACTION')
   yield* heldRows(now, path, parts)
+}
+
+function lacksColumns(path: Path, cause: Error): Error {
+  const setting = `snapshot.select.statement.overrides.${path.join('.')}`
+  return new Error(`${setting} must select all columns that the table has now, as SELECT * does: ${cause.message}`, { cause })
 }
 
 /** Reads the columns only when nobody can change them any more, so that they are those of the rows. */

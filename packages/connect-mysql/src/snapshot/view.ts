@@ -3,7 +3,7 @@ import type { SourceContext } from '@millrace/connect'
 import type { BinlogPosition } from '../binlog/position.ts'
 import type { MySqlConfig } from '../config.ts'
 import type { Database } from '../server/connection.ts'
-import { beginView } from '../server/visibility.ts'
+import { awaitPrepared, beginView, preparedTransactions } from '../server/visibility.ts'
 import type { TableNow } from '../tables/catalog.ts'
 import { SnapshotLock } from './lock.ts'
 
@@ -30,6 +30,9 @@ export interface View extends AsyncDisposable {
 /** How often a view without locks begins again because a table was altered at that moment. */
 const MOST_ATTEMPTS = 5
 
+const PREPARED =
+  'XA transactions are prepared and not committed, so the rows that are read now lack their changes: verify the connector when they have ended'
+
 export async function openView({ context, connect }: ViewParts, options: ViewOptions): Promise<View> {
   const mode = context.config['snapshot.locking.mode']
   await using stack = new AsyncDisposableStack()
@@ -38,12 +41,17 @@ export async function openView({ context, connect }: ViewParts, options: ViewOpt
   if (database.isMariaDb) await database.run('SET sql_log_bin = 0').catch(() => undefined)
   const hasLock = options.isLocked && mode !== 'none' && mode !== 'minimal_at_least_once'
   const lock = hasLock ? new SnapshotLock(stack.use(await connect()), context.config, context.log) : null
+  // The locks of MySQL wait for prepared transactions of their tables.
+  const mindsPrepared = database.isMariaDb || !hasLock
+  if (mindsPrepared) await awaitPrepared(database, context)
   await lock?.take(async () => (await options.tables(database)).map(({ path }) => path), context.signal)
   let before = hasLock ? null : await options.tables(database)
   for (let attempt = 1; ; attempt++) {
     const position = await beginView(database, { log: context.log, signal: context.signal, hasLock })
+    const prepared = mindsPrepared ? await preparedTransactions(database) : []
     const tables = await options.tables(database)
     if (before === null || isDeepStrictEqual(before, tables) || attempt === MOST_ATTEMPTS) {
+      if (prepared.length > 0) context.log.warn({ prepared }, PREPARED)
       if (mode !== 'extended') await lock?.release()
       const kept = stack.move()
       return { database, position, tables, [Symbol.asyncDispose]: () => kept.disposeAsync() }

@@ -110,8 +110,9 @@ export class History {
   }
 }
 
+/** Names of files and positions can come again, on another server or after a reset. */
 export function isSamePlace(one: Place, other: Place): boolean {
-  return one.file === other.file && one.pos === other.pos
+  return one.file === other.file && one.pos === other.pos && isReached(one, other) && isReached(other, one)
 }
 
 /** The path of a name such as `shop.orders`. */
