@@ -16,6 +16,8 @@ export interface Chunk {
   readonly rows: readonly { readonly key: RowKey; readonly row: Row }[]
   /** The highest key of the table when its first chunk was read. Rows that come later are changes. */
   readonly until: RowKey
+  /** Describes the columns that order the rows. If the request had another order, the chunk is the first one of its table again. */
+  readonly order?: string
   /** No rows are left after these. */
   readonly isLast: boolean
   /** Whether the rows may lack the changes of a transaction that is in the log. Not needed if a database shows transactions in the order of its log. */
@@ -27,6 +29,8 @@ export interface ChunkRequest {
   readonly table: WantedTable
   readonly after: RowKey | null
   readonly until: RowKey | null
+  /** That of the chunk which `after` and `until` are from. They mean nothing in another one. */
+  readonly order?: string
   /** How many rows, instead of `incremental.snapshot.chunk.size`. */
   readonly size?: number
 }
@@ -44,6 +48,7 @@ interface State {
   readonly tables: readonly WantedTable[]
   readonly after: RowKey | null
   readonly until: RowKey | null
+  readonly order?: string
   readonly isPaused: boolean
 }
 
@@ -103,9 +108,9 @@ export class IncrementalSnapshot {
 
   /** What to read; null while a chunk waits for its watermarks, and when there is nothing to do. */
   get request(): ChunkRequest | null {
-    const { tables, after, until, isPaused } = this.state
+    const { tables, isPaused, ...place } = this.state
     const [table] = tables
-    return table === undefined || isPaused || this.window !== null ? null : { table, after, until }
+    return table === undefined || isPaused || this.window !== null ? null : { table, ...place }
   }
 
   /** The table that is being read. */
@@ -127,7 +132,9 @@ export class IncrementalSnapshot {
   fill(id: string, chunk: Chunk): void {
     const rows = new Map(chunk.rows.map((one) => [nameOf(one.row, chunk.identity) ?? one.key.join('\n'), one]))
     this.window = { id, chunk, rows, isOpen: false }
-    this.state = { ...this.state, until: chunk.until }
+    const { until, order } = chunk
+    const after = (this.state.order ?? order) === order ? this.state.after : null
+    this.state = { ...this.state, after, until, ...(order !== undefined && { order }) }
   }
 
   /** The present table has no more rows, or cannot be read. */
@@ -258,9 +265,10 @@ function nameOf(row: Row, identity: readonly string[]): string | null {
 const TABLES = 'incremental_snapshot_collections'
 const AFTER = 'incremental_snapshot_after'
 const UNTIL = 'incremental_snapshot_until'
+const ORDER = 'incremental_snapshot_order'
 const PAUSED = 'incremental_snapshot_paused'
 
-function fieldsOf({ tables, after, until, isPaused }: State): SourceMap {
+function fieldsOf({ tables, after, until, order, isPaused }: State): SourceMap {
   if (tables.length === 0) return NOTHING
   const stored = tables.map(({ name, filter, surrogateKey, signal }) => ({
     [`${TABLES}_id`]: name,
@@ -272,13 +280,14 @@ function fieldsOf({ tables, after, until, isPaused }: State): SourceMap {
     [TABLES]: JSON.stringify(stored),
     ...(after !== null && { [AFTER]: JSON.stringify(after) }),
     ...(until !== null && { [UNTIL]: JSON.stringify(until) }),
+    ...(order !== undefined && { [ORDER]: order }),
     ...(isPaused && { [PAUSED]: true }),
   }
 }
 
 /** The fields of an offset that `progress` has written. */
 export function progressIn(offset: SourceMap): SourceMap {
-  const fields = Object.entries(offset).filter(([name]) => [TABLES, AFTER, UNTIL, PAUSED].includes(name))
+  const fields = Object.entries(offset).filter(([name]) => [TABLES, AFTER, UNTIL, ORDER, PAUSED].includes(name))
   return fields.length === 0 ? NOTHING : Object.fromEntries(fields)
 }
 
@@ -295,7 +304,7 @@ function stateOf(offset: SourceMap): State {
     surrogateKey: one[`${TABLES}_surrogate_key`] || null,
     signal: one[`${TABLES}_correlation_id`] ?? null,
   }))
-  return tables.length === 0
-    ? IDLE
-    : { tables, after: keyIn(AFTER), until: keyIn(UNTIL), isPaused: offset[PAUSED] === true }
+  if (tables.length === 0) return IDLE
+  const order = typeof offset[ORDER] === 'string' ? { order: offset[ORDER] } : {}
+  return { tables, after: keyIn(AFTER), until: keyIn(UNTIL), ...order, isPaused: offset[PAUSED] === true }
 }

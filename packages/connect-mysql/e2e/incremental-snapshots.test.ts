@@ -78,6 +78,23 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await run.stop()
   })
 
+  it('begins a table again whose key has changed between two chunks', async () => {
+    await database.empty('rekeyed')
+    await database.run(
+      `CREATE TABLE rekeyed.${SIGNALS}`,
+      'CREATE TABLE rekeyed.t (id int PRIMARY KEY, other int NOT NULL)',
+      `INSERT INTO rekeyed.t VALUES ${Array.from({ length: 25 }, (_, id) => `(${id}, ${-id})`).join()}`,
+    )
+    const first = await start('rekeyed')
+    await order('rekeyed', ['rekeyed.t'])
+    await take(first, 3)
+    await first.commit()
+    await first.stop()
+    await database.run('ALTER TABLE rekeyed.t DROP PRIMARY KEY, ADD PRIMARY KEY (other)')
+    await using second = await start('rekeyed', first.offsets)
+    expect(idsOf(await take(second, 25))).toEqual(Array.from({ length: 25 }, (_, at) => 24 - at))
+  })
+
   it('has the rows of the database at the end, whatever is changed meanwhile', async () => {
     await database.empty('live')
     const all = Array.from({ length: 300 }, (_, id) => `(${id}, 'old')`)

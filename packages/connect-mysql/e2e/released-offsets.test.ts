@@ -15,7 +15,12 @@ const UNKNOWN = { columns: [], key: [], isExpected: true }
 /** What a version has that the other one has not. */
 const RELEASES = [
   { release: 'bfbfe45b', table: {}, column: {}, transaction: {} },
-  { release: '3521d7e3', table: { charset: 'utf8mb4' }, column: { charset: 'utf8mb4' }, transaction: { transaction_rows: 1 } },
+  {
+    release: '3521d7e3',
+    table: { charset: 'utf8mb4' },
+    column: { charset: 'utf8mb4' },
+    transaction: { transaction_rows: 1 },
+  },
 ]
 
 describe.skipIf(!HAS_SERVERS)('mariadb', () => {
@@ -42,7 +47,11 @@ describe.skipIf(!HAS_SERVERS)('mariadb', () => {
     })
 
     /** The next changes of `t` after an offset, and versions that follow the one of the snapshot. */
-    async function changes(count: number, offset: SourceMap, later: readonly object[] = []): Promise<readonly unknown[]> {
+    async function changes(
+      count: number,
+      offset: SourceMap,
+      later: readonly object[] = [],
+    ): Promise<readonly unknown[]> {
       const versions = JSON.stringify([{ columns: COLUMNS, key: ['id'], ...table, since: start }, ...later])
       const offsets = [
         { sourcePartition: { server: 'shop', table: 'shop.t' }, sourceOffset: { versions } },

@@ -46,9 +46,9 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     return new Set(ids)
   }
 
-  it.runIf(flavour === 'mariadb').each(['minimal', 'none'])(
-    'has a transaction that is in the binlog and not yet visible, with snapshot.locking.mode=%s',
-    async (mode) => {
+  it.runIf(flavour === 'mariadb')(
+    'has a transaction that is in the binlog and not yet visible, although it takes no locks',
+    async () => {
       await database.empty('late')
       await database.run(
         'CREATE TABLE late.t (id int PRIMARY KEY)',
@@ -57,11 +57,15 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
         'SET GLOBAL rpl_semi_sync_master_enabled = ON',
       )
       const committing = database.run('INSERT INTO late.t VALUES (2), (3)')
-      const waiting = (): Promise<unknown> => database.run("SHOW STATUS LIKE 'Rpl_semi_sync_master_wait_sessions'")
-      await expect.poll(waiting).toMatchObject([{ Value: '1' }])
-      await using run = await database.source('late', { 'snapshot.locking.mode': mode })
+      await using stack = new AsyncDisposableStack()
+      const release = async (): Promise<void> =>
+        void (await database.run('SET GLOBAL rpl_semi_sync_master_enabled = OFF'))
+      stack.defer(release)
+      const waiting = "SELECT 1 FROM information_schema.PROCESSLIST WHERE STATE LIKE 'Waiting for semi-sync ACK%'"
+      await expect.poll(() => database.run(waiting)).toHaveLength(1)
+      const run = stack.use(await database.source('late', { 'snapshot.locking.mode': 'none' }))
       await expect.poll(() => run.told.statuses[0]).toMatch(/^reading changes/)
-      await database.run('SET GLOBAL rpl_semi_sync_master_enabled = OFF')
+      await release()
       await committing
       expect(await idsUntilEnd(run, 'late')).toEqual(new Set([1, 2, 3, 4]))
     },

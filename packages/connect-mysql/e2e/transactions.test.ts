@@ -93,7 +93,8 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await database.run('SET GLOBAL net_write_timeout = DEFAULT')
     const before = await sender()
     // The connector takes the first transaction, and the second one is too large for the buffers of the connection.
-    const insert = (rows: string, bytes: number): string => `INSERT INTO t SELECT seq, repeat('x', ${bytes}) FROM ${rows}`
+    const insert = (rows: string, bytes: number): string =>
+      `INSERT INTO t SELECT seq, repeat('x', ${bytes}) FROM ${rows}`
     await database.run('USE slow', insert('seq_1_to_3000', 1), insert('seq_3001_to_3400', 60_000), 'DO sleep(3)')
     expect(idsOf(await run.take(3_400)).at(-1)).toBe(3_400)
     expect(await sender()).toEqual(before)

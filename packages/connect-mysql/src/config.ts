@@ -162,8 +162,12 @@ export const CONFIG = {
   'schema.history.internal': ignored('The versions of the tables are stored with the offsets.'),
   'schema.history.internal.kafka.topic': ignored('The versions of the tables are stored with the offsets.'),
   'schema.history.internal.kafka.bootstrap.servers': ignored('The versions of the tables are stored with the offsets.'),
-  'schema.history.internal.store.only.captured.tables.ddl': ignored('Only tables that are read are stored.'),
-  'schema.history.internal.store.only.captured.databases.ddl': ignored('Only tables that are read are stored.'),
+  'schema.history.internal.store.only.captured.tables.ddl': ignored(
+    'Of tables that are not read, at most 100 are stored.',
+  ),
+  'schema.history.internal.store.only.captured.databases.ddl': ignored(
+    'Of tables that are not read, at most 100 are stored.',
+  ),
   'schema.history.internal.skip.unparseable.ddl': ignored('The connector goes on after any statement.'),
   'inconsistent.schema.handling.mode': ignored('The binlog describes the columns of each change.'),
   'event.deserialization.failure.handling.mode': ignored(

@@ -23,7 +23,7 @@ export async function beginView(
     await database.run('SET TRANSACTION ISOLATION LEVEL REPEATABLE READ')
     await database.run('START TRANSACTION WITH CONSISTENT SNAPSHOT')
   }
-  // The locks of MariaDB do not wait for commits, but it tells the position of a transaction.
+  // MariaDB tells the position up to which a transaction sees the changes.
   if (database.isMariaDb) {
     await begin()
     const [file, position] = [await status(database, 'file'), Number(await status(database, 'position'))]

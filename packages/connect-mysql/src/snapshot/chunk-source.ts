@@ -12,9 +12,10 @@ import {
 import type { SourceContext } from '@millrace/connect'
 import type { MySqlConfig } from '../config.ts'
 import type { Cell, Database } from '../server/connection.ts'
-import type { Path } from '../statements/statement.ts'
+import { awaitEarlierCommits } from '../server/visibility.ts'
 import { type CapturedTable, capturedTable, rowOf } from '../tables/captured-table.ts'
-import { quotedName, readTables } from '../tables/catalog.ts'
+import { holdTable, orderOf, quotedName, readTables } from '../tables/catalog.ts'
+import { pathIn } from '../tables/history.ts'
 import { ChunkQuery } from './chunk-query.ts'
 
 export interface ChunkParts {
@@ -37,6 +38,8 @@ export class MySqlChunks implements ChunkSource {
 
   async insertSignal({ id, type, data }: Signal): Promise<void> {
     await this.parts.database.rows(`INSERT INTO ${this.signals} VALUES (?, ?, ?)`, [id, type, data])
+    // A chunk must have all changes that stand before its first watermark.
+    await awaitEarlierCommits(this.parts.database, this.parts.context)
   }
 
   async deleteSignal(id: string): Promise<void> {
@@ -48,23 +51,36 @@ export class MySqlChunks implements ChunkSource {
     return { table: { path, columns: values.map(({ column }) => column), key: shape.key }, events }
   }
 
+  /** The table cannot be altered or swapped between the look at its columns and that at its rows. */
   async readChunk(request: ChunkRequest): Promise<Chunk | null> {
+    const { database } = this.parts
+    await database.run('START TRANSACTION')
+    try {
+      await holdTable(database, pathIn(request.table.name))
+      return await this.heldChunk(request)
+    } finally {
+      await database.run('COMMIT')
+    }
+  }
+
+  private async heldChunk(request: ChunkRequest): Promise<Chunk | null> {
     const table = await this.opened(request.table.name)
     const { path, shape, events, values } = table
     const described = { path, columns: values.map(({ column }) => column), key: shape.key }
     const { order, identity } = chunkColumns(described, events, request.table)
-    const query = new ChunkQuery({ path, columns: shape.columns }, order, request)
-    const until = request.until ?? (await this.highestKey(query))
+    const ordered = await orderOf(this.parts.database, path, order)
+    const rest = (request.order ?? ordered) === ordered ? request : { ...request, after: null, until: null }
+    const query = new ChunkQuery({ path, columns: shape.columns }, order, rest)
+    const until = rest.until ?? (await this.highestKey(query))
     if (until === null) return null
     const size = request.size ?? this.parts.context.config['incremental.snapshot.chunk.size']
     const { rows, isCut } = await this.rowsOf(table, query.rows(until, size), order.length)
-    return rows.length === 0 ? null : { path, events, identity, rows, until, isLast: !isCut && rows.length < size }
+    const isLast = !isCut && rows.length < size
+    return rows.length === 0 ? null : { path, events, identity, rows, until, order: ordered, isLast }
   }
 
   private async opened(name: string): Promise<CapturedTable> {
-    const at = name.indexOf('.')
-    const path: Path = [name.slice(0, at), name.slice(at + 1)]
-    const [now] = await readTables(this.parts.database, path)
+    const [now] = await readTables(this.parts.database, pathIn(name))
     if (now === undefined) throw new Error(`the table ${name} does not exist`)
     const { table } = this
     const isSame =

@@ -51,7 +51,9 @@ export async function* tableRows(
 
 function lacksColumns(path: Path, cause: Error): Error {
   const setting = `snapshot.select.statement.overrides.${path.join('.')}`
-  return new Error(`${setting} must select all columns that the table has now, as SELECT * does: ${cause.message}`, { cause })
+  return new Error(`${setting} must select all columns that the table has now, as SELECT * does: ${cause.message}`, {
+    cause,
+  })
 }
 
 /** Reads the columns only when nobody can change them any more, so that they are those of the rows. */

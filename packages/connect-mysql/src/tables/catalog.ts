@@ -77,6 +77,24 @@ export async function readTables(database: Database, one?: Path): Promise<readon
   })
 }
 
+/** Describes how some columns order the rows of a table. It stays the same when a column only gets wider. */
+export async function orderOf(database: Database, path: Path, names: readonly string[]): Promise<string> {
+  const columns = await database.rows<{
+    readonly name: string
+    readonly type: string
+    readonly collation: string | null
+  }>(
+    `SELECT COLUMN_NAME AS name, COLUMN_TYPE AS type, COLLATION_NAME AS collation FROM information_schema.COLUMNS WHERE ${OF_ONE}`,
+    path,
+  )
+  const described = names.map((name) => {
+    const { type = '', collation = null } = columns.find((column) => column.name === name) ?? {}
+    const { name: kind, labels } = parseType(type)
+    return [name, kind.endsWith('int') ? 'integer' : kind, ...labels, collation ?? ''].join(' ').trim()
+  })
+  return described.join()
+}
+
 /** Waits for statements that change a table, and keeps further ones away until the transaction ends. Returns whether there is a table. */
 export async function holdTable(database: Database, path: Path): Promise<boolean> {
   try {
