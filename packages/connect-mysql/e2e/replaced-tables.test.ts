@@ -38,8 +38,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
   /** Runs the connector until it has read all, and stops it. */
   async function session(offsets: readonly SourcePosition[], more: Properties = {}) {
     await using run = await source(offsets, more)
-    if (offsets.length === 0)
-      await expect.poll(() => run.told.statuses[0], { interval: 10 }).toMatch(/^reading changes/)
+    await expect.poll(() => run.told.statuses[0], { interval: 10 }).toMatch(/^reading changes/)
     const records = await caughtUp(run)
     await run.commit()
     return { records, changes: records.map(changeOf), offsets: run.offsets, status: run.told.statuses[0] }
@@ -237,8 +236,12 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
         new Set((await sql('SELECT * FROM t')).map(values)),
       )
     }
-    for (const [, row] of all.map(changeOf))
-      for (const [name, value] of Object.entries(row ?? {}))
-        if (name !== 'id' && value !== null && row?.['id'] !== 1) expect(value).toBe(valueAt(Number(row?.['id']), name))
+    const mislabeled = all.map(changeOf).filter(([, row]) => {
+      const id = Number(row?.['id'])
+      return Object.entries(row ?? {}).some(
+        ([name, value]) => id !== 1 && name !== 'id' && value !== null && value !== valueAt(id, name),
+      )
+    })
+    expect(mislabeled).toEqual([])
   })
 })
