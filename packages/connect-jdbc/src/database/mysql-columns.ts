@@ -8,13 +8,17 @@ export type NamedRow = Readonly<Record<string, string | null>>
 /** The collations that tell all texts apart. */
 const EXACT = /^(?:binary|utf8mb4_0900_bin|\w+_nopad_bin)$/
 
+/** A column without a sign holds what one with a bit more holds. */
+const SMALL_INTEGERS: Readonly<Record<string, number>> = { tinyint: 8, smallint: 16, mediumint: 24, int: 32 }
+
 export function targetColumn(column: Column, { Type: type, Collation: collation, Extra: extra }: NamedRow): Column {
   const isText = column.kind === 'text' && /^(?:var)?char|text/i.test(type ?? '')
+  const bits = SMALL_INTEGERS[column.type]
   const [, length] = /^varchar\((\d+)\)/i.exec(type ?? '') ?? []
   return {
     ...column,
     ...(length !== undefined && { length: Number(length) }),
-    ...(column.type === 'mediumint' && { size: /unsigned/i.test(type ?? '') ? 25 : 24 }),
+    ...(bits !== undefined && { size: /unsigned/i.test(type ?? '') ? bits + 1 : bits }),
     ...(isText && { type: /^char/i.test(type ?? '') ? 'char' : 'text' }),
     ...(isText && !EXACT.test(collation ?? '') && { isLoose: true as const }),
     ...(/\b(?:VIRTUAL|STORED|PERSISTENT)\b/i.test(extra ?? '') && { isComputed: true as const }),

@@ -10,7 +10,7 @@ export interface Step {
   readonly record: SinkRecord
   readonly event: ChangeEvent
   /** The deletion under the former key. */
-  readonly left?: SinkRecord
+  readonly left?: SinkRecord | undefined
 }
 
 /** Whether the record deletes a row because it gets another key. */
@@ -42,7 +42,35 @@ export function joinKeyChanges(steps: readonly Step[], whole: ReadonlySet<TopicP
     else open.set(record.source, leavesKey(record) ? [step] : [])
     joined.push(isPair ? { ...step, left: first.record } : step)
   }
+  return joinAcross(joined.filter((step) => !needless.has(step)))
+}
+
+/** Joins halves from different partitions, unless a record between them concerns one of the two keys. */
+function joinAcross(steps: readonly Step[]): readonly Step[] {
+  const deletions = Map.groupBy(
+    steps.filter(({ record }) => leavesKey(record)),
+    ({ event }) => changeName(event),
+  )
+  const needless = new Set<Step>()
+  const joined = steps.map((step, at) => {
+    const { record, event, left } = step
+    if (left !== undefined || event.source === null || !takesKey(record)) return step
+    const [first, other] = deletions.get(changeName(event)) ?? []
+    if (first === undefined || other !== undefined || first.record.topic !== record.topic) return step
+    const from = steps.indexOf(first)
+    const keys = [record.key.value, first.record.key.value]
+    const between = steps
+      .slice(Math.min(from, at) + 1, Math.max(from, at))
+      .filter((one) => keys.some((key) => isDeepStrictEqual(one.record.key.value, key)))
+    if (between.some((one) => one.event.source !== null || !leavesKey(one.record))) return step
+    for (const half of [first, ...between]) needless.add(half)
+    return { ...step, left: first.record }
+  })
   return joined.filter((step) => !needless.has(step))
+}
+
+function changeName({ source }: ChangeEvent): string {
+  return Object.values(source ?? {}).join()
 }
 
 function isSameChange(one: Step, other: Step): boolean {

@@ -105,11 +105,12 @@ export class RecordWriter {
   private async place(steps: readonly Step[]): Promise<readonly Step[]> {
     const placed: (Step | Placed)[] = []
     for (const step of steps) {
-      const { record, event } = step
+      const { record, event, left } = step
       try {
         const table = this.hasEffect(event) ? this.names.of(record.topic, event.source) : null
         if (table === null) placed.push(step)
-        else if (event.operation !== 'truncate') placed.push({ ...step, table, layout: this.layouts.of(record, event) })
+        else if (event.operation !== 'truncate')
+          placed.push({ record, event, left, table, layout: this.layouts.of(record, event) })
         else placed.push({ ...step, table: await this.truncated(table, record.source), layout: null })
       } catch (error) {
         await this.refused(record, error)
@@ -202,7 +203,9 @@ export class RecordWriter {
       )
     return new Detour(async () => {
       const failure = await this.tables.change(database, change).catch((error: unknown) => {
-        if (this.session.faultOf(error) !== 'refused') throw error
+        // A table that the sink may not widen still takes the other records.
+        const fault = this.session.faultOf(error)
+        if (fault !== 'refused' && (fault !== 'setup' || change.kind !== 'widen')) throw error
         return error as Error
       })
       tried.set(name, failure ?? null)

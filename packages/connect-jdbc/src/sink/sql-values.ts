@@ -16,6 +16,7 @@ export function toSql(
   const convert = column.kind === 'date' ? dayConversion(whole, rounds ? ANY_CLOCK : MIDNIGHT) : whole
   return (value) => {
     if (value === null || value === undefined) return null
+    if (column.kind === 'boolean' && !rounds) checkBoolean(value)
     return isUnavailable(value) ? undefined : convert(value)
   }
 }
@@ -25,6 +26,13 @@ type Convert = (value: unknown) => SqlValue
 const DAY_MS = 86_400_000
 const ANY_CLOCK = /(?<=\d) [\d.:]+/
 const MIDNIGHT = /(?<=\d) 00:00:00(?:\.0+)?(?![\d.])/
+
+function checkBoolean(value: unknown): void {
+  if ((typeof value === 'number' || typeof value === 'bigint') && Number(value) !== 0 && Number(value) !== 1)
+    throw new RefusedError(
+      'A boolean column holds only 0 and 1. Widen it, or store other numbers as true with rounding.enabled=true.',
+    )
+}
 
 /** A time of day that stays in the value shows that the column is too narrow. */
 function dayConversion(convert: Convert, clock: RegExp): Convert {

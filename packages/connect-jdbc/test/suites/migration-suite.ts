@@ -69,6 +69,22 @@ export function describeMigrations(open: () => Promise<Place>): void {
       expect(run.rejected).toEqual([])
     })
 
+    it('writes by the table as it is after a migration that it has waited for', async (test) => {
+      test.skip(!place.url.includes('postgres'), 'only PostgreSQL lets a migration wait within a transaction')
+      await narrow('awaited')
+      await using run = await start()
+      await run.put([keyed('awaited', 1, { schema: WIDE, value: FITTING })])
+      const migration =
+        ask(`ALTER TABLE awaited ALTER due TYPE timestamp, ALTER total TYPE float8, ALTER price TYPE numeric,
+        ALTER amount TYPE bigint, ALTER name TYPE text; DO $$ BEGIN
+        WHILE NOT EXISTS (SELECT FROM pg_locks WHERE NOT granted) LOOP PERFORM pg_sleep(0.02); END LOOP; END $$`)
+      const locks = `SELECT 1 FROM pg_locks WHERE relation = 'awaited'::regclass AND mode = 'AccessExclusiveLock'`
+      await expect.poll(() => place.ask(locks)).toHaveLength(1)
+      await run.put([keyed('awaited', 2, { schema: WIDE, value: WIDER })])
+      await migration
+      await expectWhole('awaited')
+    })
+
     it('refuses each value that a column would cut, unless rounding is enabled', async () => {
       await narrow('too_narrow')
       // The types of SQLite limit only numbers with more digits than a float has.

@@ -145,6 +145,19 @@ export function describeOrder(open: () => Promise<Place>, seeds: number): void {
       expect(await rowsOf('half_moved')).toEqual(folders.expected)
     })
 
+    it.each([
+      ['deletion_first', [0, 1, 2]],
+      ['creation_first', [2, 0, 1]],
+    ])('moves a row whose keys are in two partitions of a batch: %s', async (table, order) => {
+      const folders = await create(table)
+      folders.insert(1, null)
+      await using run = await runSink(jdbcSink, config(), { topics: { [table]: { id: 'a', partitions: 2 } } })
+      await run.put(folders.records.splice(0))
+      folders.move(1, 2)
+      await run.put(order.map((at) => ({ ...(folders.records[at] as RecordToPut), partition: at === 2 ? 1 : 0 })))
+      expect(await rowsOf(table)).toEqual(folders.expected)
+    })
+
     it('refuses what several partitions cannot tell: the place of a truncation, and the value of a moved row', async () => {
       const folders = await create('spread')
       for (const id of [1, 2]) folders.insert(id, null)
