@@ -56,7 +56,7 @@ export function describeOrder(open: () => Promise<Place>, seeds: number): void {
       const folders = await create(`random_${seed}`)
       const starts = Array.from({ length: 200 }, () => {
         const start = folders.records.length
-        folders.change(draw, { movesParents: !/^jdbc:m/.test(place.url) })
+        folders.change(draw, { movesParents: !place.url.startsWith('jdbc:m') })
         return start
       })
       const records = inTopic(withRepeats(folders, starts, draw))
