@@ -71,7 +71,10 @@ export class Mirror {
     this.copies.set(local, copy)
     void copy.run().then(() => {
       const { state, endOffset, problem } = copy.status
-      if (state === 'stopped')
+      if (state !== 'stopped' || !this.copies.has(local)) return
+      // After the promotion, records of clients make the copy longer than its source.
+      this.look()
+      if (this.copies.has(local))
         log.error({ topic, partition, endOffset, problem }, `the copy of ${topic}-${partition} has stopped: ${problem}`)
     })
   }

@@ -301,7 +301,7 @@ export class Simulation implements NodeWatcher {
 
   line(node: SimNode, level: string, text: string): void {
     this.rarePaths.line(text)
-    if (level === 'warn') this.workload.warned?.(text)
+    if (level === 'warn' || level === 'error') this.workload.warned?.(text)
     this.story.tell(hostOf(node.id), level === 'info' ? text : `${level}: ${text}`)
   }
 

@@ -20,16 +20,17 @@ export async function moveLivingSource(move: Move, habit: Habit, brokers: readon
   if (move.isCompacted) await story.compactOnOneLeader()
   for (let rounds = draw.between(3, 6); rounds > 0; rounds--) {
     await move.write(move.source, draw.between(10, 30))
-    if (move.isCompacted) await story.repeatKey()
     await move.mover.sleep(500)
   }
-  await move.writeToEach(move.source)
-  if (isThrottled) await story.throttle(draw.pick([300, 1_000]))
+  // Without a low quota the first answer would have the whole log.
+  await story.throttle(move.isCompacted || isThrottled ? draw.pick([20, 60]) : null)
   await story.copyInSteps()
+  await story.throttle(isThrottled ? draw.pick([300, 1_000]) : null)
   if (has('markers are deleted')) await story.deleteMarker()
   await move.limitSpeed(null)
   await story.stopCleaners([])
   await cluster.healed
+  story.expectNoStop()
   await move.compareViews()
   await story.verify()
   await story.promoteUnderProducer()
@@ -38,6 +39,7 @@ export async function moveLivingSource(move: Move, habit: Habit, brokers: readon
   await story.changeLeaders(move.copy)
   await move.mover.sleep(ROUND_MS)
   await move.check()
+  story.expectNoStop()
 }
 
 class Story {
@@ -62,6 +64,7 @@ class Story {
       if (draw.chance(60)) await this.changeLeaders(move.copy)
       else await move.limitSpeed(draw.pick(['1', '500']))
       if (draw.chance(50)) await move.write(move.source, draw.between(1, 20))
+      this.expectNoStop()
     }
   }
 
@@ -160,6 +163,11 @@ class Story {
     }
   }
 
+  /** The source has lost nothing. */
+  expectNoStop(): void {
+    for (const warning of this.move.cluster.warnings) if (/^the copy of \S+ has stopped/.test(warning)) broken(warning)
+  }
+
   async verify(): Promise<void> {
     const { client, mover } = this.move
     const clusters = { source: client, target: client }
@@ -181,18 +189,6 @@ class Story {
     const { partitions = [] } = (await move.client.admin.describeTopic(move.source).catch(() => null)) ?? {}
     const leader = partitions[move.draw.between(0, 1)]?.leader
     await this.stopCleaners(this.brokers.filter((id) => id !== leader))
-  }
-
-  /** Only what a batch itself replaces is removed from the last one of a compacted segment, where answers end. */
-  async repeatKey(): Promise<void> {
-    const { producer, source: topic } = this.move
-    const records = [0, 1, 0, 1, 0, 1].map((partition, at) => ({
-      topic,
-      partition,
-      key: 'again',
-      value: `again ${at}`,
-    }))
-    await Promise.allSettled(records.map((record) => producer.send(record)))
   }
 
   /** These brokers do not compact any more, and the others do. */

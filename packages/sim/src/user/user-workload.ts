@@ -28,7 +28,7 @@ export interface SimulatedCluster {
   startProcess(name: string): SimulatedProcess
   /** Resolves when the faults have ended and the cluster has recovered. */
   readonly healed: Promise<void>
-  /** The warnings that the nodes have logged so far. */
+  /** The warnings and errors that the nodes have logged so far. */
   readonly warnings: ReadonlySet<string>
 }
 

@@ -20,7 +20,7 @@ export interface Workload {
   operate(next: () => AdminRequest | null): void
   /** Says which group makes no progress, or returns null if since then every group has committed offsets for all partitions that its members read. */
   lagging(sinceUs: number): string | null
-  /** A node has logged a warning. */
+  /** A node has logged a warning or an error. */
   warned?(text: string): void
   /** The transactions of the run; null if it has none. They are not in the history. */
   readonly ledger: Ledger | null
