@@ -10,8 +10,8 @@ import { verifyUnderWrites } from './story.ts'
 
 const USAGE = `npm run e2e -- verify [--rows 100000] [--database ${DATABASES.join('|')}] [--sink]
 
-A worker reads a table into a topic, as JSON without schemas, while up to 50 transactions a second change it. The table is verified: as it is, with a missing, a surplus
-and a changed row in the topic, with --repair, and once more. With --sink a JDBC sink copies the topic, and is verified, too. Processor time and memory are those of the
+A worker reads a table into a topic, as JSON without schemas, while up to ten transactions a second change seven rows each. The table is verified: as it is, with a missing, a surplus
+and a changed row in the topic, with --repair, and once more. Above 100,000 rows the second and third run are one. With --sink a JDBC sink copies the topic, and is verified, too. Processor time and memory are those of the
 worker, whose connectors go on meanwhile.`
 
 const { values, say, whole } = program(USAGE, { rows: '100000', database: 'postgres', sink: false })

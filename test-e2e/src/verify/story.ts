@@ -11,7 +11,9 @@ export interface StoryOptions {
 }
 
 const COLUMNS = '(id bigint PRIMARY KEY, item varchar(80) NOT NULL, price decimal(10, 2), amount int)'
-const WRITE_PAUSE_MS = 20
+const WRITE_PAUSE_MS = 100
+/** With more rows only the run with --repair finds the differences, which saves a pass. */
+const FEW_ROWS = 100_000
 /** Nobody writes to the keys below, so that a planted difference stays. */
 const FIRST_WRITTEN = 10
 const PLANTED = ['changed {"id":2} amount', 'missing {"id":1}', 'surplus {"id":-1}']
@@ -38,7 +40,8 @@ export async function verifyUnderWrites(scene: Scene, { rows, withSink, told }: 
     deepStrictEqual(namesOf((await verified('sink, three differences', [sink], 1)).differences), PLANTED)
   }
   await plantInTopic(scene)
-  deepStrictEqual(namesOf((await verified('three differences', [source], 1)).differences), PLANTED)
+  if (rows <= FEW_ROWS)
+    deepStrictEqual(namesOf((await verified('three differences', [source], 1)).differences), PLANTED)
   deepStrictEqual(namesOf((await verified('with --repair', [source, '--repair'], 0)).beforeRepair), PLANTED)
   await verified('after the repair', [source], 0)
 }
@@ -52,7 +55,7 @@ async function fill({ sql }: Scene, rows: number): Promise<void> {
   await sql.query("INSERT INTO orders VALUES (1, 'a pen with a long description of what it can do', 12.50, 1)")
   for (let count = 1; count < rows; count *= 2)
     await sql.query(
-      `INSERT INTO orders SELECT id + ${count}, CONCAT('item ', MD5(CONCAT(id, item))), id % 1000 + 0.25, id % 7 FROM orders WHERE id <= ${rows - count}`,
+      `INSERT INTO orders SELECT id + ${count}, CONCAT('item ', id * 7919, ' with a description of what it can do'), id % 1000 + 0.25, id % 7 FROM orders WHERE id <= ${rows - count}`,
     )
 }
 

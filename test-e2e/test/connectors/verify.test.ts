@@ -1,0 +1,217 @@
+// `npm run e2e -- verify` with few rows, and what else `millrace connector verify` meets.
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { HAS_SERVERS } from '@millrace/test-servers'
+import { createTestCluster, type TestCluster } from '@millrace/testing'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { KillableWorker } from '../../src/cluster/killable-worker.ts'
+import { connect, DATABASES } from '../../src/databases/connection.ts'
+import { FEW_PARTITIONS } from '../../src/databases/small-cluster.ts'
+import { type Report, Scene } from '../../src/verify/scene.ts'
+import { namesOf, verifyUnderWrites } from '../../src/verify/story.ts'
+
+type Settings = Readonly<Record<string, string>>
+
+const stack = new AsyncDisposableStack()
+let cluster: TestCluster
+let worker: KillableWorker
+let scene: Scene
+
+beforeAll(async () => {
+  if (!HAS_SERVERS) return
+  const folder = stack.adopt(mkdtempSync(join(tmpdir(), 'verify-')), (path) => rmSync(path, { recursive: true }))
+  cluster = stack.use(await createTestCluster({ properties: FEW_PARTITIONS, registry: true, timeoutMs: 30_000 }))
+  worker = stack.adopt(await KillableWorker.create(folder), (one) => one.process.kill('SIGKILL'))
+  await worker.configure({ bootstrap: cluster.bootstrap, isExact: true, sessionMs: 60_000 })
+})
+afterAll(() => stack.disposeAsync())
+
+async function verified(connector: string, query = ''): Promise<Report> {
+  const answer = await fetch(`${scene.url}/connectors/${connector}/verify?${query}`, { method: 'POST' })
+  const last = JSON.parse((await answer.text()).trim().split('\n').at(-1) ?? '') as { readonly report: Report }
+  expect(last).toHaveProperty('report')
+  return last.report
+}
+
+/** The differences of the only table, and the reasons for what is not verified. */
+function findings({ tables }: Report): readonly string[] {
+  expect(tables).toHaveLength(1)
+  return tables.flatMap(({ differences, unverified }) => [
+    ...namesOf(differences),
+    ...unverified.map(({ reason }) => reason),
+  ])
+}
+
+async function run(...statements: readonly string[]): Promise<void> {
+  for (const statement of statements) await scene.sql.query(statement)
+}
+
+/** Changes rows without the connector hearing of it. */
+async function unlogged(table: string, ...statements: readonly string[]): Promise<void> {
+  if (scene.name !== 'postgres') return run('SET sql_log_bin = 0', ...statements, 'SET sql_log_bin = 1')
+  const publish = (what: string): string => `ALTER PUBLICATION ${table} SET (publish = '${what}')`
+  await run(publish('truncate'), ...statements, publish('insert, update, delete, truncate'))
+}
+
+function converters(name: string, more: Settings = {}): Settings {
+  const own = Object.entries({ '': name, '.schema.registry.url': cluster.registry, ...more })
+  return Object.fromEntries(
+    own.flatMap(([key, value]) => ['key', 'value'].map((part) => [`${part}.converter${key}`, value])),
+  )
+}
+
+const FLAT = { transforms: 'row', 'transforms.row.type': 'ExtractNewRecordState' }
+const FORMATS: Readonly<Record<string, () => Settings>> = {
+  json: () => converters('JsonConverter'),
+  plain: () => ({}),
+  avro: () => converters('AvroConverter'),
+  protobuf: () => converters('ProtobufConverter'),
+  flat: () => ({
+    ...FLAT,
+    'transforms.row.delete.tombstone.handling.mode': 'rewrite',
+    'transforms.row.add.fields': 'op,table,source.ts_ms',
+  }),
+}
+
+describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s', (name) => {
+  const isPostgres = name === 'postgres'
+  const time = isPostgres ? 'timestamp(6)' : 'datetime(6)'
+  const retype = (column: string, type: string): string =>
+    isPostgres ? `ALTER ${column} TYPE ${type}` : `MODIFY ${column} ${type}`
+  const deleteConnectors = async (): Promise<void> => {
+    for (const one of (await worker.ask('GET', '/connectors')) as string[])
+      await worker.ask('DELETE', `/connectors/${one}`)
+  }
+  beforeAll(async () => {
+    scene = await Scene.start(name, worker, cluster.bootstrap)
+  })
+  afterAll(async () => {
+    await deleteConnectors()
+    await scene[Symbol.asyncDispose]()
+  })
+
+  it('gives no false alarm under writes, finds three planted differences, and repairs them', async () => {
+    await verifyUnderWrites(scene, { rows: 300, withSink: true, told: () => undefined })
+    await deleteConnectors()
+  })
+
+  it.each(isPostgres ? Object.keys(FORMATS) : ['json'])(
+    'finds and repairs differences in the format %s',
+    async (format) => {
+      const table = `of_${format}`
+      const row = (code: string): string =>
+        `('${code}', 1.50, '2024-02-12 10:11:12.123456', 0.1, NULL, '{"b": 1, "a": [2]}')`
+      await run(
+        `CREATE TABLE ${table} (code varchar(9), part decimal(5, 2), made ${time}, weight real, amount int, extra json, PRIMARY KEY (code, part, made))`,
+        `INSERT INTO ${table} VALUES ${['a', "b''", 'c'].map(row).join()}`,
+      )
+      const source = await scene.capture(table, FORMATS[format]?.())
+      await run(`INSERT INTO ${table} VALUES ${row('d')}, ${row('e')}`, `DELETE FROM ${table} WHERE code = 'e'`)
+      expect(findings(await verified(source))).toEqual([])
+      if (format === 'json') {
+        const sink = await scene.copy(table, { ...FORMATS[format]?.(), 'auto.create': 'true' })
+        await expect.poll(async () => findings(await verified(sink)), { timeout: 60_000 }).toEqual([])
+      }
+      await unlogged(
+        table,
+        `DELETE FROM ${table} WHERE code = 'a'`,
+        `UPDATE ${table} SET amount = 5 WHERE code LIKE 'b%'`,
+        `INSERT INTO ${table} VALUES ${row('f')}`,
+      )
+      const repaired = await verified(source, 'repair=true')
+      expect(namesOf(repaired.tables[0]?.beforeRepair).join('\n')).toMatch(
+        /^changed \{"code":"b'",.*\} amount\nmissing \{"code":"f",.*\nsurplus \{"code":"a",.*$/,
+      )
+      expect(findings(repaired)).toEqual([])
+      await deleteConnectors()
+    },
+  )
+
+  it('is not misled by columns that were added, dropped or widened, nor by a truncation', async () => {
+    await run(
+      'CREATE TABLE altered (id int PRIMARY KEY, gone int, price decimal(6, 2), made date, amount int)',
+      "INSERT INTO altered VALUES (1, 1, 1, '2024-01-01', 1)",
+    )
+    const source = await scene.capture('altered', { ...converters('JsonConverter'), 'skipped.operations': 'none' })
+    const changes = [retype('price', 'decimal(12, 4)'), retype('made', time), retype('amount', 'bigint')]
+    await run('TRUNCATE altered', "INSERT INTO altered VALUES (2, 1, 12.50, '2024-02-12', 3)")
+    expect(findings(await verified(source))).toEqual([])
+    await run(`ALTER TABLE altered DROP gone, ADD note int DEFAULT 4, ${changes.join()}`)
+    expect(await verified(source)).toMatchObject({ result: 'equal', tables: [{ newColumns: { note: 1 } }] })
+    await deleteConnectors()
+  })
+
+  describe.runIf(isPostgres)('says what it cannot verify', () => {
+    let source: string
+    beforeAll(async () => {
+      await run(
+        'CREATE TABLE notes (id int PRIMARY KEY, price numeric(6, 2), body text)',
+        'ALTER TABLE notes ALTER body SET STORAGE EXTERNAL',
+        "INSERT INTO notes VALUES (1, 1.5, repeat('large ', 2000))",
+      )
+      source = await scene.capture('notes')
+    })
+
+    it('but takes a large value that an update lacks from the record before, also beside an open transaction', async () => {
+      await run('UPDATE notes SET price = 2.5')
+      const other = await connect(name, scene.server)
+      await other.query('BEGIN; INSERT INTO notes VALUES (9)')
+      const report = await verified(source).finally(() => other.close())
+      expect(findings(report)).toEqual([])
+    })
+
+    it('a widened column without schemas, until a repair has read the rows again', async () => {
+      await run('ALTER TABLE notes ALTER price TYPE numeric(9, 4)')
+      expect(findings(await verified(source))).toEqual(['price may have been widened after the last record'])
+      expect(findings(await verified(source, 'repair=true'))).toEqual([])
+    })
+
+    it('the rows that a paused connector has not read, with exit code 3', async () => {
+      await worker.ask('PUT', `/connectors/${source}/pause`)
+      await expect
+        .poll(() => worker.ask('GET', `/connectors/${source}/status`))
+        .toMatchObject({ tasks: [{ state: 'PAUSED' }] })
+      await run('INSERT INTO notes VALUES (2)')
+      const { code, stdout } = await scene.verify([source])
+      expect(stdout).toContain('1 key not verified: the connector is paused: {"id":2}')
+      expect(code).toBe(3)
+      await worker.ask('PUT', `/connectors/${source}/resume`)
+    })
+
+    it('rows whose records retention has deleted', async () => {
+      expect(findings(await verified(source))).toEqual([])
+      await scene.client.admin.deleteRecords(scene.topicOf('notes'), 0, -1)
+      expect(findings(await verified(source))).toEqual(['the topic has no record, but its oldest records were deleted'])
+    })
+
+    it('nothing when the caller goes away: it ends', async () => {
+      const locker = await connect(name, scene.server)
+      onTestFinished(() => locker.close())
+      await locker.query('BEGIN; LOCK notes')
+      const leaving = new AbortController()
+      await fetch(`${scene.url}/connectors/${source}/verify`, { method: 'POST', signal: leaving.signal })
+      leaving.abort()
+      await expect.poll(() => worker.process.output().join(), { timeout: 30_000 }).toContain('canceled')
+    })
+
+    it('a table without a key, and deletions that a transformation drops', async () => {
+      await run(
+        'CREATE TABLE keyless (id int)',
+        'CREATE TABLE drops (id int PRIMARY KEY)',
+        'INSERT INTO drops VALUES (1)',
+      )
+      expect(findings(await verified(await scene.capture('keyless')))).toEqual(['it has no primary key'])
+      const drops = await scene.capture('drops', FLAT)
+      await run('DELETE FROM drops')
+      expect(findings(await verified(drops))).toEqual([expect.stringContaining('leave out deletions')])
+    })
+
+    it('a connector that does not exist, with exit code 3', async () => {
+      expect(await scene.verify(['nobody'])).toMatchObject({
+        code: 3,
+        stderr: expect.stringContaining('nobody not found'),
+      })
+    })
+  })
+})
