@@ -92,7 +92,9 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
   })
 
   it('gives no false alarm under writes, finds three planted differences, and repairs them', async () => {
-    await verifyUnderWrites(scene, { rows: 300, withSink: true, told: () => undefined })
+    const codes: number[] = []
+    await verifyUnderWrites(scene, { rows: 300, withSink: true, told: (_step, { code }) => void codes.push(code) })
+    expect(codes).toEqual([0, 0, 1, 1, 0, 0])
     await deleteConnectors()
   })
 
@@ -109,10 +111,6 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
       const source = await scene.capture(table, FORMATS[format]?.())
       await run(`INSERT INTO ${table} VALUES ${row('d')}, ${row('e')}`, `DELETE FROM ${table} WHERE code = 'e'`)
       expect(findings(await verified(source))).toEqual([])
-      if (format === 'json') {
-        const sink = await scene.copy(table, { ...FORMATS[format]?.(), 'auto.create': 'true' })
-        await expect.poll(async () => findings(await verified(sink)), { timeout: 60_000 }).toEqual([])
-      }
       await unlogged(
         table,
         `DELETE FROM ${table} WHERE code = 'a'`,
@@ -127,6 +125,17 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
       await deleteConnectors()
     },
   )
+
+  it('gives no false alarm for the types in the table of a sink', async () => {
+    await run(
+      `CREATE TABLE typed (code varchar(9), part decimal(5, 2), made ${time}, day date, weight real, extra json, PRIMARY KEY (code, part))`,
+      `INSERT INTO typed VALUES ('a', 1.50, '2024-02-12 10:11:12.1', '2024-02-12', 0.1, '{"b": 1, "a": [2]}'), ('b', 0, NULL, NULL, NULL, NULL)`,
+    )
+    expect(findings(await verified(await scene.capture('typed', converters('JsonConverter'))))).toEqual([])
+    const sink = await scene.copy('typed', { ...converters('JsonConverter'), 'auto.create': 'true' })
+    await expect.poll(async () => findings(await verified(sink)), { timeout: 60_000 }).toEqual([])
+    await deleteConnectors()
+  })
 
   it('is not misled by columns that were added, dropped or widened, nor by a truncation', async () => {
     await run(
