@@ -172,6 +172,29 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     ])
   })
 
+  it.runIf(flavour === 'mysql')(
+    'reads rows on a server that commits in any order, with and without GTIDs',
+    async () => {
+      const modes = ['ON_PERMISSIVE', 'OFF_PERMISSIVE', 'OFF'].map((mode) => `SET GLOBAL gtid_mode = ${mode}`)
+      await database.empty('unordered')
+      await database.run(
+        `CREATE TABLE unordered.${SIGNALS}`,
+        'CREATE TABLE unordered.t (id int PRIMARY KEY)',
+        'INSERT INTO unordered.t VALUES (1)',
+        'SET GLOBAL binlog_order_commits = OFF',
+      )
+      for (const statements of [[], modes]) {
+        await database.run(...statements)
+        await using run = await start('unordered')
+        await order('unordered', ['unordered.t'])
+        expect(idsOf(await take(run, 1))).toEqual([1])
+        await database.run('RENAME TABLE unordered.t TO test.away', 'RENAME TABLE test.away TO unordered.t')
+        expect(idsOf(await take(run, 1))).toEqual([1])
+      }
+      await database.run(...modes.toReversed(), 'SET GLOBAL gtid_mode = ON, GLOBAL binlog_order_commits = ON')
+    },
+  )
+
   it('runs a statement with each heartbeat', async () => {
     await database.empty('beating')
     await database.run('CREATE TABLE beating.beats (id int AUTO_INCREMENT PRIMARY KEY)')
