@@ -54,16 +54,25 @@ export function describeOrder(open: () => Promise<Place>, seeds: number): void {
     it.each(all)('gives the table of the source, whatever comes again after crashes (seed %i)', async (seed) => {
       const draw = drawOf(seed)
       const folders = await create(`random_${seed}`)
+      const tables = new Map<RecordToPut | undefined, readonly object[]>()
       const starts = Array.from({ length: 200 }, () => {
         const start = folders.records.length
         folders.change(draw, { movesParents: !place.url.startsWith('jdbc:m') })
+        tables.set(folders.records.at(-1), folders.expected)
         return start
       })
-      const records = inTopic(withRepeats(folders, starts, draw))
+      const written = withRepeats(folders, starts, draw)
+      const records = inTopic(written)
+      let furthest = 0
       for (let committed = 0, at = 0; at < records.length;) {
         const run = await runSink(jdbcSink, config({ 'batch.size': String(draw(1, 60)) }))
         for (at = committed; at < records.length && draw(1, 6) > 1;) {
           await run.put(records.slice(at, (at += draw(1, 50))))
+          // Later changes would hide a wrong table, so it is compared whenever a new change is complete.
+          const last = written[at - 1]
+          if (at > furthest && tables.has(last) && written.indexOf(last as RecordToPut) === at - 1)
+            expect(await rowsOf(`random_${seed}`)).toEqual(tables.get(last))
+          furthest = Math.max(furthest, at)
           if (draw(1, 3) === 1) committed = (await run.flush())[0]?.offset ?? committed
         }
         await run.stop()
