@@ -1,7 +1,6 @@
 import { createReadStream } from 'node:fs'
 import { MillraceError } from '@millrace/base'
 import type { ScramMechanism, StoredScramCredential } from '@millrace/client'
-import { zooKeeperCredentials } from './zookeeper-users.ts'
 
 /** What the metadata log of a cluster says at its end about users with SCRAM. */
 export interface DumpedUsers {
@@ -15,6 +14,10 @@ export const DUMP_FIX =
 
 const MECHANISMS: Readonly<Record<number, ScramMechanism>> = { 1: 'SCRAM-SHA-256', 2: 'SCRAM-SHA-512' }
 const SCRAM_RECORD = /payload: (\{"type":"(?:REMOVE_)?USER_SCRAM_CREDENTIAL_RECORD".*)/
+/** A line of `kafka-configs.sh --zookeeper … --describe --entity-type users`. Quotas are in the same list as credentials. */
+const USER = /^Configs for user-principal '(.*)' are (.*)/
+const CREDENTIAL =
+  /(SCRAM-SHA-(?:256|512))=(?:salt=([^,]+),stored_key=([^,]+),server_key=([^,]+),iterations=(\d{4,}))?/g
 
 interface DumpedRecord {
   readonly type: string
@@ -146,4 +149,22 @@ function credentialOf(
     storedKey: bytes(keys.storedKey),
     serverKey: bytes(keys.serverKey),
   }
+}
+
+/** The credentials that a line has about a user of a cluster with ZooKeeper; none for other lines. Throws if one is incomplete. */
+function zooKeeperCredentials(line: string): readonly StoredScramCredential[] {
+  const [, user = '', settings = ''] = USER.exec(line) ?? []
+  return [...settings.matchAll(CREDENTIAL)].map(
+    ([, mechanism, salt = '', storedKey = '', serverKey = '', iterations]) => {
+      if (iterations === undefined) throw new Error(`the credential of ${user} for ${mechanism} is cut off`)
+      return {
+        user,
+        mechanism: mechanism as ScramMechanism,
+        iterations: Number(iterations),
+        salt: Buffer.from(salt, 'base64'),
+        storedKey: Buffer.from(storedKey, 'base64'),
+        serverKey: Buffer.from(serverKey, 'base64'),
+      }
+    },
+  )
 }
