@@ -19,6 +19,7 @@ const COMPACTED = {
 }
 /** Only for one replica: a copy that changes to a replica which has already removed a deletion would keep the key. */
 const WITHOUT_MARKERS = { 'delete.retention.ms': '1000' }
+const MARKER_ROUNDS = 10
 const PRICE_PARTITIONS = [0, 1, 2]
 
 interface Stored {
@@ -101,8 +102,10 @@ export class Contents {
       added += PRICE_PARTITIONS.length
       await sleep(SEGMENT_MS)
       left = await storedIn(client, 'prices')
+      // Kafka before 3.1 may keep markers for ever (KIP-534).
+      const isPatient = written.losesMarkers && added < MARKER_ROUNDS * PRICE_PARTITIONS.length
       const hasLostMarkers = left.markers < written.markers + added - PRICE_PARTITIONS.length
-      return left.records < Math.min(written.records + added, 2 * KEYS) && (hasLostMarkers || !written.losesMarkers)
+      return left.records < Math.min(written.records + added, 2 * KEYS) && (hasLostMarkers || !isPatient)
     })
     return left
   }
