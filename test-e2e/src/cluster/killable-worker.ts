@@ -1,5 +1,6 @@
 // A worker for connectors in a process of its own, which tests can kill.
 import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { freePorts } from '@millrace/testing'
 import { waitFor } from './cluster-view.ts'
@@ -7,11 +8,6 @@ import { MAIN, type NodeProgram } from './node-program.ts'
 import { NodeProcess } from './process-cluster.ts'
 
 const END_WITH_PARENT = fileURLToPath(new URL('end-with-parent.ts', import.meta.url))
-const PROGRAM: NodeProgram = {
-  lines: () => [],
-  prepare: () => undefined,
-  command: (configFile) => [process.execPath, '--import', END_WITH_PARENT, MAIN, 'connect', '--config', configFile],
-}
 const ID = 10
 const MOST_REPLICAS = 3
 /** How long it may be away, or stand still. */
@@ -26,6 +22,22 @@ export interface WorkerOptions {
   readonly sessionMs: number
 }
 
+export interface WorkerIdentity {
+  /** Names its files. */
+  readonly id?: number
+  /** The checkout whose worker and connectors run, instead of this one. */
+  readonly checkout?: string | undefined
+}
+
+function programOf(checkout: string | undefined): NodeProgram {
+  const main = checkout === undefined ? MAIN : join(checkout, 'packages/cli/src/main.js')
+  return {
+    lines: () => [],
+    prepare: () => undefined,
+    command: (configFile) => [process.execPath, '--import', END_WITH_PARENT, main, 'connect', '--config', configFile],
+  }
+}
+
 export class KillableWorker {
   readonly process: NodeProcess
 
@@ -34,9 +46,9 @@ export class KillableWorker {
   }
 
   /** Its files are in the folder. `configure` starts it. */
-  static async create(folder: string): Promise<KillableWorker> {
+  static async create(folder: string, { id = ID, checkout }: WorkerIdentity = {}): Promise<KillableWorker> {
     const [port = 0] = await freePorts(1)
-    return new KillableWorker(new NodeProcess(ID, { port, peerPort: 0, httpPort: port }, folder, PROGRAM))
+    return new KillableWorker(new NodeProcess(id, { port, peerPort: 0, httpPort: port }, folder, programOf(checkout)))
   }
 
   /** Starts it, again if it runs. */

@@ -1,175 +1,220 @@
-import { type Column, type Dialect, type Draw, pick, type Session, type Table } from './dialect.ts'
-import { type Migration, Migrations } from './migrations.ts'
-
-/** A session, with what its open transaction has done. */
-interface Actor {
-  readonly number: number
-  readonly session: Session
-  isOpen: boolean
-  /** The tables as they were at the beginning of the transaction, and at its savepoints. */
-  readonly saved: Map<string, Table>[]
-  /** The tables that the transaction has written. Others leave them alone. */
-  readonly held: Set<string>
-}
-
-/** What an application does, in the order in which it does it. */
-export interface Journal {
-  readonly lines: string[]
-  statements: number
-  /** Statements that the database has refused because of the connector. */
-  readonly refused: string[]
-}
+import { type Column, type Dialect, type Draw, type Migration, pick, type Table } from './dialect.ts'
+import type { Journal } from './journal.ts'
+import { Migrations } from './migrations.ts'
+import { Replacements } from './replacements.ts'
+import type { Actor, Sessions } from './sessions.ts'
+import { changeTree, createTree, FILES, FOLDERS, treeTables } from './tree.ts'
 
 /** Rows have ids below this one, so that statements meet. */
 const IDS = 900
-const TABLES = ['t0', 't1', 't2']
+/** These change in ways that no target could follow. */
+const WITHOUT_TARGET = ['t0', 't1']
+const MIGRATED = [...WITHOUT_TARGET, 't2', 't3']
+/** It has the large values and transactions. A snapshot reads it first, and takes long enough for a migration of the others. */
+const ARCHIVE = 'archive'
 /** Their rows have no key. The first one only grows. */
 export const NOTES = 'notes'
 const SCRATCH = 'scratch'
-export const TOPICS = [...TABLES, NOTES]
+/** The text of a note whose transaction also has a logical message with its entry. */
+export const ANNOUNCED = 'announced'
+export const CAPTURED = [ARCHIVE, ...MIGRATED, FOLDERS, FILES, NOTES, SCRATCH]
+export const WITH_TARGET = CAPTURED.filter((name) => ![...WITHOUT_TARGET, NOTES, SCRATCH].includes(name))
+
+/** What an application knows of its connectors. */
+export interface Surroundings {
+  /** Rows of a snapshot come in no order that foreign keys accept, so tables that have some are written only after it. */
+  readonly isStreaming: boolean
+  /** What the source does apart from streaming, for the counts. */
+  readonly situation: string | null
+  /** A large transaction was committed. */
+  expectLoad(): void
+}
+
+export interface ApplicationOptions {
+  readonly dialect: Dialect
+  readonly sessions: Sessions
+  readonly journal: Journal
+  readonly surroundings: Surroundings
+  readonly draw: Draw
+  /** Multiplies the sizes of tables and large transactions; at most 1. */
+  readonly scale: number
+}
+
+/** In how many of a hundred steps something happens. With the same shares for all seeds, rare meetings would never come, and one fault would hide the others. */
+function drawHabits(draw: Draw) {
+  return {
+    alter: pick(draw, [0, 5, 15, 30]),
+    replace: pick(draw, [0, 0, 2, 6]),
+    empty: pick(draw, [0, 0, 1]),
+    tree: pick(draw, [0, 10, 30]),
+    move: pick(draw, [0, 10, 30]),
+    message: pick(draw, [0, 60]),
+    large: pick(draw, [0, 1, 2]),
+  }
+}
 
 /**
- * Several sessions that write the same tables at random, in transactions with savepoints and rollbacks, and change the tables meanwhile. A seed always draws the same
+ * Two sessions that write the same tables at random, in transactions with savepoints and rollbacks, and migrate the tables meanwhile. A seed always draws the same
  * habits. Locks decide what other sessions do, so that a run does not repeat exactly.
  */
 export class Application {
-  readonly tables = new Map<string, Table>()
-  readonly journal: Journal = { lines: [], statements: 0, refused: [] }
-  private readonly dialect: Dialect
-  private readonly migrations: Migrations
-  private readonly actors: readonly Actor[]
+  private readonly options: ApplicationOptions
+  private readonly sessions: Sessions
   private readonly draw: Draw
-  /** With the same habits for all seeds, rare meetings of two things would never come. */
-  private readonly alterShare: number
-  private readonly emptyingShare: number
-  private notes = 0
+  private readonly migrations: Migrations
+  private readonly replacements: Replacements
+  private readonly habits: ReturnType<typeof drawHabits>
+  /** Gives notes, temporary tables and large transactions their numbers. */
+  private serial = 0
+  private hasHugeTransaction: boolean
 
-  constructor(dialect: Dialect, sessions: readonly Session[], draw: Draw) {
-    this.dialect = dialect
+  constructor(options: ApplicationOptions) {
+    const { dialect, draw, journal, scale, sessions } = options
+    this.options = options
+    this.sessions = sessions
     this.draw = draw
     this.migrations = new Migrations(dialect, draw)
-    this.alterShare = pick(draw, [0, 10, 25, 50])
-    this.emptyingShare = pick(draw, [2, 10, 40])
-    this.actors = sessions.map((session, number) => ({ number, session, isOpen: false, saved: [], held: new Set() }))
+    this.replacements = new Replacements(dialect, this.migrations, draw)
+    this.habits = drawHabits(draw)
+    this.hasHugeTransaction = draw(3) === 0 && scale === 1
+    journal.write(`-- habits: ${JSON.stringify(this.habits)}`)
   }
 
   /** Creates the tables, with rows that a snapshot reads. */
   async prepare(): Promise<void> {
-    const [first] = this.actors as [Actor]
-    await this.run(first, `CREATE TABLE ${NOTES} (entry integer NOT NULL, text varchar(20))`)
-    await this.run(first, `CREATE TABLE ${SCRATCH} (entry integer NOT NULL)`)
-    for (const name of TABLES) {
-      await this.migrate(first, this.migrations.create(name))
-      const rows = pick(this.draw, [0, 50, 400, 3_000])
-      const ids = Array.from({ length: rows }, (_, id) => id)
-      if (rows > 0) await this.insert(first, this.tables.get(name) as Table, ids)
+    const { sessions, draw } = this
+    const { dialect, scale } = this.options
+    const [actor] = sessions.actors
+    const keyless = [NOTES, SCRATCH].map((name) => `CREATE TABLE ${name} (entry integer NOT NULL, text varchar(20))`)
+    const tree = createTree(dialect, draw)
+    await sessions.deploy(actor, tree.target, [...keyless, ...tree.source])
+    for (const table of treeTables(dialect)) sessions.tables.set(table.name, table)
+    await sessions.migrate(actor, this.createArchive())
+    for (const name of MIGRATED) {
+      const hasTarget = !WITHOUT_TARGET.includes(name)
+      if (hasTarget) await sessions.deploy(actor, [`CREATE TABLE ${name} (id integer PRIMARY KEY, epoch integer)`], [])
+      await sessions.migrate(actor, this.migrations.create({ name, hasTarget }))
+    }
+    for (const name of [ARCHIVE, ...MIGRATED]) {
+      const rows = scale * pick(draw, name === ARCHIVE ? [400, 2_000] : [0, 50, 400, 1_000])
+      if (rows > 0) await this.insert(actor, this.table(name), range(0, rows))
     }
   }
 
   /** One statement, or a few that belong together. */
   async step(): Promise<void> {
-    const { draw } = this
-    const actor = pick(draw, this.actors)
+    const { draw, sessions } = this
+    const actor = pick(draw, sessions.actors)
     if (draw(100) < 22) return this.control(actor)
-    const free = [...this.tables.values()].filter(({ name }) => !this.isHeldByOther(actor, name))
-    const table = pick(draw, free)
-    if (table === undefined) return this.control(actor)
-    this.hold(actor, table)
-    if (draw(100) < this.alterShare) return this.migrate(actor, this.migrations.alter(table))
-    const what = draw(75)
-    if (what < 25) await this.insert(actor, table, this.someIds())
-    else if (what < 55) await this.update(actor, table)
-    else if (what < 65) await this.run(actor, `DELETE FROM ${table.name} WHERE ${this.some()}`)
-    else if (what < 69) await this.useTemporary(actor, table)
-    else if (what < 73) await this.writeWithoutKey(actor)
-    else if (draw(100) < this.emptyingShare) await this.empty(actor, table)
+    const isInTree = this.does('tree') && this.options.surroundings.isStreaming
+    const isLarge = !isInTree && this.does('large')
+    const table = this.table(isInTree ? FOLDERS : isLarge ? ARCHIVE : pick(draw, [ARCHIVE, ...MIGRATED]))
+    if (sessions.isHeldByOther(actor, table.name)) return this.control(actor)
+    sessions.hold(actor, table)
+    if (isInTree) return this.writeTree(actor)
+    if (isLarge) return this.writeMuch(actor, table)
+    const migration = table.name === ARCHIVE ? null : this.drawMigration(table)
+    return migration === null ? this.write(actor, table) : this.migrate(actor, migration)
   }
 
-  /** Ends the open transactions. */
-  async finish(): Promise<void> {
-    for (const actor of this.actors) if (actor.isOpen) await this.close(actor, this.draw(4) > 0)
+  /** Begins online schema changes, if the application has this habit. Returns whether it has. */
+  async beginCopies(): Promise<boolean> {
+    if (this.habits.replace === 0) return false
+    await this.migrateAll((table) => (table.copy === undefined ? this.replacements.beginCopy(table) : null))
+    return true
   }
 
-  private isHeldByOther(actor: Actor, name: string): boolean {
-    return this.actors.some((other) => other !== actor && other.held.has(name))
+  cutOver(): Promise<void> {
+    return this.migrateAll((table) => this.replacements.cutOver(table))
   }
 
-  private hold(actor: Actor, table: Table): void {
-    if (!actor.isOpen || actor.held.has(table.name)) return
-    // Until now, others may have changed it.
-    for (const saved of actor.saved) saved.set(table.name, table)
-    actor.held.add(table.name)
+  /** Commits a row that no later statement changes. */
+  async note(): Promise<void> {
+    await this.sessions.commitAll()
+    await this.sessions.run(this.sessions.actors[0], `INSERT INTO ${NOTES} VALUES (${++this.serial}, 'note')`)
   }
 
-  /** Returns whether the statement was done. */
-  private async run(actor: Actor, sql: string): Promise<boolean> {
-    const { lines, refused } = this.journal
-    const short = `${actor.number}: ${sql.length > 600 ? `${sql.slice(0, 600)} …` : sql}`
-    this.journal.statements++
-    try {
-      await actor.session.run(sql)
-      lines.push(short)
-      return true
-    } catch (error) {
-      const { message } = error as Error
-      lines.push(`${short}\n   -- refused: ${message}`)
-      if (/replica identity/.test(message)) refused.push(`${short}: ${message}`)
-      // PostgreSQL goes on only after a rollback.
-      if (actor.isOpen && this.dialect.hasTransactionalDdl) await this.close(actor, false)
-      return false
-    }
+  private does(habit: keyof Application['habits']): boolean {
+    return this.draw(100) < this.habits[habit]
   }
 
-  private copy(): Map<string, Table> {
-    return new Map(this.tables)
+  private table(name: string): Table {
+    return this.sessions.tables.get(name) as Table
   }
 
-  private restore(actor: Actor, saved: ReadonlyMap<string, Table> | undefined): void {
-    if (!this.dialect.hasTransactionalDdl) return
-    for (const name of actor.held) {
-      const table = saved?.get(name)
-      if (table !== undefined) this.tables.set(name, table)
-    }
+  private createArchive(): Migration {
+    const { dialect } = this.options
+    const create = `CREATE TABLE ${ARCHIVE} (id integer PRIMARY KEY, epoch integer NOT NULL, body ${dialect.document.sql})`
+    // PostgreSQL would compress the texts so well that none counts as large.
+    const storage = dialect.hasTransactionalDdl ? [`ALTER TABLE ${ARCHIVE} ALTER body SET STORAGE EXTERNAL`] : []
+    const columns = [{ name: 'body', kind: dialect.document, isNullable: true, since: 0 }]
+    const next = { name: ARCHIVE, columns, key: ['id'], epoch: 1, hasTarget: true }
+    return { kind: 'create a table', target: [create], statements: [create, ...storage], next }
   }
 
-  private async close(actor: Actor, isCommit: boolean): Promise<void> {
-    if (!isCommit) this.restore(actor, actor.saved[0])
-    actor.isOpen = false
-    await this.run(actor, isCommit ? 'COMMIT' : 'ROLLBACK')
-    actor.saved.length = 0
-    actor.held.clear()
-  }
-
-  /** Begins or ends a transaction, or goes back to a savepoint. */
-  private async control(actor: Actor): Promise<void> {
-    const { draw } = this
-    if (!actor.isOpen) {
-      actor.isOpen = await this.run(actor, 'BEGIN')
-      actor.saved.push(this.copy())
-      return
-    }
+  /** Begins or ends a transaction, or uses a savepoint. */
+  private control(actor: Actor): Promise<void> {
+    const { draw, sessions } = this
+    if (!actor.isOpen) return sessions.begin(actor)
     const what = draw(10)
-    const depth = actor.saved.length
-    if (what < 6) await this.close(actor, what < 4)
-    else if (what < 8 || depth === 1) {
-      if (await this.run(actor, `SAVEPOINT s${depth}`)) actor.saved.push(this.copy())
-    } else {
-      const to = 1 + draw(depth - 1)
-      if (!(await this.run(actor, `ROLLBACK TO SAVEPOINT s${to}`))) return
-      this.restore(actor, actor.saved[to])
-      actor.saved.length = to + 1
+    if (what < 4) return this.commit(actor)
+    return what < 6 ? sessions.close(actor, 'ROLLBACK') : sessions.useSavepoint(actor, draw)
+  }
+
+  private async commit(actor: Actor): Promise<void> {
+    const { message } = this.options.dialect
+    if (message !== undefined && this.does('message')) {
+      const entry = String(++this.serial)
+      const announced = `INSERT INTO ${NOTES} VALUES (${entry}, '${ANNOUNCED}'); ${message(entry, 'transactional')}`
+      await this.sessions.run(actor, this.draw(3) === 0 ? announced : message(entry, 'immediate'))
+      this.options.journal.counts.add('logical messages')
     }
+    await this.sessions.close(actor, 'COMMIT')
+  }
+
+  private drawMigration(table: Table): Migration | null {
+    const { draw, migrations, replacements } = this
+    // Tools refuse to run beside another migration of the table.
+    if (table.copy !== undefined) return draw(5) === 0 ? replacements.cutOver(table) : null
+    if (this.does('replace')) return replacements.any(table)
+    if (this.does('alter')) return migrations.alter(table)
+    if (!this.does('empty')) return null
+    if (!table.hasTarget && draw(2) === 0) return migrations.changeKey(table)
+    return { kind: 'truncate', statements: [`TRUNCATE TABLE ${table.name}`], next: table }
+  }
+
+  private async migrate(actor: Actor, migration: Migration): Promise<void> {
+    const { journal, surroundings } = this.options
+    const { situation } = surroundings
+    if (!(await this.sessions.migrate(actor, migration))) return
+    journal.event(`migrations: ${migration.kind}`)
+    if (situation !== null) journal.event(`migrations ${situation}`)
+  }
+
+  private async migrateAll(drawMigration: (table: Table) => Migration | null): Promise<void> {
+    await this.sessions.commitAll()
+    for (const name of MIGRATED) {
+      const migration = drawMigration(this.table(name))
+      if (migration !== null) await this.migrate(this.sessions.actors[0], migration)
+    }
+  }
+
+  private async write(actor: Actor, table: Table): Promise<void> {
+    const { draw } = this
+    const what = draw(75)
+    const someIds = (): number[] => Array.from({ length: draw(16) === 0 ? 300 : 1 + draw(12) }, () => draw(IDS))
+    if (what < 25) await this.insert(actor, table, someIds())
+    else if (what < 55) await this.update(actor, table)
+    else if (what < 65) await this.sessions.run(actor, `DELETE FROM ${table.name} WHERE ${this.some()}`)
+    else if (what < 69) await this.useTemporary(actor, table)
+    else await this.writeWithoutKey(actor)
   }
 
   private some(): string {
     const { draw } = this
     if (draw(2) === 0) return `id = ${draw(IDS)}`
-    const by = 3 + draw(60)
-    return `id % ${by} = ${draw(by)}`
-  }
-
-  private someIds(): readonly number[] {
-    return Array.from({ length: this.draw(8) === 0 ? 600 : 1 + this.draw(12) }, () => this.draw(IDS))
+    const by = 10 + draw(90)
+    return `id < ${IDS} AND id % ${by} = ${draw(by)}`
   }
 
   private value({ kind, isNullable }: Column): string {
@@ -180,58 +225,64 @@ export class Application {
     const names = ['id', 'epoch', ...columns.map((one) => one.name)]
     // The rows of one statement must differ in their keys.
     const rows = [...new Set(ids)].map((id) => `(${[id, epoch, ...columns.map((one) => this.value(one))].join(', ')})`)
-    const upsert = this.dialect.upsert(key, `epoch = ${epoch}`)
-    await this.run(actor, `INSERT INTO ${name} (${names.join(', ')}) VALUES ${rows.join(', ')} ${upsert}`)
+    const upsert = this.options.dialect.upsert(key, `epoch = ${epoch}`)
+    await this.sessions.run(actor, `INSERT INTO ${name} (${names.join(', ')}) VALUES ${rows.join(', ')} ${upsert}`)
   }
 
   private async update(actor: Actor, { name, columns, epoch }: Table): Promise<void> {
     const { draw } = this
     const chosen = columns.filter(() => draw(2) === 0)
     const set = [`epoch = ${epoch}`, ...chosen.map((one) => `${one.name} = ${this.value(one)}`)]
-    const isMove = draw(8) === 0
-    if (isMove) set.push(`id = id + ${1_000 * (1 + draw(50))}`)
-    await this.run(actor, `UPDATE ${name} SET ${set.join(', ')} WHERE ${isMove ? `id = ${draw(IDS)}` : this.some()}`)
+    const isMove = this.does('move')
+    if (isMove) set.push(`id = id + ${2_000 * (1 + draw(50))}`)
+    const isDone = await this.sessions.run(actor, `UPDATE ${name} SET ${set.join(', ')} WHERE ${this.some()}`)
+    if (isDone && isMove) this.options.journal.counts.add('updates of keys')
+  }
+
+  private async writeTree(actor: Actor): Promise<void> {
+    const { dialect, journal } = this.options
+    for (const sql of changeTree(dialect, this.draw)) {
+      if (!(await this.sessions.run(actor, sql))) return
+      journal.counts.add('statements under foreign keys')
+    }
+  }
+
+  /** Thousands of rows. Once it may be more than the 32 MB that the source for MySQL holds in memory. */
+  private async writeMuch(actor: Actor, table: Table): Promise<void> {
+    const { journal, scale, surroundings } = this.options
+    const isHuge = this.hasHugeTransaction && surroundings.isStreaming
+    if (isHuge) this.hasHugeTransaction = false
+    const [count, repeats] = isHuge ? [90, 100_000] : [2_000 * scale, 1]
+    const rows = range(++this.serial * 200_000, count).map((id) => `(${id}, 1, repeat('much', ${repeats}))`)
+    await this.sessions.begin(actor)
+    if (!(await this.sessions.run(actor, `INSERT INTO ${table.name} VALUES ${rows.join(', ')}`))) return
+    await this.commit(actor)
+    journal.event(isHuge ? 'transactions of 36 MB' : 'transactions with many rows')
+    surroundings.expectLoad()
   }
 
   private async useTemporary(actor: Actor, { name }: Table): Promise<void> {
-    const own = `own${this.journal.statements}`
-    await this.run(actor, `CREATE TEMPORARY TABLE ${own} (id integer PRIMARY KEY, note text)`)
-    await this.run(actor, `INSERT INTO ${own} VALUES (${this.draw(IDS)}, 'x'), (${IDS}, 'y')`)
-    if (this.draw(2) === 0) await this.run(actor, `DELETE FROM ${name} WHERE id IN (SELECT id FROM ${own})`)
-    const drop = this.dialect.hasTransactionalDdl ? 'DROP TABLE' : 'DROP TEMPORARY TABLE'
-    if (this.draw(3) > 0) await this.run(actor, `${drop} ${own}`)
+    const { draw, sessions } = this
+    const own = `own${++this.serial}`
+    const drop = this.options.dialect.hasTransactionalDdl ? 'DROP TABLE' : 'DROP TEMPORARY TABLE'
+    await sessions.run(actor, `CREATE TEMPORARY TABLE ${own} (id integer PRIMARY KEY, note text)`)
+    await sessions.run(actor, `INSERT INTO ${own} VALUES (${draw(IDS)}, 'x'), (${IDS}, 'y')`)
+    if (draw(2) === 0) await sessions.run(actor, `DELETE FROM ${name} WHERE id IN (SELECT id FROM ${own})`)
+    if (draw(3) > 0) await sessions.run(actor, `${drop} ${own}`)
   }
 
   private async writeWithoutKey(actor: Actor): Promise<void> {
-    const { draw } = this
-    const statements = [
-      `INSERT INTO ${NOTES} VALUES (${++this.notes}, 'note')`,
-      `INSERT INTO ${SCRATCH} VALUES (${draw(9)}), (${draw(9)})`,
-      `UPDATE ${SCRATCH} SET entry = 1`,
-      `DELETE FROM ${SCRATCH}`,
-    ]
-    await this.run(actor, pick(draw, statements))
+    const { draw, sessions } = this
+    const statements = [`INSERT INTO ${NOTES} VALUES (${++this.serial}, 'note')`]
+    if (!sessions.isHeldByOther(actor, SCRATCH)) {
+      if (actor.isOpen) actor.held.add(SCRATCH)
+      const insert = `INSERT INTO ${SCRATCH} (entry) VALUES (${draw(9)}), (${draw(9)})`
+      statements.push(insert, `UPDATE ${SCRATCH} SET entry = 1`, `DELETE FROM ${SCRATCH}`)
+    }
+    await sessions.run(actor, pick(draw, statements))
   }
+}
 
-  private async empty(actor: Actor, table: Table): Promise<void> {
-    const truncation = { statements: [`TRUNCATE TABLE ${table.name}`], next: table }
-    await this.migrate(actor, this.draw(3) === 0 ? truncation : this.migrations.emptying(table))
-  }
-
-  /** Where such statements commit the open transaction, it is closed before. */
-  private async migrate(actor: Actor, migration: Migration | null): Promise<void> {
-    if (migration === null) return
-    const { statements, next } = migration
-    const { hasTransactionalDdl } = this.dialect
-    if (actor.isOpen && !hasTransactionalDdl) await this.close(actor, true)
-    const isOwn = !actor.isOpen && hasTransactionalDdl && statements.length > 1
-    if (isOwn && !(await this.run(actor, 'BEGIN'))) return
-    for (const sql of statements)
-      if (!(await this.run(actor, sql))) {
-        if (isOwn) await this.run(actor, 'ROLLBACK')
-        return
-      }
-    if (isOwn) await this.run(actor, 'COMMIT')
-    this.tables.set(next.name, next)
-  }
+function range(first: number, count: number): readonly number[] {
+  return Array.from({ length: count }, (_, at) => first + at)
 }

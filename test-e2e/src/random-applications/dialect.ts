@@ -1,5 +1,15 @@
+import { createHash } from 'node:crypto'
+import { SeededRandom } from '../../../packages/host/src/random.ts'
+import type { Sql } from '../databases/connection.ts'
+
 /** Returns whole numbers from 0 up to, but not including, a limit. */
 export type Draw = (limit: number) => number
+
+/** Each purpose has its own numbers, so that the timing of one does not change what another draws. */
+export function drawOf(seed: number, purpose: string): Draw {
+  const random = new SeededRandom(`${seed} ${purpose}`)
+  return (limit) => Math.floor((random.uint32() / 2 ** 32) * limit)
+}
 
 export function pick<T>(draw: Draw, from: readonly T[]): T {
   return from[draw(from.length)] as T
@@ -17,6 +27,23 @@ export interface ValueKind {
   readonly normal?: (text: string) => string
   /** It can be part of a key. */
   readonly isKey?: boolean
+  /** The `sql` of a kind that has room for all its values. */
+  readonly wider?: string
+}
+
+/** Records have bytes as Base64. */
+export function hexOf(value: unknown): string {
+  return Buffer.from(String(value), 'base64').toString('hex')
+}
+
+/** Texts of up to some kilobytes, which are compared by their SHA-256. */
+export function documentKind(sql: string, expected: ValueKind['expected']): ValueKind {
+  return {
+    sql,
+    literal: (draw) => `repeat('${1_000 + draw(9_000)}é', ${pick(draw, [1, 20, 600])})`,
+    expected,
+    actual: (value) => createHash('sha256').update(String(value)).digest('hex'),
+  }
 }
 
 export interface Column {
@@ -33,11 +60,30 @@ export interface Table {
   readonly key: readonly string[]
   /** Grows with each change of the table. Each row has the epoch of its last write. */
   readonly epoch: number
+  /** The sink writes it into the target. Its key stays, and a name of a column never gets another meaning. */
+  readonly hasTarget: boolean
+  /** The copy that an online schema change is filling, and the columns of that. */
+  readonly copy?: { readonly name: string; readonly columns: readonly Column[] }
+}
+
+/** Statements that are all done, or none, and the table after them. */
+export interface Migration {
+  /** What the counts call it. */
+  readonly kind: string
+  /** Prepare the target for the records that follow. A migration that has this list is never rolled back or given up. */
+  readonly target?: readonly string[]
+  readonly statements: readonly string[]
+  readonly next: Table
 }
 
 /** What differs between databases. */
 export interface Dialect {
   readonly kinds: readonly ValueKind[]
+  readonly document: ValueKind
+  /** SQL for the folder with the data of the server. */
+  readonly dataFolder: string
+  /** Changes that a foreign key causes are in the log. */
+  readonly logsCascades: boolean
   /** Statements such as ALTER TABLE are part of a transaction. Otherwise they commit it. */
   readonly hasTransactionalDdl: boolean
   upsert(key: readonly string[], set: string): string
@@ -48,28 +94,37 @@ export interface Dialect {
   emptyWithNewKey(table: string, key: readonly string[]): readonly string[]
   /** Swaps the names of two columns. */
   swap(table: string, one: string, other: string): readonly string[]
-  /** Puts a copy in the place of a table, as tools for large tables do. */
-  replace(table: string): readonly string[]
+  widen(table: string, column: Pick<Column, 'name' | 'isNullable'>, type: string): string
+  createLike(copy: string, table: string): string
+  /** Triggers that repeat the changes of a table in its copy, as those of pt-online-schema-change. */
+  mirror(table: Table, copy: string): readonly string[]
+  /** Puts a copy in the place of a table, and drops that. */
+  cutOver(table: string, copy: string): readonly string[]
+  /** Writes a logical message into the log. */
+  readonly message?: (content: string, kind: 'transactional' | 'immediate') => string
   /** Where a new column comes. */
   place(table: Table, draw: Draw): string
   afterCreate(table: string, draw: Draw): readonly string[]
 }
 
-/** A connection of the application. */
-export interface Session {
-  run(sql: string): Promise<void>
-}
-
 /** A row of a query, whose values are text. */
 export type TextRow = Readonly<Record<string, string | null>>
 
-/** A database of its own for one application. */
+/** Two databases for one application: the source that it writes, and the target of the sink. */
 export interface World {
+  readonly name: string
   readonly dialect: Dialect
-  readonly sessions: readonly Session[]
-  /** The settings of a connector that reads it. */
-  readonly connector: Readonly<Record<string, string>>
-  topicOf(table: string): string
-  query(sql: string): Promise<readonly TextRow[]>
+  /** The settings of a connector that reads the source. */
+  readonly source: Readonly<Record<string, string>>
+  readonly targetUrl: string
+  /** What comes before the name of a table in topics and in `table.include.list`. */
+  readonly schema: string
+  /** A new session, which waits only briefly for locks. */
+  connect(to: Side): Promise<Sql>
+  /** Lets the next commit be in the log for some seconds before it is visible, where the server can do that. */
+  delayCommit(): Promise<void>
+  /** Drops both databases. */
   close(): Promise<void>
 }
+
+export type Side = 'source' | 'target'

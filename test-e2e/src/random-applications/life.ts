@@ -1,174 +1,147 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from '@millrace/client'
-import type { KillableWorker } from '../cluster/killable-worker.ts'
-import { Application, TOPICS } from './application.ts'
-import { type Draw, pick, type World } from './dialect.ts'
-import { differences, missingNotes, Replay } from './replay.ts'
+import { Application, CAPTURED } from './application.ts'
+import { differences } from './comparison.ts'
+import { Connectors, topicOf } from './connectors.ts'
+import { drawOf, type Draw, pick, type World } from './dialect.ts'
+import { type Counts, Journal } from './journal.ts'
+import { Replay } from './replay.ts'
+import { Sessions } from './sessions.ts'
+import type { Workers } from './workers.ts'
 
-/** How long topics may get no record before they are complete. A worker may need several attempts, with pauses that grow. */
-const PATIENCE_MS = 100_000
-const LOOK_MS = 300
-/** A reader that gets nothing for so long has all records. */
-const QUIET_MS = 5_000
-
-/** What a connector is told while the application works. */
-const ORDERS = ['pause', 'resume', 'stop', 'restart', 'configure'] as const
-
-/** Settings that change nothing in what topics finally have. */
-const HABITS: readonly Readonly<Record<string, string>>[] = [
-  {},
-  { 'heartbeat.interval.ms': '100' },
-  { 'provide.transaction.metadata': 'true' },
-  { 'producer.override.linger.ms': '50' },
-]
-
-/** What a life has found. */
-export interface Outcome {
-  readonly seed: number
-  readonly faults: readonly string[]
-  readonly statements: number
-  readonly records: number
-  readonly journal: readonly string[]
-}
+const LOOK_MS = 500
+/** A comparison is expensive, so it is repeated less and less often while nothing changes, but at least after so many looks. */
+const MOST_LOOKS_BETWEEN = 16
+/** Records that never end are no progress: after so many times the patience, a difference counts anyway. */
+const MOST_PATIENCE = 6
+const SNAPSHOT_LOOKS = 400
 
 export interface LifeOptions {
   readonly seed: number
   readonly world: World
-  readonly worker: KillableWorker
+  readonly workers: Workers
   readonly client: Client
-  readonly draw: Draw
+  readonly counts: Counts
+  readonly scale: number
 }
 
-/** An application with a database of its own, and the connector that reads it. */
-export class Life {
-  private readonly options: LifeOptions
-  private readonly application: Application
-  private readonly replay: Replay
+/** How long an application works: at least so many steps, and until the disturbances have ended. */
+export interface Shift {
+  readonly steps: number
+  readonly isCalm: () => boolean
+}
 
-  private constructor(options: LifeOptions) {
-    const { draw, world } = options
+/** An application with databases of its own, and the connectors that copy one into the other. */
+export class Life {
+  readonly options: LifeOptions
+  readonly journal: Journal
+  readonly replay: Replay
+  readonly sessions: Sessions
+  readonly connectors: Connectors
+  private readonly application: Application
+  private readonly draw: Draw
+  private readonly pauseMs: number
+  private isStarted = false
+  /** The end of the step or outage that is under way. */
+  private turn: Promise<unknown> = Promise.resolve()
+
+  private constructor(options: LifeOptions, topics: readonly string[]) {
+    const { client, counts, scale, seed, workers, world } = options
+    const journal = new Journal(counts)
+    const sessions = new Sessions(world, journal)
+    const replay = new Replay(client, topics)
+    const surroundings = new Connectors({ world, workers, replay, journal, draw: drawOf(seed, 'orders') })
+    const draw = drawOf(seed, 'statements')
+    this.application = new Application({ dialect: world.dialect, sessions, journal, surroundings, draw, scale })
     this.options = options
-    this.application = new Application(world.dialect, world.sessions, draw)
-    this.replay = this.replayed()
+    this.journal = journal
+    this.sessions = sessions
+    this.replay = replay
+    this.connectors = surroundings
+    this.draw = drawOf(seed, 'pace')
+    this.pauseMs = scale * pick(this.draw, [250, 400])
   }
 
   static async begin(options: LifeOptions): Promise<Life> {
     const { client, world } = options
-    for (const name of TOPICS) await client.admin.createTopic({ name: world.topicOf(name), partitions: 1 })
-    const life = new Life(options)
+    const topics = [...new Set(CAPTURED.map((table) => topicOf(world, table))), `${world.name}.message`]
+    await Promise.all(topics.map((name) => client.admin.createTopic({ name, partitions: 1 })))
+    const life = new Life(options, topics)
     await life.application.prepare()
     return life
   }
 
-  /** Writes at random, while the connector is told to do this and that. */
-  async work(steps: number): Promise<void> {
-    const { application } = this
-    const { draw } = this.options
-    const start = pick(draw, [0, draw(steps / 2)])
-    const pauseMs = pick(draw, [20, 60, 120])
-    const orderShare = pick(draw, [0, 2, 8])
-    for (let step = 0; step < steps; step++) {
-      if (step === start) await this.configure()
-      else if (step > start && draw(100) < orderShare) await this.order()
-      await application.step()
-      if (draw(2) === 0) await sleep(draw(pauseMs))
+  /** Writes at random, while the connectors are told to do this and that. */
+  async work({ steps, isCalm }: Shift): Promise<void> {
+    const ending = new AbortController()
+    const write = async (): Promise<void> => {
+      const start = pick(this.draw, [0, this.draw(steps / 4)])
+      for (let step = 0; step < steps || !isCalm(); step++) {
+        if (step === start && !this.isStarted) await this.inTurn(() => this.start())
+        await this.inTurn(() => this.application.step())
+        await sleep(this.draw(this.pauseMs))
+      }
+      await this.inTurn(() => this.sessions.commitAll())
     }
-    await application.finish()
-    await this.configure()
-    await this.ask('PUT', '/resume')
+    await Promise.all([write().finally(() => ending.abort()), this.connectors.operate(ending.signal)])
   }
 
-  /** Waits until the topics have what the tables have. */
-  async judge(): Promise<Outcome> {
-    const faults = await this.compared()
-    const { lines: journal, statements, refused } = this.application.journal
-    return {
-      seed: this.options.seed,
-      faults: [...refused, ...faults],
-      statements,
-      records: this.replay.records,
-      journal,
+  /** Holds the application between two statements, so that it knows what was committed. Its open transactions die with the server. */
+  outage(during: () => Promise<void>): Promise<void> {
+    return this.inTurn(async () => {
+      await during()
+      await this.sessions.disconnect()
+    })
+  }
+
+  /**
+   * Waits until topics and target have what the source has. Returns the differences if they stay the same for `patienceMs`. That time is counted in looks, each with
+   * an answer of a worker, so it passes more slowly on a busy machine.
+   */
+  async judge(patienceMs: number): Promise<readonly string[]> {
+    const { replay, sessions } = this
+    const patience = patienceMs / LOOK_MS
+    let last = { records: replay.records, found: '', look: 0 }
+    for (let look = 0, due = 0; ; look++) {
+      await sleep(LOOK_MS)
+      await this.connectors.describe('status')
+      const isLate = look >= MOST_PATIENCE * patience
+      if (replay.records > last.records) [last, due] = [{ ...last, records: replay.records, look }, look + 1]
+      if (look < due && !isLate) continue
+      const found = await differences(this.options.world, sessions.tables.values(), replay)
+      if (found.join() !== last.found) last = { ...last, found: found.join(), look }
+      if (found.length === 0 || isLate || look - last.look >= patience) return [...sessions.refused, ...found]
+      due = look + Math.min(MOST_LOOKS_BETWEEN, 2 + look - last.look)
     }
   }
 
   async close(): Promise<void> {
-    const { client, world } = this.options
-    await this.ask('DELETE', '')
+    const { client, counts, world } = this.options
+    counts.add('records', this.replay.records)
+    await this.connectors.delete()
     await this.replay.close()
-    await client.admin.deleteTopics(TOPICS.map((name) => world.topicOf(name)))
+    await this.sessions.disconnect()
     await world.close()
+    const topics = (await client.admin.listTopics()).map(({ name }) => name)
+    await client.admin.deleteTopics(topics.filter((name) => name.startsWith(`${world.name}.`)))
   }
 
-  private replayed(): Replay {
-    const { client, world } = this.options
-    return new Replay(
-      client,
-      TOPICS.map((name) => world.topicOf(name)),
-    )
+  private inTurn(action: () => Promise<void>): Promise<void> {
+    const done = this.turn.then(action)
+    this.turn = done.catch(() => undefined)
+    return done
   }
 
-  private get name(): string {
-    return this.options.world.connector['topic.prefix'] ?? ''
-  }
-
-  private ask(method: string, path: string, body?: object): Promise<unknown> {
-    this.application.journal.lines.push(`      -- ${method} ${path}`)
-    return this.options.worker.ask(method, `/connectors/${this.name}${path}`, body)
-  }
-
-  private async configure(): Promise<void> {
-    const fixed = {
-      'skipped.operations': 'none',
-      'binary.handling.mode': 'hex',
-      'value.converter': 'JsonConverter',
-      'value.converter.schemas.enable': 'false',
-      'value.converter.decimal.format': 'NUMERIC',
-      'value.converter.replace.null.with.default': 'false',
-    }
-    await this.ask('PUT', '/config', { ...this.options.world.connector, ...fixed, ...pick(this.options.draw, HABITS) })
-  }
-
-  private async order(): Promise<void> {
-    const order = pick(this.options.draw, ORDERS)
-    if (order === 'configure') await this.configure()
-    else if (order === 'restart') await this.ask('POST', '/restart?includeTasks=true')
-    else await this.ask('PUT', `/${order}`)
-  }
-
-  private async compared(): Promise<readonly string[]> {
-    let last = { records: -1, timeMs: 0 }
-    for (;;) {
-      const { records } = this.replay
-      if (records > last.records) last = { records, timeMs: Date.now() }
-      const faults = await this.faults(this.replay)
-      if (faults.length === 0) return []
-      if (Date.now() > last.timeMs + PATIENCE_MS) return [...faults, ...(await this.state())]
-      await sleep(LOOK_MS)
-    }
-  }
-
-  /** What the connector waits for, perhaps, and whether the records are in the topics after all. */
-  private async state(): Promise<readonly string[]> {
-    const second = this.replayed()
-    for (let read = -1; second.records > read;) {
-      read = second.records
-      await sleep(QUIET_MS)
-    }
-    const faults = await this.faults(second)
-    await second.close()
-    const transactions = await this.options.client.admin.transactions.list()
-    const open = transactions.filter(({ state }) => !/^(Empty|Complete)/.test(state))
-    return [
-      `a second reader of the topics: ${second.records} records instead of ${this.replay.records}, and ${faults.length} differences`,
-      `the connector: ${JSON.stringify(await this.ask('GET', '/status'))}`,
-      `transactions: ${JSON.stringify(open)}`,
-    ]
-  }
-
-  private async faults(replay: Replay): Promise<readonly string[]> {
-    const { world } = this.options
-    const faults = [...(await missingNotes(world, replay))]
-    for (const table of this.application.tables.values()) faults.push(...(await differences(world, table, replay)))
-    return faults
+  /** The snapshot may begin during a commit, and copies may be swapped in as soon as its first rows have come. */
+  private async start(): Promise<void> {
+    const { application, draw, options, replay } = this
+    this.isStarted = true
+    const swaps = draw(3) > 0 && (await application.beginCopies())
+    if (draw(3) === 0 && options.scale === 1) await options.world.delayCommit()
+    this.connectors.create()
+    await application.note()
+    if (!swaps) return
+    for (let look = 0; look < SNAPSHOT_LOOKS && replay.records === 0; look++) await sleep(25)
+    await application.cutOver()
   }
 }

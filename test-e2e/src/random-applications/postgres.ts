@@ -1,7 +1,7 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { TestServer } from '@millrace/test-servers'
-import { connect, loginOf, type Sql } from '../databases/connection.ts'
-import { type Dialect, type Draw, pick, type TextRow, type ValueKind, type World } from './dialect.ts'
+import { connect, loginOf } from '../databases/connection.ts'
+import { type Dialect, type Draw, documentKind, hexOf, pick, type ValueKind, type World } from './dialect.ts'
+import { persist } from './patience.ts'
 
 const WORDS = ["'plain'", "''", "'tab\t, line\n and \\ back'", "'é€😀'", "'NULL'", "'it''s \"quoted\"'", "'{a,b}'"]
 
@@ -17,28 +17,33 @@ const large = (draw: Draw): string => `'${Array.from({ length: 900 }, () => draw
 const asJson = (column: string): string => `array_to_json(${column})::text`
 
 const KINDS: readonly ValueKind[] = [
-  kind('integer', (draw) => String(draw(2 ** 32) - 2 ** 31), { isKey: true }),
-  kind('smallint', (draw) => String(draw(65_536) - 32_768)),
+  kind('integer', (draw) => String(draw(2 ** 32) - 2 ** 31), { isKey: true, wider: 'bigint' }),
+  kind('smallint', (draw) => String(draw(65_536) - 32_768), { wider: 'integer' }),
   kind('bigint', (draw) => pick(draw, ['9223372036854775807', '-9223372036854775807', '7', '9007199254740993'])),
   kind('text', (draw) => (draw(12) === 0 ? large(draw) : pick(draw, WORDS))),
-  kind('varchar(30)', (draw) => pick(draw, WORDS), { isKey: true }),
+  kind('varchar(30)', (draw) => pick(draw, WORDS), { isKey: true, wider: 'text' }),
   kind('boolean', (draw) => pick(draw, ['true', 'false'])),
-  kind('double precision', (draw) => pick(draw, ['0.1', "'NaN'", "'Infinity'", '1e300', '-5e-324']), {
+  kind('real', (draw) => pick(draw, ['1.5', '-0.25', '1024']), { wider: 'double precision' }),
+  kind('double precision', (draw) => pick(draw, ['0.1', '1234567.89', "'NaN'", "'Infinity'", '1e300', '-5e-324']), {
     normal: (one) => String(Number(one)),
   }),
-  kind('numeric(12,4)', (draw) => pick(draw, ['0', '-0.0001', '99999999.9999', '12.5'])),
+  kind('numeric(12,4)', (draw) => pick(draw, ['0', '-0.0001', '99999999.9999', '12.5']), { wider: 'numeric(20,6)' }),
+  kind('numeric(20,6)', (draw) => pick(draw, ['0.000001', '-99999999999999.999999'])),
   kind('bytea', (draw) => pick(draw, ["'\\x'", "'\\x00ff5c'", "'\\x41'"]), {
     expected: (column) => `encode(${column}, 'hex')`,
+    actual: hexOf,
   }),
   kind('date', (draw) => `'${day(draw)}'`, {
     expected: (column) => `(${column} - date '1970-01-01')::text`,
     isKey: true,
+    wider: 'timestamp',
   }),
   kind('timestamp', (draw) => `'${day(draw)} ${time(draw)}'`, {
     expected: (column) => `(extract(epoch from ${column}) * 1000000)::bigint::text`,
   }),
   kind('timestamp(3)', (draw) => `'${day(draw)} ${time(draw)}'`, {
     expected: (column) => `floor(extract(epoch from ${column}) * 1000)::bigint::text`,
+    wider: 'timestamp',
   }),
   kind('timestamptz', (draw) => `'${day(draw)} ${time(draw)}+00'`, {
     expected: (column) => `to_char(${column} AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"')`,
@@ -58,6 +63,9 @@ const KINDS: readonly ValueKind[] = [
 
 const DIALECT: Dialect = {
   kinds: KINDS,
+  document: documentKind('text', (column) => `encode(sha256(convert_to(${column}, 'UTF8')), 'hex')`),
+  dataFolder: "current_setting('data_directory')",
+  logsCascades: true,
   hasTransactionalDdl: true,
   upsert: (key, set) => `ON CONFLICT (${key.join(', ')}) DO UPDATE SET ${set}`,
   changeType: (table, { name, kind: { sql } }, literal) =>
@@ -76,53 +84,46 @@ const DIALECT: Dialect = {
       [other, one],
       ['swapped', other],
     ].map(([from, to]) => `ALTER TABLE ${table} RENAME COLUMN ${from} TO ${to}`),
-  replace: (table) => [
-    `CREATE TABLE next (LIKE ${table} INCLUDING ALL)`,
-    `INSERT INTO next SELECT * FROM ${table}`,
-    `DROP TABLE ${table}`,
-    `ALTER TABLE next RENAME TO ${table}`,
-    `ALTER INDEX next_pkey RENAME TO ${table}_pkey`,
+  widen: (table, { name }, type) => `ALTER TABLE ${table} ALTER COLUMN ${name} TYPE ${type}`,
+  createLike: (copy, table) => `CREATE TABLE ${copy} (LIKE ${table} INCLUDING ALL)`,
+  mirror: () => [],
+  cutOver: (table, copy) => [
+    `DROP TABLE ${table}; ALTER TABLE ${copy} RENAME TO ${table}; ALTER INDEX ${copy}_pkey RENAME TO ${table}_pkey`,
   ],
+  message: (content, type) => `SELECT pg_logical_emit_message(${type === 'transactional'}, '${type}', '${content}')`,
   place: () => '',
   afterCreate: (table, draw) => (draw(2) === 0 ? [] : [`ALTER TABLE ${table} REPLICA IDENTITY FULL`]),
 }
 
 export async function openPostgres(server: TestServer, name: string): Promise<World> {
-  const admin = await connect('postgres', server)
-  await admin.query(`CREATE DATABASE ${name}`)
-  const clients = await Promise.all([0, 1, 2].map(() => connect('postgres', server, name)))
-  const [reader, ...writers] = clients as [Sql, ...Sql[]]
-  await reader.query("CREATE TYPE mood AS ENUM ('sad', 'so, so', 'happy')")
-  for (const one of writers) await one.query("SET lock_timeout = '2s'")
+  const databases = { source: name, target: `${name}_target` }
+  for (const database of Object.values(databases)) {
+    await run(server, `CREATE DATABASE ${database}`)
+    await run(server, "CREATE TYPE mood AS ENUM ('sad', 'so, so', 'happy')", database)
+  }
+  const { HOST, PORT } = server.settings
   return {
+    name,
     dialect: DIALECT,
-    sessions: writers.map((client) => ({ run: async (sql) => void (await client.query(sql)) })),
-    connector: {
-      'connector.class': 'postgres',
-      'topic.prefix': name,
-      'slot.name': name,
-      ...loginOf(server),
-      'database.dbname': name,
+    source: { 'connector.class': 'postgres', 'slot.name': name, ...loginOf(server), 'database.dbname': name },
+    targetUrl: `jdbc:postgresql://${HOST}:${PORT}/${databases.target}`,
+    schema: 'public',
+    async connect(to) {
+      const sql = await connect('postgres', server, databases[to])
+      await sql.query("SET lock_timeout = '2s'")
+      return sql
     },
-    topicOf: (table) => `${name}.public.${table}`,
-    query: (sql) => reader.query<TextRow>(sql),
+    delayCommit: async () => undefined,
     async close() {
-      for (const client of clients) await client.close()
-      await dropSlots(admin, name)
-      await admin.query(`DROP DATABASE ${name} WITH (FORCE)`)
-      await admin.close()
+      // A slot is in use until the task of the deleted connector has ended.
+      const slots = `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE database = '${name}'`
+      await persist(() => run(server, slots))
+      for (const one of Object.values(databases)) await persist(() => run(server, `DROP DATABASE ${one} WITH (FORCE)`))
     },
   }
 }
 
-/** A slot is in use until the task of the deleted connector has ended. */
-async function dropSlots(admin: Sql, database: string): Promise<void> {
-  const text = `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE database = '${database}'`
-  while (
-    !(await admin.query(text).then(
-      () => true,
-      () => false,
-    ))
-  )
-    await sleep(100)
+async function run(server: TestServer, text: string, database?: string): Promise<void> {
+  const sql = await connect('postgres', server, database)
+  await sql.query(text).finally(() => sql.close())
 }

@@ -1,16 +1,20 @@
 import { type Client, type Consumer, text } from '@millrace/client'
-import { NOTES } from './application.ts'
-import type { Column, Table, TextRow, World } from './dialect.ts'
-
-type Row = Readonly<Record<string, unknown>>
+import type { Row } from '../databases/connection.ts'
+import { ANNOUNCED } from './application.ts'
 
 interface ChangeEvent {
   readonly op: string
-  readonly after: Row | null
+  readonly after?: Row | null
+  readonly source: { readonly table: string; readonly snapshot: string }
+  readonly message?: { readonly prefix: string; readonly content: string }
 }
 
-/** Stands for a large value that an update has not changed. */
-const UNAVAILABLE = '__debezium_unavailable_value'
+const PAYLOAD = ',"payload":'
+
+/** The JSON of a record without its schema, which is most of it. */
+function payloadOf(value: string): string {
+  return value.slice(value.indexOf(PAYLOAD) + PAYLOAD.length, -1)
+}
 
 /** Numbers become text, because some have more digits than JavaScript keeps. */
 function parsed(json: string): unknown {
@@ -22,19 +26,32 @@ function parsed(json: string): unknown {
 /** What a reader of topics has who applies their records in order: the rows of the tables, by key. */
 export class Replay {
   records = 0
+  /** The last record was a row of the first snapshot, and not its last one. */
+  isInSnapshot = false
+  hasChanges = false
+  /** The entries of transactional messages, and those of the notes that came as changes and promise one. */
+  readonly messages = new Set<string>()
+  readonly announced = new Set<string>()
+  /** The records as lines of JSON, by topic. */
+  readonly lines = new Map<string, string[]>()
   private readonly rows = new Map<string, Map<string, Row>>()
+  /** A tombstone belongs to the table of the record before it. */
+  private readonly lastRows = new Map<string, Map<string, Row>>()
   private readonly consumer: Consumer<string, string>
   private readonly reading: Promise<void>
 
   constructor(client: Client, topics: readonly string[]) {
     this.consumer = client.consumer({ assign: topics.map((topic) => ({ topic })), key: text, value: text })
+    for (const topic of topics) this.lines.set(topic, [])
     this.reading = this.read()
     // `close` tells of an error.
     this.reading.catch(() => undefined)
   }
 
-  rowsOf(topic: string): ReadonlyMap<string, Row> {
-    return this.rows.get(topic) ?? new Map<string, Row>()
+  rowsOf(topic: string, table: string): Map<string, Row> {
+    const rows = this.rows.get(`${topic} ${table}`) ?? new Map<string, Row>()
+    this.rows.set(`${topic} ${table}`, rows)
+    return rows
   }
 
   async close(): Promise<void> {
@@ -43,74 +60,27 @@ export class Replay {
   }
 
   private async read(): Promise<void> {
-    for await (const { topic, key, value } of this.consumer) {
+    for await (const { topic, offset, key, value } of this.consumer) {
       this.records++
-      const rows = this.rows.get(topic) ?? new Map<string, Row>()
-      this.rows.set(topic, rows)
-      const event = value === null ? null : (parsed(value) as ChangeEvent)
-      if (event?.op === 't') rows.clear()
-      // Rows without a key are only added.
-      else if (event?.after) rows.set(key ?? `row ${this.records}`, event.after)
-      else if (key !== null) rows.delete(key)
+      const payload = value === null ? 'null' : payloadOf(value)
+      // A copy, because a slice of a text would keep the schema in memory.
+      const line = Buffer.from(`{"offset":${offset},"key":${key},"value":${payload}}`).toString()
+      this.lines.get(topic)?.push(line)
+      if (value !== null) this.apply(topic, key, parsed(payload) as ChangeEvent)
+      else if (key !== null) this.lastRows.get(topic)?.delete(key)
     }
   }
-}
 
-/** Where the rows of a table differ from those that its topic gives. */
-export async function differences(world: World, table: Table, replay: Replay): Promise<readonly string[]> {
-  const { name, columns, key } = table
-  const texts = columns.map((one) => `${one.kind.expected(one.name)} AS ${one.name}`)
-  const rows = await world.query(`SELECT ${['id', 'epoch', ...texts].join(', ')} FROM ${name}`)
-  const keyColumns = columns.filter((one) => key.includes(one.name))
-  const found: string[] = []
-  const read = new Map<string, Row>()
-  for (const [own, row] of replay.rowsOf(world.topicOf(name))) {
-    const id = [row['id'], ...keyColumns.map((one) => actual(row, one))].join()
-    if (read.has(id)) found.push(`${name} ${id}: twice in the topic, also as ${own}`)
-    read.set(id, row)
+  private apply(topic: string, key: string | null, { op, after, source, message }: ChangeEvent): void {
+    this.hasChanges ||= op !== 'r'
+    this.isInSnapshot = !this.hasChanges && source.snapshot !== 'last'
+    if (message?.prefix === 'transactional') this.messages.add(Buffer.from(message.content, 'base64').toString())
+    if (op === 'c' && after?.['text'] === ANNOUNCED) this.announced.add(String(after['entry']))
+    const rows = this.rowsOf(topic, source.table)
+    this.lastRows.set(topic, rows)
+    if (op === 't') rows.clear()
+    // Rows without a key are only added.
+    else if (after) rows.set(key ?? `row ${this.records}`, after)
+    else if (key !== null) rows.delete(key)
   }
-  for (const row of rows) {
-    const id = [row['id'], ...keyColumns.map((one) => expected(row, one))].join()
-    const own = read.get(id)
-    read.delete(id)
-    if (own === undefined) found.push(`${name} ${id}: missing in the topic`)
-    else found.push(...differencesOf(row, own, columns).map((one) => `${name} ${id}: ${one}`))
-  }
-  for (const id of read.keys()) found.push(`${name} ${id}: deleted in the table, but in the topic`)
-  return found
-}
-
-function differencesOf(row: TextRow, own: Row, columns: readonly Column[]): readonly string[] {
-  if (String(own['epoch']) !== String(row['epoch']))
-    return [`an old version, epoch ${String(own['epoch'])} instead of ${row['epoch']}`]
-  return columns.flatMap((column) => {
-    // An ALTER TABLE writes no rows, and unchanged large values are not in the log.
-    if (column.since > Number(row['epoch']) || own[column.name] === UNAVAILABLE) return []
-    const [is, should] = [actual(own, column), expected(row, column)]
-    return is === should ? [] : [`${column.name} (${column.kind.sql}) is ${is} instead of ${should}`]
-  })
-}
-
-function actual(row: Row, { name, kind }: Column): string | null {
-  const value = row[name]
-  if (value === null) return null
-  if (value === undefined) return 'no such column'
-  const given = Array.isArray(value) || typeof value !== 'object' ? kind.actual(value) : JSON.stringify(value)
-  return kind.normal?.(given) ?? given
-}
-
-function expected(row: TextRow, { name, kind }: Column): string | null {
-  const value = row[name] ?? null
-  return value === null ? null : (kind.normal?.(value) ?? value)
-}
-
-/** The same for the rows without a key. After a crash some may come again. */
-export async function missingNotes(world: World, replay: Replay): Promise<readonly string[]> {
-  const rows = await world.query(`SELECT entry FROM ${NOTES}`)
-  const read = new Set([...replay.rowsOf(world.topicOf(NOTES)).values()].map(({ entry }) => String(entry)))
-  const missing = rows.filter(({ entry }) => !read.delete(String(entry)))
-  return [
-    ...missing.map(({ entry }) => `${NOTES} ${entry}: missing in the topic`),
-    ...[...read].map((entry) => `${NOTES} ${entry}: never committed`),
-  ]
 }

@@ -1,91 +1,176 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startServer, type TestServer } from '@millrace/test-servers'
 import type { TestCluster } from '@millrace/testing'
-import { endSessions } from '../../../packages/connect/e2e/sessions.ts'
-import { chanceOf } from '../cluster/chance.ts'
-import { KillableWorker } from '../cluster/killable-worker.ts'
-import type { DatabaseName } from '../databases/connection.ts'
+import { connect, type DatabaseName } from '../databases/connection.ts'
 import { startSmallCluster } from '../databases/small-cluster.ts'
-import type { Draw, World } from './dialect.ts'
-import { Life, type Outcome } from './life.ts'
-import { openMysql } from './mysql.ts'
+import { type Draw, drawOf, pick, type World } from './dialect.ts'
+import { keepEvidence } from './evidence.ts'
+import { Counts } from './journal.ts'
+import { Life } from './life.ts'
+import { drawServerSettings, openMysql } from './mysql.ts'
 import { openPostgres } from './postgres.ts'
+import { Workers } from './workers.ts'
+
+export type Disturbance = 'kills of a worker' | 'pauses of a worker' | 'crashes of the database'
+
+export interface Plan {
+  readonly database: DatabaseName
+  readonly workers: number
+  readonly checkout?: string | undefined
+  /** Each act has one or two of these. */
+  readonly disturbances: readonly Disturbance[]
+  /** An act has at least so many steps, and ends with a comparison. */
+  readonly steps: number
+  /** Multiplies the sizes of tables and transactions, and the pauses; at most 1. */
+  readonly scale: number
+  /** How long a difference must stay the same before it counts. */
+  readonly patienceMs: number
+  /** Gets a folder for each application with a difference. */
+  readonly out: string
+}
 
 /** What all rounds have in common. */
 export interface Stage {
-  readonly database: DatabaseName
+  readonly plan: Plan
   readonly server: TestServer
   readonly cluster: TestCluster
-  readonly worker: KillableWorker
+  readonly workers: Workers
+  readonly logs: string
+  readonly counts: Counts
 }
 
-/** Starts a database server, a cluster and a worker, and ends them afterwards. With MILLRACE_KEEP the log of the worker remains. */
-export async function withStage(database: DatabaseName, use: (stage: Stage) => Promise<void>): Promise<void> {
-  const folder = mkdtempSync(join(tmpdir(), 'random-applications-'))
-  await using server = await startServer(database)
+/** Starts a database server and a cluster, and ends them and the workers afterwards. */
+export async function withStage<T>(plan: Plan, use: (stage: Stage) => Promise<T>): Promise<T> {
+  await using server = await startServer(plan.database)
   await using cluster = await startSmallCluster()
-  const worker = await KillableWorker.create(folder)
+  const logs = mkdtempSync(join(tmpdir(), 'random-applications-'))
+  const workers = await Workers.create(cluster, { count: plan.workers, folder: logs, checkout: plan.checkout })
   try {
-    await use({ database, server, cluster, worker })
+    return await use({ plan, server, cluster, workers, logs, counts: new Counts() })
   } finally {
-    await worker.process.kill('SIGKILL')
-    if (process.env['MILLRACE_KEEP'] === undefined) rmSync(folder, { recursive: true })
-    else process.stdout.write(`the log of the worker is in ${folder}\n`)
+    await workers.close()
+    rmSync(logs, { recursive: true })
   }
 }
 
-export interface Round {
-  readonly kills: number
-  readonly outcomes: readonly Outcome[]
+/** What the comparison after an act has found. */
+export interface Outcome {
+  readonly seed: number
+  readonly records: number
+  readonly faults: readonly string[]
+  /** The folder that explains the faults. */
+  readonly evidence: string | null
 }
 
-/** Longer than a busy machine lets a worker stand still. Otherwise its tasks begin again and again. */
-const SESSION_MS = 15_000
-/** How long a worker may work before it is killed for the first time. */
-const LONGEST_LIFE_MS = 10_000
+const LONGEST_CALM_MS = 10_000
 
-function drawOf(seed: number): Draw {
-  const chance = chanceOf(seed)
-  return (limit) => Math.floor(chance() * limit)
-}
+/** Several applications at once, whose connectors share the workers. An application with a difference leaves the round. */
+export class Round {
+  readonly isExact: boolean
+  /** What has disturbed the last act. */
+  disturbances: Disturbance[] = []
+  private readonly stage: Stage
+  private readonly draw: Draw
+  private readonly serverSettings: string | null
+  private lives: readonly Life[] = []
 
-function open({ database, server }: Stage, name: string): Promise<World> {
-  return database === 'postgres' ? openPostgres(server, name) : openMysql(database, server, name)
-}
+  private constructor(stage: Stage, seed: number) {
+    const { database } = stage.plan
+    this.stage = stage
+    this.draw = drawOf(seed, 'round')
+    this.isExact = this.draw(2) === 0
+    this.serverSettings = database === 'postgres' ? null : drawServerSettings(database, this.draw)
+  }
 
-/** Several applications at once, whose connectors run in one worker. It is killed again and again while they work, and at least once. */
-export async function playRound(stage: Stage, seeds: readonly number[], steps: number): Promise<Round> {
-  const { cluster, worker } = stage
-  const [first = 0] = seeds
-  const isExact = drawOf(first)(2) === 0
-  await worker.configure({ bootstrap: cluster.bootstrap, isExact, sessionMs: SESSION_MS })
-  const lives = await Promise.all(
-    seeds.map(async (seed) => {
+  static async begin(stage: Stage, seeds: readonly number[]): Promise<Round> {
+    const { cluster, counts, plan, workers } = stage
+    const round = new Round(stage, seeds[0] ?? 0)
+    await round.configureServer()
+    const begin = async (seed: number): Promise<Life> => {
       const world = await open(stage, `seed_${seed}`)
-      return Life.begin({ seed, world, worker, client: cluster.client, draw: drawOf(seed) })
-    }),
-  )
-  const ending = new AbortController()
-  const killing = killAgain(stage, drawOf(first + 1_000_000), ending.signal)
-  // It also fails when the stage is left because of another error.
-  killing.catch(() => undefined)
-  await Promise.all(lives.map((life) => life.work(steps))).finally(() => ending.abort())
-  const kills = await killing
-  const outcomes = await Promise.all(lives.map((life) => life.judge()))
-  await Promise.all(lives.map((life) => life.close()))
-  return { kills, outcomes }
+      const life = await Life.begin({ seed, world, workers, client: cluster.client, counts, scale: plan.scale })
+      life.journal.write(`-- round ${seeds[0]}; exactly once: ${round.isExact}; ${round.serverSettings ?? ''}`)
+      return life
+    }
+    const [lives] = await Promise.all([Promise.all(seeds.map(begin)), workers.start(round)])
+    round.lives = lives
+    counts.add('applications', seeds.length)
+    return round
+  }
+
+  get isOver(): boolean {
+    return this.lives.length === 0
+  }
+
+  /** The applications work while something is disturbed. Then everything must become equal. */
+  async act(): Promise<readonly Outcome[]> {
+    const { lives } = this
+    let isCalm = false
+    const disturbing = this.disturb().finally(() => (isCalm = true))
+    const shift = { steps: this.stage.plan.steps, isCalm: () => isCalm }
+    const outcomes = await Promise.all(lives.map((life) => this.judge(life, [life.work(shift), disturbing])))
+    const failed = lives.filter((_, at) => outcomes[at]?.evidence !== null)
+    this.lives = lives.filter((life) => !failed.includes(life))
+    // Without its workers the round cannot go on.
+    if (this.stage.workers.crashes().length > 0) await this.stage.workers.start(this)
+    await Promise.all(failed.map((life) => life.close()))
+    return outcomes
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.lives.map((life) => life.close()))
+  }
+
+  private async judge(life: Life, activities: readonly Promise<void>[]): Promise<Outcome> {
+    const { counts, logs, plan, workers } = this.stage
+    const results = await Promise.allSettled(activities)
+    const faults = results.flatMap((one) => (one.status === 'rejected' ? `error: ${String(one.reason)}` : []))
+    faults.push(...workers.crashes())
+    const compare = (): Promise<readonly string[]> =>
+      life.judge(plan.patienceMs).catch((error: unknown) => [`error: ${String(error)}`])
+    const all = faults.length > 0 ? faults : await compare()
+    counts.add('comparisons')
+    const { seed } = life.options
+    const evidence = all.length === 0 ? null : resolve(plan.out, `${plan.database}-${seed}`)
+    if (evidence !== null) await keepEvidence(life, { folder: evidence, faults: all, logs })
+    return { seed, records: life.replay.records, faults: all, evidence }
+  }
+
+  private async disturb(): Promise<void> {
+    const { draw } = this
+    const { counts, plan, workers } = this.stage
+    this.disturbances = Array.from({ length: 1 + draw(2 * plan.scale) }, () => pick(draw, plan.disturbances))
+    for (const disturbance of this.disturbances) {
+      await sleep(draw(LONGEST_CALM_MS))
+      const worker = pick(draw, workers.processes)
+      const tell = (text: string): void => this.lives.forEach(({ journal }) => journal.write(`-- ${text}`))
+      tell(`${disturbance}: one begins${disturbance.endsWith('worker') ? `, of worker ${worker.id}` : ''}`)
+      if (disturbance === 'kills of a worker') await workers.kill(worker)
+      else if (disturbance === 'pauses of a worker') await workers.pause(worker, 5_000 + draw(10_000))
+      else await this.crashDatabase(this.lives)
+      tell(`${disturbance}: it has ended`)
+      counts.add(disturbance)
+    }
+  }
+
+  /** Kills the server once all applications are between two statements. */
+  private async crashDatabase([life, ...others]: readonly Life[]): Promise<void> {
+    if (life !== undefined) return life.outage(() => this.crashDatabase(others))
+    await this.stage.server.kill()
+    await this.stage.server.start()
+    await this.configureServer()
+  }
+
+  private async configureServer(): Promise<void> {
+    if (this.serverSettings === null) return
+    const sql = await connect(this.stage.plan.database, this.stage.server)
+    await sql.query(this.serverSettings).finally(() => sql.close())
+  }
 }
 
-async function killAgain({ cluster, worker }: Stage, draw: Draw, signal: AbortSignal): Promise<number> {
-  for (let kills = 0; ; kills++) {
-    // Its lives grow, so that it gets to answer on a busy machine, too.
-    await sleep(draw(LONGEST_LIFE_MS) + 1_000 * kills, undefined, { signal }).catch(() => undefined)
-    if (signal.aborted && kills > 0) return kills
-    await worker.process.kill('SIGKILL')
-    await endSessions(cluster)
-    await worker.replace()
-  }
+function open({ plan: { database }, server }: Stage, name: string): Promise<World> {
+  return database === 'postgres' ? openPostgres(server, name) : openMysql(database, server, name)
 }

@@ -1,19 +1,31 @@
-// Rounds of `npm run e2e -- random-applications`: at depth 1, one for each database.
+// Small rounds of `npm run e2e -- random-applications`: at depth 1, one act for each database, in which its only worker is killed.
+import { join } from 'node:path'
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { expect, inject, it } from 'vitest'
 import { DATABASES } from '../../src/databases/connection.ts'
-import { playRound, withStage } from '../../src/random-applications/round.ts'
+import { type Plan, Round, withStage } from '../../src/random-applications/round.ts'
 
 const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
-const STEPS = Math.min(300, 100 * inject('depth'))
-const SEEDS = Array.from({ length: inject('depth') }, (_, round) => SEED + 2 * round)
+const SEEDS = Array.from({ length: inject('depth') }, (_, round) => SEED + round)
+const PLAN: Omit<Plan, 'database'> = {
+  workers: 1,
+  disturbances: ['kills of a worker'],
+  steps: Math.min(300, 100 * inject('depth')),
+  scale: 0.2,
+  patienceMs: 100_000,
+  out: join(import.meta.dirname, '../../../.cache/random-applications'),
+}
 
 it.skipIf(!HAS_SERVERS).each(DATABASES.flatMap((database) => SEEDS.map((seed) => [database, seed] as const)))(
-  'topics give the tables of random applications although the worker is killed: %s, seed %i',
+  'topics and a sink give the tables of a random application although the worker is killed: %s, seed %i',
   async (database, seed) => {
-    await withStage(database, async (stage) => {
-      const { outcomes } = await playRound(stage, [seed, seed + 1], STEPS)
-      expect(outcomes.map(({ faults }) => faults)).toEqual([[], []])
+    await withStage({ ...PLAN, database }, async (stage) => {
+      const round = await Round.begin(stage, [seed])
+      const outcomes = await round.act()
+      await round.close()
+      expect(outcomes.map(({ faults, evidence }) => ({ faults: faults.slice(0, 10), evidence }))).toEqual([
+        { faults: [], evidence: null },
+      ])
     })
   },
 )

@@ -1,0 +1,179 @@
+import { CAPTURED, type Surroundings, WITH_TARGET } from './application.ts'
+import { type Draw, pick, type World } from './dialect.ts'
+import type { Journal } from './journal.ts'
+import { rest } from './patience.ts'
+import type { Replay } from './replay.ts'
+import { FILES, FOLDERS } from './tree.ts'
+import type { Workers } from './workers.ts'
+
+const KINDS = ['source', 'sink'] as const
+type Kind = (typeof KINDS)[number]
+type Settings = Readonly<Record<string, string>>
+
+const TICK_MS = 250
+const LONGEST_ABSENCE_MS = 8_000
+
+/** The sink needs schemas to know the units of times. */
+const CONVERTER: Settings = {
+  'value.converter': 'JsonConverter',
+  'value.converter.schemas.enable': 'true',
+  'value.converter.decimal.format': 'NUMERIC',
+  'value.converter.replace.null.with.default': 'false',
+}
+
+/** Settings that change nothing in what topics and the target finally have. */
+const HABITS: Readonly<Record<Kind, readonly Settings[]>> = {
+  source: [
+    {},
+    { 'heartbeat.interval.ms': '500' },
+    { 'provide.transaction.metadata': 'true' },
+    { 'producer.override.linger.ms': '50' },
+  ],
+  sink: [{}, { 'tasks.max': '2' }, { 'batch.size': '100' }],
+}
+
+export function topicOf({ name, schema }: World, table: string): string {
+  return `${name}.${schema}.${table === FILES ? FOLDERS : table}`
+}
+
+export interface ConnectorsOptions {
+  readonly world: World
+  readonly workers: Workers
+  readonly replay: Replay
+  readonly journal: Journal
+  readonly draw: Draw
+}
+
+/** The source and the sink of an application, and an operator who tells them to do this and that. */
+export class Connectors implements Surroundings {
+  isStreaming = false
+  private readonly options: ConnectorsOptions
+  /** In how many of a thousand ticks the operator gives an order. */
+  private readonly orderShare: number
+  /** Without the list, the source also reads the copies that migrations fill. */
+  private readonly hasIncludeList: boolean
+  private creation: Promise<unknown> | null = null
+  private away: Kind | null = null
+  private isLoaded = false
+
+  constructor(options: ConnectorsOptions) {
+    this.options = options
+    this.orderShare = pick(options.draw, [0, 15, 50])
+    this.hasIncludeList = options.draw(2) === 0
+  }
+
+  get situation(): string | null {
+    const { replay, workers } = this.options
+    if (this.away === 'source') return 'while the source was stopped or paused'
+    if (workers.disturbed !== null) return 'while a worker was killed or paused'
+    return replay.isInSnapshot ? 'during a snapshot' : null
+  }
+
+  expectLoad(): void {
+    this.isLoaded = true
+  }
+
+  /** The application goes on meanwhile. `operate` tells of an error. */
+  create(): void {
+    this.creation = Promise.all(KINDS.map((kind) => this.configure(kind)))
+    this.creation.catch(() => undefined)
+  }
+
+  /** Gives orders until the signal, and leaves both connectors running. */
+  async operate(signal: AbortSignal): Promise<void> {
+    const { draw } = this.options
+    while (!signal.aborted) {
+      await rest(TICK_MS, signal)
+      if (this.creation === null) continue
+      await this.creation
+      this.isStreaming ||= await this.hasCommittedChange()
+      // A source is most vulnerable in the midst of a transaction.
+      const interrupts = this.isLoaded && this.orderShare > 0
+      this.isLoaded = false
+      if (interrupts) await this.restart('source')
+      else if (draw(1_000) < this.orderShare) await this.order(pick(draw, ['source', ...KINDS]), signal)
+    }
+    await this.creation
+  }
+
+  /** The status, offsets or config of both. */
+  describe(what: 'status' | 'offsets' | 'config'): Promise<unknown[]> {
+    return Promise.all(KINDS.map((kind) => this.ask(kind, 'GET', `/${what}`)))
+  }
+
+  async delete(): Promise<void> {
+    for (const kind of KINDS) await this.ask(kind, 'DELETE', '')
+  }
+
+  private async hasCommittedChange(): Promise<boolean> {
+    if (!this.options.replay.hasChanges) return false
+    const answer = (await this.ask('source', 'GET', '/offsets')) as { offsets?: { offset: Settings | null }[] }
+    const positions = (answer.offsets ?? []).flatMap(({ offset }) =>
+      offset?.['lsn'] || offset?.['file'] ? [offset] : [],
+    )
+    return positions.length > 0 && positions.every((offset) => !offset['snapshot'])
+  }
+
+  private async order(kind: Kind, signal: AbortSignal): Promise<void> {
+    const { draw, journal } = this.options
+    const order = pick(draw, ['pause', 'stop', 'stop', 'restart', 'configure'] as const)
+    if (order === 'restart') return this.restart(kind)
+    journal.event(`orders: ${order} the ${kind}`)
+    if (order === 'configure') return this.configure(kind)
+    await this.ask(kind, 'PUT', `/${order}`)
+    this.away = kind
+    await rest(draw(LONGEST_ABSENCE_MS), signal)
+    this.away = null
+    journal.write(`-- resume the ${kind}`)
+    await this.ask(kind, 'PUT', '/resume')
+  }
+
+  private async restart(kind: Kind): Promise<void> {
+    this.options.journal.event(`orders: restart the ${kind}`)
+    await this.ask(kind, 'POST', '/restart?includeTasks=true')
+  }
+
+  private async configure(kind: Kind): Promise<void> {
+    const { draw, journal } = this.options
+    const habit = pick(draw, HABITS[kind])
+    journal.write(`-- the ${kind} gets ${JSON.stringify(habit)}`)
+    await this.ask(kind, 'PUT', '/config', { ...CONVERTER, ...this[kind](), ...habit })
+  }
+
+  private source(): Settings {
+    const { world } = this.options
+    const tables = CAPTURED.map((table) => `${world.schema}.${table}`)
+    return {
+      ...world.source,
+      'topic.prefix': world.name,
+      'skipped.operations': 'none',
+      ...(this.hasIncludeList && { 'table.include.list': tables.join() }),
+      transforms: 'tree',
+      'transforms.tree.type': 'RegexRouter',
+      'transforms.tree.regex': `(.*)\\.${FILES}`,
+      'transforms.tree.replacement': `$1.${FOLDERS}`,
+    }
+  }
+
+  private sink(): Settings {
+    const { world } = this.options
+    return {
+      'connector.class': 'jdbc-sink',
+      topics: [...new Set(WITH_TARGET.map((table) => topicOf(world, table)))].join(),
+      'connection.url': world.targetUrl,
+      'connection.user': world.source['database.user'] ?? '',
+      'connection.password': world.source['database.password'] ?? '',
+      'table.name.format': '${source.table}',
+      'insert.mode': 'upsert',
+      'pk.mode': 'record_key',
+      'delete.enabled': 'true',
+      'truncate.enabled': 'true',
+      'consumer.override.isolation.level': 'read_committed',
+    }
+  }
+
+  private ask(kind: Kind, method: string, path: string, body?: object): Promise<unknown> {
+    const { workers, world } = this.options
+    return workers.ask(method, `/connectors/${world.name}-${kind}${path}`, body)
+  }
+}
