@@ -32,7 +32,7 @@ const KINDS: readonly ValueKind[] = [
   kind('varchar(30)', (draw) => pick(draw, WORDS)),
   kind('varchar(300) CHARACTER SET latin1', (draw) => pick(draw, ["'é'", "'plain'", "''"])),
   kind('char(12)', (draw) => pick(draw, ["'é€😀'", "'plain'", "''"]), { wider: 'varchar(30)' }),
-  kind('float', (draw) => pick(draw, ['1.5', '-0.25', '1024']), { wider: 'double' }),
+  kind('float', (draw) => pick(draw, ['1.5', '-0.25', '1000.5']), { wider: 'double' }),
   kind('double', (draw) => pick(draw, ['0.1', '1234567.89', '1e300', '-2.5']), {
     normal: (one) => String(Number(one)),
   }),

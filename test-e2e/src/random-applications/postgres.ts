@@ -23,7 +23,7 @@ const KINDS: readonly ValueKind[] = [
   kind('text', (draw) => (draw(12) === 0 ? large(draw) : pick(draw, WORDS))),
   kind('varchar(30)', (draw) => pick(draw, WORDS), { isKey: true, wider: 'text' }),
   kind('boolean', (draw) => pick(draw, ['true', 'false'])),
-  kind('real', (draw) => pick(draw, ['1.5', '-0.25', '1024']), { wider: 'double precision' }),
+  kind('real', (draw) => pick(draw, ['1.5', '-0.25', '1000.5']), { wider: 'double precision' }),
   kind('double precision', (draw) => pick(draw, ['0.1', '1234567.89', "'NaN'", "'Infinity'", '1e300', '-5e-324']), {
     normal: (one) => String(Number(one)),
   }),
