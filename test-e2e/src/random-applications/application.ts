@@ -202,7 +202,8 @@ export class Application {
   private async write(actor: Actor, table: Table): Promise<void> {
     const { draw } = this
     const what = draw(75)
-    const someIds = (): number[] => Array.from({ length: draw(16) === 0 ? 300 : 1 + draw(12) }, () => draw(IDS))
+    const someIds = (): number[] =>
+      Array.from({ length: draw(16) === 0 ? 300 : 1 + draw(12) }, () => draw(pick(draw, [12, IDS, IDS])))
     if (what < 25) await this.insert(actor, table, someIds())
     else if (what < 55) await this.update(actor, table)
     else if (what < 65) await this.sessions.run(actor, `DELETE FROM ${table.name} WHERE ${this.some()}`)
@@ -212,7 +213,8 @@ export class Application {
 
   private some(): string {
     const { draw } = this
-    if (draw(2) === 0) return `id = ${draw(IDS)}`
+    // A few rows change all the time, so that a write out of order shows.
+    if (draw(2) === 0) return pick(draw, [`id = ${draw(IDS)}`, `id < ${draw(12)}`])
     const by = 10 + draw(90)
     return `id < ${IDS} AND id % ${by} = ${draw(by)}`
   }

@@ -50,16 +50,18 @@ export class Connectors implements Surroundings {
   private readonly options: ConnectorsOptions
   /** In how many of a thousand ticks the operator gives an order. */
   private readonly orderShare: number
-  /** Without the list, the source also reads the copies that migrations fill. */
-  private readonly hasIncludeList: boolean
+  /** Drawn once. Without a list of tables, the source also reads the copies that migrations fill. */
+  private readonly lasting: Settings
   private creation: Promise<unknown> | null = null
   private away: Kind | null = null
   private isLoaded = false
 
   constructor(options: ConnectorsOptions) {
     this.options = options
-    this.orderShare = pick(options.draw, [0, 15, 50])
-    this.hasIncludeList = options.draw(2) === 0
+    const { draw, world } = options
+    this.orderShare = pick(draw, [0, 15, 50])
+    const list = { 'table.include.list': CAPTURED.map((table) => `${world.schema}.${table}`).join() }
+    this.lasting = { ...pick(draw, [list, {}]), ...pick(draw, world.dialect.sourceHabits) }
   }
 
   get situation(): string | null {
@@ -99,6 +101,14 @@ export class Connectors implements Surroundings {
   /** The status, offsets or config of both. */
   describe(what: 'status' | 'offsets' | 'config'): Promise<unknown[]> {
     return Promise.all(KINDS.map((kind) => this.ask(kind, 'GET', `/${what}`)))
+  }
+
+  /** The errors of the tasks that have failed. */
+  async failures(): Promise<readonly string[]> {
+    const states = (await this.describe('status')) as { name: string; tasks?: { trace?: string }[] }[]
+    return states.flatMap(({ name, tasks = [] }) =>
+      tasks.flatMap(({ trace }) => (trace === undefined ? [] : `failed ${name}: ${trace.split('\n')[0]}`)),
+    )
   }
 
   async delete(): Promise<void> {
@@ -142,12 +152,11 @@ export class Connectors implements Surroundings {
 
   private source(): Settings {
     const { world } = this.options
-    const tables = CAPTURED.map((table) => `${world.schema}.${table}`)
     return {
       ...world.source,
       'topic.prefix': world.name,
       'skipped.operations': 'none',
-      ...(this.hasIncludeList && { 'table.include.list': tables.join() }),
+      ...this.lasting,
       transforms: 'tree',
       'transforms.tree.type': 'RegexRouter',
       'transforms.tree.regex': `(.*)\\.${FILES}`,

@@ -80,6 +80,8 @@ export interface Migration {
 export interface Dialect {
   readonly kinds: readonly ValueKind[]
   readonly document: ValueKind
+  /** Settings of the source of which an application draws one. */
+  readonly sourceHabits: readonly Readonly<Record<string, string>>[]
   /** SQL for the folder with the data of the server. */
   readonly dataFolder: string
   /** Changes that a foreign key causes are in the log. */
@@ -98,6 +100,8 @@ export interface Dialect {
   createLike(copy: string, table: string): string
   /** Triggers that repeat the changes of a table in its copy, as those of pt-online-schema-change. */
   mirror(table: Table, copy: string): readonly string[]
+  /** Keeps others from writing the tables until the session ends. */
+  lock(tables: readonly string[]): string
   /** Puts a copy in the place of a table, and drops that. */
   cutOver(table: string, copy: string): readonly string[]
   /** Writes a logical message into the log. */

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from '@millrace/client'
-import { Application, CAPTURED } from './application.ts'
+import { Application, CAPTURED, WITH_TARGET } from './application.ts'
 import { differences } from './comparison.ts'
 import { Connectors, topicOf } from './connectors.ts'
 import { drawOf, type Draw, pick, type World } from './dialect.ts'
@@ -94,6 +94,16 @@ export class Life {
     })
   }
 
+  /** Locks the target, as a long migration does, so that the sink has records in hand. Resolves with what ends that. */
+  async stallSink(): Promise<() => Promise<void>> {
+    const { world } = this.options
+    const sql = await world.connect('target')
+    this.journal.write('-- the target is locked')
+    // The lock is given up if the sink is busy.
+    await sql.query(world.dialect.lock(WITH_TARGET)).catch(() => undefined)
+    return () => sql.close()
+  }
+
   /**
    * Waits until topics and target have what the source has. Returns the differences if they stay the same for `patienceMs`. That time is counted in looks, each with
    * an answer of a worker, so it passes more slowly on a busy machine.
@@ -104,13 +114,14 @@ export class Life {
     let last = { records: replay.records, found: '', look: 0 }
     for (let look = 0, due = 0; ; look++) {
       await sleep(LOOK_MS)
-      await this.connectors.describe('status')
+      const failures = await this.connectors.failures()
       const isLate = look >= MOST_PATIENCE * patience
       if (replay.records > last.records) [last, due] = [{ ...last, records: replay.records, look }, look + 1]
       if (look < due && !isLate) continue
       const found = await differences(this.options.world, sessions.tables.values(), replay)
       if (found.join() !== last.found) last = { ...last, found: found.join(), look }
-      if (found.length === 0 || isLate || look - last.look >= patience) return [...sessions.refused, ...found]
+      if (found.length === 0) return sessions.refused
+      if (isLate || look - last.look >= patience) return [...failures, ...sessions.refused, ...found]
       due = look + Math.min(MOST_LOOKS_BETWEEN, 2 + look - last.look)
     }
   }
@@ -137,7 +148,7 @@ export class Life {
     const { application, draw, options, replay } = this
     this.isStarted = true
     const swaps = draw(3) > 0 && (await application.beginCopies())
-    if (draw(3) === 0 && options.scale === 1) await options.world.delayCommit()
+    if (draw(2) === 0 && options.scale === 1) await options.world.delayCommit()
     this.connectors.create()
     await application.note()
     if (!swaps) return

@@ -70,7 +70,9 @@ export class Migrations {
 
   private column(table: Pick<Table, 'hasTarget'>, since: number): Column {
     const { dialect, draw } = this
-    return { name: this.nextName(table), kind: pick(draw, dialect.kinds), isNullable: draw(3) > 0, since }
+    const isNarrow = table.hasTarget && draw(2) === 0
+    const kinds = dialect.kinds.filter(({ wider }) => !isNarrow || wider !== undefined)
+    return { name: this.nextName(table), kind: pick(draw, kinds), isNullable: draw(3) > 0, since }
   }
 
   private nextName({ hasTarget }: Pick<Table, 'hasTarget'>): string {

@@ -70,6 +70,7 @@ const KINDS: readonly ValueKind[] = [
 const DIALECT: Dialect = {
   kinds: KINDS,
   document: documentKind('longtext', (column) => `sha2(${column}, 256)`),
+  sourceHabits: [{}, { 'snapshot.locking.mode': 'none' }],
   dataFolder: '@@datadir',
   logsCascades: false,
   hasTransactionalDdl: false,
@@ -90,6 +91,7 @@ const DIALECT: Dialect = {
   widen: (table, { name, isNullable }, type) =>
     `ALTER TABLE ${table} MODIFY ${name} ${type} ${isNullable ? 'NULL' : 'NOT NULL'}`,
   createLike: (copy, table) => `CREATE TABLE ${copy} LIKE ${table}`,
+  lock: (tables) => `LOCK TABLES ${tables.map((one) => `${one} WRITE`).join(', ')}`,
   mirror,
   cutOver: (table, copy) => [`RENAME TABLE ${table} TO _${table}_old, ${copy} TO ${table}`, `DROP TABLE _${table}_old`],
   place: ({ columns }, draw) => placeAmong(columns, draw),

@@ -2,17 +2,20 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 const ATTEMPTS = 600
 const PAUSE_MS = 500
+/** For attempts that each end with a timeout. */
+const LONGEST_MS = 900_000
 
 /** Tries until it succeeds. The bound counts attempts instead of time, so that it grows when the machine is busy. */
 export async function persist<T>(
   attempt: () => Promise<T>,
   isRetriable: (error: Error) => boolean = () => true,
 ): Promise<T> {
+  const endMs = Date.now() + LONGEST_MS
   for (let count = 1; ; count++) {
     try {
       return await attempt()
     } catch (error) {
-      if (count === ATTEMPTS || !isRetriable(error as Error)) throw error
+      if (count === ATTEMPTS || Date.now() > endMs || !isRetriable(error as Error)) throw error
     }
     await sleep(PAUSE_MS)
   }

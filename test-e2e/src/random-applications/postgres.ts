@@ -64,6 +64,7 @@ const KINDS: readonly ValueKind[] = [
 const DIALECT: Dialect = {
   kinds: KINDS,
   document: documentKind('text', (column) => `encode(sha256(convert_to(${column}, 'UTF8')), 'hex')`),
+  sourceHabits: [{}],
   dataFolder: "current_setting('data_directory')",
   logsCascades: true,
   hasTransactionalDdl: true,
@@ -86,6 +87,7 @@ const DIALECT: Dialect = {
     ].map(([from, to]) => `ALTER TABLE ${table} RENAME COLUMN ${from} TO ${to}`),
   widen: (table, { name }, type) => `ALTER TABLE ${table} ALTER COLUMN ${name} TYPE ${type}`,
   createLike: (copy, table) => `CREATE TABLE ${copy} (LIKE ${table} INCLUDING ALL)`,
+  lock: (tables) => `BEGIN; LOCK TABLE ${tables.join(', ')}`,
   mirror: () => [],
   cutOver: (table, copy) => [
     `DROP TABLE ${table}; ALTER TABLE ${copy} RENAME TO ${table}; ALTER INDEX ${copy}_pkey RENAME TO ${table}_pkey`,

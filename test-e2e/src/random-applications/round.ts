@@ -66,6 +66,7 @@ export interface Outcome {
 }
 
 const LONGEST_CALM_MS = 10_000
+const STALL_MS = 4_000
 
 /** Several applications at once, whose connectors share the workers. An application with a difference leaves the round. */
 export class Round {
@@ -148,12 +149,21 @@ export class Round {
       const worker = pick(draw, workers.processes)
       const tell = (text: string): void => this.lives.forEach(({ journal }) => journal.write(`-- ${text}`))
       tell(`${disturbance}: one begins${disturbance.endsWith('worker') ? `, of worker ${worker.id}` : ''}`)
-      if (disturbance === 'kills of a worker') await workers.kill(worker)
-      else if (disturbance === 'pauses of a worker') await workers.pause(worker, 5_000 + draw(10_000))
+      if (disturbance === 'kills of a worker') await this.amidWrites(() => workers.kill(worker))
+      else if (disturbance === 'pauses of a worker')
+        await this.amidWrites(() => workers.pause(worker, 5_000 + draw(10_000)))
       else await this.crashDatabase(this.lives)
       tell(`${disturbance}: it has ended`)
       counts.add(disturbance)
     }
+  }
+
+  /** Sinks are idle most of the time. So they are often held up until a worker has got its signal. */
+  private async amidWrites(signal: () => Promise<void>): Promise<void> {
+    if (this.draw(3) === 0) return signal()
+    const releases = await Promise.all(this.lives.map((life) => life.stallSink()))
+    await sleep(STALL_MS * this.stage.plan.scale)
+    await Promise.all([signal(), ...releases.map((release) => release())])
   }
 
   /** Kills the server once all applications are between two statements. */
