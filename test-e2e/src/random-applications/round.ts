@@ -82,7 +82,7 @@ export class Round {
     const { database } = stage.plan
     this.stage = stage
     this.draw = drawOf(seed, 'round')
-    this.isExact = this.draw(2) === 0
+    this.isExact = seed % 2 === 0
     this.serverSettings = database === 'postgres' ? null : drawServerSettings(database, this.draw)
   }
 
