@@ -158,6 +158,15 @@ describe.skipIf(!HAS_SERVERS)('a topic gets a truncation and the rows of the tab
     expect(await take(run, 1)).toBe('c4')
   })
 
+  it('that had another name among the changes which follow a repeated snapshot', async () => {
+    await using database = await createDatabase(server, ORDERS)
+    const settings = { ...TRUNCATIONS, ...LISTED, 'snapshot.mode': 'always' }
+    const statements = `INSERT INTO shop.orders VALUES (5); ALTER TABLE shop.orders RENAME TO away;
+      DELETE FROM shop.away WHERE id = 5; ALTER TABLE shop.away RENAME TO orders`
+    await using run = await restarted(await started(database, settings), database, statements, settings)
+    expect(await take(run, 4)).toBe('r1 c5 t r1')
+  })
+
   it('when it is published and granted, for a user who may only read; the status says what is missing', async () => {
     const user = `reader_${process.pid}`
     const rights = `CREATE ROLE ${user} LOGIN REPLICATION PASSWORD 'secret'; GRANT USAGE ON SCHEMA shop TO ${user};

@@ -77,7 +77,9 @@ export class LoggedTables {
     const { table, name } = description
     const { overlap } = this.parts
     const isRepeated = commitLsn < overlap.lsn
-    if (!isRepeated) this.topics.meet(id, name, description)
+    // Repeated changes end in the rows of the snapshot only if the topic gets all of them.
+    if (isRepeated) this.topics.leave(id, name)
+    else this.topics.meet(id, name, description)
     if (name === null) return table
     if (isRepeated && overlap.newTables.includes(id)) return null
     // The changes of a table that has taken a name are in the rows that follow the truncation. Without one, the topic needs each deletion.

@@ -88,6 +88,14 @@ export class TopicTables {
     else this.release(name)
   }
 
+  /** A table has a name now. Returns whether it had another one, whose topic misses its changes from here on. */
+  leave(id: number, name: string | null): boolean {
+    const before = this.names.get(id)
+    if (before === undefined || before === name) return false
+    if (this.entries.get(before)?.[0] === id) this.release(before)
+    return true
+  }
+
   /** The partitions that the topics do not know yet. */
   newPartitions(tables: readonly PresentTable[]): readonly number[] {
     return tables.flatMap(({ id, path, partitions }) => {
@@ -135,14 +143,6 @@ export class TopicTables {
     else if (table.partitions.some((one) => rules.filled.has(one))) this.set(name, [0])
     else if (isShrunk || known.length !== present.size) this.set(name, [id, ...table.partitions])
     return isShrunk && !rules.hasTruncations
-  }
-
-  /** A table has a name now. Returns whether it had another one, whose topic misses its changes from here on. */
-  private leave(id: number, name: string | null): boolean {
-    const before = this.names.get(id)
-    if (before === undefined || before === name) return false
-    if (this.entries.get(before)?.[0] === id) this.release(before)
-    return true
   }
 
   private release(name: string): void {
