@@ -68,7 +68,8 @@ async function readWindow(snapshot: IncrementalSnapshot, source: ChunkSource, co
       else snapshot.fill(id, chunk)
     }
   } catch (error) {
-    if (error instanceof TableLocked) await source.deleteSignal(`${id}-open`)
+    // This only keeps the table for signals small, and the user may lack the right. The next statement notices a lost connection.
+    if (error instanceof TableLocked) await source.deleteSignal(`${id}-open`).catch(() => undefined)
     throw error
   }
   if (config['incremental.snapshot.watermarking.strategy'] === 'insert_delete') return source.deleteSignal(`${id}-open`)

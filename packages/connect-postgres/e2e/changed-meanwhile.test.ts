@@ -69,14 +69,18 @@ describe.skipIf(!HAS_SERVERS)('a snapshot', () => {
 })
 
 it.skipIf(!HAS_SERVERS)(
-  'an incremental snapshot lets changes pass while its table is locked, and reads the rows later',
+  'an incremental snapshot lets changes pass while its table is locked, and reads the rows later, also without the right to delete signals',
   async () => {
+    const user = `signaller_${process.pid}`
     const tables = `CREATE TABLE signals (id varchar(42) PRIMARY KEY, type varchar(32), data text);
       CREATE TABLE large (id integer PRIMARY KEY); INSERT INTO large VALUES (1);
-      CREATE TABLE orders (id integer PRIMARY KEY)`
+      CREATE TABLE orders (id integer PRIMARY KEY); CREATE PUBLICATION dbz_publication FOR ALL TABLES;
+      CREATE ROLE ${user} LOGIN REPLICATION PASSWORD 'secret';
+      GRANT SELECT ON signals, large, orders TO ${user}; GRANT INSERT ON signals TO ${user}`
     await using database = await createDatabase(server, tables)
     const { sql, read, properties } = database
-    await using run = await read({ 'snapshot.mode': 'no_data', 'signal.data.collection': 'public.signals' })
+    const login = { 'database.user': user, 'database.password': 'secret' }
+    await using run = await read({ ...login, 'snapshot.mode': 'no_data', 'signal.data.collection': 'public.signals' })
     await commitUntil(run, () => run.told.statuses.at(-1)?.startsWith('reading changes') === true)
     // As ALTER TABLE does for as long as it copies the rows.
     const migration = await connectTo(server, properties['database.dbname'])
