@@ -43,6 +43,14 @@ export interface ClosedWindow extends Pick<Chunk, 'path' | 'events'> {
   readonly rows: readonly { readonly row: Row; readonly progress: SourceMap }[]
 }
 
+/** A row before and after a change. */
+interface ChangedRow {
+  readonly before: Row | null
+  readonly after: Row | null
+  /** The columns that the log has left out of a row, because the update has not changed them. */
+  readonly unavailableIn?: (row: Row) => readonly string[]
+}
+
 interface State {
   /** The first one is being read. */
   readonly tables: readonly WantedTable[]
@@ -150,19 +158,20 @@ export class IncrementalSnapshot {
   }
 
   /** A row was changed, or its table emptied. */
-  change(
-    path: Table['path'],
-    operation: Operation,
-    { before, after }: { readonly before: Row | null; readonly after: Row | null },
-  ): void {
+  change(path: Table['path'], operation: Operation, { before, after, unavailableIn }: ChangedRow): void {
     this.removals.written(path, after)
     const { window } = this
     if (window === null || !window.isOpen || !isSame(window.chunk.path, path)) return
     if (operation === 't') window.rows.clear()
-    for (const row of [before, after]) {
-      const name = row === null ? null : nameOf(row, window.chunk.identity)
-      if (name !== null) window.rows.delete(name)
-    }
+    const [former, name] = [before, after].map((row) => (row === null ? null : nameOf(row, window.chunk.identity)))
+    if (typeof former === 'string' && former !== name) window.rows.delete(former)
+    if (typeof name !== 'string' || after === null) return
+    const read = window.rows.get(name)
+    const lacking = unavailableIn?.(after) ?? []
+    if (read === undefined || lacking.length === 0 || operation !== 'u') return void window.rows.delete(name)
+    // Only the chunk has these values, so its row stays, with the newer values of the other columns.
+    const kept = Object.fromEntries(lacking.map((column) => [column, read.row[column]]))
+    window.rows.set(name, { key: read.key, row: { ...after, ...kept } })
   }
 
   /** A table may have other columns from now on. Rows that were read before are read again. */

@@ -279,3 +279,28 @@ it.skipIf(!HAS_SERVERS)('signals pause, resume and stop an incremental snapshot'
   expect(rows).toBeLessThan(5000)
   expect(await countTo(4)).toBe(0)
 })
+
+it.skipIf(!HAS_SERVERS)('an incremental snapshot has the large values of rows that are updated meanwhile', async () => {
+  await using database = await createDatabase(
+    server,
+    `${SIGNALS}; CREATE TABLE items (id integer PRIMARY KEY, views integer, body text);
+     ALTER TABLE items ALTER body SET STORAGE EXTERNAL;
+     INSERT INTO items SELECT n, 0, repeat('x', 9000) FROM generate_series(1, 4) AS n;
+     CREATE FUNCTION meanwhile() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+       UPDATE public.items SET views = 1 WHERE id < 4; UPDATE public.items SET body = 'short' WHERE id = 2;
+       DELETE FROM public.items WHERE id = 3; RETURN NEW; END $$;
+     CREATE TRIGGER meanwhile BEFORE INSERT ON signals FOR EACH ROW WHEN (NEW.type = 'snapshot-window-close')
+       EXECUTE FUNCTION meanwhile()`,
+  )
+  await using run = await database.read(SETTINGS)
+  await reading(run)
+  await signal(database, 'execute-snapshot', { 'data-collections': ['public.items'] })
+  const read: unknown[][] = []
+  while (read.at(-1)?.[0] !== 4)
+    for (const [operation, row] of (await take(run, 1)).map(changeOf))
+      if (operation === 'r') read.push([row?.['id'], row?.['views'], String(row?.['body']).length])
+  expect(read).toEqual([
+    [1, 1, 9000],
+    [4, 0, 9000],
+  ])
+})

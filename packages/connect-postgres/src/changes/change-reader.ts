@@ -307,11 +307,11 @@ export class ChangeReader {
     }
   }
 
-  private change({ path, events }: KnownTable, change: RowChange): void {
+  private change({ path, events, rows }: KnownTable, change: RowChange): void {
     const { moment, position } = this
     if (moment === null) return
     const { operation, before, after, lsn } = change
-    this.snapshot.change(path, operation, { before, after })
+    this.snapshot.change(path, operation, { before, after, unavailableIn: (row) => rows.unavailableIn(row) })
     const source = this.info.at(moment, { path, committed: position.committed, lsn, snapshot: 'false' })
     this.add(lsn, (place) => events.records({ operation, before, after, source, ...place }))
   }

@@ -50,6 +50,13 @@ export class RowReader {
     return row
   }
 
+  /** The columns for which a row from the log has the placeholder. */
+  unavailableIn(row: Row): readonly string[] {
+    return this.columns.flatMap((column) =>
+      column?.unavailable !== undefined && row[column.name] === column.unavailable ? [column.name] : [],
+    )
+  }
+
   /** Reads the columns of the replica identity. The log has null for all others, whose old values are not known. */
   identity(reader: ByteReader): Row {
     const row = this.logged(reader, null) as Record<string, unknown>
