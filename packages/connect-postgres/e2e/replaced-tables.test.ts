@@ -224,4 +224,7 @@ it.skipIf(!HAS_SERVERS)('the topic of a partitioned table follows partitions tha
   expect(await take(run, 5)).toBe('t r1 r2 r3 r4')
   await sql.query('ALTER TABLE shop.orders DETACH PARTITION shop.p1')
   expect(await take(run, 4)).toBe('t r2 r3 r4')
+  await sql.query(`ALTER TABLE shop.orders DETACH PARTITION shop.copy; DELETE FROM shop.copy WHERE id = 2;
+    ALTER TABLE shop.orders ATTACH PARTITION shop.copy FOR VALUES IN (2, 3)`)
+  expect(await take(run, 3)).toBe('t r3 r4')
 })

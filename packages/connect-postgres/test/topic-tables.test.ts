@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import type { PresentTable } from '../src/tables/present-tables.ts'
 import { keyOf, TopicTables } from '../src/tables/topic-tables.ts'
 
-const RULES = { filled: new Set<number>(), hasTruncations: false }
+const RULES = { filled: new Set<string>(), hasTruncations: false }
 
 function table(name: string, id: number, more: Partial<PresentTable> = {}): PresentTable {
   const flags = { isPartitioned: false, isPublished: true, hasIdentity: true, isMoved: false }
@@ -10,14 +10,14 @@ function table(name: string, id: number, more: Partial<PresentTable> = {}): Pres
 }
 
 it('an offset says which table each topic follows, which it has followed, and which lacks rows', () => {
-  const topics = new TopicTables('{"s.a":[1],"s.b":[2],"s.p":[3,4]}')
-  topics.compare([table('a', 1), table('b', 7), table('c', 2), table('p', 3, { partitions: [4, 5] })], RULES)
-  expect(JSON.parse(topics.text)).toEqual({ 's.a': [1], 's.b': [-2], 's.c': [0], 's.p': [3, 4, 5] })
+  const topics = new TopicTables('{"s.a":[1],"s.b":[2],"s.p":[3,"4.8"]}')
+  topics.compare([table('a', 1), table('b', 7), table('c', 2), table('p', 3, { partitions: ['4.8', '5.9'] })], RULES)
+  expect(JSON.parse(topics.text)).toEqual({ 's.a': [1], 's.b': [-2], 's.c': [0], 's.p': [3, '4.8', '5.9'] })
 })
 
 it('a partition that goes is reported once if there are no truncations', () => {
-  const topics = new TopicTables('{"s.p":[3,4,5]}')
-  const tables = [table('p', 3, { partitions: [5] })]
+  const topics = new TopicTables('{"s.p":[3,"4.8","5.9"]}')
+  const tables = [table('p', 3, { partitions: ['5.9'] })]
   expect([topics.compare(tables, RULES), topics.compare(tables, RULES)]).toEqual([['s.p'], []])
   expect(topics.lacksRows('s.p')).toBe(false)
 })

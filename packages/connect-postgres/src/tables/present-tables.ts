@@ -1,7 +1,6 @@
 import type { Client } from 'pg'
 import { quick } from '../server/connection.ts'
 import { IS_USER_TABLE } from './catalog.ts'
-import { leavesOf } from './published-tables.ts'
 import { HAS_IDENTITY } from './replica-identity.ts'
 
 /** A table as the catalog has it. */
@@ -16,8 +15,17 @@ export interface PresentTable {
   /** It was lately renamed, moved or attached, so it may have rows that the log does not have under its name. */
   readonly isMoved: boolean
   /** The partitions whose changes are published under its name. */
-  readonly partitions: readonly number[]
+  readonly partitions: readonly Partition[]
 }
+
+/** The id of a partition and the transactions that have attached it, such as `16390.812`. One that is attached again is another one: it may have changed meanwhile. */
+export type Partition = string
+
+const PARTITIONS = (id: string): string => `WITH RECURSIVE tree (id, attached) AS (
+    SELECT inhrelid, xmin::text FROM pg_inherits WHERE inhparent = ${id}
+    UNION SELECT inhrelid, attached || '.' || pg_inherits.xmin::text FROM pg_inherits JOIN tree ON inhparent = id)
+  SELECT id || '.' || attached AS partition FROM tree JOIN pg_class leaf ON leaf.oid = id
+  WHERE leaf.relispartition AND leaf.relkind = 'r' ORDER BY id`
 
 /** Whether a row of the catalog may have been written after the position of the slot `$1`. */
 const IS_RECENT = (row: string): string =>
@@ -42,7 +50,7 @@ const TABLES = `
   SELECT c.oid AS id, ARRAY[nspname, relname]::text[] AS path, relkind = 'p' AS "isPartitioned",
     (nspname, relname) IN (SELECT schemaname, tablename FROM pg_publication_tables WHERE pubname = ANY ($2)) AS "isPublished",
     ${HAS_IDENTITY('c')} AS "hasIdentity", ${IS_MOVED} AS "isMoved",
-    CASE relkind WHEN 'p' THEN ARRAY(${leavesOf('c.oid')}) ELSE '{}' END AS partitions
+    CASE relkind WHEN 'p' THEN ARRAY(${PARTITIONS('c.oid')}) ELSE '{}' END AS partitions
   ${FROM} WHERE relkind IN ('r', 'p') AND ${IS_USER_TABLE} ORDER BY nspname, relname`
 
 /** All tables of the database. */
@@ -65,17 +73,18 @@ export async function wasMovedTo(
 }
 
 /** Those of some partitions that were tables of their own before, and are not empty. */
-export async function filledPartitions(sql: Client, ids: readonly number[]): Promise<ReadonlySet<number>> {
-  if (ids.length === 0) return new Set()
+export async function filledPartitions(sql: Client, partitions: readonly Partition[]): Promise<ReadonlySet<Partition>> {
+  if (partitions.length === 0) return new Set()
   // A partition of a table that is attached as a whole is older than its place in the tree, too.
-  const text = `SELECT leaf AS id FROM unnest($1::oid[]) AS leaf WHERE pg_relation_size(leaf) > 0 AND EXISTS
+  const text = `SELECT partition FROM unnest($1::text[]) AS partition, CAST(split_part(partition, '.', 1) AS oid) AS leaf
+    WHERE pg_relation_size(leaf) > 0 AND EXISTS
     (SELECT 1 ${FROM} WHERE c.oid IN (SELECT relid FROM pg_partition_ancestors(leaf)) AND relispartition AND ${WAS_ATTACHED})`
-  const { rows } = await sql.query<{ id: number }>(quick(text, [ids]))
-  return new Set(rows.map(({ id }) => id))
+  const { rows } = await sql.query<{ partition: Partition }>(quick(text, [partitions]))
+  return new Set(rows.map(({ partition }) => partition))
 }
 
 /** The partitions of a table, as the connection sees them. */
-export async function partitionsOf(sql: Client, id: number): Promise<readonly number[]> {
-  const { rows } = await sql.query<{ id: number }>(quick(leavesOf('$1::oid'), [id]))
-  return rows.map((row) => row.id)
+export async function partitionsOf(sql: Client, id: number): Promise<readonly Partition[]> {
+  const { rows } = await sql.query<{ partition: Partition }>(quick(PARTITIONS('$1::oid'), [id]))
+  return rows.map(({ partition }) => partition)
 }

@@ -1,5 +1,5 @@
 import { deflateSync, inflateSync } from 'node:zlib'
-import type { PresentTable } from './present-tables.ts'
+import type { Partition, PresentTable } from './present-tables.ts'
 
 type Path = readonly [string, string]
 export type NamedTable = Pick<PresentTable, 'id' | 'path' | 'partitions'>
@@ -13,7 +13,7 @@ export type NamedTable = Pick<PresentTable, 'id' | 'path' | 'partitions'>
  * | `[-id]` | it has rows of this table, which it follows no longer |
  * | `[0]` | it lacks rows, and has none that are wrong |
  */
-type Entry = readonly [number, ...number[]]
+type Entry = readonly [number, ...Partition[]]
 
 /** So many names are remembered that have no table any more. */
 const MOST_GONE = 1_000
@@ -97,7 +97,7 @@ export class TopicTables {
   }
 
   /** The partitions that the topics do not know yet. */
-  newPartitions(tables: readonly PresentTable[]): readonly number[] {
+  newPartitions(tables: readonly PresentTable[]): readonly Partition[] {
     return tables.flatMap(({ id, path, partitions }) => {
       const entry = partitions.length === 0 ? undefined : this.entries.get(keyOf(path))
       if (entry?.[0] !== id) return []
@@ -166,7 +166,7 @@ export class TopicTables {
 
 export interface PartitionRules {
   /** New partitions that have brought rows. */
-  readonly filled: ReadonlySet<number>
+  readonly filled: ReadonlySet<Partition>
   /** Only a truncation can take the rows of a partition out of a topic. */
   readonly hasTruncations: boolean
 }
