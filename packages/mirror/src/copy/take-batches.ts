@@ -31,8 +31,6 @@ export interface TakenBatches {
   readonly nextEpoch: number | null
 }
 
-export { COPIED_IDS }
-
 /** A gap holds its length in 32 bits. */
 const LONGEST_GAP = 2 ** 31 - 1
 

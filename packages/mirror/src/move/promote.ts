@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { COPIED_IDS } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import type { Clusters } from '../clusters.ts'
-import { COPIED_IDS } from '../copy/take-batches.ts'
 import { tryCopyAccess } from '../follow/access.ts'
 import { copyLastOffsets, copyOffsets, unlistedGroups } from '../follow/groups.ts'
 import { copySettings } from '../follow/settings.ts'

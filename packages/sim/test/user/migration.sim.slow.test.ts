@@ -1,7 +1,7 @@
 import { describe, expect, inject, it } from 'vitest'
 import { runSeed } from '../../src/run/run.ts'
 
-const ALL_TRAPS = [1, 2, 3, 4, 5, 6, 7]
+const ALL_TRAPS = [8, 7, 1, 2, 3, 4, 5, 6, 9, 10, 11, 12]
 const ELECTION = 2
 
 describe('a cluster that copies a topic', () => {
