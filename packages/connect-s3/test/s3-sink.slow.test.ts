@@ -169,6 +169,35 @@ describe('the S3 sink', () => {
     expect(server.keys.map((key) => server.text(key).trim())).toEqual(expected)
   })
 
+  it.each([
+    [
+      'have the same version, as change events before and after a new column',
+      'BACKWARD',
+      { name: 'Order', version: 2 },
+    ],
+    ['have the same version, as change events before and after a new column', 'FORWARD', { name: 'Order', version: 2 }],
+    ['are of different kinds of records', 'BACKWARD', { name: 'Refund', version: 1 }],
+  ])('loses no field when schemas %s: %s', async (_, compatibility, other) => {
+    await using run = await runSink(s3Sink, config({ 'schema.compatibility': compatibility, 'flush.size': '2' }))
+    const record = (about: object, value: object) => {
+      const fields = Object.keys(value).map((name) => ({ name, schema: { type: 'int32' } as const }))
+      return { topic: 'orders', value: { schema: { type: 'struct', ...about, fields } as const, value } }
+    }
+    await run.put([record({ name: 'Order', version: 2 }, { a: 1 }), record(other, { a: 2, b: 3 })])
+    await expect.poll(() => run.flush()).toMatchObject([{ offset: 2 }])
+    expect(server.keys.map((key) => server.text(key))).toEqual(['{"a":1}\n', '{"a":2,"b":3}\n'])
+  })
+
+  it('does not write microseconds into a field that has milliseconds in another version', async () => {
+    await using run = await runSink(s3Sink, config({ 'schema.compatibility': 'FORWARD' }))
+    const record = (version: number, name: string, at: number) => {
+      const schema: Schema = { type: 'struct', version, fields: [{ name: 'at', schema: { type: 'int64', name } }] }
+      return { topic: 'orders', value: { schema, value: { at } } }
+    }
+    await run.put([record(1, 'io.debezium.time.Timestamp', 1), record(2, 'io.debezium.time.MicroTimestamp', 1000)])
+    expect(run.rejected.map(({ error }) => error.message)).toEqual([expect.stringContaining('MicroTimestamp')])
+  })
+
   it('hands over records that cannot be stored, and goes on', async () => {
     await using run = await runSink(s3Sink, config({ 'format.class': 'ParquetFormat' }))
     const schema = { type: 'struct', fields: [{ name: 'a', schema: { type: 'int8' } }] } as const
@@ -274,6 +303,19 @@ describe('the S3 sink', () => {
     await waiting
     expect(await second.close()).toEqual([{ topic: 'orders', partition: 0, offset: 1 }])
   })
+
+  it.each<Properties>([{ 'format.class': 'ByteArrayFormat' }, { 's3.compression.type': 'gzip' }])(
+    'leaves the unfinished uploads of a sink alone that stores the topic with %j',
+    async (other) => {
+      const own = config({ 'flush.size': '1000', 's3.part.size': String(5 << 20) })
+      await using first = await runSink(s3Sink, own)
+      await first.put([{ topic: 'orders', value: { schema: null, value: 'x'.repeat(6 << 20) } }])
+      await expect.poll(() => [...server.uploads.values()][0]?.parts.size).toBe(1)
+      await using second = await runSink(s3Sink, { ...own, ...other })
+      await second.put([{ topic: 'orders', value: { schema: null, value: 'x' } }])
+      expect(await first.close()).toEqual([{ topic: 'orders', partition: 0, offset: 1 }])
+    },
+  )
 
   it('sends all parts of an object but the last one with the same size, also when memory is short', async () => {
     const own = config({ 'flush.size': '1000' })

@@ -260,6 +260,26 @@ describe('the S3 source', () => {
     ])
   })
 
+  it('reads enums, JSON and unsigned numbers of Parquet as values that fit their schemas', async () => {
+    const column = { repetition_type: 'REQUIRED', type: 'BYTE_ARRAY' } as const
+    const schema: SchemaElement[] = [
+      { name: 'schema', num_children: 3 },
+      { name: 'state', ...column, converted_type: 'ENUM' },
+      { name: 'extra', ...column, converted_type: 'JSON' },
+      { name: 'count', ...column, type: 'INT32', converted_type: 'UINT_32' },
+    ]
+    const columnData = [
+      { name: 'state', data: [Buffer.from('PAID')] },
+      { name: 'extra', data: [{ a: 1 }] },
+      { name: 'count', data: [4_000_000_000] },
+    ]
+    server.put('in/a.parquet', Buffer.from(parquetWriteBuffer({ schema, columnData })))
+    await using run = await runSource(s3Source, generic('.*'))
+    const records = await run.take(1)
+    expect(values(records)).toEqual([{ state: 'PAID', extra: '{"a":1}', count: 4_000_000_000 }])
+    expect(records[0]?.value.schema?.fields?.map((one) => one.schema.type)).toEqual(['string', 'string', 'int64'])
+  })
+
   it('reads the lists of older writers of Parquet, which have the items in different places', async () => {
     const list = { repetition_type: 'OPTIONAL', converted_type: 'LIST', num_children: 1 } as const
     const number = (name: string) => ({ name, type: 'INT32', repetition_type: 'REQUIRED' }) as const

@@ -12,6 +12,8 @@ export interface Leftovers {
   readonly client: S3Client
   readonly config: SinkConfig
   readonly log: Logger
+  /** How the names of its objects end, such as `.keys.avro`. Another sink may store the same topic in another format. */
+  readonly endings: readonly string[]
 }
 
 /**
@@ -20,13 +22,13 @@ export interface Leftovers {
  */
 export async function removeLeftovers(
   partitions: readonly TopicPartition[],
-  { client, config, log }: Leftovers,
+  { client, config, log, endings }: Leftovers,
 ): Promise<void> {
   const { 's3.bucket.name': Bucket, 'directory.delim': slash, 'file.delim': plus } = config
   const own = new Set(partitions.map(({ topic, partition }) => topic + plus + partition))
   for await (const { Key = '', UploadId } of uploadsOf(client, config)) {
     const name = Key.slice(Key.lastIndexOf(slash) + slash.length)
-    if (!own.has(name.slice(0, name.lastIndexOf(plus)))) continue
+    if (!own.has(name.slice(0, name.lastIndexOf(plus))) || !endings.some((one) => name.endsWith(one))) continue
     await client.send(new AbortMultipartUploadCommand({ Bucket, Key, UploadId }))
     log.info({ key: Key }, 'unfinished upload of an earlier task removed')
   }

@@ -226,8 +226,10 @@ class S3SinkTask implements SinkTask<SinkConfig> {
   private async clean(): Promise<void> {
     const { client, opened } = this
     if (client === null || opened.size === 0) return
+    const { format, beside } = this.parts
+    const endings = [format.extension, ...beside.map((part) => part.suffix + part.format.extension)]
     try {
-      await removeLeftovers([...opened], { client, config: this.context.config, log: this.context.log })
+      await removeLeftovers([...opened], { client, config: this.context.config, log: this.context.log, endings })
     } catch (error) {
       if (isTemporary(error)) throw retriable(`S3 cannot be reached: ${reasonOf(error)}`)
       // The rights for this are not needed for anything else.

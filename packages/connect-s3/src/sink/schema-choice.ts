@@ -24,7 +24,9 @@ export class KnownSchemas {
 export function fits(own: Schema, current: Schema, compatibility: Compatibility): boolean {
   if (own === current) return true
   if (compatibility === 'NONE' || own.version === undefined || current.version === undefined) return false
-  return compatibility === 'FORWARD' ? own.version >= current.version : own.version <= current.version
+  // Only different versions of one schema have an order. Change events keep their version when a column is added.
+  if (own.name !== current.name) return false
+  return compatibility === 'FORWARD' ? own.version > current.version : own.version < current.version
 }
 
 /** The value in another version of its schema: new fields get their defaults, and missing ones are left out. Throws if that is impossible. */
@@ -38,6 +40,9 @@ export function projected({ schema, value }: Data, to: Schema): unknown {
   if (schema === null || schema === to) return value
   if (schema.type !== to.type && !isWider(to.type, schema.type))
     throw new Error(`the versions of its schema have different types, ${schema.type} and ${to.type}`)
+  // The name of a number tells its unit, such as milliseconds.
+  if (NUMBERS.includes(to.type) && schema.name !== undefined && to.name !== undefined && schema.name !== to.name)
+    throw new Error(`the versions of its schema have different types, ${schema.name} and ${to.name}`)
   if (to.type === 'struct') return projectedStruct(schema, value as Readonly<Record<string, unknown>>, to)
   const [from, items] = [schema.values as Schema, to.values as Schema]
   if (to.type === 'array') return (value as unknown[]).map((one) => projected({ schema: from, value: one }, items))

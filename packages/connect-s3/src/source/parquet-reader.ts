@@ -109,6 +109,9 @@ function withUsualForms(metadata: FileMetaData): FileMetaData {
     const { logical_type: __, ...plain } = rest
     // Shapes stay the bytes that they are, which other programs read as WKB. So do variants, whose parts can contain each other.
     if (SHAPES.includes(element.logical_type?.type ?? '')) return plain
+    // The library would leave enums as bytes, and parse JSON.
+    if (OTHER_TEXTS.includes(element.converted_type ?? element.logical_type?.type ?? ''))
+      return { ...plain, converted_type: 'UTF8' }
     if (isMap(element)) return { ...rest, converted_type: 'MAP' }
     if (!isList(element)) return element
     const item = metadata.schema[at + 1]
@@ -120,6 +123,7 @@ function withUsualForms(metadata: FileMetaData): FileMetaData {
 }
 
 const SHAPES = ['GEOMETRY', 'GEOGRAPHY', 'VARIANT']
+const OTHER_TEXTS = ['ENUM', 'JSON']
 
 function isList({ converted_type, logical_type }: SchemaElement): boolean {
   return converted_type === 'LIST' || logical_type?.type === 'LIST'
@@ -161,7 +165,7 @@ const LEAVES: Readonly<Record<string, SchemaType>> = {
   BYTE_ARRAY: 'bytes',
   FIXED_LEN_BYTE_ARRAY: 'bytes',
 }
-const TEXTS = ['UTF8', 'ENUM', 'JSON', 'STRING', 'UUID']
+const TEXTS = ['UTF8', 'STRING', 'UUID']
 
 /** Something that is repeated without being marked as a list is one, too. */
 function schemaOf(tree: SchemaTree): Schema {
@@ -192,6 +196,7 @@ function leafOf({ type = 'BYTE_ARRAY', converted_type, logical_type, scale }: Sc
   if (scale !== undefined) return { type: 'bytes', name: DECIMAL, version: 1, parameters: { scale: String(scale) } }
   const kind = converted_type ?? logical_type?.type ?? ''
   if (TEXTS.includes(kind)) return { type: 'string' }
+  if (kind === 'UINT_32') return { type: 'int64' }
   if (kind === 'FLOAT16') return { type: 'float32' }
   const unit = logical_type?.type === 'TIMESTAMP' ? `_${logical_type.unit}` : ''
   const name = type === 'INT96' ? NANOS : LOGICAL[logical_type?.type === 'TIMESTAMP' ? `TIMESTAMP${unit}` : kind]
