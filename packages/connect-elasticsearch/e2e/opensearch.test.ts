@@ -256,4 +256,38 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
     await putting
     expect(await documents('closed')).toEqual({ a: { n: 1 }, b: { n: 2 } })
   })
+
+  it('waits while an alias has no write index, and does not take its documents for malformed', async () => {
+    for (const index of ['blue', 'green']) await ask('PUT', `/${index}`, { aliases: { colors: {} } })
+    await using sink = await run({ 'behavior.on.malformed.documents': 'warn' })
+    const putting = sink.put([record('colors', 'a', { n: 1 })])
+    await expect.poll(() => sink.told.statuses.join()).toContain('no write index')
+    await ask('DELETE', '/blue')
+    await putting
+    expect(await documents('green')).toEqual({ a: { n: 1 } })
+  })
+
+  it('waits while the pipeline of an index is missing, and does not take its documents for malformed', async () => {
+    await ask('PUT', '/piped', { settings: { default_pipeline: 'later' } })
+    await using sink = await run({ 'behavior.on.malformed.documents': 'warn' })
+    const putting = sink.put([record('piped', 'a', { n: 1 })])
+    await expect.poll(() => sink.told.statuses.join()).toContain('pipeline with id')
+    await ask('PUT', '/_ingest/pipeline/later', { processors: [] })
+    await putting
+    expect(await documents('piped')).toEqual({ a: { n: 1 } })
+  })
+
+  it('defines the fields of a schema that came while the index was read-only', async () => {
+    await ask('PUT', '/frozen')
+    await ask('PUT', '/frozen/_settings', { 'index.blocks.read_only': true })
+    await using sink = await run()
+    const schema: Schema = { type: 'struct', fields: [{ name: 'price', schema: { type: 'float64' } }] }
+    const putting = sink.put([{ topic: 'frozen', key: plain('a'), value: { schema, value: { price: 1 } } }])
+    await expect.poll(() => sink.told.statuses.join()).toContain('cluster_block_exception')
+    await ask('PUT', '/frozen/_settings', { 'index.blocks.read_only': false })
+    await putting
+    expect(await ask('GET', '/frozen/_mapping')).toMatchObject({
+      frozen: { mappings: { properties: { price: { type: 'double' } } } },
+    })
+  })
 })

@@ -31,6 +31,8 @@ type Line = readonly [change: Change, text: string]
 const STORED: Outcome = { kind: 'stored' }
 /** States of an index that pass. They say nothing about the document, although a closed index has the status of a malformed one. */
 const OF_INDEX = /^(cluster_block|index_not_found|index_closed)/
+/** More of them, which only their reasons tell from the faults of a document. */
+const OF_SETUP = /^(no write index is defined for|pipeline with id \[.*\] does not exist)/
 
 /** Writes changes of different documents with the bulk API. */
 export class BulkWriter {
@@ -148,7 +150,7 @@ function outcomeOf({ action, target, id }: Change, { status, error }: Item): Out
     return { kind: 'outdated', version: Number(/current version \[(\d+)\]/.exec(error.reason)?.[1] ?? 0) }
   const reason = [error.reason, error.caused_by?.reason].filter((one) => one !== undefined).join(': ')
   const text = `document ${id} of ${target.name}: ${error.type}: ${reason}`
-  if (status === 429 || status >= 500 || status === 409 || OF_INDEX.test(error.type))
+  if (status === 429 || status >= 500 || status === 409 || OF_INDEX.test(error.type) || OF_SETUP.test(error.reason))
     return { kind: 'busy', error: new ClusterBusyError(text) }
   if (status === 400) return { kind: 'refused', error: new Error(text) }
   throw new Error(text)

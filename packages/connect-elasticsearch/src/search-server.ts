@@ -98,7 +98,10 @@ export class SearchServer {
     const text = await textOf(response)
     const status = response.statusCode ?? 0
     if (BUSY.has(status)) throw new Error(`status ${status}, ${text.slice(0, 300)}`)
-    return { status, body: jsonOf(text) }
+    const answer = { status, body: jsonOf(text) }
+    // A blocked index has the status of a missing right, but it passes.
+    if (status === 403 && text.includes('cluster_block_exception')) throw new Error(reasonOf(answer))
+    return answer
   }
 }
 
