@@ -42,11 +42,12 @@ class FileSinkTask implements SinkTask<ConfigOf<typeof CONFIG>> {
 }
 
 function lineOf(value: unknown): string {
-  return typeof value === 'string' ? value : JSON.stringify(value, withLongNumbers)
+  return typeof value === 'string' ? value : JSON.stringify(value, exactly)
 }
 
-/** Numbers of 64 bits keep all their digits. */
-function withLongNumbers(_: string, value: unknown): unknown {
+/** Numbers of 64 bits keep all their digits, and maps their entries. */
+function exactly(_: string, value: unknown): unknown {
+  if (value instanceof Map) return Object.fromEntries(value as Map<string, unknown>)
   return typeof value === 'bigint' ? (JSON as ExactJson).rawJSON(String(value)) : value
 }
 

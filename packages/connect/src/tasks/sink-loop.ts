@@ -144,7 +144,9 @@ export class SinkLoop<Config> {
     if (offsets.length === 0) return
     try {
       await this.consumer.commit(offsets)
-      this.delivery.committed(offsets)
+      // The same can happen during the commit.
+      const isReplaced = (key: string): boolean => this.sources.has(key) && this.sources.get(key) !== sources.get(key)
+      this.delivery.committed(offsets.filter((one) => !isReplaced(placeKey(one))))
     } catch (error) {
       // The group is changing, or its coordinator is away. What is not committed by then is read again.
       this.parts.context.log.warn({ error }, 'offsets cannot be committed now')
