@@ -11,6 +11,9 @@ import {
   simWorld,
 } from '@millrace/virtual-world'
 
+/** The user as whom nodes read the source of their copies. */
+export const READER = { type: 'User', name: 'migration' }
+
 /** A machine. It outlives the processes on it. */
 export interface Machine {
   readonly id: number
@@ -91,8 +94,9 @@ export class SimNode {
       fatal: (code, cause) => this.died(life, { how: 'fatal', code, cause }),
     })
     let node: Node | null = null
-    // A simulated cluster that copies topics copies its own.
-    const openSource = async (): Promise<Client> => (await (node as Node).openCluster()).client()
+    // A simulated cluster that copies topics copies its own, as a user to whom quotas apply.
+    const openSource = async (): Promise<Client> =>
+      (await (node as Node).openCluster()).clientAs({ principal: READER, host })
     const isCopying = config.properties.has('migration.source.config')
     startNode(this.watcher.spawned(this, life, world), config, isCopying ? { openSource } : {}).then(
       (running) => {

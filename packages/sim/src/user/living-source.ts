@@ -1,4 +1,5 @@
 import { movedTopics, verifyMove } from '@millrace/mirror'
+import { READER } from '../run/sim-node.ts'
 import { broken, LOOKED_MS, type Move } from './move.ts'
 import type { Habit } from './move-plan.ts'
 
@@ -179,8 +180,9 @@ class Story {
   /** The quota is for each client: the brokers' readers of the source, the commands, and the consumers of both sides. */
   throttle(bytesPerSecond: number | null): Promise<void> {
     const { move } = this
-    const quota = { entity: { user: 'ANONYMOUS' }, quotas: { consumer_byte_rate: bytesPerSecond } }
-    return move.repeat('the quota is set', () => move.client.admin.quotas.alter([quota]))
+    const quota = { quotas: { consumer_byte_rate: bytesPerSecond } }
+    const changes = ['ANONYMOUS', READER.name].map((user) => ({ ...quota, entity: { user } }))
+    return move.repeat('the quota is set', () => move.client.admin.quotas.alter(changes))
   }
 
   /** Only the leader of one partition of the source compacts, so the next one has more records. */
