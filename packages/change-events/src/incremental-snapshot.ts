@@ -180,6 +180,12 @@ export class IncrementalSnapshot {
     if (this.window !== null && isSame(this.window.chunk.path, path)) this.window = null
   }
 
+  /** A table may have other columns and other rows from now on. */
+  replaced(path: Table['path']): void {
+    this.removals.replaced(path)
+    this.altered(path)
+  }
+
   private follow(signal: Signal, known: readonly string[]): ClosedWindow | null {
     switch (signal.type) {
       case 'execute-snapshot':

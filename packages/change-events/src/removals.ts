@@ -86,6 +86,11 @@ export class Removals {
   altered(path: Table['path']): void {
     if (this.watch?.table === path.join('.')) this.watch.described = null
   }
+
+  /** Another table may have the name now. Its rows are not in the log, so nobody knows which keys it has. */
+  replaced(path: Table['path']): void {
+    if (this.watch?.table === path.join('.')) this.watch = null
+  }
 }
 
 /** Keys that differ may get the same name, which only keeps a key. Equal keys never get different ones. */

@@ -47,6 +47,12 @@ describe('the removal of surplus keys', () => {
     expect(removed([1])).toEqual([])
   })
 
+  it('does nothing after another table has taken the name, whose rows the log does not have', async () => {
+    snapshot.replaced(table.path)
+    await snapshot.removals.prepare(async () => ({ table, events: events.table(table) }))
+    expect(removed([1])).toEqual([])
+  })
+
   it('does nothing after the end of the watch', () => {
     snapshot.signal({ id: 'end', type: 'end-watch', data: '{"watch":"one"}' }, [])
     expect(removed([1])).toEqual([])

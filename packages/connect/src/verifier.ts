@@ -86,6 +86,8 @@ export interface SinkVerifier {
   changesOf(record: SinkRecord): readonly SinkChange[] | Promise<readonly SinkChange[]>
   /** All rows of a table that `changesOf` has named, in key ranges. */
   rows(table: string): AsyncIterable<readonly KeyedRow[]>
+  /** Why a table may rightly differ from what the records so far have built; null if it may not. */
+  doubtOf?(table: string): string | null
   close(): Promise<void>
 }
 

@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import type { ConsumedRecord } from '@millrace/client'
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
@@ -41,6 +42,12 @@ function findings({ tables }: Report): readonly string[] {
     ...namesOf(differences),
     ...unverified.map(({ reason }) => reason),
   ])
+}
+
+async function recordsOf(topic: string): Promise<readonly ConsumedRecord[]> {
+  const records: ConsumedRecord[] = []
+  for await (const record of scene.client.consumer({ assign: [{ topic }], until: 'end' })) records.push(record)
+  return records
 }
 
 async function run(...statements: readonly string[]): Promise<void> {
@@ -151,6 +158,71 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
     await deleteConnectors()
   })
 
+  it.runIf(name === 'mysql')('waits for a commit that is logged but not visible, also without GTIDs', async () => {
+    await run(
+      ...['ON_PERMISSIVE', 'OFF_PERMISSIVE', 'OFF'].map((mode) => `SET GLOBAL gtid_mode = ${mode}`),
+      "INSTALL PLUGIN rpl_semi_sync_source SONAME 'semisync_source.so'",
+      'CREATE TABLE delayed_rows (id int PRIMARY KEY)',
+    )
+    const source = await scene.capture('delayed_rows')
+    const writer = await connect(name, scene.server)
+    onTestFinished(() => writer.close())
+    await run('SET GLOBAL rpl_semi_sync_source_timeout = 600000, GLOBAL rpl_semi_sync_source_enabled = ON')
+    const inserted = writer.query('INSERT INTO delayed_rows VALUES (1)')
+    await expect.poll(() => recordsOf(scene.topicOf('delayed_rows'))).toHaveLength(1)
+    const report = await verified(source, 'timeout=2').finally(() =>
+      run('SET GLOBAL rpl_semi_sync_source_enabled = OFF'),
+    )
+    await inserted
+    expect(findings(report)).toEqual([expect.stringContaining('nothing has moved')])
+    expect(findings(await verified(source))).toEqual([])
+    await deleteConnectors()
+  })
+
+  describe.runIf(isPostgres)('a sink whose table has a second unique index', () => {
+    let sink: string
+    const isEqual = () => expect.poll(async () => findings(await verified(sink, 'timeout=5'))).toEqual([])
+    beforeAll(async () => {
+      for (const table of ['users', 'users_copy'])
+        await run(`CREATE TABLE ${table} (id int PRIMARY KEY, mail text UNIQUE)`)
+      const source = await scene.capture('users')
+      await run("INSERT INTO users VALUES (1, 'a')", "UPDATE users SET mail = 'b'", "INSERT INTO users VALUES (2, 'a')")
+      // A verification waits for its connector.
+      await verified(source)
+      sink = await scene.copy('users', { 'batch.size': '1' })
+      await verified(sink)
+    })
+    afterAll(deleteConnectors)
+
+    it('is not called different while its source repeats changes that it leaves out', async () => {
+      const topic = scene.topicOf('users')
+      const records = await recordsOf(topic)
+      const again = records.map(({ key, value }) => ({ topic, key, value }))
+      const producer = scene.client.producer()
+      await producer.sendAll(again.slice(0, 1))
+      const report = await verified(sink)
+      await producer.sendAll(again.slice(1))
+      expect(findings(report)).toEqual([expect.stringContaining('repeating')])
+      await isEqual()
+    })
+
+    it('is repaired by an incremental snapshot of its source', async () => {
+      await run('DELETE FROM users_copy WHERE id = 1')
+      expect((await verified(sink)).advice).toEqual([expect.stringContaining('incremental snapshot')])
+      await run(`INSERT INTO signals VALUES ('users', 'execute-snapshot', '{"data-collections": ["public.users"]}')`)
+      await isEqual()
+    })
+
+    it('is filled again after it was emptied and the offsets were reset', async () => {
+      await worker.ask('PUT', `/connectors/${sink}/stop`)
+      await expect.poll(() => worker.ask('GET', `/connectors/${sink}/status`)).toMatchObject({ tasks: [] })
+      await run('TRUNCATE users_copy')
+      await worker.ask('DELETE', `/connectors/${sink}/offsets`)
+      await worker.ask('PUT', `/connectors/${sink}/resume`)
+      await isEqual()
+    })
+  })
+
   describe.runIf(isPostgres)('says what it cannot verify', () => {
     let source: string
     beforeAll(async () => {
@@ -214,6 +286,23 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
       const drops = await scene.capture('drops', FLAT)
       await run('DELETE FROM drops')
       expect(findings(await verified(drops))).toEqual([expect.stringContaining('leave out deletions')])
+    })
+
+    it('a topic that another source writes, too, whose rows a repair must not remove', async () => {
+      const route = { transforms: 'one', 'transforms.one.type': 'RegexRouter', 'transforms.one.regex': '.*(east|west)' }
+      for (const [id, table] of ['east', 'west'].entries()) {
+        await run(`CREATE TABLE ${table} (id int PRIMARY KEY)`, `INSERT INTO ${table} VALUES (${id})`)
+        const shard = await scene.capture(table, { ...route, 'transforms.one.replacement': 'shards' })
+        await expect
+          .poll(() => worker.ask('GET', `/connectors/${shard}/topics`))
+          .toMatchObject({ [shard]: { topics: expect.arrayContaining(['shards']) } })
+      }
+      const report = await verified('postgres_east', 'repair=true')
+      expect((await recordsOf('shards')).map(({ key }) => Buffer.from(key ?? []).toString())).toEqual([
+        '{"id":0}',
+        '{"id":1}',
+      ])
+      expect(findings(report)).toEqual(['it shares the topic shards with the connector postgres_west'])
     })
 
     it('a connector that does not exist, with exit code 3', async () => {

@@ -5,7 +5,7 @@ import { type Column, type Database, type TableName, tableSql } from '../databas
 import type { Session } from '../database/session.ts'
 import { plainName } from '../database/table-name.ts'
 import type { Step } from './key-changes.ts'
-import { isBefore, type LogPosition, positionOf } from './source-position.ts'
+import { advanced, isBefore, type LogPosition, positionOf } from './source-position.ts'
 
 /** What is stored of a partition. */
 interface Applied {
@@ -195,6 +195,6 @@ function after(last: Applied, { record, event }: Step): { readonly applied: Appl
   if (isBefore(found, last.position))
     return { applied: { ...read, skipsTombstone: event.operation === 'delete' }, isRepeat: true }
   // Once a record is applied, all after it must be, also if they were before.
-  const position = found === null ? null : { ...found, ms: Math.max(found.ms, last.position?.ms ?? 0) }
+  const position = advanced(found, last.position)
   return { applied: { ...read, position, skipsTombstone: false }, isRepeat: false }
 }

@@ -44,6 +44,11 @@ function inBinlog({ file, pos, gtid, server_id: server }: Fields): Omit<LogPosit
   }
 }
 
+/** Where a partition stands after a change that is no repetition. It keeps the greatest time so far. */
+export function advanced(found: LogPosition | null, last: LogPosition | null): LogPosition | null {
+  return found === null ? null : { ...found, ms: Math.max(found.ms, last?.ms ?? 0) }
+}
+
 /** Whether a change certainly came before another one. */
 export function isBefore(one: LogPosition | null, other: LogPosition | null): boolean {
   if (one === null || other === null || one.origin !== other.origin || one.ms > other.ms) return false

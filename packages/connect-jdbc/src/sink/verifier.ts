@@ -13,6 +13,7 @@ import { plainName } from '../database/table-name.ts'
 import { type ChangeEvent, changeEvent } from './change-event.ts'
 import { type Layout, type LayoutField, Layouts } from './layout.ts'
 import { type SinkConfig, sinkConnection, type SinkSettings, sinkSettings } from './sink-config.ts'
+import { advanced, isBefore, type LogPosition, positionOf } from './source-position.ts'
 import { type ToSql, toSql } from './sql-values.ts'
 import { TableNames } from './table-names.ts'
 import { columnNamed } from './tables.ts'
@@ -45,6 +46,8 @@ export class JdbcVerifier implements SinkVerifier {
   private readonly names: TableNames
   private readonly layouts: Layouts
   private readonly targets = new Map<string, Target>()
+  /** For each partition the furthest change of its source, and the table whose earlier changes are coming again. */
+  private readonly partitions = new Map<string, { position: LogPosition | null; repeated: string | null }>()
 
   private constructor(settings: SinkSettings, session: Session, database: Database) {
     this.settings = settings
@@ -66,6 +69,7 @@ export class JdbcVerifier implements SinkVerifier {
     const name = hasEffect ? this.names.of(record.topic, event.source) : null
     if (name === null) return []
     const table = plainName(name)
+    this.notePosition(record, event, table)
     if (keyMode === 'none') return [{ kind: 'unknown', table, reason: 'its rows have no key (pk.mode=none)' }]
     if (mode === 'update')
       return [{ kind: 'unknown', table, reason: 'the topics do not say which rows it has (insert.mode=update)' }]
@@ -91,8 +95,23 @@ export class JdbcVerifier implements SinkVerifier {
       })
   }
 
+  /** The sink may leave out repetitions, so that its table is further than the topic until they have all come. */
+  doubtOf(table: string): string | null {
+    const isRepeating = [...this.partitions.values()].some(({ repeated }) => repeated === table)
+    return isRepeating ? 'the source of the topic is repeating earlier changes' : null
+  }
+
   close(): Promise<void> {
     return this.session.close()
+  }
+
+  private notePosition({ source }: SinkRecord, event: ChangeEvent, table: string): void {
+    // A tombstone belongs to the deletion before it.
+    if (event.source === null) return
+    const name = `${source.topic} ${source.partition}`
+    const [found, last] = [positionOf(event), this.partitions.get(name)?.position ?? null]
+    if (isBefore(found, last)) this.partitions.set(name, { position: last, repeated: table })
+    else this.partitions.set(name, { position: advanced(found, last), repeated: null })
   }
 
   private rowChanges(

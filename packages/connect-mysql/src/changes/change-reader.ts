@@ -226,7 +226,7 @@ export class ChangeReader {
     const place = { file: cursor.file, pos: header.end, gtids: cursor.gtidsAfter() }
     const tables = statement === null ? [] : this.tables.run(statement, place)
     const emptied = await this.tables.emptied(statement, place)
-    for (const { path } of emptied === null ? tables : [emptied]) this.snapshot.altered(path)
+    for (const { path } of emptied === null ? tables : [emptied]) this.snapshot.replaced(path)
     if (cursor.isWithinTransaction) {
       yield* this.replace(tables, header, place)
       return cursor.next()

@@ -89,7 +89,7 @@ async function endOf(list: () => Promise<readonly string[]>): Promise<() => Prom
 }
 
 /** Returns how to tell that the commits which are in progress now have ended. Those without a GTID can only be counted. */
-async function commitsInProgress(database: Database): Promise<() => Promise<boolean>> {
+export async function commitsInProgress(database: Database): Promise<() => Promise<boolean>> {
   if (!(await usesGtids(database))) {
     const count = "SHOW GLOBAL STATUS LIKE 'Ongoing_anonymous_transaction_count'"
     return async () => Number((await database.one<{ Value: string }>(count)).Value) === 0

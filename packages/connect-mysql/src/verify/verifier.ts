@@ -5,6 +5,7 @@ import { type ConnectorName, SourceInfo, SOURCES } from '../changes/source-info.
 import type { MySqlConfig } from '../config.ts'
 import { Database } from '../server/connection.ts'
 import { currentPosition } from '../server/server-state.ts'
+import { commitsInProgress } from '../server/visibility.ts'
 import { amongKeys } from '../snapshot/chunk-query.ts'
 import { MySqlChunks } from '../snapshot/chunk-source.ts'
 import { readTables } from '../tables/catalog.ts'
@@ -67,8 +68,8 @@ export class MySqlVerifier implements SourceVerifier {
       const logged = { ...(await currentPosition(this.database)), gtids: null }
       return async () => (isReached(logged, await this.lastCommit()) ? null : awaited)
     }
-    const open = await this.committing()
-    return async () => ((await this.committing()).some((gtid) => open.includes(gtid)) ? awaited : null)
+    const haveEnded = await commitsInProgress(this.database)
+    return async () => ((await haveEnded()) ? null : awaited)
   }
 
   async delivery(): Promise<Wait> {
@@ -85,12 +86,6 @@ export class MySqlVerifier implements SourceVerifier {
 
   async close(): Promise<void> {
     this.database.destroy()
-  }
-
-  /** MySQL: the transactions that have their GTID and are not committed. */
-  private async committing(): Promise<readonly string[]> {
-    const { owned } = await this.database.one<{ owned: string }>('SELECT @@GLOBAL.gtid_owned AS owned')
-    return owned.match(/\d+#\d+/g) ?? []
   }
 
   /** MariaDB: the end of the last transaction that queries see. */

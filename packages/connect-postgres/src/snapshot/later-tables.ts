@@ -259,7 +259,7 @@ export class LaterTables {
     const name = keyOf(table.path)
     if (topics.hasFormerRows(name) && !hasTruncations(config)) warnings.replaced(name)
     // A chunk of an incremental snapshot may be from the former table.
-    log.snapshot.altered(table.path)
+    log.snapshot.replaced(table.path)
     topics.expectRows(name)
     log.noteTables()
     const after = new TopicTables(topics.text)

@@ -3,7 +3,7 @@ import type { FastifyRequest } from 'fastify'
 import type { VerifyLine } from '../verify/report.ts'
 import { Session } from '../verify/session.ts'
 import { verify } from '../verify/verification.ts'
-import { connectorOf } from './connector-routes.ts'
+import { connectorOf, typeOf } from './connector-routes.ts'
 import { RestError } from './rest-error.ts'
 import type { RoutePlace } from './rest-server.ts'
 
@@ -27,6 +27,7 @@ export function addVerifyRoutes({ server, worker }: RoutePlace): void {
     if (connector === null) throw new RestError(500, `This worker has no connector ${className}`)
     if (connector.verifier === undefined)
       throw new RestError(400, `Connector ${name} cannot be verified: ${className} does not offer it.`)
+    const foreignTopics = await topicsOfOtherSources(worker, name)
     if (running >= MOST_AT_ONCE)
       throw new RestError(409, `This worker runs ${MOST_AT_ONCE} verifications. Try again when one has ended.`)
     const rest = (): string | null => {
@@ -48,7 +49,7 @@ export function addVerifyRoutes({ server, worker }: RoutePlace): void {
     } = worker
     running++
     tell()
-    void verify(connector, { name, properties, workerProperties, offsets, session, log, repairs })
+    void verify(connector, { name, properties, workerProperties, offsets, foreignTopics, session, log, repairs })
       .then((report): VerifyLine => ({ report }))
       .catch((error: unknown): VerifyLine => ({ error: error instanceof Error ? error.message : String(error) }))
       .then((line) => {
@@ -60,6 +61,14 @@ export function addVerifyRoutes({ server, worker }: RoutePlace): void {
       })
     return reply.type('application/x-ndjson').send(answer)
   })
+}
+
+async function topicsOfOtherSources(worker: RoutePlace['worker'], own: string): Promise<ReadonlyMap<string, string>> {
+  const topics = new Map<string, string>()
+  for (const name of worker.configs.names)
+    if (name !== own && (await typeOf(worker, worker.configs.get(name)?.config ?? {})) !== 'sink')
+      for (const topic of worker.statuses.topicsOf(name)) topics.set(topic, name)
+  return topics
 }
 
 function optionsOf({ query }: FastifyRequest): { readonly repairs: boolean; readonly timeoutMs: number } {

@@ -92,7 +92,7 @@ export class SinkSides implements Sides {
     const topics = [...(this.topicsOfTables.get(table) ?? [])]
     if (version === null && topics.some((topic) => this.topics.shortened.has(topic)))
       return 'the topic has no record, but its oldest records were deleted'
-    return null
+    return this.parts.verifier.doubtOf?.(table) ?? null
   }
 
   shown(_table: string, key: string): string {

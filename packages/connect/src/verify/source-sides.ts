@@ -14,6 +14,13 @@ export interface FollowedTable {
   readonly format: SourceFormat
 }
 
+export interface SourceParts {
+  readonly verifier: SourceVerifier
+  readonly conversion: ConversionParts
+  /** The topics that other sources have written, each with the name of one of them. */
+  readonly foreignTopics: ReadonlyMap<string, string>
+}
+
 /** The tables of a source, and the topics that should have their rows. */
 export class SourceSides implements Sides {
   readonly copy = 'topic'
@@ -32,11 +39,12 @@ export class SourceSides implements Sides {
     this.topics = new Topics(session, (topic) => this.byTopic.has(topic))
   }
 
-  static async of(session: Session, verifier: SourceVerifier, conversion: ConversionParts): Promise<SourceSides> {
+  static async of(session: Session, parts: SourceParts): Promise<SourceSides> {
+    const { verifier } = parts
     const sides = new SourceSides(session, verifier)
     // During a snapshot all rows would be suspects. If the connector stands still, the rounds say so.
     await sides.topicsCaughtUp()
-    for (const table of await verifier.tables()) await sides.add(table, conversion)
+    for (const table of await verifier.tables()) await sides.add(table, parts)
     return sides
   }
 
@@ -101,13 +109,16 @@ export class SourceSides implements Sides {
     return this.followed.get(table)?.format.shown(key) ?? key
   }
 
-  private async add(table: SourceTable, conversion: ConversionParts): Promise<void> {
+  private async add(table: SourceTable, { conversion, foreignTopics }: SourceParts): Promise<void> {
     const { name } = table
     this.session.step(`looking at ${name}`)
     this.names.push(name)
     try {
       const open = await table.open()
       const format = await SourceFormat.of(name, open, conversion)
+      // Its rows would be surplus, and a repair would remove them.
+      const writer = foreignTopics.get(format.topic)
+      if (writer !== undefined) throw new Error(`it shares the topic ${format.topic} with the connector ${writer}`)
       const other = this.byTopic.get(format.topic)
       for (const one of other === undefined ? [] : [name, other.name])
         this.problems.set(one, `it shares the topic ${format.topic} with another table`)

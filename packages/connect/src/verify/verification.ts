@@ -12,7 +12,7 @@ import { Repair } from './repair.ts'
 import { resultOf, type TableReport, type VerifyReport } from './report.ts'
 import type { Session } from './session.ts'
 import { SinkSides } from './sink-sides.ts'
-import { SourceSides } from './source-sides.ts'
+import { type SourceParts, SourceSides } from './source-sides.ts'
 import { ON_DISK } from './spill.ts'
 
 export interface VerificationParts {
@@ -21,6 +21,7 @@ export interface VerificationParts {
   readonly properties: Properties
   readonly workerProperties: Properties
   readonly offsets: OffsetStore
+  readonly foreignTopics: SourceParts['foreignTopics']
   readonly session: Session
   readonly log: Logger
   readonly repairs: boolean
@@ -45,7 +46,8 @@ const NOTHING_OF = { source: 'tables', sink: 'records in its topics' } as const
 async function ofSource(connector: SourceConnector, parts: VerificationParts): Promise<Outcome> {
   await using stack = new AsyncDisposableStack()
   const verifier = await opened(stack, parts, connector.verifier?.(contextOf(connector, parts)))
-  const sides = await SourceSides.of(parts.session, verifier, conversionOf(parts))
+  const { foreignTopics } = parts
+  const sides = await SourceSides.of(parts.session, { verifier, conversion: conversionOf(parts), foreignTopics })
   const comparison = stack.adopt(new Comparison(sides, ON_DISK), (one) => one.close())
   await comparison.run()
   const found = comparison.report()
@@ -83,7 +85,7 @@ async function ofSink(connector: SinkConnector, parts: VerificationParts): Promi
 }
 
 function sinkAdvice(name: string): string {
-  return `A repair changes nothing in the tables of a sink. Delete surplus rows with SQL. For missing and changed rows, let the sink store its topics again with insert.mode=upsert: stop the connector, send DELETE /connectors/${encodeURIComponent(name)}/offsets to a worker, and resume it.`
+  return `A repair changes nothing in the tables of a sink. Delete surplus rows with SQL. For missing and changed rows, use insert.mode=upsert and order an incremental snapshot at the source. Or, if the topics still have all rows: stop the connector, empty all its tables, send DELETE /connectors/${encodeURIComponent(name)}/offsets to a worker, and resume it.`
 }
 
 /** What waits for a database ends with the connection, so that is closed as soon as the caller has gone. */
