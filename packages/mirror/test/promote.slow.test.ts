@@ -1,8 +1,9 @@
+import { ZERO_UUID } from '@millrace/base'
 import { createClient } from '@millrace/client'
 import { createTestCluster } from '@millrace/testing'
 import { expect, test } from 'vitest'
 import { movedTopics, moveProgress, promote, startMove } from '../src/index.ts'
-import { before, besides, ORDERS, replacing, Sites, smallCluster } from './sites.ts'
+import { answerWithoutRecords, before, besides, ORDERS, replacing, Sites, smallCluster } from './sites.ts'
 
 const AT_ONCE = { topics: [], quietMs: 0 }
 
@@ -30,6 +31,14 @@ test('a copy is not promoted if the source has replaced its last records by as m
   expect((await promote(sites.source, sites.target, AT_ONCE)).problems).toEqual([
     'orders-0: the source has other records than the copy: delete the copy, and begin anew',
   ])
+})
+
+test('a source that is slow to send its last record is not said to have another one', async () => {
+  await using sites = await Sites.create()
+  await sites.write('both', 'a=1')
+  await sites.link('copied')
+  answerWithoutRecords(sites.source, 10)
+  expect(await promote(sites.source, sites.target, AT_ONCE)).toMatchObject({ problems: [], promoted: ['orders'] })
 })
 
 test('a record that the source gets while the offsets of groups are copied prevents the promotion', async () => {
@@ -171,6 +180,13 @@ test('a copy that a second command creates at the same moment is not refused', a
   await using target = await smallCluster()
   const late = before(target.client, 'createTopics', () => startMove(source.client, target.client, { topics: [] }))
   expect(await startMove(source.client, late, { topics: [] })).toMatchObject({ known: ['orders'], refused: [] })
+})
+
+test('a start knows a copy whose source has got its topic id later, by an upgrade', async () => {
+  await using sites = await Sites.create()
+  await sites.link('copied')
+  await sites.target.admin.alterTopicConfigs('orders', { 'mirror.source': `${ZERO_UUID}:orders` })
+  expect(await startMove(sites.source, sites.target, { topics: [] })).toMatchObject({ known: ['orders'], refused: [] })
 })
 
 test('a start refuses names that stand for no topic, and topics of that name that are no copies', async () => {

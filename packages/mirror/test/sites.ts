@@ -108,3 +108,15 @@ export function replacing(client: Client, functions: Partial<Client['admin']['gr
   const groups = { value: Object.assign(Object.create(client.admin.groups) as object, functions) }
   return Object.create(client, { admin: { value: Object.create(client.admin, { groups }) } }) as Client
 }
+
+/** The first reads of the client return no batches, as those of Kafka do while its remote storage is slow. */
+export function answerWithoutRecords(client: Client, times: number): void {
+  const open = client.batchReader.bind(client)
+  let left = times
+  client.batchReader = (...args) => {
+    const reader = open(...args)
+    const read = reader.read.bind(reader)
+    reader.read = async (place) => ({ ...(await read(place)), ...(left-- > 0 ? { bytes: new Uint8Array() } : {}) })
+    return reader
+  }
+}

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { movedTopics, verifyMove, type VerifyOptions } from '../src/index.ts'
-import { record, Sites } from './sites.ts'
+import { answerWithoutRecords, before, record, Sites } from './sites.ts'
 
 const COMPACTED = { 'cleanup.policy': 'compact' }
 
@@ -94,4 +94,29 @@ test.for([
   await sites.write('target', ...ours)
   await sites.link('promoted')
   expect(await differences(sites)).toEqual([key === null ? null : `the last value of key "${key}" is not the same`])
+})
+
+test('a value that the source replaces and removes during the comparison is no difference', async () => {
+  await using sites = await Sites.create(COMPACTED)
+  // The reader has passed a=1 when compaction removes both it and a=2.
+  await sites.write('source', 'a=1', 'z=0', 'z=1')
+  await sites.write('target', 'a=1', 'a=2', 'z=1')
+  await sites.link('copied')
+  let looks = 0
+  const source = before(sites.source, 'partitionOffsets', async () => {
+    if (++looks === 2) await sites.write('source', 'a=3')
+  })
+  const { value } = await verifyMove({ source, target: sites.target }, await movedTopics(sites.target)).next()
+  expect(value).toMatchObject({ end: 3, difference: null })
+})
+
+test.for([
+  [10, null],
+  [Infinity, 'it cannot be compared: orders-0 has records from offset 0 on, but its broker does not send them'],
+] as const)('a source that answers %d times without its records does not differ', async ([times, difference]) => {
+  await using sites = await Sites.create()
+  await sites.write('both', 'a=1')
+  await sites.link('copied')
+  answerWithoutRecords(sites.source, times)
+  expect(await differences(sites)).toEqual([difference])
 })

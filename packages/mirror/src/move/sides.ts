@@ -27,8 +27,10 @@ export interface StoredRecord extends BatchRecord {
 
 /** For so long the commands watch whether a producer still writes. */
 export const QUIET_MS = 3_000
-/** A read that finds nothing although there should be something is repeated so often. */
+/** After so many answers without batches, compaction has removed the last ones. */
 const EMPTY_READS = 5
+/** Without compaction they are only late, as from remote storage. Each answer takes half a second. */
+const LATE_READS = 60
 /** Enough for the election of a leader after its broker has died. */
 const FAILED_READS = 60
 const PAUSE_MS = 250
@@ -46,11 +48,13 @@ export class Sides implements Disposable {
   }
 
   source(place: MovedPartition): Side {
-    return new Side(this.theirs, { ...sourcePlace(place), topicId: place.topic.sourceId }, this.sleep)
+    const { sourceId: topicId, isCompacted } = place.topic
+    return new Side(this.theirs, { ...sourcePlace(place), topicId, isCompacted }, this.sleep)
   }
 
   own(place: MovedPartition): Side {
-    return new Side(this.ours, { ...ownPlace(place), topicId: place.topic.topicId }, this.sleep)
+    const { topicId, isCompacted } = place.topic
+    return new Side(this.ours, { ...ownPlace(place), topicId, isCompacted }, this.sleep)
   }
 
   /** Whether both sides have the same record before `end`, as far as they still have it. Logs that have gone apart do not meet again. */
@@ -78,7 +82,7 @@ export class Sides implements Disposable {
 /** A partition on one of the two sides. */
 export class Side {
   private readonly reader: BatchReader
-  private readonly place: TopicPartition & { readonly topicId: string }
+  private readonly place: TopicPartition & Pick<MovedTopic, 'topicId' | 'isCompacted'>
   private readonly sleep: Sleep
 
   constructor(reader: BatchReader, place: Side['place'], sleep: Sleep) {
@@ -87,10 +91,14 @@ export class Side {
     this.sleep = sleep
   }
 
-  /** All batches with records from the one that has `start` to the last that begins below `end`. */
+  /** All batches with records from the one that has `start` to the last that begins below `end`. Throws if they do not come. */
   async *batches(start: number, end: number): AsyncGenerator<Uint8Array, void, undefined> {
+    const { topic, partition, isCompacted } = this.place
     let next = start
-    for (let empty = 0; next < end && empty < EMPTY_READS;) {
+    for (let empty = 0; next < end;) {
+      if (isCompacted && empty === EMPTY_READS) return
+      if (empty === LATE_READS)
+        throw new Error(`${topic}-${partition} has records from offset ${next} on, but its broker does not send them`)
       const { bytes, wasFirst } = await this.read(next)
       let at = 0
       for (let size = wholeBatchBytes(bytes, 0); size > 0; size = wholeBatchBytes(bytes, at)) {
@@ -100,7 +108,6 @@ export class Side {
         next = Math.max(next, nextOffset(batch, 0))
         if (recordCount(batch, 0) > 0) yield batch
       }
-      // What compaction has removed at the end of a log is no batch.
       if (at > 0) empty = 0
       else if (wasFirst) empty++
     }

@@ -1,4 +1,4 @@
-import { MillraceError } from '@millrace/base'
+import { MillraceError, ZERO_UUID } from '@millrace/base'
 import type { Client, NewTopic } from '@millrace/client'
 import { firstProducerId, mirrorSourceText } from '@millrace/settings'
 import { outcomes } from '../clusters.ts'
@@ -61,7 +61,9 @@ export async function startMove(
 }
 
 export function isCopyOf(copy: MovedTopic | undefined, topic: TopicWithSettings, clusterId: string): boolean {
-  return copy?.source === topic.name && copy.sourceId === topic.topicId && otherCluster(copy, clusterId) === null
+  if (copy?.source !== topic.name || otherCluster(copy, clusterId) !== null) return false
+  // Topics get their ids when the source raises its inter.broker.protocol.version to 2.8.
+  return copy.sourceId === topic.topicId || copy.sourceId === ZERO_UUID
 }
 
 interface Origin {

@@ -145,11 +145,13 @@ class Comparison {
     const differing = new Set([...theirs].flatMap(([key, value]) => (ours.get(key) === value ? [] : [key])))
     for (const key of ours.keys()) if (!theirs.has(key)) differing.add(key)
     if (differing.size === 0) return null
-    // A side that has a newer value of a key may have removed the compared one, but cannot have another.
+    // A side that has a newer value of a key may have removed the compared one, also after an older one was read. But it cannot have another.
+    const isOlder = (one: typeof ours, other: typeof ours, key: string): boolean =>
+      Number.parseInt(one.get(key) ?? '-1', 10) < Number.parseInt(other.get(key) ?? '-1', 10)
     for await (const record of committed(source, sourcePlace(place), this.end))
-      if (!theirs.has(keyOf(record))) differing.delete(keyOf(record))
+      if (isOlder(theirs, ours, keyOf(record))) differing.delete(keyOf(record))
     for await (const record of committed(target, ownPlace(place), this.end))
-      if (!ours.has(keyOf(record))) differing.delete(keyOf(record))
+      if (isOlder(ours, theirs, keyOf(record))) differing.delete(keyOf(record))
     const [key] = differing
     if (key === undefined) return null
     return `the last value of key ${JSON.stringify(Buffer.from(key, 'latin1').toString())} is not the same`
