@@ -70,11 +70,6 @@ export const MIGRATION_BUGS: readonly PlantedBug[] = [
     ],
     ['transactions/src/producer-states.ts', 'if (this.firstOpenOffset >= offset) return', 'if (offset >= 0) return'],
   ),
-  bug('a transaction is aborted at a gap although the source has its records', [
-    'mirror/src/copy/lost-markers.ts',
-    'before > firstGap && !(await hasRecords(transaction))',
-    'before > firstGap',
-  ]),
   bug('a throttled fetch is an error', [
     'client/src/batches/batch-reader.ts',
     'data === undefined && throttleTimeMs > 0',

@@ -1,6 +1,6 @@
 import { Draw, LIMIT_TABLE } from '@millrace/base'
 import { SeededRandom } from '@millrace/host'
-import { movePlanOf } from '../user/move-plan.ts'
+import { movePlanOf } from './move-plan.ts'
 import { drawConsumers, SESSION_MS } from '../workload/consumers/plan.ts'
 import { drawPrograms } from '../workload/programs/plan.ts'
 import { CALM_DISK, CALM_NETWORK } from './calm.ts'

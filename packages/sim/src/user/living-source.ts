@@ -1,7 +1,7 @@
 import { movedTopics, verifyMove } from '@millrace/mirror'
 import { READER } from '../run/sim-node.ts'
 import { broken, LOOKED_MS, type Move } from './move.ts'
-import type { Habit } from './move-plan.ts'
+import type { Habit } from '../run/move-plan.ts'
 
 const SHORT_SEGMENTS = { 'segment.ms': '400' }
 const COMPACTED = { ...SHORT_SEGMENTS, 'cleanup.policy': 'compact,delete', 'min.cleanable.dirty.ratio': '0' }

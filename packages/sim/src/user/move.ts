@@ -2,7 +2,7 @@ import type { Draw } from '@millrace/base'
 import { type Client, type NewTopic, type ProducerRecord, text } from '@millrace/client'
 import { Violation } from '@millrace/history'
 import { movedTopics, promote, startMove } from '@millrace/mirror'
-import type { MovePlan } from './move-plan.ts'
+import type { MovePlan } from '../run/move-plan.ts'
 import type { SimulatedCluster, SimulatedProcess } from './user-workload.ts'
 
 const PARTITIONS = 2

@@ -2,7 +2,7 @@ import { Draw, ZERO_UUID } from '@millrace/base'
 import { SeededRandom } from '@millrace/host'
 import { moveLivingSource } from './living-source.ts'
 import { broken, LOOKED_MS, Move, partitionOf } from './move.ts'
-import { isHabit, movePlanOf, type Trap } from './move-plan.ts'
+import { isHabit, movePlanOf, type Trap } from '../run/move-plan.ts'
 import { moveConsumer, moveMember } from './moving-groups.ts'
 import type { SimulatedCluster } from './user-workload.ts'
 

@@ -1,6 +1,6 @@
 import { Draw } from '@millrace/base'
 import { SeededRandom } from '@millrace/host'
-import { drawName } from '../run/names.ts'
+import { drawName } from './names.ts'
 
 /** The ways in which a move can lose records. Each of the last four may come with the other three. */
 const TRAPS = [
