@@ -72,6 +72,7 @@ const IDLE: State = { tables: [], after: null, until: null, isPaused: false }
 const NOTHING: SourceMap = Object.freeze({})
 /** How many of the last transactions are checked. Fewer can be in the log and still be invisible to other sessions. */
 const RECENT_TRANSACTIONS = 10_000
+const NO_WATERMARKS_MS = 5_000
 
 /**
  * Reads rows of tables while their changes go on, as signals order it. The rows come in chunks. A chunk is read between two signals that the connector itself
@@ -84,6 +85,7 @@ const RECENT_TRANSACTIONS = 10_000
  * | the next chunk was read (`fill`) | it waits for its watermarks |
  * | the first watermark | rows that change from now on are left out. If the chunk lacks changes that came before, it is read again |
  * | the second watermark | the other rows become records, and the next chunk can be read |
+ * | the log lacks a watermark | the chunk is read again |
  * | `pause-snapshot`, `resume-snapshot` | no chunk is read in between |
  * | `stop-snapshot`, or the table cannot be read | the table is left out |
  */
@@ -124,6 +126,21 @@ export class IncrementalSnapshot {
   /** The table that is being read. */
   get table(): string | null {
     return this.state.tables[0]?.name ?? null
+  }
+
+  /** The id of the watermarks that a chunk waits for. */
+  get awaited(): string | null {
+    return this.window?.id ?? null
+  }
+
+  /** The log has gone on without the watermarks of the chunk. It is read again later. */
+  missWatermarks(): void {
+    this.window = null
+    this.notBefore = performance.now() + NO_WATERMARKS_MS
+    this.log.warn(
+      { table: this.table },
+      'the incremental snapshot waits, because the log lacks its watermarks; the table for signals has to be published, and needs a key with insert_delete',
+    )
   }
 
   /** Follows a signal. `known` are the tables that the connector reads: only `execute-snapshot` needs them. Returns the rows to write before it, if it closes their window. */

@@ -304,3 +304,31 @@ it.skipIf(!HAS_SERVERS)('an incremental snapshot has the large values of rows th
     [4, 0, 9000],
   ])
 })
+
+it.skipIf(!HAS_SERVERS).each([
+  ['was created again', `DROP TABLE signals; ${SIGNALS}`, ''],
+  ['had no key', 'ALTER TABLE signals DROP CONSTRAINT signals_pkey', 'ALTER TABLE signals ADD PRIMARY KEY (id)'],
+])('an incremental snapshot warns and goes on if the table for signals %s', async (_, damage, repair) => {
+  const tables = 'CREATE TABLE orders (id integer PRIMARY KEY); INSERT INTO orders VALUES (1), (2)'
+  await using database = await createDatabase(server, `${SIGNALS}; ${tables}`)
+  const { sql, read } = database
+  const settings = { ...SETTINGS, 'incremental.snapshot.watermarking.strategy': 'insert_delete' }
+  await using first = await read(settings)
+  await reading(first)
+  await first.stop()
+  await signal(database, 'execute-snapshot', { 'data-collections': ['public.orders'] })
+
+  await sql.query(damage)
+  if (repair !== '')
+    await sql.query(
+      'ALTER PUBLICATION dbz_publication DROP TABLE signals; ALTER PUBLICATION dbz_publication_inserts ADD TABLE signals',
+    )
+  // A transaction that writes keeps the connector from publishing the new table.
+  else await sql.query('BEGIN; LOCK TABLE signals IN ROW EXCLUSIVE MODE')
+  const warnings: string[] = []
+  const log = (level: string, text: string): void => void (level === 'warn' && warnings.push(text))
+  await using run = await read(settings, { offsets: first.offsets, log })
+  await expect.poll(() => warnings.join()).toContain('watermarks')
+  await sql.query(repair || 'COMMIT')
+  expect(idsOf(await take(run, 2))).toEqual([1, 2])
+})

@@ -228,3 +228,60 @@ it.skipIf(!HAS_SERVERS)('the topic of a partitioned table follows partitions tha
     ALTER TABLE shop.orders ATTACH PARTITION shop.copy FOR VALUES IN (2, 3)`)
   expect(await take(run, 3)).toBe('t r3 r4')
 })
+
+describe.skipIf(!HAS_SERVERS)('a topic that has missed deletions', () => {
+  const STAY = 'deleted rows may stay in the topic of shop.orders,'
+  const GAP = `INSERT INTO shop.orders VALUES (2), (3); DELETE FROM shop.orders WHERE id = 1;
+    SELECT pg_drop_replication_slot(current_database())`
+
+  async function afterGap(database: Database, settings: Settings): Promise<SourceRun> {
+    const run = await started(database, settings)
+    await run.stop()
+    const active = 'SELECT FROM pg_replication_slots WHERE slot_name = current_database() AND active'
+    await expect.poll(async () => (await database.sql.query(active)).rowCount).toBe(0)
+    for (const statement of GAP.split(';')) await database.sql.query(statement)
+    return database.read({ ...settings, 'snapshot.mode': 'when_needed' }, { offsets: run.offsets })
+  }
+
+  it('with its slot gets a truncation before the rows', async () => {
+    await using database = await createDatabase(server, ORDERS)
+    await using run = await afterGap(database, TRUNCATIONS)
+    expect(await take(run, 2)).toBe('t r2')
+    await database.sql.query('INSERT INTO shop.orders VALUES (4)')
+    expect(await take(run, 2)).toBe('r3 c4')
+  })
+
+  it('with its slot is named in the status if it gets no truncations', async () => {
+    await using database = await createDatabase(server, ORDERS)
+    await using run = await afterGap(database, {})
+    expect(await take(run, 2)).toBe('r2 r3')
+    await expect.poll(() => statusOf(run)).toContain(STAY)
+  })
+
+  it('while its table had no key is named in the status if it gets no truncations', async () => {
+    await using database = await createDatabase(server, `${ORDERS}, (2)`)
+    const { sql } = database
+    await using run = await started(database, {})
+    await sql.query('ALTER TABLE shop.orders DROP CONSTRAINT orders_pkey')
+    await expect.poll(() => sql.query('DELETE FROM shop.orders WHERE id = 1').then(Boolean, String)).toBe(true)
+    await sql.query('ALTER TABLE shop.orders ADD PRIMARY KEY (id)')
+    expect(await take(run, 1)).toBe('r2')
+    await expect.poll(() => statusOf(run)).toContain(STAY)
+  })
+})
+
+it.skipIf(!HAS_SERVERS)('maintenance of tables and of the catalog lets no table be read again', async () => {
+  const tables = `CREATE SCHEMA shop; CREATE TABLE shop.orders (id integer PRIMARY KEY) PARTITION BY LIST (id);
+    ${COPY}; ALTER TABLE shop.orders ATTACH PARTITION shop.copy FOR VALUES IN (2, 3, 4)`
+  await using database = await createDatabase(server, tables)
+  const settings = { 'publish.via.partition.root': 'true', ...LISTED, ...TRUNCATIONS }
+  const statements = `VACUUM (FULL, FREEZE) shop.orders, pg_inherits, pg_type, pg_namespace, pg_attribute; ANALYZE shop.orders;
+    REINDEX TABLE CONCURRENTLY shop.copy; CLUSTER shop.copy USING copy_pkey;
+    CREATE TABLE shop.next (LIKE shop.orders); ALTER TABLE shop.orders ATTACH PARTITION shop.next FOR VALUES IN (5)`
+  const first = await started(database, settings)
+  const before = first.offsets[0]?.sourceOffset['table_ids']
+  await using run = await restarted(first, database, statements, settings)
+  await expect.poll(() => run.commit().then(() => run.offsets[0]?.sourceOffset['table_ids'] ?? before)).not.toBe(before)
+  await database.sql.query('INSERT INTO shop.orders VALUES (4), (5)')
+  expect(await take(run, 2)).toBe('c4 c5')
+})

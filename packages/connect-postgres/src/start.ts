@@ -1,4 +1,4 @@
-import { type ChangeEvents, snapshotFilter } from '@millrace/change-events'
+import { type ChangeEvents, overriddenRows, snapshotFilter } from '@millrace/change-events'
 import { type Logger, pause, type SourceContext, type SourceMap } from '@millrace/connect'
 import type { Client } from 'pg'
 import { NO_OVERLAP, type Overlap } from './changes/logged-tables.ts'
@@ -77,7 +77,8 @@ export async function prepareStart(parts: StartParts): Promise<Start> {
         overlap: NO_OVERLAP,
       }
     const tables = parts.last?.tables ?? tablesIn(offset)
-    return await freshStart({ ...parts, server, replication, tables }, { slot, isWanted, position })
+    const hasGap = before !== null && position === null
+    return await freshStart({ ...parts, server, replication, tables, hasGap }, { slot, isWanted, position })
   } finally {
     parts.context.signal.removeEventListener('abort', end)
     await closed(replication)
@@ -178,6 +179,8 @@ function isSnapshotWanted(mode: PostgresConfig['snapshot.mode'], position: Posit
 interface FreshParts extends StartParts, Link {
   /** What the last offset says about the tables of the topics. */
   readonly tables: string | null
+  /** The topics have missed changes, so they may have rows that were deleted. */
+  readonly hasGap: boolean
 }
 
 /**
@@ -230,14 +233,14 @@ interface SnapshotTopics {
   /** What offsets say about the tables until the last row, and behind it. */
   readonly during: string
   readonly after: string
-  /** The tables whose topics have rows of others. */
+  /** The tables whose topics have rows of others, or have missed deletions. */
   readonly replaced: readonly { readonly id: number; readonly name: string }[]
 }
 
 /** Lets the topics follow the tables that a connection sees. A replaced table for which `isRead` is false comes later. */
 async function topicsAt(
   sql: Client,
-  { context, events, publications, tables }: FreshParts,
+  { context, events, publications, tables, hasGap }: FreshParts,
   isRead: (table: PresentTable) => boolean,
 ): Promise<SnapshotTopics> {
   const { config } = context
@@ -245,8 +248,13 @@ async function topicsAt(
   const published = captured.filter(({ isPublished }) => isPublished)
   const topics = new TopicTables(tables)
   topics.compare(published, { filled: new Set(), hasTruncations: true })
+  for (const table of published.filter(({ path }) => !topics.hasFormerRows(keyOf(path)))) {
+    topics.follow(table)
+    // A truncation is only right if all rows follow it.
+    if (hasGap && isRead(table) && overriddenRows(context.properties, table.path) === null)
+      topics.release(keyOf(table.path))
+  }
   const replaced = published.filter(({ path }) => topics.hasFormerRows(keyOf(path)))
-  for (const table of published) if (!replaced.includes(table)) topics.follow(table)
   const during = topics.text
   const read = replaced.filter(isRead)
   for (const table of read) topics.follow(table)
@@ -300,7 +308,8 @@ async function beginSnapshot(
   try {
     await sql.query(beginWith(created.snapshot))
     const { during, after, replaced } = await topicsAt(sql, parts, snapshotFilter(config, events))
-    if (!hasTruncations(config)) for (const { name } of replaced) warnings.replaced(name)
+    if (!hasTruncations(config))
+      for (const { name } of replaced) warnings[parts.hasGap ? 'missedDeletions' : 'replaced'](name)
     const position = { ...start, tables: after }
     const offset = snapshotOffset({ ...start, tables: during })
     const truncated = [...newTables, ...replaced.map(({ id }) => id)]

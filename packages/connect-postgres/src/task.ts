@@ -152,6 +152,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
       return rows
     }
     if (this.chunks !== null) await readNextChunk(log.snapshot, this.chunks, this.context)
+    await this.chunks?.checkWatermarks(log.snapshot, log.position.committed)
     const hasNext = log.hasWaiting || log.isAtLimit
     const chunks = hasNext ? [] : await replication.next(IDLE_MS)
     if (!hasNext && chunks.length === 0) await this.checkSilence(replication, sql)

@@ -14,6 +14,8 @@ const SESSION = [
   "SET bytea_output = 'hex'",
   'SET extra_float_digits = 1',
   "SET lc_monetary = 'C'",
+  // With many partitions the planner overestimates the search for tables, and would compile it each time.
+  'SET jit = off',
   // Limits for other programs would end a long snapshot, which would begin again each time. Older versions do not have all of them.
   `SELECT set_config(name, '0', false) FROM pg_settings WHERE name IN
     ('statement_timeout', 'lock_timeout', 'transaction_timeout', 'idle_in_transaction_session_timeout', 'idle_session_timeout')`,

@@ -5,6 +5,7 @@ import {
   type ChunkRequest,
   type ChunkSource,
   type DescribedTable,
+  type IncrementalSnapshot,
   type RowKey,
   type Signal,
   type TableEvents,
@@ -12,7 +13,9 @@ import {
 } from '@millrace/change-events'
 import { STRING } from '@millrace/connect'
 import { type Client, DatabaseError, escapeIdentifier } from 'pg'
+import { lsnOf } from '../replication/position.ts'
 import { RowReader } from '../replication/rows.ts'
+import { quick } from '../server/connection.ts'
 import { batchBytes, CopyReader } from '../server/copy-reader.ts'
 import { asked, LOCK_NOT_AVAILABLE } from '../server/errors.ts'
 import { holdsLock, unseenTransactions } from '../server/visibility.ts'
@@ -46,6 +49,8 @@ export class PostgresChunks implements ChunkSource {
   private readonly parts: ChunkParts
   private readonly signals: string
   private open: OpenTable | null = null
+  /** The last watermarks, and a place in the log behind them. */
+  private written: { readonly id: string; readonly lsn: number } | null = null
 
   constructor(parts: ChunkParts) {
     this.parts = parts
@@ -58,6 +63,18 @@ export class PostgresChunks implements ChunkSource {
 
   async deleteSignal(id: string): Promise<void> {
     await asked(this.parts.sql.query(`DELETE FROM ${this.signals} WHERE id = $1`, [id]))
+  }
+
+  /** Watermarks never come if their table was not published when they were written. The log was read up to `committed`. */
+  async checkWatermarks(snapshot: IncrementalSnapshot, committed: number): Promise<void> {
+    const id = snapshot.awaited
+    if (id === null) return
+    if (this.written?.id !== id) {
+      const text = 'SELECT pg_current_wal_insert_lsn()::text AS lsn'
+      const { rows } = await this.parts.sql.query<{ lsn: string }>(quick(text))
+      this.written = { id, lsn: lsnOf(rows[0]?.lsn ?? '') }
+    }
+    if (committed >= this.written.lsn) snapshot.missWatermarks()
   }
 
   describe(name: string): Promise<DescribedTable> {

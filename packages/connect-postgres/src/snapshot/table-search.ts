@@ -89,7 +89,16 @@ export class TableSearch {
   }
 
   private ofOwn(own: OwnPublications, table: Placement | PresentTable): UnreadTable {
-    return { table, publish: () => own.publish(this.parts.sql, table.id, 'wanted' in table ? [table] : []) }
+    const { context, events, sql, warnings } = this.parts
+    const misplaced = 'wanted' in table ? [table] : []
+    const [whole, inserts] = own.names
+    const hasNewKey = misplaced.some(({ present, wanted }) => present === inserts && wanted === whole)
+    const publish = async (): Promise<void> => {
+      await own.publish(sql, table.id, misplaced)
+      if (hasNewKey && !hasTruncations(context.config) && !events.signals.has(table.path))
+        warnings.missedDeletions(keyOf(table.path))
+    }
+    return { table, publish }
   }
 
   /** With `filtered` the connector adds tables, but while it runs none whose rows programs could not update then. */

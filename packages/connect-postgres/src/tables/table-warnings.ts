@@ -7,6 +7,7 @@ const MOST_NAMES = 10
 export class TableWarnings {
   private readonly log: Logger
   private former: readonly string[] = []
+  private deleted: readonly string[] = []
   private missing: readonly string[] = []
 
   constructor(log: Logger) {
@@ -15,10 +16,12 @@ export class TableWarnings {
 
   /** The end of a status; empty if all is well. */
   get status(): string {
-    const { former, missing } = this
+    const { former, deleted, missing } = this
     const parts = [
       former.length > 0 &&
         `rows of a former table or partition stay in the topic of ${listed(former)}, because skipped.operations contains t`,
+      deleted.length > 0 &&
+        `deleted rows may stay in the topic of ${listed(deleted)}, because skipped.operations contains t`,
       missing.length > 0 &&
         `${listed(missing)} was replaced by a table that is not in the publication, and is not read`,
     ]
@@ -27,11 +30,20 @@ export class TableWarnings {
 
   /** A name has got another table, and its topic gets no truncation. */
   replaced(table: string): void {
-    this.stay(table, 'a table was replaced, and rows of the former table stay in the topic')
+    this.former = this.stay(this.former, table, 'a table was replaced, and rows of the former table stay in the topic')
   }
 
   lostPartition(table: string): void {
-    this.stay(table, 'a partition was detached or dropped, and its rows stay in the topic')
+    this.former = this.stay(this.former, table, 'a partition was detached or dropped, and its rows stay in the topic')
+  }
+
+  /** A table is read again after a time whose deletions the log lacks, and its topic gets no truncation. */
+  missedDeletions(table: string): void {
+    this.deleted = this.stay(
+      this.deleted,
+      table,
+      'changes of a table are missing, and rows that were deleted meanwhile stay in the topic',
+    )
   }
 
   /** All names whose new tables are not published now. */
@@ -45,9 +57,9 @@ export class TableWarnings {
     this.missing = tables
   }
 
-  private stay(table: string, what: string): void {
+  private stay(names: readonly string[], table: string, what: string): readonly string[] {
     this.log.warn({ table }, `${what}; with skipped.operations=none the topic gets a truncation in such a case`)
-    this.former = [table, ...this.former.filter((one) => one !== table).slice(0, MOST_NAMES)]
+    return [table, ...names.filter((one) => one !== table).slice(0, MOST_NAMES)]
   }
 }
 

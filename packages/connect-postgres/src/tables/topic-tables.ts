@@ -145,7 +145,8 @@ export class TopicTables {
     return isShrunk && !rules.hasTruncations
   }
 
-  private release(name: string): void {
+  /** The topic of a name follows its table no longer. */
+  release(name: string): void {
     const id = this.entries.get(name)?.[0] ?? 0
     if (id > 0) this.set(name, [-id])
   }
