@@ -122,12 +122,20 @@ export class Progress {
     for (const [source, note] of notes) {
       this.known.set(source, note)
       this.noted.set(`${source.topic} ${source.partition}`, source)
+      this.hurry(source)
     }
   }
 
   committed({ topic, partition }: TopicPartition, offset: number): void {
     const source = this.noted.get(`${topic} ${partition}`)
-    if (source !== undefined) this.unsaved.set(source, offset)
+    if (source === undefined) return
+    this.unsaved.set(source, offset)
+    this.hurry(source)
+  }
+
+  /** Until a note has a committed offset, a reset looks like a crash. So the first commit, and the flush that notes it, do not wait for their interval. */
+  private hurry(source: TopicPartition): void {
+    if (this.known.get(source)?.committed === 0) this.context.requestCommit()
   }
 
   /** Notes the committed offsets, by which the next task tells a reset of the offsets from a crash. */

@@ -131,6 +131,21 @@ export function describeOrder(open: () => Promise<Place>, seeds: number): void {
       }
     })
 
+    it.each([0, 1])('writes everything again after a kill and a reset, with %i regular commits', async (commits) => {
+      const table = `killed_after_${commits}`
+      const folders = await create(table)
+      for (const id of [1, 2]) folders.insert(id, null)
+      let requests = commits
+      // It is not stopped before the end, because a killed task notes nothing more.
+      await using killed = await runSink(sinkWith({ requestCommit: () => void requests++ }), config())
+      await killed.put(inTopic(folders.records))
+      for (; requests > 0; requests--) await killed.flush()
+      await place.ask(`DELETE FROM ${table}`)
+      await using run = await runSink(jdbcSink, config())
+      await run.put(inTopic(folders.records))
+      expect(await rowsOf(table)).toEqual(folders.expected)
+    })
+
     it('inserts a record once that comes again after a crash', async () => {
       const folders = await create('inserted_once')
       for (const id of [1, 2]) folders.insert(id, null)
