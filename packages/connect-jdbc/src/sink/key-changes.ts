@@ -2,8 +2,8 @@
 // what the records do not have: its large values, and the rows whose foreign keys point to it.
 import { isDeepStrictEqual } from 'node:util'
 import type { SinkRecord, TopicPartition } from '@millrace/connect'
-import type { ChangeEvent } from './change-event.ts'
-import { isBefore, positionOf } from './source-position.ts'
+import { type ChangeEvent, changeEvent } from './change-event.ts'
+import { isBefore, type LogPosition, positionOf } from './source-position.ts'
 
 /** A record, and what it says. */
 export interface Step {
@@ -82,7 +82,21 @@ function isSameChange(one: Step, other: Step): boolean {
 export function unfinished(records: readonly SinkRecord[], whole: ReadonlySet<TopicPartition>): readonly SinkRecord[] {
   return [...whole].flatMap((source) => {
     const own = records.filter((record) => record.source === source)
-    const key = own.at(-1)?.key.value
-    return own.slice(own.findLastIndex((one) => !leavesKey(one) || !isDeepStrictEqual(one.key.value, key)) + 1)
+    const halves = own.slice(own.findLastIndex((one) => !leavesKey(one)) + 1)
+    const key = halves.at(-1)?.key.value
+    const start = halves.findLastIndex((one) => !isDeepStrictEqual(one.key.value, key)) + 1
+    // A source may start again within a key change, and go on at an earlier one. Only together they show that the first is void.
+    const positions = halves.map(positionIn)
+    const last = positions.findLast((position) => position !== null) ?? null
+    return halves.slice(positions.findIndex((position, at) => at === start || isBefore(last, position)))
   })
+}
+
+/** A record that cannot be read is rejected when it is stored. */
+function positionIn({ value }: SinkRecord): LogPosition | null {
+  try {
+    return positionOf(changeEvent(value))
+  } catch {
+    return null
+  }
 }

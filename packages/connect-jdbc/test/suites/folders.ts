@@ -65,11 +65,12 @@ export class Folders {
     this.log({ id: 0, op: 't' })
   }
 
-  /** A valid change, if the numbers allow one. MySQL cannot change the key of a row that has children in its own table. */
+  /** A valid change or two, if the numbers allow it. MySQL cannot change the key of a row that has children in its own table. */
   change(draw: Draw, { movesParents }: { readonly movesParents: boolean }): void {
     const [id, other, name, kind] = [draw(1, 12), draw(1, 12), `n${draw(1, 14)}`, draw(1, 100)]
     const isFree = ![...this.rows.values()].some((row) => row.name === name)
     const parent = this.rows.has(other) && !this.subtree(id).includes(other) ? other : null
+    if (kind % 3 === 0 && this.rescue()) return
     if (!this.rows.has(id)) return void (isFree && this.insert(id, parent, name))
     if (kind <= 1) this.truncate()
     else if (kind <= 20) this.delete(id)
@@ -84,6 +85,15 @@ export class Folders {
     return [...this.rows.values()]
       .toSorted((one, other) => one.id - other.id)
       .map((row) => ({ ...row, id: String(row.id), parent: row.parent === null ? null : String(row.parent) }))
+  }
+
+  /** Moves a row with children away, and deletes its parent. Most wrong orders end in a refusal, which the sink repairs; this one loses the children silently. */
+  private rescue(): boolean {
+    const row = [...this.rows.values()].find(({ id, parent }) => parent !== null && this.subtree(id).length > 1)
+    if (row === undefined) return false
+    this.update(row.id, { parent: null, body: `body ${this.changes}` })
+    this.delete(row.parent as number)
+    return true
   }
 
   private subtree(id: number): readonly number[] {

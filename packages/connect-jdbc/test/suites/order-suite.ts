@@ -169,6 +169,17 @@ export function describeOrder(open: () => Promise<Place>, seeds: number): void {
       expect(await rowsOf('half_moved')).toEqual(folders.expected)
     })
 
+    it('keeps a row when the source breaks its key change off, and goes on at an earlier one', async () => {
+      const folders = await create('broken_off')
+      for (const id of [1, 2]) folders.insert(id, null)
+      folders.move(1, 3)
+      folders.move(2, 4)
+      await using run = await runSink(jdbcSink, config())
+      for (const record of [...folders.records.slice(0, -1), ...folders.records.slice(2)]) await run.put([record])
+      expect(run.rejected).toEqual([])
+      expect(await rowsOf('broken_off')).toEqual(folders.expected)
+    })
+
     it.each([
       ['deletion_first', [0, 1, 2]],
       ['creation_first', [2, 0, 1]],
