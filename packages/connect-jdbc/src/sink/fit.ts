@@ -7,6 +7,8 @@ export interface Misfit {
   readonly wider: WiderType | null
   /** The database would round or cut the value without an error. It refuses other values itself. */
   readonly isSilent: boolean
+  /** Only last digits would be lost: of a second, after the point, or of a float. */
+  readonly isRounding?: boolean
 }
 
 /** Null if the column holds all of the value. */
@@ -43,6 +45,10 @@ function cut(wider: WiderType | null): Misfit {
   return { wider, isSilent: true }
 }
 
+function rounded(wider: WiderType | null): Misfit {
+  return { wider, isSilent: true, isRounding: true }
+}
+
 function dateFit(schema: Schema | null): Fit {
   const kind = schema?.name === 'io.debezium.time.ZonedTimestamp' ? 'instant' : 'timestamp'
   return (value) => (/\d[ T][\d:.]*[1-9]/.test(String(value)) ? cut({ kind }) : null)
@@ -51,7 +57,7 @@ function dateFit(schema: Schema | null): Fit {
 function secondsFit(kind: 'time' | 'timestamp' | 'instant', scale: number): Fit | null {
   if (scale >= MOST_SECOND_DIGITS) return null
   const beyond = new RegExp(`:\\d\\d\\.\\d{${scale}}0*[1-9]`)
-  return (value) => (beyond.test(String(value)) ? cut({ kind }) : null)
+  return (value) => (beyond.test(String(value)) ? rounded({ kind }) : null)
 }
 
 /** A number as its digits without zeros at either end, and how many places stand before the point. Null for anything else. */
@@ -76,8 +82,9 @@ function exactFit(schema: Schema | null, { kind, size, scale = 0 }: Column): Fit
     const isSilent = digits !== '' && digits.length - point > scale
     if (!isSilent && (isInRange || holdsAtEdge(value, { kind, size, whole, point }))) return null
     if (!isSilent && kind === 'integer' && schema?.type !== 'bytes') return { wider: { kind }, isSilent }
+    const isRounding = isSilent && isInRange
     const places = Math.max(scale, ofSchema, digits.length - point)
-    return { wider: { kind: 'decimal', whole: Math.max(whole, point), scale: places }, isSilent }
+    return { wider: { kind: 'decimal', whole: Math.max(whole, point), scale: places }, isSilent, isRounding }
   }
 }
 
@@ -98,13 +105,18 @@ function floatFit(schema: Schema | null, { size = 64 }: Column): Fit | null {
   if (schema?.type === 'float32' || (size === 64 && schema?.type === 'float64')) return null
   return (value) => {
     if (isFloat(value, size)) return null
-    return cut(size < 64 && isFloat(value, 64) ? { kind: 'float' } : null)
+    const misfit = Number.isFinite(nearestFloat(value, size)) ? rounded : cut
+    return misfit(size < 64 && isFloat(value, 64) ? { kind: 'float' } : null)
   }
+}
+
+function nearestFloat(value: SqlValue, bits: number): number {
+  return bits === 32 ? Math.fround(Number(value)) : Number(value)
 }
 
 /** Whether the nearest float is the value, or gives all of its digits back. */
 function isFloat(value: SqlValue, bits: number): boolean {
-  const nearest = bits === 32 ? Math.fround(Number(value)) : Number(value)
+  const nearest = nearestFloat(value, bits)
   if (nearest === value) return true
   const { digits = '' } = digitsOf(value) ?? {}
   if (digits === '') return true
@@ -114,7 +126,8 @@ function isFloat(value: SqlValue, bits: number): boolean {
 /** A numeric column of SQLite makes an integer or a float of text, whatever size it declares. */
 function sqliteNumber(value: SqlValue): Misfit | null {
   if (typeof value !== 'string' || isFloat(value, 64)) return null
-  return /^-?\d+$/.test(value) && BigInt.asIntN(64, BigInt(value)) === BigInt(value) ? null : cut(null)
+  if (/^-?\d+$/.test(value)) return BigInt.asIntN(64, BigInt(value)) === BigInt(value) ? null : cut(null)
+  return Number.isFinite(Number(value)) ? rounded(null) : cut(null)
 }
 
 function textFit(most: number): Fit {

@@ -7,6 +7,7 @@ import { type Change, ChangeWriter } from './change-writer.ts'
 import { joinKeyChanges, leavesKey, type Step } from './key-changes.ts'
 import { type Layout, Layouts } from './layout.ts'
 import type { Notes, Progress } from './progress.ts'
+import { RoundedColumns } from './rounded-columns.ts'
 import type { SinkConfig, SinkSettings } from './sink-config.ts'
 import { TableNames } from './table-names.ts'
 import { type TableChange, Tables } from './tables.ts'
@@ -57,6 +58,7 @@ export class RecordWriter {
   private readonly names: TableNames
   private readonly layouts: Layouts
   private readonly tables: Tables
+  private readonly rounded: RoundedColumns
   /** They must not be rejected again when their batch is repeated. */
   private readonly rejected = new WeakSet<SinkRecord>()
 
@@ -68,6 +70,7 @@ export class RecordWriter {
     this.names = new TableNames(settings)
     this.layouts = new Layouts(settings)
     this.tables = new Tables(settings, context.log)
+    this.rounded = new RoundedColumns(context)
   }
 
   /**
@@ -147,7 +150,7 @@ export class RecordWriter {
   }
 
   private async write(database: Database, batch: Batch, isNoted: boolean): Promise<Notes> {
-    const { targets, isOrdered } = await this.describe(database, batch.steps.filter(isPlaced))
+    const { targets, isOrdered } = await this.describe(database, batch)
     const progress = isNoted || isOrdered || this.mustNotRepeat(batch.steps) ? this.progress : null
     if (progress?.isMissing === true) throw new Detour(() => progress.create(database))
     const { fresh = batch.steps, notes = new Map() } = (await progress?.advance(database, batch.steps)) ?? {}
@@ -174,15 +177,17 @@ export class RecordWriter {
   }
 
   /** Until the transaction ends, nobody can alter, rename or drop these tables. */
-  private async describe(database: Database, steps: readonly Placed[]) {
+  private async describe(database: Database, { steps, tried }: Batch) {
+    const { settings, rounded } = this
+    const wasTried = (change: TableChange): boolean => tried.has(changeName(change))
     const targets = new Map<TableName, Target>()
     let isOrdered = false
-    for (const table of new Set(steps.map((step) => step.table))) {
+    for (const table of new Set(steps.filter(isPlaced).map((step) => step.table))) {
       const columns = await database.target(table)
-      if (columns === null && !this.settings.creates)
+      if (columns === null && !settings.creates)
         throw new SetupError(`The table ${plainName(table)} does not exist. Create it, or set auto.create=true.`)
       isOrdered ||= columns !== null && (await database.noticesOrder(table))
-      targets.set(table, new Target(table, columns, this.settings))
+      targets.set(table, new Target(table, columns, { settings, rounded, wasTried }))
     }
     return { targets, isOrdered }
   }

@@ -42,9 +42,9 @@ export const SINK_KEYS = {
   },
   'rounding.enabled': {
     type: 'BOOLEAN',
-    default: false,
+    default: true,
     group: 'Data Mapping',
-    doc: 'Let the database round or cut numbers and times that have more digits than their column. Otherwise auto.evolve widens the column, or the record is refused.',
+    doc: 'Let the database round numbers and fractions of seconds that have more digits than their column, with a warning, unless auto.evolve widens the column. Otherwise the record is refused.',
   },
   'table.name.format': {
     type: 'STRING',

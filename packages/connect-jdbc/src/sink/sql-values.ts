@@ -7,16 +7,12 @@ import { dateText, dateTimeText, hasOffset, type Moment, momentAfter, parseDateT
 export type ToSql = (value: unknown) => SqlValue | undefined
 
 /** The conversion of the values of a field. `zone` is that of the clocks by which the database keeps times without a zone. */
-export function toSql(
-  schema: Schema | null,
-  column: Column,
-  { zone, rounds = false }: { readonly zone: string; readonly rounds?: boolean },
-): ToSql {
+export function toSql(schema: Schema | null, column: Column, { zone }: { readonly zone: string }): ToSql {
   const whole = conversion(schema, column, zone)
-  const convert = column.kind === 'date' ? dayConversion(whole, rounds ? ANY_CLOCK : MIDNIGHT) : whole
+  const convert = column.kind === 'date' ? dayConversion(whole) : whole
   return (value) => {
     if (value === null || value === undefined) return null
-    if (column.kind === 'boolean' && !rounds) checkBoolean(value)
+    if (column.kind === 'boolean') checkBoolean(value)
     return isUnavailable(value) ? undefined : convert(value)
   }
 }
@@ -24,21 +20,20 @@ export function toSql(
 type Convert = (value: unknown) => SqlValue
 
 const DAY_MS = 86_400_000
-const ANY_CLOCK = /(?<=\d) [\d.:]+/
 const MIDNIGHT = /(?<=\d) 00:00:00(?:\.0+)?(?![\d.])/
 
 function checkBoolean(value: unknown): void {
   if ((typeof value === 'number' || typeof value === 'bigint') && Number(value) !== 0 && Number(value) !== 1)
     throw new RefusedError(
-      'A boolean column holds only 0 and 1. Widen it, or store other numbers as true with rounding.enabled=true.',
+      'A boolean column holds only 0 and 1. Widen it, or make a boolean of the field with the transformation Cast.',
     )
 }
 
 /** A time of day that stays in the value shows that the column is too narrow. */
-function dayConversion(convert: Convert, clock: RegExp): Convert {
+function dayConversion(convert: Convert): Convert {
   return (value) => {
     const text = convert(value)
-    return typeof text === 'string' ? text.replace(clock, '') : text
+    return typeof text === 'string' ? text.replace(MIDNIGHT, '') : text
   }
 }
 

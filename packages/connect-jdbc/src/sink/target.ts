@@ -4,6 +4,7 @@ import { type Change, NO_ROW } from './change-writer.ts'
 import { type Fit, fitOf, type Misfit } from './fit.ts'
 import { type Step, takesKey } from './key-changes.ts'
 import type { Layout, LayoutField } from './layout.ts'
+import type { RoundedColumns } from './rounded-columns.ts'
 import type { SinkSettings } from './sink-config.ts'
 import { type ToSql, toSql } from './sql-values.ts'
 import { keyOf, type Row } from './table-batch.ts'
@@ -15,6 +16,7 @@ interface Bound {
   readonly column: Column
   readonly convert: ToSql
   readonly fit: Fit | null
+  readonly isKey: boolean
 }
 
 /** Without the fields whose values the database makes itself, except for those of the key. */
@@ -33,18 +35,27 @@ export class NeedsChange extends Error {
   }
 }
 
+export interface TargetParts {
+  readonly settings: SinkSettings
+  readonly rounded: RoundedColumns
+  /** The change was tried for this batch already. */
+  readonly wasTried: (change: TableChange) => boolean
+}
+
 /** A table as it is in one transaction. It turns records into changes of its rows. */
 export class Target {
   private readonly table: TableName
   /** Null if there is no such table. */
   private readonly columns: readonly Column[] | null
   private readonly settings: SinkSettings
+  private readonly parts: TargetParts
   private readonly bindings = new Map<Layout, Binding>()
 
-  constructor(table: TableName, columns: readonly Column[] | null, settings: SinkSettings) {
+  constructor(table: TableName, columns: readonly Column[] | null, parts: TargetParts) {
     this.table = table
     this.columns = columns
-    this.settings = settings
+    this.settings = parts.settings
+    this.parts = parts
   }
 
   /** Null for a deletion from a table that does not exist yet. A truncation has no layout. */
@@ -76,8 +87,9 @@ export class Target {
     }
     const fields = layout.fields.flatMap((field, at): Bound | [] => {
       const column = columnNamed(columns, field.name) as Column
-      if (at >= layout.keyLength && column.isComputed === true) return []
-      return { field, column, convert: toSql(field.schema, column, settings), fit: fitOf(field.schema, column) }
+      const isKey = at < layout.keyLength
+      if (!isKey && column.isComputed === true) return []
+      return { field, column, isKey, convert: toSql(field.schema, column, settings), fit: fitOf(field.schema, column) }
     })
     const binding = { fields, columns: fields.map(({ column }) => column) }
     this.bindings.set(layout, binding)
@@ -97,15 +109,20 @@ export class Target {
   }
 
   /** Throws, unless the value is left to the database. */
-  private makeRoom({ field, column }: Bound, { wider, isSilent }: Misfit): void {
-    const { table, settings } = this
-    if (isSilent && settings.rounds) return
+  private makeRoom({ field, column, isKey }: Bound, { wider, isSilent, isRounding = false }: Misfit): void {
+    const { table } = this
+    const { settings, rounded, wasTried } = this.parts
+    // Rounded keys would replace or miss other rows. Of a plain insertion the database refuses the second one.
+    const canRound = isRounding && (!isKey || (settings.mode === 'insert' && !settings.deletes))
+    const rounds = canRound && settings.rounds
+    if (rounds && rounded.has(table, column)) return
     const problem = `The column ${column.name} of ${plainName(table)} is too narrow for the value of the field ${field.name}.`
-    const canWiden = wider !== null && field.schema !== null
-    if (canWiden && settings.evolves) throw new NeedsChange(problem, { kind: 'widen', table, column, wider })
-    if (isSilent)
+    const change = wider === null || field.schema === null ? null : ({ kind: 'widen', table, column, wider } as const)
+    if (change !== null && settings.evolves && !(rounds && wasTried(change))) throw new NeedsChange(problem, change)
+    if (rounds) rounded.add(table, column)
+    else if (isSilent)
       throw new RefusedError(
-        `${problem} Widen the column${canWiden ? ', set auto.evolve=true' : ''}, or let the database round with rounding.enabled=true.`,
+        `${problem} Widen the column${change === null ? '' : ', or set auto.evolve=true'}${canRound ? ', or let the database round with rounding.enabled=true' : ''}.`,
       )
   }
 

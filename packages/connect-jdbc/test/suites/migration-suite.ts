@@ -85,7 +85,7 @@ export function describeMigrations(open: () => Promise<Place>): void {
       await expectWhole('awaited')
     })
 
-    it('refuses each value that a column would cut, unless rounding is enabled', async () => {
+    it('refuses each value that a column would cut, if rounding is disabled', async () => {
       await narrow('too_narrow')
       // The types of SQLite limit only numbers with more digits than a float has.
       const cut = isSqlite()
@@ -94,14 +94,38 @@ export function describeMigrations(open: () => Promise<Place>): void {
       const records = Object.entries(cut).map(([name, value], id) =>
         keyed('too_narrow', id, { schema: WIDE, value: { ...FITTING, [name]: value } }),
       )
-      await using run = await start()
+      await using run = await start({ 'rounding.enabled': 'false' })
       await run.put(records)
       expect(run.rejected.map(({ error }) => /^The column (\w+) .* too narrow/.exec(error.message)?.[1])).toEqual(
         Object.keys(cut),
       )
-      await using rounding = await start({ 'rounding.enabled': 'true' })
-      await rounding.put(records)
-      expect(await place.ask('SELECT due FROM too_narrow')).toEqual(records.map(() => ({ due: '2024-02-12' })))
+    })
+
+    it('rounds last digits and names their columns, but refuses a lost time of day, overflow and long text', async (test) => {
+      test.skip(isSqlite(), 'its columns have no sizes')
+      await narrow('rounded')
+      await ask(`ALTER TABLE rounded ADD COLUMN seen ${place.timestamp.replace(/(\(6\))?$/, '(0)')}`)
+      const schema = { ...WIDE, fields: [...(WIDE.fields ?? []), { name: 'seen', schema: MOMENT }] }
+      const digits = { ...FITTING, total: WIDER.total, price: WIDER.price, seen: WIDER.due }
+      const others = [{}, { due: WIDER.due }, { price: '1234.5678' }, { total: 1e300 }, { name: 'abc  ' }, {}]
+      await using run = await start()
+      await run.put(others.map((other, id) => keyed('rounded', id, { schema, value: { ...digits, ...other } })))
+      expect(run.rejected.map(({ record }) => record.offset)).toEqual([1, 2, 3, 4])
+      const row = { price: '1.23', seen: '2024-02-12 10:11:12' }
+      expect(await place.ask('SELECT price, seen FROM rounded')).toEqual([row, row])
+      expect(run.told.statuses[0]).toContain('rounds values of rounded.total, rounded.price, rounded.seen.')
+    })
+
+    it('rounds in a column that auto.evolve cannot widen, but not in a key', async () => {
+      await ask('CREATE TABLE unwidened (id DECIMAL(5,2) PRIMARY KEY, price DECIMAL(5,2))')
+      if (place.url.includes('postgres')) await ask('CREATE VIEW in_the_way AS SELECT * FROM unwidened')
+      const long = `1.${'1'.repeat(70)}`
+      const schema = struct({ id: TEXT, price: TEXT })
+      await using run = await start({ 'auto.evolve': 'true', 'pk.mode': 'record_value', 'pk.fields': 'id' })
+      await run.put(['1', long].map((id) => ({ topic: 'unwidened', value: { schema, value: { id, price: long } } })))
+      expect(run.rejected.map(({ record }) => record.offset)).toEqual([1])
+      expect(await place.ask('SELECT price FROM unwidened')).toEqual([{ price: expect.stringMatching(/^1\.11/) }])
+      expect(run.told.statuses[0]).toContain('rounds values of unwidened.price.')
     })
   })
 
