@@ -63,6 +63,8 @@ export function describeOrder(open: () => Promise<Place>, seeds: number): void {
       })
       const written = withRepeats(folders, starts, draw)
       const records = inTopic(written)
+      const compare = async (last: RecordToPut | undefined): Promise<void> =>
+        expect(await rowsOf(`random_${seed}`)).toEqual(tables.get(last))
       let furthest = 0
       for (let committed = 0, at = 0; at < records.length;) {
         const run = await runSink(jdbcSink, config({ 'batch.size': String(draw(1, 60)) }))
@@ -70,8 +72,7 @@ export function describeOrder(open: () => Promise<Place>, seeds: number): void {
           await run.put(records.slice(at, (at += draw(1, 50))))
           // Later changes would hide a wrong table, so it is compared whenever a new change is complete.
           const last = written[at - 1]
-          if (at > furthest && tables.has(last) && written.indexOf(last as RecordToPut) === at - 1)
-            expect(await rowsOf(`random_${seed}`)).toEqual(tables.get(last))
+          if (at > furthest && tables.has(last) && written.indexOf(last as RecordToPut) === at - 1) await compare(last)
           furthest = Math.max(furthest, at)
           if (draw(1, 3) === 1) committed = (await run.flush())[0]?.offset ?? committed
         }
