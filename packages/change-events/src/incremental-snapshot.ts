@@ -143,6 +143,32 @@ export class IncrementalSnapshot {
     )
   }
 
+  /** The tables that are left, the present one first. */
+  get tables(): readonly string[] {
+    return this.state.tables.map(({ name }) => name)
+  }
+
+  /** Reads a table after the others, without a signal. */
+  want(table: WantedTable): void {
+    this.state = { ...this.state, tables: [...this.state.tables, table] }
+  }
+
+  /** Leaves a table out, without a signal. */
+  cancel(name: string): void {
+    this.leaveOut((one) => one === name)
+  }
+
+  /** Takes a chunk that has all changes so far, without watermarks. Rows that change until `closeWindow` are left out. */
+  openWindow(chunk: Chunk): void {
+    this.fill('', chunk)
+    this.open(this.window as Window)
+  }
+
+  /** Null if no chunk waits. */
+  closeWindow(): ClosedWindow | null {
+    return this.window === null ? null : this.close(this.window)
+  }
+
   /** Follows a signal. `known` are the tables that the connector reads: only `execute-snapshot` needs them. Returns the rows to write before it, if it closes their window. */
   signal(signal: Signal, known: readonly string[]): ClosedWindow | null {
     try {
@@ -247,17 +273,17 @@ export class IncrementalSnapshot {
   }
 
   private stop(signal: Signal): void {
-    const isStopped = stoppedTables(signal)
+    this.leaveOut(stoppedTables(signal))
+    this.log.info({ signal: signal.id, left: this.tables }, 'an incremental snapshot was stopped')
+  }
+
+  private leaveOut(isStopped: (name: string) => boolean): void {
     const { tables } = this.state
     const [current] = tables
     if (current === undefined) return
     const rest = tables.slice(1).filter(({ name }) => !isStopped(name))
     this.state = { ...this.state, tables: [current, ...rest] }
     if (isStopped(current.name)) this.skip()
-    this.log.info(
-      { signal: signal.id, left: this.state.tables.map(({ name }) => name) },
-      'an incremental snapshot was stopped',
-    )
   }
 
   private open(window: Window): void {

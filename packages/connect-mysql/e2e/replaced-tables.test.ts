@@ -1,9 +1,14 @@
 // A name gets another table, as migration tools do it. The binlog has no names of columns here, which is the default of both servers.
-import type { Properties, SourcePosition, SourceRecord, SourceRun } from '@millrace/connect'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Properties, SourceContext, SourcePosition, SourceRecord, SourceRun } from '@millrace/connect'
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { beforeAll, describe, expect, inject, it } from 'vitest'
 import { changeOf, idsOf, valueOf } from '../../change-events/test/records.ts'
+import { validConfig } from '../../connect/src/settings/config-values.ts'
 import { drawOf } from '../../connect/test/draw.ts'
+import type { MySqlConfig } from '../src/config.ts'
+import { mysql } from '../src/connector.ts'
+import { MySqlVerifier } from '../src/verify/verifier.ts'
 import { type Flavour, stateOf, useDatabase } from './databases.ts'
 
 const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
@@ -22,16 +27,22 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
   const sql = (...statements: readonly string[]): ReturnType<typeof database.run> =>
     database.run('USE shop', ...statements)
   const source = (offsets: readonly SourcePosition[], more: Properties = {}): Promise<SourceRun> =>
-    database.source('shop', { ...SETTINGS, 'tombstones.on.delete': 'false', ...more }, { offsets })
+    database.source(
+      'shop',
+      { ...SETTINGS, 'tombstones.on.delete': 'false', 'incremental.snapshot.chunk.size': '2', ...more },
+      { offsets },
+    )
 
-  /** The records of all that has happened until now. */
+  /** The records of all that has happened until now, with the last chunk of each replaced table. */
   async function caughtUp(run: SourceRun): Promise<readonly SourceRecord[]> {
     await sql(`INSERT INTO marks VALUES (${++marks})`)
     const records: SourceRecord[] = []
     for (;;) {
       const [record] = (await run.take(1)) as [SourceRecord]
       if (record.topic !== 'shop.shop.marks') records.push(record)
-      else if (idsOf([record])[0] === marks) return records
+      else if (idsOf([record])[0] !== marks) continue
+      else if (record.sourceOffset['replaced_tables'] === undefined) return records
+      else await sleep(100).then(() => sql(`INSERT INTO marks VALUES (${++marks})`))
     }
   }
 
@@ -71,7 +82,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
     [
       'changes after a swap',
       [...COPY, ...SWAP, 'INSERT INTO t VALUES (3, 0)', 'DELETE FROM t WHERE id = 2'],
-      't r3 c3 d2',
+      't c3 d2 r3',
     ],
     ['a swap with an empty table', ['CREATE TABLE copy LIKE t', ...SWAP], 't'],
     ['a swap through a third name', [...COPY, 'RENAME TABLE t TO x, copy TO t, x TO copy'], 't r2'],
@@ -140,9 +151,9 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
     const { changes, offsets } = await session(second.offsets)
     expect(changes).toEqual([
       ['t', null],
+      ['c', { id: 3, a: 30, b: 300 }],
       ['r', { id: 2, b: 20, a: null }],
       ['r', { id: 3, b: 30, a: 300 }],
-      ['c', { id: 3, a: 30, b: 300 }],
     ])
     expect(offsets.flatMap(({ sourcePartition: { table } }) => table ?? []).toSorted()).toEqual([
       'shop.marks',
@@ -158,10 +169,110 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
     const first = await begin(...COPY, 'ALTER TABLE copy ADD b bigint')
     await sql(metadata(names), ...SWAP, ...LATER.slice(0, isAltered ? 2 : 1), metadata('DEFAULT'))
     const { changes, offsets, status } = await session(first)
-    expect(changes.at(-1)).toEqual(last)
+    expect(changes.find(([, row]) => row?.['id'] === 3)).toEqual(last)
     expect(status?.includes('changes of a new table were left out')).toBe(last[0] === 'r')
     await sql('INSERT INTO t (id, a, b) VALUES (4, 1, 2)')
     expect((await session(offsets)).changes).toEqual([['c', { id: 4, a: 1, b: 2 }]])
+  })
+
+  const filled = (rows: number): readonly string[] => [
+    'CREATE TABLE copy LIKE t',
+    `INSERT INTO copy VALUES ${Array.from({ length: rows }, (_, at) => `(${at + 1}, 0)`).join()}`,
+  ]
+
+  /** The offsets after the truncation and the first three rows of a table with six. */
+  async function halfRead(): Promise<readonly SourcePosition[]> {
+    const offsets = await begin()
+    await sql(...filled(6), ...SWAP)
+    await using run = await source(offsets)
+    expect(words(await run.take(4))).toBe('t r1 r2 r3')
+    await run.commit()
+    return run.offsets
+  }
+
+  it.each<readonly [string, readonly string[], string]>([
+    ['the next row', [], 'r4 r5 r6'],
+    ['the changes, and then the next row', ['DELETE FROM t WHERE id IN (1, 5)'], 'd1 d5 r4 r6'],
+    ['the first row of another table', [...COPY, ...SWAP], 't r2'],
+    ['the first row of a table that has lost its key', ['ALTER TABLE t DROP PRIMARY KEY'], 't r1 r2 r3 r4 r5 r6'],
+    ['nothing of a table that is gone', ['DROP TABLE t'], ''],
+  ])('goes on after a restart between chunks with %s', async (_name, statements, expected) => {
+    const offsets = await halfRead()
+    await sql(...statements)
+    expect(words((await session(offsets)).records)).toBe(expected)
+  })
+
+  it('is not verified before its last chunk', async () => {
+    const offset = (await halfRead()).find(({ sourcePartition: { table } }) => table === undefined)?.sourceOffset
+    const properties = database.config('shop', SETTINGS)
+    const config = validConfig(mysql.config, properties)
+    const context = { config, properties, offset: async () => offset } as unknown as SourceContext<MySqlConfig>
+    const verifier = await MySqlVerifier.open(flavour, context)
+    await using _ = { [Symbol.asyncDispose]: () => verifier.close() }
+    expect(await (await verifier.delivery())()).toBe('the replaced table shop.t is being read again, after the key 3')
+    const table = (await verifier.tables()).find(({ name }) => name === 'shop.t')
+    await expect(table?.open()).rejects.toThrow('still being read again')
+  })
+
+  it('reads only the rows that the statement for snapshots selects', async () => {
+    const offsets = await begin()
+    await sql(...filled(6), ...SWAP)
+    const { records } = await session(offsets, {
+      'snapshot.select.statement.overrides': 'shop.t',
+      'snapshot.select.statement.overrides.shop.t': 'SELECT * FROM shop.t WHERE id % 2 = 0',
+    })
+    expect(words(records)).toBe('t r2 r4 r6')
+  })
+
+  it.each([
+    { cause: 'a lock', hold: ['LOCK TABLES t WRITE'], end: 'UNLOCK TABLES', reason: 'Lock wait', rest: 'r4 r5 r6' },
+    {
+      cause: 'a deletion that is logged and not visible',
+      hold: ["XA START 'x'", 'DELETE FROM t WHERE id = 5', "XA END 'x'", "XA PREPARE 'x'"],
+      end: "XA COMMIT 'x'",
+      reason: 'a transaction in the binlog is not committed',
+      rest: 'd5 r4 r6',
+    },
+  ])('lets the changes go on while a chunk waits for $cause', async ({ hold, end, reason, rest }) => {
+    const offsets = await halfRead()
+    const other = await database.connect()
+    using _ = { [Symbol.dispose]: () => other.destroy() }
+    for (const statement of ['USE shop', ...hold]) await other.query(statement)
+    await using run = await source(offsets)
+    await expect
+      .poll(() => run.told.statuses[0])
+      .toContain(`shop.t again (0 rows in this run), waiting because ${reason}`)
+    await sql(`INSERT INTO marks VALUES (${++marks})`)
+    const records: SourceRecord[] = []
+    while (records.at(-1)?.topic !== 'shop.shop.marks') records.push(...(await run.take(1)))
+    await other.query(end)
+    // No further change wakes the connector.
+    expect(words([...records.slice(0, -1), ...(await run.take(rest.split('r').length - 1))])).toBe(rest)
+    await expect.poll(() => run.told.statuses[0]).not.toContain('again')
+  })
+
+  it(`has in each chunk the rows that the changes before it have left (seed ${SEED})`, async () => {
+    const draw = drawOf(SEED)
+    const offsets = await begin()
+    await sql(...filled(60), ...SWAP)
+    await using run = await source(offsets, { 'incremental.snapshot.chunk.size': '5' })
+    const records = [...(await run.take(2))]
+    const change = (id: number): string =>
+      [
+        `UPDATE t SET a = a + 1 WHERE id % 4 = ${id % 4}`,
+        `DELETE FROM t WHERE id = ${id}`,
+        `UPDATE IGNORE t SET id = ${draw(1, 70)} WHERE id = ${id}`,
+      ][draw(0, 2)] as string
+    await sql(...Array.from({ length: 100 }, () => change(draw(1, 60))))
+    records.push(...(await caughtUp(run)))
+    const rows = new Map<unknown, unknown>()
+    for (const value of records.slice(1).map(valueOf)) {
+      const id = (value?.after ?? value?.before)?.['id']
+      const found = value?.op === 'r' ? value.after : value?.before
+      expect(found).toEqual(rows.has(id) ? rows.get(id) : found)
+      rows.set(id, value?.after)
+    }
+    expect(new Set(stateOf(records).values())).toEqual(new Set(await sql('SELECT * FROM t')))
   })
 
   it('has each row of a table without a key once', async () => {

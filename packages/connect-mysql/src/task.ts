@@ -6,8 +6,10 @@ import { committed, type ReadAgain } from './binlog/committed.ts'
 import { dump } from './binlog/dump.ts'
 import type { BinlogEvent } from './binlog/events.ts'
 import { type BinlogPosition, gtidSet, isWithinSnapshot, positionOf, startOf } from './binlog/position.ts'
+import { withTicks } from './binlog/ticks.ts'
 import { ChangeReader, type Items } from './changes/change-reader.ts'
 import { ReplacedTables } from './changes/replaced-tables.ts'
+import { Rereads, rereadsIn } from './changes/rereads.ts'
 import { SchemaChanges } from './changes/schema-changes.ts'
 import { type ConnectorName, SourceInfo, SOURCES } from './changes/source-info.ts'
 import { TableWarnings } from './changes/table-warnings.ts'
@@ -21,6 +23,7 @@ import type { RowsParts } from './snapshot/table-rows.ts'
 import type { Path } from './statements/statement.ts'
 import { readTables, tableCharset, type TableNow } from './tables/catalog.ts'
 import { missingTables, namesIn, tableFilter } from './tables/chosen-tables.ts'
+import type { Place } from './tables/history.ts'
 import { TableVersions } from './tables/versions.ts'
 
 type Context = SourceContext<MySqlConfig>
@@ -30,6 +33,7 @@ interface Reading {
   readonly charsets: Charsets
   readonly start: BinlogPosition
   readonly readAgain: ReadAgain
+  readonly rereads: Rereads
   readonly tell: (activity: string | null) => Promise<void>
 }
 
@@ -51,7 +55,8 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
   private position: BinlogPosition | null = null
   /** Where the binlog goes on after a snapshot that was interrupted. */
   private since: BinlogPosition | null = null
-  /** Of an incremental snapshot. */
+  private lastSnapshot: Snapshot | null = null
+  /** Of an incremental snapshot, and of replaced tables. */
   private progress: SourceMap = {}
   private items: Items | null = null
   private readonly open = new Set<Database>()
@@ -149,7 +154,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
       for (const { path, shape } of await tables()) versions.add(path, shape, position)
     else await versions.takeOver(async () => (await tables()).map(({ path }) => path), position)
     this.position = position
-    this.progress = progressIn(offset)
+    this.progress = { ...progressIn(offset), ...rereadsIn(offset) }
   }
 
   private rowsParts(): RowsParts {
@@ -173,6 +178,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
       throw error
     }
     this.since = null
+    this.lastSnapshot = snapshot
     this.position = snapshot.position
     this.progress = {}
   }
@@ -190,13 +196,16 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     }
     const missing = missingTables(config)
     const reading = `reading changes since position ${start.pos} of ${start.file}`
-    const tell = async (activity: string | null = null): Promise<void> =>
-      context.status(`${activity ?? reading}${await missing.status(namesIn(database))}${this.warnings.status}`)
+    const rereads = new Rereads({ ...this.rowsParts(), includes: this.includes }, this.progress)
+    const tell = async (activity: string | null = null): Promise<void> => {
+      const notes = `${rereads.takeStatus()}${await missing.status(namesIn(database))}${this.warnings.status}`
+      context.status(`${activity ?? reading}${notes}`)
+    }
     const connect = (): Promise<Database> => this.connect()
     async function* readAgain(file: string, position: number): AsyncGenerator<readonly BinlogEvent[]> {
       yield* dump(await connect(), { file, position, gtids: null }, { ...options, serverId: randomId() })
     }
-    const reader = this.changeReader(database, { charsets, start, readAgain, tell })
+    const reader = this.changeReader(database, { charsets, start, readAgain, rereads, tell })
     const chunks = events.signals.path === null ? null : new MySqlChunks({ context, events, database })
     const readRows = async (): Promise<void> => {
       if (chunks !== null) await readNextChunk(reader.snapshot, chunks, context)
@@ -205,7 +214,8 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     await readRows()
     const { isMariaDb } = database
     const binlog = dump(await this.connect(), { file: start.file, position: start.pos, gtids }, options)
-    for await (const batch of committed(binlog, { isMariaDb, file: start.file, readAgain })) {
+    const batches = committed(binlog, { isMariaDb, file: start.file, readAgain })
+    for await (const batch of withTicks(batches, () => rereads.waitMs)) {
       const { heartbeats } = reader
       for await (const items of reader.read(batch)) {
         this.position = reader.reached.position
@@ -213,7 +223,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
         yield items
       }
       if (reader.heartbeats > heartbeats) await runHeartbeatQuery(context, (query) => database.run(query))
-      if (missing.isDue) await tell()
+      if (missing.isDue || rereads.hasNews) await tell()
       await readRows()
     }
   }
@@ -238,8 +248,20 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     const versions = this.versions as TableVersions
     const tables = { config, events, charsets, versions, includes, tableNames, schemaChanges: this.schemaChanges() }
     const dialect = { runsComment, hasSmallNames }
-    const replaced = new ReplacedTables({ ...this.rowsParts(), ...dialect, ...reading, versions, warnings })
-    return new ChangeReader({ ...tables, ...dialect, source, partition, isMariaDb, replaced, progress, log }, start)
+    const isMissedBySnapshot = (path: Path, place: Place): boolean => this.lastSnapshot?.hasMissed(path, place) === true
+    const replaced = new ReplacedTables({
+      ...this.rowsParts(),
+      ...dialect,
+      ...reading,
+      versions,
+      warnings,
+      isMissedBySnapshot,
+    })
+    const { rereads } = reading
+    return new ChangeReader(
+      { ...tables, ...dialect, source, partition, isMariaDb, replaced, rereads, progress, log },
+      start,
+    )
   }
 }
 

@@ -3,24 +3,25 @@ import {
   type ClosedWindow,
   filterOf,
   IncrementalSnapshot,
-  type Operation,
   type Pattern,
+  progressIn,
   type Row,
   type SourceItem,
 } from '@millrace/change-events'
 import type { Logger, SourceMap, SourceRecord, SourceRemoval } from '@millrace/connect'
 import type { BinlogEvent, EventData, EventHeader } from '../binlog/events.ts'
 import { type BinlogPosition, offsetOf, type Origin } from '../binlog/position.ts'
-import { readRows, type RowChange, type RowsEvent } from '../binlog/rows.ts'
+import { readRows, type RowsEvent } from '../binlog/rows.ts'
 import { UnreadableChanges } from '../server/errors.ts'
 import { type Dialect, type Path, statementIn } from '../statements/statement.ts'
-import { type CapturedTable, rowAfter, rowOf } from '../tables/captured-table.ts'
+import { type CapturedTable, type Rows, rowsOf } from '../tables/captured-table.ts'
 import { currentChange } from '../tables/hidden-columns.ts'
 import type { Place } from '../tables/history.ts'
 import type { TableChange } from '../tables/versions.ts'
 import { LogCursor } from './cursor.ts'
 import { type KnownTable, LoggedTables, type LoggedTablesParts } from './logged-tables.ts'
 import type { ReplacedTables } from './replaced-tables.ts'
+import { fieldsOf, type Rereads } from './rereads.ts'
 import type { SchemaChange, SchemaChanges } from './schema-changes.ts'
 import { placeOf, SessionSettings } from './session-settings.ts'
 import type { Moment, SourceInfo } from './source-info.ts'
@@ -29,6 +30,7 @@ export interface ReaderParts extends LoggedTablesParts, Dialect {
   readonly source: SourceInfo
   readonly partition: SourceMap
   readonly replaced: ReplacedTables
+  readonly rereads: Rereads
   /** Null without `include.schema.changes`. */
   readonly schemaChanges: SchemaChanges | null
   /** The fields of an incremental snapshot that the last offset has. */
@@ -43,12 +45,6 @@ interface ChangePlace {
   readonly header: EventHeader
   readonly table: CapturedTable
   readonly row: number
-}
-
-interface Rows {
-  readonly operation: Operation
-  readonly before: Row | null
-  readonly after: Row | null
 }
 
 /** How far the changes were read, and an incremental snapshot beside them. */
@@ -96,7 +92,7 @@ export class ChangeReader {
     this.snapshot = new IncrementalSnapshot(parts.progress, parts.log)
     this.noted = start
     this.origin = { serverId: 0, seconds: Math.floor(Date.now() / 1000) }
-    this.offset = this.offsetWith(parts.progress)
+    this.offset = this.offsetWith(progressIn(parts.progress))
     this.taken = { position: start, progress: parts.progress }
   }
 
@@ -119,6 +115,7 @@ export class ChangeReader {
     }
     const last = events.at(-1)
     if (last !== undefined) this.reach(last.header)
+    await this.reread()
     const items = this.take()
     if (items.length > 0) yield items
   }
@@ -136,6 +133,23 @@ export class ChangeReader {
     this.heartbeats += beats.length
   }
 
+  private async reread(): Promise<void> {
+    const { cursor, snapshot } = this
+    const { rereads, events, partition: sourcePartition } = this.parts
+    const before = rereads.progress
+    const window = await rereads.step(cursor.isWithinTransaction ? null : cursor.position)
+    if (window === null && rereads.progress === before) return
+    if (window !== null) {
+      const header = { serverId: 0, end: cursor.position.pos, size: 0 }
+      const source = this.sourceOf(header, { path: window.path, snapshot: 'incremental', row: 0 })
+      const offsetWith = (at: SourceMap): SourceMap => ({ ...this.offsetWith(snapshot.progress), ...fieldsOf(at) })
+      for (const record of events.windowRecords(window, { source, sourcePartition, offsetWith }))
+        this.items.push(record)
+    }
+    this.offset = this.offsetWith(snapshot.progress)
+    this.items.push({ sourcePartition, sourceOffset: this.offset, endsTransaction: true })
+  }
+
   private note({ serverId }: EventHeader): void {
     this.noted = this.cursor.position
     this.origin = { serverId, seconds: Math.floor(this.moment.micros / SECOND) }
@@ -143,13 +157,13 @@ export class ChangeReader {
   }
 
   private offsetWith(progress: SourceMap): SourceMap {
-    return { ...offsetOf(this.noted, this.origin), ...progress }
+    return { ...offsetOf(this.noted, this.origin), ...progress, ...this.parts.rereads.progress }
   }
 
   private take(): readonly (SourceItem | SourceRemoval)[] {
     const items = [...this.parts.versions.changes(), ...this.items]
     this.items = []
-    this.taken = { position: this.noted, progress: this.snapshot.progress }
+    this.taken = { position: this.noted, progress: { ...this.snapshot.progress, ...this.parts.rereads.progress } }
     return items
   }
 
@@ -226,7 +240,8 @@ export class ChangeReader {
     const place = { file: cursor.file, pos: header.end, gtids: cursor.gtidsAfter() }
     const tables = statement === null ? [] : this.tables.run(statement, place)
     const emptied = await this.tables.emptied(statement, place)
-    for (const { path } of emptied === null ? tables : [emptied]) this.snapshot.replaced(path)
+    for (const { path } of emptied === null ? tables : [emptied])
+      for (const snapshot of [this.snapshot, parts.rereads.snapshot]) snapshot.replaced(path)
     if (cursor.isWithinTransaction) {
       yield* this.replace(tables, header, place)
       return cursor.next()
@@ -259,7 +274,7 @@ export class ChangeReader {
   }
 
   private sourceOf(
-    { serverId, end, size }: EventHeader,
+    { serverId, end, size }: Pick<EventHeader, 'serverId' | 'end' | 'size'>,
     place: { readonly path: Path; readonly snapshot: string; readonly row: number },
   ): Row {
     const moment = place.snapshot === 'false' ? this.moment : { ...this.moment, micros: Date.now() * 1000 }
@@ -367,18 +382,13 @@ export class ChangeReader {
       const changed = rows()
       if (changed === null) return []
       this.snapshot.change(table.path, changed.operation, changed)
-      return table.events.records({ ...changed, ...position, previousOffset, source })
+      const records = table.events.records({ ...changed, ...position, previousOffset, source })
+      // A change that is skipped does not stand for its row.
+      if (records.length > 0) this.parts.rereads.snapshot.change(table.path, changed.operation, changed)
+      return records
     } catch (error) {
       events.failed(error, position)
       return []
     }
-  }
-}
-
-function rowsOf({ before, after }: RowChange, table: CapturedTable): Rows {
-  return {
-    operation: before === null ? 'c' : after === null ? 'd' : 'u',
-    before: before === null ? null : rowOf(table, before),
-    after: after === null ? null : rowAfter(table, before, after),
   }
 }

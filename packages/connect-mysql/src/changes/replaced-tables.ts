@@ -9,12 +9,15 @@ import { holdTable, readTables } from '../tables/catalog.ts'
 import type { Place } from '../tables/history.ts'
 import type { TableChange, TableVersions } from '../tables/versions.ts'
 import { lookAhead } from './look-ahead.ts'
+import type { Rereads } from './rereads.ts'
 import type { TableWarnings } from './table-warnings.ts'
 
 export interface ReplacedParts extends RowsParts, Dialect {
   readonly versions: TableVersions
   readonly readAgain: ReadAgain
   readonly warnings: TableWarnings
+  readonly rereads: Rereads
+  readonly isMissedBySnapshot: (path: Path, statement: Place) => boolean
   /** Shows what the task does; null when it reads changes again. */
   readonly tell: (activity: string | null) => Promise<void>
 }
@@ -33,7 +36,7 @@ type Records = AsyncGenerator<readonly SourceRecord[], void, void>
 
 /**
  * Brings a topic in line with its table after a statement that has changed rows without events for them: a truncation, then the rows that the table has now.
- * The binlog waits meanwhile. Its changes since the statement follow the rows and lead to the same state, as after a snapshot that was interrupted.
+ * They follow in chunks between the changes. The binlog waits only for a table without a key, and for one that the snapshot before it should have read.
  */
 export class ReplacedTables {
   private readonly parts: ReplacedParts
@@ -43,9 +46,12 @@ export class ReplacedTables {
   }
 
   async *follow(change: TableChange, cause: Cause): Records {
-    const { context, events, warnings } = this.parts
+    const { context, events, warnings, rereads } = this.parts
     const { kind, path, hadTable } = change
-    if (kind === 'altered' || kind === 'gone' || events.signals.has(path)) return
+    if (events.signals.has(path)) return
+    if (kind === 'gone' || kind === 'created') rereads.cancel(path)
+    if (kind === 'gone') return
+    if (kind === 'altered') return yield* this.altered(change, cause)
     const isSkipped = context.config['skipped.operations'].includes('t')
     const isChosen = snapshotFilter(context.config, events)(change)
     // Without a truncation, the remaining rows would tell nothing about those that are gone.
@@ -59,31 +65,48 @@ export class ReplacedTables {
     await this.parts.tell(null)
   }
 
+  /** A table that loses its key before its last chunk begins again. */
+  private async *altered(change: TableChange, cause: Cause): Records {
+    if (!this.parts.rereads.has(change.path) || !(await this.isKeyless(change.path))) return
+    yield* this.read(change, cause, { truncates: true, withRows: true })
+    await this.parts.tell(null)
+  }
+
+  private async isKeyless(path: Path): Promise<boolean> {
+    // This waits for the end of the statement, which is in the binlog before others see its result.
+    await holdTable(this.parts.catalog, path)
+    const [now] = await readTables(this.parts.catalog, path)
+    return now?.shape.key.length === 0
+  }
+
   private async *read(
     change: TableChange,
     cause: Cause,
     { truncates, withRows }: { readonly truncates: boolean; readonly withRows: boolean },
   ): Records {
-    const { catalog, context, events, versions, tell } = this.parts
+    const { catalog, context, events, versions, rereads, tell } = this.parts
     const { path } = change
+    const isKeyless = await this.isKeyless(path)
+    const isAtOnce = isKeyless || this.parts.isMissedBySnapshot(path, cause.place)
+    if (!isAtOnce && change.shape !== null) {
+      if (truncates) yield this.truncation(path, change.shape, cause)
+      return rereads.order(path)
+    }
     await tell(`reading ${path.join('.')}, because a statement has replaced its rows`)
-    // This waits for the end of the statement, which is in the binlog before others see its result.
-    await holdTable(catalog, path)
-    const [now] = await readTables(catalog, path)
-    const isKeyless = withRows && now?.shape.key.length === 0
     // Only rows without a key need the exact position, which MySQL does not tell without a lock.
-    const isLocked = !catalog.isMariaDb && isKeyless
+    const isLocked = !catalog.isMariaDb && withRows && isKeyless
     await using view = await openView(this.parts, { tables: (database) => readTables(database, path), isLocked })
-    const isChosen = snapshotFilter(context.config, events)(change)
     const isCovered = await this.learn(change, { view, place: cause.place, withRows })
     // Rows without a key do not replace those of an attempt that was interrupted.
-    if (truncates || (isKeyless && change.isRepeated))
+    if (truncates || (withRows && isKeyless && change.isRepeated))
       yield this.truncation(path, change.shape ?? view.tables[0]?.shape ?? versions.known(path), cause)
-    if (withRows || (isCovered && isChosen))
-      for await (const rows of tableRows(view.database, path, this.parts)) {
-        const source = cause.source(path, 'incremental')
-        yield rows.flatMap(({ table, row }) => this.records(table, { after: row, source }, cause))
-      }
+    if (!withRows && !(isCovered && snapshotFilter(context.config, events)(change))) return
+    if (!isAtOnce && view.tables[0]?.shape.key.length !== 0) return rereads.order(path)
+    rereads.cancel(path)
+    for await (const rows of tableRows(view.database, path, this.parts)) {
+      const source = cause.source(path, 'incremental')
+      yield rows.flatMap(({ table, row }) => this.records(table, { after: row, source }, cause))
+    }
   }
 
   /**

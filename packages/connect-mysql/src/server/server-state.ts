@@ -9,6 +9,14 @@ export async function currentPosition(database: Database): Promise<BinlogPositio
   return startOf(file, position, await gtidsAt(database, { file, position, executed }))
 }
 
+/** As `currentPosition`, but cheap, because MariaDB need not search its file. The GTIDs may be a little ahead of the position. */
+export async function loggedEnd(database: Database): Promise<BinlogPosition> {
+  if (!database.isMariaDb) return currentPosition(database)
+  const { File: file, Position: position } = await logStatus(database)
+  const { gtids } = await database.one<{ gtids: string }>('SELECT @@GLOBAL.gtid_binlog_pos AS gtids')
+  return startOf(file, position, gtids)
+}
+
 /** The transactions before a position: empty if there are none, and null if the server does not count them. */
 export async function gtidsAt(
   database: Database,

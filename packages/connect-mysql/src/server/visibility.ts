@@ -1,9 +1,9 @@
 // A server writes a transaction into the binlog before other sessions can see it. In between it may sync a disk, or wait for a semi-synchronous replica.
 import { type Logger, pause } from '@millrace/connect'
-import { type BinlogPosition, startOf } from '../binlog/position.ts'
+import { type BinlogPosition, isReached, startOf } from '../binlog/position.ts'
 import type { Database } from './connection.ts'
 import { codeOf } from './errors.ts'
-import { currentPosition, gtidsAt, usesGtids } from './server-state.ts'
+import { currentPosition, gtidsAt, loggedEnd, usesGtids } from './server-state.ts'
 
 interface Waiting {
   readonly log: Logger
@@ -12,6 +12,8 @@ interface Waiting {
 
 /** Longer than a server waits for a semi-synchronous replica by default. */
 const MOST_WAIT_MS = 30_000
+/** For those who can try again later. */
+const SHORT_WAIT_MS = 1_000
 const POLL_MS = 10
 
 /** Begins a transaction, and returns a position of the binlog up to which it sees all changes. `hasLock`: the tables that it reads are locked. */
@@ -71,9 +73,25 @@ export async function awaitPrepared(database: Database, waiting: Waiting): Promi
   await waitFor(await endOf(() => preparedTransactions(database)), waiting)
 }
 
+/** Waits a moment until all that is in the binlog now is visible. Returns whether it is. */
+export async function seesAllLogged(database: Database, waiting: Waiting): Promise<boolean> {
+  const areCommitted = database.isMariaDb ? await commitsUpToEnd(database) : await commitsInProgress(database)
+  if (!(await waitFor(areCommitted, waiting, SHORT_WAIT_MS))) return false
+  return waitFor(await endOf(() => preparedTransactions(database)), waiting, SHORT_WAIT_MS)
+}
+
+/** Returns how to tell that MariaDB has committed what its binlog has now. */
+async function commitsUpToEnd(database: Database): Promise<() => Promise<boolean>> {
+  const end = await loggedEnd(database)
+  return async () => {
+    const file = await status(database, 'file')
+    return isReached(end, { file, pos: Number(await status(database, 'position')), gtids: null })
+  }
+}
+
 /** Returns false if the time is over. */
-async function waitFor(isDone: () => Promise<boolean>, { signal }: Waiting): Promise<boolean> {
-  const endMs = performance.now() + MOST_WAIT_MS
+async function waitFor(isDone: () => Promise<boolean>, { signal }: Waiting, mostMs = MOST_WAIT_MS): Promise<boolean> {
+  const endMs = performance.now() + mostMs
   while (!(await isDone())) {
     if (performance.now() > endMs) return false
     await pause(POLL_MS, { signal })

@@ -52,11 +52,15 @@ export class ChunkQuery {
   private readonly table: string
 
   constructor(
-    table: { readonly path: readonly string[]; readonly columns: readonly ColumnShape[] },
+    table: {
+      readonly path: readonly string[]
+      readonly columns: readonly ColumnShape[]
+      readonly from?: string | null
+    },
     order: readonly string[],
     request: ChunkRequest,
   ) {
-    this.table = quotedName(table.path)
+    this.table = table.from ?? quotedName(table.path)
     this.columns = table.columns
     this.order = order.flatMap((name) => table.columns.find((column) => column.name === name) ?? []).map(keyColumn)
     this.request = request

@@ -6,6 +6,7 @@ import {
   type ChunkRequest,
   type ChunkSource,
   type DescribedTable,
+  overriddenRows,
   type RowKey,
   type Signal,
 } from '@millrace/change-events'
@@ -22,6 +23,8 @@ export interface ChunkParts {
   readonly context: SourceContext<MySqlConfig>
   readonly events: ChangeEvents
   readonly database: Database
+  /** Whether `snapshot.select.statement.overrides` applies. */
+  readonly withOverrides?: boolean
 }
 
 /** Writes the signals of incremental snapshots, and reads their rows. */
@@ -70,7 +73,8 @@ export class MySqlChunks implements ChunkSource {
     const { order, identity } = chunkColumns(described, events, request.table)
     const ordered = await orderOf(this.parts.database, path, order)
     const rest = (request.order ?? ordered) === ordered ? request : { ...request, after: null, until: null }
-    const query = new ChunkQuery({ path, columns: shape.columns }, order, rest)
+    const from = this.parts.withOverrides === true ? overriddenRows(this.parts.context.properties, path) : null
+    const query = new ChunkQuery({ path, columns: shape.columns, from }, order, rest)
     const until = rest.until ?? (await this.highestKey(query))
     if (until === null) return null
     const size = request.size ?? this.parts.context.config['incremental.snapshot.chunk.size']

@@ -12,10 +12,11 @@ import type { Items } from '../changes/change-reader.ts'
 import type { SchemaChanges } from '../changes/schema-changes.ts'
 import type { Moment, SourceInfo } from '../changes/source-info.ts'
 import type { Database } from '../server/connection.ts'
-import { firstPosition } from '../server/server-state.ts'
+import { firstPosition, loggedEnd } from '../server/server-state.ts'
 import type { Path } from '../statements/statement.ts'
 import type { CapturedTable } from '../tables/captured-table.ts'
 import { readTables, type TableNow } from '../tables/catalog.ts'
+import type { Place } from '../tables/history.ts'
 import type { TableVersions } from '../tables/versions.ts'
 import { type RowsParts, tableRows } from './table-rows.ts'
 import { tableStatements } from './table-statements.ts'
@@ -48,6 +49,8 @@ export class Snapshot {
   /** The offset of all rows. It says that the snapshot is not complete. */
   private offset: SourceMap = {}
   private readonly marked = new MarkedRows<CapturedTable>()
+  /** By the name of a table, where the binlog ended when it had been read. */
+  private readonly ends = new Map<string, Place>()
 
   constructor(parts: SnapshotParts) {
     this.parts = parts
@@ -73,6 +76,12 @@ export class Snapshot {
     if (withRows) yield* this.tables(database, tables.filter(snapshotFilter(context.config, events)))
     yield [{ sourcePartition: partition, sourceOffset, endsTransaction: true }]
     context.log.info({ tables: tables.length, rows: this.marked.count, position: sourceOffset }, 'snapshot done')
+  }
+
+  /** Whether a statement has replaced a table after the snapshot began and before it read the table, so that it has not seen the right rows. */
+  hasMissed(path: Path, statement: Place): boolean {
+    const end = this.ends.get(path.join('.'))
+    return end !== undefined && isReached(statement, end) && !isReached(statement, this.seen)
   }
 
   private async statements(
@@ -116,6 +125,7 @@ export class Snapshot {
       this.parts.context.status(`reading ${path.join('.')}, table ${at + 1} of ${tables.length} of the snapshot`)
       for await (const rows of tableRows(database, path, this.parts))
         yield asTransaction(rows.flatMap(({ table, row }) => this.records(this.marked.next(table, row))))
+      this.ends.set(path.join('.'), await loggedEnd(database))
     }
     yield asTransaction(this.records(this.marked.end()))
   }

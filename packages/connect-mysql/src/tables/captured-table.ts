@@ -1,6 +1,6 @@
-import type { ChangeEvents, Row, TableEvents } from '@millrace/change-events'
+import type { ChangeEvents, Operation, Row, TableEvents } from '@millrace/change-events'
 import type { Charsets } from '../binlog/charsets.ts'
-import type { RowReader, RowValues } from '../binlog/rows.ts'
+import type { RowChange, RowReader, RowValues } from '../binlog/rows.ts'
 import { type MappedColumn, type TableMap, TYPE } from '../binlog/table-map.ts'
 import { type ValueReader, valueReader } from '../binlog/values.ts'
 import type { MySqlConfig } from '../config.ts'
@@ -38,7 +38,7 @@ export function rowOf({ values }: CapturedTable, raw: RowValues): Row {
 }
 
 /** The row after an update. What the binlog leaves out, because `binlog_row_image` is not `FULL`, is as before. */
-export function rowAfter(table: CapturedTable, before: RowValues | null, after: RowValues): Row {
+function rowAfter(table: CapturedTable, before: RowValues | null, after: RowValues): Row {
   return rowOf(
     table,
     after.map((value, at) => {
@@ -89,4 +89,19 @@ function inet6Text(bytes: Buffer): string {
   const short = new URL(`http://[${groups.join(':')}]`).hostname.slice(1, -1)
   const [, start] = /^(::(?:ffff:)?)[\da-f]+:[\da-f]+$/.exec(short) ?? []
   return start === undefined ? short : `${start}${[...bytes.subarray(12)].join('.')}`
+}
+
+/** A row before and after its change. */
+export interface Rows {
+  readonly operation: Operation
+  readonly before: Row | null
+  readonly after: Row | null
+}
+
+export function rowsOf({ before, after }: RowChange, table: CapturedTable): Rows {
+  return {
+    operation: before === null ? 'c' : after === null ? 'd' : 'u',
+    before: before === null ? null : rowOf(table, before),
+    after: after === null ? null : rowAfter(table, before, after),
+  }
 }

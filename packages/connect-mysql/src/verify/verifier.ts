@@ -1,6 +1,7 @@
 import { ChangeEvents, progressIn, repairProblemOf, sourceTable, type VerifiedDatabase } from '@millrace/change-events'
 import type { SourceContext, SourceTable, SourceVerifier, Wait } from '@millrace/connect'
 import { isReached, isWithinSnapshot, positionOf } from '../binlog/position.ts'
+import { rereadsAt } from '../changes/rereads.ts'
 import { type ConnectorName, SourceInfo, SOURCES } from '../changes/source-info.ts'
 import type { MySqlConfig } from '../config.ts'
 import { Database } from '../server/connection.ts'
@@ -58,7 +59,12 @@ export class MySqlVerifier implements SourceVerifier {
       source: (path) => info.at(moment, { path, snapshot: 'true', serverId: 0, file: '', pos: 0, row: 0 }),
       among: ({ path }, keys) => amongKeys(byName.get(path.join('.'))?.shape ?? { columns: [], key: [] }, keys),
     }
-    return Array.from(byName.keys(), (name) => sourceTable(name, verified))
+    const offset = await context.offset({ server: context.config['topic.prefix'] })
+    const unread = rereadsAt(offset ?? {}, context.log).tables
+    const refuse = (): Promise<never> => Promise.reject(new Error('it was replaced and is still being read again'))
+    return Array.from(byName.keys(), (name) =>
+      unread.includes(name) ? { name, open: refuse } : sourceTable(name, verified),
+    )
   }
 
   /** The server sends a transaction to replicas before it commits it in the tables. */
@@ -80,6 +86,9 @@ export class MySqlVerifier implements SourceVerifier {
       const position = positionOf(offset)
       const place = `position ${position.pos} of ${position.file}`
       if (Object.keys(progressIn(offset)).length > 0) return `an incremental snapshot is at ${place}`
+      const { request } = rereadsAt(offset, this.context.log)
+      if (request !== null)
+        return `the replaced table ${request.table.name} is being read again, ${request.after === null ? `with the changes at ${place}` : `after the key ${request.after.join()}`}`
       return isReached(end, position) ? null : `the connector is at ${place}`
     }
   }
