@@ -129,6 +129,25 @@ describe('a transaction that is open in the copy', () => {
     expect(story(local).slice(2)).toEqual(['2 abort of 8', '3 records of 8', '4 abort of 7', '5 commit of 8'])
   })
 
+  test.each(['abort', 'commit'] as const)(
+    'gets the only offset of a gap, and not another one that is followed by a marker: %s',
+    async (type) => {
+      for (const most of [1, 10]) {
+        const local = compacted(copied(0, 7), copied(1, 8))
+        // Kafka keeps the header of a producer's last batch, and with it the marker.
+        const left = [keeping(inTransaction(1, 8)), marker(3, 8, type), inTransaction(4, 7), marker(5, 7, 'commit')]
+        await from(local, left, most).time.pass(3_000)
+        expect(story(local).slice(2)).toEqual(['2 abort of 7', '3 abort of 8', '4 records of 7', '5 commit of 7'])
+      }
+    },
+  )
+
+  test('leaves the next commit marker of its producer as it is if the gap has room for the abort', async () => {
+    const local = compacted(copied(0, 7))
+    await from(local, [marker(3, 7, 'commit')]).time.pass(2_000)
+    expect(story(local)).toEqual(['0 records of 7', '1 gap', '2 abort of 7', '3 commit of 7'])
+  })
+
   test('was aborted at an offset at which another replica still has a record, and the copy goes on', async () => {
     const local = compacted(copied(0, 7))
     const first = from(local, [gap(0, 2)])

@@ -41,24 +41,35 @@ export async function withLostMarkers(
   for (const transaction of open) {
     const found = batches.findIndex((batch) => producerId(batch, 0) === transaction.producerId)
     const before = found < 0 ? batches.length : found
-    if (before > firstGap && !(await hasRecords(transaction))) lost.push({ transaction, before })
+    const next = batches[before]
+    const marker = next !== undefined && isControl(next, 0) ? readControl(next, 0).type : null
+    if (before < firstGap || marker === 'abort' || (await hasRecords(transaction))) continue
+    lost.push({ transaction, before, isCommit: marker === 'commit' })
   }
-  // A gap may be too short for all. The marker that cannot wait for the next one comes first.
-  let left = lost.toSorted((one, other) => one.before - other.before)
-  return batches.flatMap((batch, at) => {
-    if (left.length === 0 || !isGap(batch, 0)) return [batch]
-    left = left.filter(({ before }) => before > at)
-    const end = nextOffset(batch, 0)
-    const ended = left.splice(0, end - baseOffset(batch, 0))
-    const first = end - ended.length
-    return [...gaps(baseOffset(batch, 0), first), ...ended.map((one, n) => abortOf(one.transaction, first + n))]
-  })
+  return withAborts(batches, lost)
 }
 
 interface Lost {
   readonly transaction: OpenTransaction
   /** The index of the producer's next batch. */
   readonly before: number
+  /** That batch is a commit marker. It commits nothing that the source still has, so the abort can take its place. */
+  readonly isCommit: boolean
+}
+
+/** A gap may be too short for all. Those that have no other place come first, and of them the one that cannot wait for the next gap. */
+function withAborts(batches: readonly Uint8Array[], lost: readonly Lost[]): readonly Uint8Array[] {
+  let left = lost.toSorted((one, other) => Number(one.isCommit) - Number(other.isCommit) || one.before - other.before)
+  return batches.flatMap((batch, at) => {
+    const due = left.find(({ before }) => before === at)
+    left = left.filter(({ before }) => before > at)
+    if (due?.isCommit === true) return [abortOf(due.transaction, baseOffset(batch, 0))]
+    if (left.length === 0 || !isGap(batch, 0)) return [batch]
+    const end = nextOffset(batch, 0)
+    const ended = left.splice(0, end - baseOffset(batch, 0))
+    const first = end - ended.length
+    return [...gaps(baseOffset(batch, 0), first), ...ended.map((one, n) => abortOf(one.transaction, first + n))]
+  })
 }
 
 /** It has the time of its records, so that searches by time find the same as at the source. */
