@@ -103,7 +103,7 @@ describe.skipIf(!HAS_SERVERS)('mariadb', () => {
       await sql("INSERT INTO t VALUES (3, 'x', 30)")
       const [later, row] = [[{ ...UNKNOWN, since }], { id: 3, a: 'x', b: 30 }]
       expect(await changes(1, since, later)).toEqual([['c', row]])
-      expect(await changes(3, before, later)).toEqual([['t'], ['r', row], ['c', row]])
+      expect(await changes(3, before, later)).toEqual([['t'], ['c', row], ['r', row]])
     })
 
     it('after DROP TABLE', async () => {
