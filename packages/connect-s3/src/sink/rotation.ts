@@ -35,11 +35,11 @@ export class Rotation {
     return this.intervalMs > 0 && (timeMs - firstMs >= this.intervalMs || folderMs > latestFolderMs)
   }
 
-  /** Whether the objects end although no record has come. */
+  /** Whether the objects end although no record has come. The clock can also be set back, as it is when summer time ends. */
   isDue({ begunMs }: Progress, nowMs: number): boolean {
     return (
-      (this.intervalMs > 0 && nowMs - begunMs >= 1.1 * this.intervalMs) ||
-      (this.scheduleMs > 0 && this.period(nowMs) > this.period(begunMs))
+      (this.intervalMs > 0 && Math.abs(nowMs - begunMs) >= 1.1 * this.intervalMs) ||
+      (this.scheduleMs > 0 && this.period(nowMs) !== this.period(begunMs))
     )
   }
 

@@ -110,12 +110,12 @@ class S3SourceTask implements SourceTask<SourceConfig> {
   private async next(): Promise<void> {
     const { config, signal } = this.context
     if (this.queue.length === 0) {
-      const waitMs = this.nextSearchMs - Date.now()
+      const waitMs = this.nextSearchMs - performance.now()
       if (waitMs > 0) await pause(waitMs, { signal })
       if (signal.aborted) return
       this.reading = undefined
       this.queue = await this.search()
-      this.nextSearchMs = Date.now() + config['s3.poll.interval.ms']
+      this.nextSearchMs = performance.now() + config['s3.poll.interval.ms']
     }
     const [object] = this.queue
     if (object !== undefined) return this.begin(object)
@@ -136,7 +136,7 @@ class S3SourceTask implements SourceTask<SourceConfig> {
     for await (const page of listObjects(this.client as S3Client, this.context.config, search))
       for (const object of page) {
         const offset = await this.offsetOf(object.key)
-        const isArchived = (this.archived.get(object.key) ?? 0) > Date.now()
+        const isArchived = (this.archived.get(object.key) ?? 0) > performance.now()
         if (!isArchived && (offset?.complete !== true || offset.etag !== object.etag)) found.push(object)
       }
     this.removals = await this.removed.after(keys)
@@ -262,7 +262,7 @@ class S3SourceTask implements SourceTask<SourceConfig> {
       throw new Error(`${problem}. Restore it, or leave such objects out with behavior.on.error=log.`)
     if (!this.archived.has(object.key))
       this.context.log.warn({ key: object.key }, `${problem}; it is read when it was restored`)
-    this.archived.set(object.key, Date.now() + ARCHIVE_MS)
+    this.archived.set(object.key, performance.now() + ARCHIVE_MS)
     this.close(object)
     return []
   }
