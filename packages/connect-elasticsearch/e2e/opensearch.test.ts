@@ -290,4 +290,14 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
       frozen: { mappings: { properties: { price: { type: 'double' } } } },
     })
   })
+
+  it('writes to an alias whose older index is read-only', async () => {
+    await ask('PUT', '/aged-1', { aliases: { aged: {} } })
+    await ask('PUT', '/aged-2', { aliases: { aged: { is_write_index: true } } })
+    await ask('PUT', '/aged-1/_settings', { 'index.blocks.read_only': true })
+    await using sink = await run({ 'key.ignore': 'true' })
+    const schema: Schema = { type: 'struct', fields: [{ name: 'price', schema: { type: 'float64' } }] }
+    for (const price of [1, 2]) await sink.put([{ topic: 'aged', value: { schema, value: { price } } }])
+    expect(await documents('aged-2')).toEqual({ 'aged+0+0': { price: 1 }, 'aged+0+1': { price: 2 } })
+  })
 })

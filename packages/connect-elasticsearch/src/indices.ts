@@ -52,7 +52,7 @@ export class Indices {
   }
 
   private async define(target: Target, known: Known, missing: Properties): Promise<void> {
-    const answer = await this.server.ask('PUT', `/${target.name}/_mapping`, JSON.stringify({ properties: missing }))
+    const answer = await this.putMapping(target, { properties: missing })
     if (answer.status === 200) known.properties = merged(known.properties, missing)
     else
       this.context.log.warn(
@@ -77,7 +77,7 @@ export class Indices {
     if (this.refused.has(name)) return false
     const notes = await this.look(target)
     const _meta = { ...notes[0], ...entries(notes) }
-    const answer = await this.server.ask('PUT', `/${name}/_mapping`, JSON.stringify({ _meta }))
+    const answer = await this.putMapping(target, { _meta })
     if (answer.status === 404) throw new ClusterBusyError(`The index ${name} was deleted.`)
     const known = this.known.get(name) as Known
     if (answer.status === 200) known.notes = notes.map(() => _meta)
@@ -109,6 +109,17 @@ export class Indices {
     this.known.set(name, { properties, notes, schemas: isSame ? before.schemas : new WeakSet() })
     this.current.add(name)
     return notes
+  }
+
+  /** A read-only index is waited for, unless it is one of several: the older ones of an alias or a data stream can stay so for ever, and get no documents. */
+  private async putMapping(target: Target, mapping: IndexMapping): Promise<Answer> {
+    try {
+      return await this.server.ask('PUT', `/${target.name}/_mapping`, JSON.stringify(mapping))
+    } catch (error) {
+      const { message } = error as Error
+      if (this.notesOf(target).length <= 1 || !message.includes('status 403, cluster_block_exception')) throw error
+      return { status: 403, body: message }
+    }
   }
 
   private mapping({ name }: Target): Promise<Answer> {
