@@ -148,7 +148,8 @@ test('a rule that is refused here keeps neither a revoked rule alive nor quotas 
     return { admin } as unknown as Client
   }
   const before = await copyAccess(cluster(['revoked'], []), cluster(['revoked'], []))
-  const { problems } = await copyAccess(cluster(['refused'], [quota]), cluster(['revoked'], []), before)
+  const look = (seen: SeenAccess) => copyAccess(cluster(['refused'], [quota]), cluster(['revoked'], []), seen)
+  const { problems } = await look(await look(before))
   expect(problems).toEqual(['unknown type of resource'])
   expect(done).toEqual([['revoked'], [quota]])
 })
@@ -209,6 +210,7 @@ test('what is revoked or changed at one of two sites that copy each other reache
   }
   await west.client.admin.acls.create([rule])
   await look()
+  await look()
   expect(await acls.list()).toMatchObject([rule])
 })
 
@@ -219,7 +221,7 @@ test('a quota follows the source back to an earlier value', async () => {
   for (const rate of [1_000, 2_000, 1_000]) {
     const quota = { entity: { user: 'alice' }, quotas: { producer_byte_rate: rate } }
     await source.client.admin.quotas.alter([quota])
-    seen = await copyAccess(source.client, target.client, seen)
+    for (let looks = 0; looks < 2; looks++) seen = await copyAccess(source.client, target.client, seen)
     expect(await target.client.admin.quotas.list()).toEqual([quota])
   }
 })

@@ -1,44 +1,62 @@
 import { ErrorCode } from '@millrace/base'
-import { type Acl, type Client, type ClientQuotas, KafkaError, type QuotaChange } from '@millrace/client'
+import { type Acl, type Client, type ClientQuotas, KafkaError } from '@millrace/client'
 
-/** Rules and quotas that the source had at the last look. */
+/** What the last look has found. A part is missing until it could be read once. */
 export interface SeenAccess {
-  readonly acls: readonly Acl[]
-  readonly quotas: readonly ClientQuotas[]
-  /** Rules that this cluster had then, and those that were revoked here earlier but that the source still had. */
+  readonly rules?: SeenRules | undefined
+  readonly quotas?: SeenQuotas | undefined
+}
+
+interface SeenRules {
+  /** Those of the source, and those that it has revoked but that could not be removed here yet. */
+  readonly theirs: readonly Acl[]
+  /** Those that this cluster had, and those that were revoked here earlier but that the source still had. */
   readonly held: readonly Acl[]
-  /** The quotas that this cluster had after that look. A later entry of an entity replaces an earlier one. */
-  readonly ownQuotas: readonly QuotaChange[]
+}
+
+/** By entity and name. */
+type SeenQuotas = ReadonlyMap<string, SeenQuota>
+
+interface Quota {
+  readonly entity: ClientQuotas['entity']
+  readonly name: string
+  readonly theirs: number | null
+  readonly own: number | null
+}
+
+interface SeenQuota extends Quota {
+  /** The source has changed it, and this cluster has yet to follow. */
+  readonly isWaiting: boolean
 }
 
 export interface CopiedAccess extends SeenAccess {
-  /** What this cluster has refused. */
+  /** What either cluster has refused. */
   readonly problems: readonly string[]
 }
 
 /**
  * Copies rules and quotas. Those that only this cluster has stay, unless they were there at the last look (`before`) and were removed at the source since.
  * What was revoked or changed here since then stays so: where two sites copy each other, the source has only a copy of it, which will follow.
- * What is refused does not hold up the rest. Returns `before` for the next look.
+ * The first look copies everything. Later a rule or a value comes only when two looks in a row have seen it: by then the site where it was set has seen it,
+ * too, and does not take its copy for news. Removals do not wait. What is refused does not hold up the rest. Returns `before` for the next look.
  */
-export async function copyAccess(
-  source: Client,
-  target: Client,
-  before: SeenAccess = { acls: [], quotas: [], held: [], ownQuotas: [] },
-): Promise<CopiedAccess> {
+export async function copyAccess(source: Client, target: Client, before: SeenAccess = {}): Promise<CopiedAccess> {
   const problems: string[] = []
-  const failed = (error: Error): void => void problems.push(error.message)
-  const [wanted, own] = [await aclsOf(source), await aclsOf(target)]
-  // A cluster without access control has no rules to follow, or cannot have any.
-  const rules =
-    wanted === null || own === null ? { acls: [], held: [] } : await followAcls(target, { wanted, own, before }, failed)
-  const quotas = await followQuotas(source, target, before).catch((error: Error) => failed(error))
-  return { ...before, ...rules, ...quotas, problems }
+  const failed = (error: Error): undefined => void problems.push(error.message)
+  const succeeds: Look['succeeds'] = (call) =>
+    call.then(
+      () => true,
+      (error: Error) => failed(error) ?? false,
+    )
+  const look = { source, target, succeeds }
+  const rules = (await followAcls(look, before.rules).catch(failed)) ?? before.rules
+  const quotas = (await followQuotas(look, before.quotas).catch(failed)) ?? before.quotas
+  return { rules, quotas, problems }
 }
 
 /** The same for a promotion, which goes on without rules and quotas. Returns why these could not be copied, or null. */
 export async function tryCopyAccess(source: Client, target: Client): Promise<string | null> {
-  const { problems } = await copyAccess(source, target).catch((error: Error) => ({ problems: [error.message] }))
+  const { problems } = await copyAccess(source, target)
   return problems.length === 0 ? null : `Rules and quotas were not copied: ${problems.join('; ')}`
 }
 
@@ -49,56 +67,63 @@ async function aclsOf({ admin }: Client): Promise<readonly Acl[] | null> {
   })
 }
 
-interface Rules {
-  readonly wanted: readonly Acl[]
-  readonly own: readonly Acl[]
-  readonly before: SeenAccess
+interface Look {
+  readonly source: Client
+  readonly target: Client
+  /** Reports a failure. */
+  readonly succeeds: (call: Promise<unknown>) => Promise<boolean>
 }
 
-/** Among the rules of the source that it returns are those that could not be removed yet. */
-async function followAcls(
-  { admin }: Client,
-  { wanted, own, before }: Rules,
-  failed: (error: Error) => void,
-): Promise<Pick<SeenAccess, 'acls' | 'held'>> {
-  const succeeds = (call: Promise<unknown>): Promise<boolean> =>
-    call.then(
-      () => true,
-      (error: Error) => (failed(error), false),
-    )
-  const missing = without(wanted, [...own, ...before.held])
-  const removed = without(before.acls, wanted)
-  const isCreated = missing.length === 0 || (await succeeds(admin.acls.create(missing)))
-  const isRemoved = removed.length === 0 || (await succeeds(admin.acls.delete(removed)))
+async function followAcls({ source, target, succeeds }: Look, before: SeenRules | undefined): Promise<SeenRules> {
+  const [wanted, own] = [await aclsOf(source), await aclsOf(target)]
+  // A cluster without access control has no rules to follow, or cannot have any.
+  if (wanted === null || own === null) return { theirs: [], held: [] }
+  const { theirs, held } = before ?? { theirs: wanted, held: [] }
+  const missing = without(wanted, [...own, ...held])
+  const waiting = without(missing, theirs)
+  const due = without(missing, waiting)
+  const removed = without(theirs, wanted)
+  const isCreated = due.length === 0 || (await succeeds(target.admin.acls.create(due)))
+  const isRemoved = removed.length === 0 || (await succeeds(target.admin.acls.delete(removed)))
   return {
-    acls: isRemoved ? wanted : [...wanted, ...removed],
-    held: [...without(own, [...wanted, ...removed]), ...(isCreated ? wanted : without(wanted, missing))],
+    theirs: isRemoved ? wanted : [...wanted, ...removed],
+    held: [...without(own, [...wanted, ...removed]), ...without(wanted, isCreated ? waiting : missing)],
   }
 }
 
-async function followQuotas(
-  source: Client,
-  { admin }: Client,
-  before: SeenAccess,
-): Promise<Pick<SeenAccess, 'quotas' | 'ownQuotas'>> {
-  const [wanted, own] = [await source.admin.quotas.list(), await admin.quotas.list()]
-  const [now, here, last, lastHere] = [wanted, own, before.quotas, before.ownQuotas].map(
-    (all) => new Map(all.map(({ entity, quotas }) => [textOf(entity), quotas])),
-  )
-  const entities = new Map([...wanted, ...before.quotas].map(({ entity }) => [textOf(entity), entity]))
-  const changes = [...entities].flatMap(([key, entity]) => {
-    const [given = {}, present = {}, old = {}, oldHere = {}] = [now, here, last, lastHere].map((all) => all?.get(key))
-    // Only what has changed at the source comes, and not if that is just the value that this cluster had.
-    const changed = Object.keys({ ...old, ...given }).filter((name) => {
-      const isEcho = name in given && given[name] === oldHere[name]
-      return given[name] !== old[name] && given[name] !== present[name] && !isEcho
-    })
-    const quotas = Object.fromEntries(changed.map((name) => [name, given[name] ?? null]))
-    return changed.length === 0 ? [] : [{ entity, quotas }]
-  })
-  if (changes.length > 0) await admin.quotas.alter(changes)
-  const altered = changes.map(({ entity, quotas }) => ({ entity, quotas: { ...here?.get(textOf(entity)), ...quotas } }))
-  return { quotas: wanted, ownQuotas: [...own, ...altered] }
+async function followQuotas({ source, target, succeeds }: Look, before: SeenQuotas | undefined): Promise<SeenQuotas> {
+  const [wanted, own] = [await source.admin.quotas.list(), await target.admin.quotas.list()]
+  const seen = new Map<string, SeenQuota>()
+  const due: (readonly [string, Quota])[] = []
+  for (const [key, now] of sideBySide(wanted, own)) {
+    const last = before?.get(key) ?? { theirs: null, own: null, isWaiting: false }
+    const isChanged = now.theirs !== last.theirs
+    // What has changed here since the last look stays, unless it has only followed the source, as through another node.
+    const isUntouched = now.own === last.own || (last.isWaiting && now.own === last.theirs)
+    const isNews = (isChanged || last.isWaiting) && isUntouched
+    const isWaiting = now.theirs !== now.own && (before === undefined ? isChanged : isNews)
+    seen.set(key, { ...now, isWaiting })
+    if (isWaiting && (before === undefined || !isChanged || now.theirs === null)) due.push([key, now])
+  }
+  const changes = [...Map.groupBy(due, ([, { entity }]) => textOf(entity)).values()].map((all) => ({
+    entity: all[0]?.[1].entity ?? {},
+    quotas: Object.fromEntries(all.map(([, { name, theirs }]) => [name, theirs])),
+  }))
+  if (changes.length > 0 && (await succeeds(target.admin.quotas.alter(changes))))
+    for (const [key, one] of due) seen.set(key, { ...one, own: one.theirs, isWaiting: false })
+  return seen
+}
+
+/** Every quota that one of the two clusters has, by entity and name. */
+function sideBySide(theirs: readonly ClientQuotas[], own: readonly ClientQuotas[]): ReadonlyMap<string, Quota> {
+  const found = new Map<string, Quota>()
+  for (const [side, all] of Object.entries({ theirs, own }))
+    for (const { entity, quotas } of all)
+      for (const [name, value] of Object.entries(quotas)) {
+        const key = textOf([entity, name])
+        found.set(key, { entity, name, theirs: null, own: null, ...found.get(key), [side]: value })
+      }
+  return found
 }
 
 /** What the first list has and the second one lacks. */

@@ -1,0 +1,102 @@
+import { ErrorCode } from '@millrace/base'
+import { type Client, KafkaError, type QuotaChange } from '@millrace/client'
+import { expect, test } from 'vitest'
+import { copyAccess, type SeenAccess } from '../src/follow/access.ts'
+
+/** A cluster that has rules, and a rate for each user. It refuses one for `nobody`. */
+class Site {
+  rules: readonly string[] = []
+  readonly rates = new Map<string, number>()
+  private seen: SeenAccess | undefined
+  readonly admin = {
+    acls: {
+      list: async () => this.rules,
+      create: async (all: string[]) => void (this.rules = [...this.rules, ...all]),
+      delete: async (all: string[]) => void (this.rules = this.rules.filter((one) => !all.includes(one))),
+    },
+    quotas: {
+      list: async () => [...this.rates].map(([user, rate]) => ({ entity: { user }, quotas: { rate } })),
+      alter: async (all: readonly QuotaChange[]) => {
+        for (const { entity, quotas } of all) if (entity.user !== 'nobody') this.set(entity.user ?? '', quotas['rate'])
+        if (all.some(({ entity }) => entity.user === 'nobody')) throw new Error('refused')
+      },
+    },
+  }
+
+  set(user: string, rate: number | null = null): void {
+    if (rate === null) this.rates.delete(user)
+    else this.rates.set(user, rate)
+  }
+
+  async follow(source: Site): Promise<readonly string[]> {
+    const { problems, ...seen } = await copyAccess(source as unknown as Client, this as unknown as Client, this.seen)
+    this.seen = seen
+    return problems
+  }
+}
+
+/** Both sites have looked once. Then come a change at site a, the looks of these sites, and its correction. */
+async function corrected(looks: string, steps: readonly ((site: Site) => void)[]): Promise<readonly Site[]> {
+  const [a, b] = [new Site(), new Site()]
+  for (const [at, order] of ['baba', looks, 'abababab'].entries()) {
+    steps[at]?.(a)
+    for (const name of order) await (name === 'a' ? a.follow(b) : b.follow(a))
+  }
+  return [a, b]
+}
+
+const IN_TURN = ['', 'a', 'b', 'ab', 'ba', 'aba', 'bab', 'abab', 'baba']
+
+test.for([...IN_TURN, 'bb'])(
+  'a rule that is granted, and revoked after the looks "%s", stays revoked',
+  async (looks) => {
+    const steps = [[], ['rule'], []].map((rules) => (site: Site) => void (site.rules = rules))
+    expect((await corrected(looks, steps)).map(({ rules }) => rules)).toEqual([[], []])
+  },
+)
+
+test.for([
+  [null, 1, 9, [...IN_TURN, 'bb']],
+  [5, 1, 9, [...IN_TURN, 'bb']],
+  [5, null, 9, [...IN_TURN, 'bb']],
+  [null, 1, null, [...IN_TURN, 'bb']],
+  [5, 1, 5, IN_TURN],
+] as const)(
+  'a quota of %s that is set to %s and then to %s stays so at both sites',
+  async ([old, first, last, all]) => {
+    const steps = [old, first, last].map((rate) => (site: Site) => site.set('alice', rate))
+    for (const looks of all) {
+      const rates = (await corrected(looks, steps)).map((site) => site.rates.get('alice') ?? null)
+      expect({ looks, rates }).toEqual({ looks, rates: [last, last] })
+    }
+  },
+)
+
+test('the first look copies everything, and later a rule comes with the second look that sees it', async () => {
+  const [source, target] = [new Site(), new Site()]
+  const seen: (readonly string[])[] = []
+  for (const rules of [['old'], ['new'], ['new']]) {
+    source.rules = rules
+    await target.follow(source)
+    seen.push(target.rules)
+  }
+  expect(seen).toEqual([['old'], [], ['new']])
+})
+
+test('quotas are copied from a source that does not show its rules', async () => {
+  const [source, target] = [new Site(), new Site()]
+  source.admin.acls.list = () => Promise.reject(new KafkaError(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, 'ACLs'))
+  source.set('alice', 5)
+  expect(await target.follow(source)).toHaveLength(1)
+  expect([...target.rates]).toEqual([['alice', 5]])
+})
+
+test('a quota that is refused here does not keep others from being changed or removed', async () => {
+  const [source, target] = [new Site(), new Site()]
+  source.set('nobody', 1)
+  for (const rate of [5, 9, null]) {
+    source.set('alice', rate)
+    for (let looks = 0; looks < 2; looks++) expect(await target.follow(source)).toEqual(['refused'])
+    expect(target.rates.get('alice') ?? null).toBe(rate)
+  }
+})
