@@ -13,7 +13,7 @@ import {
   verifyMove,
 } from '../src/index.ts'
 import { brokerSettings, SOURCE_OF_BROKER } from '../src/move/identity.ts'
-import { besides, ORDERS, smallCluster } from './sites.ts'
+import { besides, ORDERS, Sites, smallCluster } from './sites.ts'
 
 const ALL = { topics: [], quietMs: 0 }
 
@@ -62,4 +62,15 @@ test('copies are created and promoted while the controller still has a version w
   expect(await movedTopics(target.client)).toMatchObject([
     { isPromoted: true, sourceClusterId: null, promotedAt: [null] },
   ])
+})
+
+test('offsets for another topic that has got the name of a source say nothing about a group', async () => {
+  await using sites = await Sites.create()
+  const { source, target } = sites
+  await sites.write('both', 'a=1')
+  await sites.link('promoted')
+  await source.admin.deleteTopic('orders')
+  await source.admin.createTopic({ name: 'orders' })
+  await source.admin.groups.alterOffsets('billing', [{ ...ORDERS, offset: 0 }])
+  expect(await groupProgress(source, target, await movedTopics(target))).toEqual([])
 })

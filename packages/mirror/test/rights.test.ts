@@ -5,6 +5,7 @@ import { type Acl, createClient } from '@millrace/client'
 import { createTestCluster } from '@millrace/testing'
 import { expect, onTestFinished, test } from 'vitest'
 import { moveProgress, planMove, promote, startMove } from '../src/index.ts'
+import { smallCluster } from './sites.ts'
 
 const RIGHTS = [
   ['topic', 'read'],
@@ -13,6 +14,20 @@ const RIGHTS = [
   ['cluster', 'describe'],
   ['cluster', 'describe-configs'],
 ] as const
+type Right = (typeof RIGHTS)[number]
+
+function aclOf([resourceType, operation]: Right): Acl {
+  const resourceName = resourceType === 'cluster' ? 'kafka-cluster' : '*'
+  return {
+    resourceType,
+    resourceName,
+    patternType: 'literal',
+    principal: 'User:mover',
+    host: '*',
+    operation,
+    permission: 'allow',
+  }
+}
 
 test('a source with TLS, a login and access rules needs to give only the rights that the manual names', async () => {
   await using source = await createTestCluster({
@@ -43,17 +58,7 @@ test('a source with TLS, a login and access rules needs to give only the rights 
   await admin.createTopic({ name: 'orders' })
   await source.send('orders', [{ value: 'one' }])
   await admin.groups.alterOffsets('billing', [{ topic: 'orders', partition: 0, offset: 1 }])
-  await admin.acls.create(
-    RIGHTS.map(([resourceType, operation]): Acl => ({
-      resourceType,
-      resourceName: resourceType === 'cluster' ? 'kafka-cluster' : '*',
-      patternType: 'literal',
-      principal: 'User:mover',
-      host: '*',
-      operation,
-      permission: 'allow',
-    })),
-  )
+  await admin.acls.create(RIGHTS.map(aclOf))
   const tls = { ca: source.authority ?? '' }
   const sasl = { mechanism: 'PLAIN', username: 'mover', password: 'secret' } as const
   await using mover = createClient({ bootstrap: source.bootstrap, tls, sasl, retryTimeoutMs: 5_000 })
@@ -62,4 +67,26 @@ test('a source with TLS, a login and access rules needs to give only the rights 
   await startMove(mover, target.client, { topics: [] })
   await expect.poll(() => moveProgress(mover, target.client)).toMatchObject([{ name: 'orders', missing: 0 }])
   expect(await promote(mover, target.client, { topics: [], quietMs: 0 })).toMatchObject({ groups: ['billing'] })
+})
+
+test('a source that shows neither its brokers nor all groups can be copied, and the plan names the groups', async () => {
+  await using source = await smallCluster({
+    users: { mover: 'secret' },
+    properties: { 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' },
+    topics: { orders: {} },
+  })
+  await using target = await smallCluster()
+  const { admin } = source.client
+  await admin.configs.alter([{ type: 'broker', changes: { 'producer.id.first': String(2 ** 40) } }])
+  await admin.groups.alterOffsets('of-others', [{ topic: 'orders', partition: 0, offset: 0 }])
+  await admin.acls.create([0, 1, 3].map((at) => aclOf(RIGHTS[at] as Right)))
+  const sasl = { mechanism: 'PLAIN', username: 'mover', password: 'secret' } as const
+  await using mover = createClient({ bootstrap: source.bootstrap, tls: { ca: source.authority ?? '' }, sasl })
+  const { notes } = await planMove(mover, target.client, { topics: [] })
+  expect(notes).toContainEqual(
+    expect.objectContaining({ kind: 'blocks', message: expect.stringContaining('of-others') }),
+  )
+  expect(await startMove(mover, target.client, { topics: [] })).toMatchObject({ created: ['orders'] })
+  const [entries = []] = await target.client.admin.configs.describe([{ type: 'broker' }])
+  expect(Number(entries.find(({ name }) => name === 'producer.id.first')?.value)).toBeGreaterThanOrEqual(2 ** 41)
 })

@@ -25,14 +25,14 @@ export interface Ends {
 
 /** The ends of all partitions that the topics have here or at the source, which may have got more since. */
 export async function endsOf(source: Client, target: Client, topics: readonly MovedTopic[]): Promise<Ends> {
-  const clusterId = await clusterIdOf(source)
-  const theirs = new Map((await source.admin.listTopics()).map((one) => [one.name, one]))
+  const originOf = await origins(source)
   const orphans = new Map<MovedTopic, string>()
   const places = topics.flatMap((topic) => {
-    const found = theirs.get(topic.source)
-    const problem = otherCluster(topic, clusterId) ?? identityProblem(topic, found)
-    if (problem !== null) orphans.set(topic, problem)
-    if (found === undefined || problem !== null) return []
+    const found = originOf(topic)
+    if (typeof found === 'string') {
+      orphans.set(topic, found)
+      return []
+    }
     const { length } = found.partitions
     return Array.from({ length: Math.max(length, topic.partitions) }, (_, partition) => ({
       topic,
@@ -51,12 +51,19 @@ export async function endsOf(source: Client, target: Client, topics: readonly Mo
   return { ends, orphans }
 }
 
+/** Finds for a copy its topic at the source, or the reason why the source does not have it. */
+export async function origins(source: Client): Promise<(topic: MovedTopic) => TopicMetadata | string> {
+  const clusterId = await clusterIdOf(source)
+  const theirs = new Map((await source.admin.listTopics()).map((one) => [one.name, one]))
+  return (topic) => otherCluster(topic, clusterId) ?? identified(topic, theirs.get(topic.source))
+}
+
 /** A name alone does not say that a topic is the one that was copied. Kafka gives topics no ids while its inter.broker.protocol.version is below 2.8. */
-function identityProblem(topic: MovedTopic, found: TopicMetadata | undefined): string | null {
+function identified(topic: MovedTopic, found: TopicMetadata | undefined): TopicMetadata | string {
   const { source, sourceId } = topic
   const otherwise = topic.sourceClusterId === null ? ', or --from names another cluster' : ''
   if (found === undefined) return `the source has no topic ${source}: it was deleted${otherwise}`
-  if (sourceId === ZERO_UUID || found.topicId === sourceId) return null
+  if (sourceId === ZERO_UUID || found.topicId === sourceId) return found
   return `topic ${source} of the source is not the one that was copied: it was created again${otherwise}`
 }
 

@@ -26,6 +26,8 @@ export interface Started {
 
 /** More than a cluster gives in its life. */
 const IDS_OF_A_CLUSTER = 2 ** 40
+/** Stands for the first id of a source that does not tell it. Each move raises it by the ids of one cluster, and none has been through so many. */
+const UNTOLD_FIRST_ID = 32 * IDS_OF_A_CLUSTER
 const TAKEN =
   'there is another topic with this name, or a copy of one that was deleted at the source: delete it, or give the copies a prefix'
 const UNKNOWN = 'the source has no such topic, or it holds the state of its brokers'
@@ -114,7 +116,8 @@ export function mostReplicas(topics: readonly TopicWithSettings[]): number {
 
 /** A producer that moves without a restart keeps its id. So the ids of this cluster must begin above those that the source may give. */
 async function raiseProducerIds(source: Client, target: Client): Promise<void> {
-  const [theirs, own] = await Promise.all([firstIdOf(source), firstIdOf(target)])
+  // Managed services refuse to show the settings of their brokers.
+  const [theirs, own] = await Promise.all([firstIdOf(source).catch(() => UNTOLD_FIRST_ID), firstIdOf(target)])
   const first = theirs + IDS_OF_A_CLUSTER
   if (own < first)
     await target.admin.configs.alter([{ type: 'broker', changes: { 'producer.id.first': String(first) } }])

@@ -1,8 +1,7 @@
 import type { Client, GroupListing, MarkedOffset } from '@millrace/client'
 import { outcomes } from '../clusters.ts'
 import { GROUPS_WITH_OFFSETS, isOwn, offsetsHere, type OffsetsHere } from '../follow/groups.ts'
-import { endsOf, nameOf, type PartitionEnds } from './ends.ts'
-import { clusterIdOf, otherCluster } from './identity.ts'
+import { endsOf, nameOf, origins, type PartitionEnds } from './ends.ts'
 import { type MovedTopic, movedTopics } from './moved-topics.ts'
 
 /** How far the copy of a topic is. */
@@ -77,8 +76,8 @@ export async function groupProgress(
   const groups = await groupsWithStates(source)
   const ids = groups.map(({ groupId }) => groupId)
   const [theirs, own] = await Promise.all([outcomes(source.admin.groups.markedOffsets(ids)), offsetsHere(target, ids)])
-  const clusterId = await clusterIdOf(source)
-  const fromThere = topics.filter((topic) => otherCluster(topic, clusterId) === null)
+  const originOf = await origins(source)
+  const fromThere = topics.filter((topic) => typeof originOf(topic) !== 'string')
   const copies = Map.groupBy(fromThere, (topic) => topic.source)
   return groups.flatMap((listing, at): readonly GroupProgress[] => {
     const [group, there, here] = [listing.groupId, theirs[at] ?? [], own[at] as OffsetsHere | Error]

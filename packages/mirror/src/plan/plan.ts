@@ -13,7 +13,7 @@ import type { TopicWithSettings } from '../move/moved-topics.ts'
 import { mostReplicas, type StartOptions } from '../move/start.ts'
 import { differences } from './differences.ts'
 import { about, attend, blocks, type PlanNote } from './notes.ts'
-import { lookAt } from './source.ts'
+import { closedGroups, lookAt } from './source.ts'
 import { aboutChoice, aboutSettings, oldFormats, takenNames } from './topics.ts'
 
 export interface MovePlan {
@@ -58,6 +58,7 @@ export async function planMove(
     ...aboutReplicas(mostReplicas(topics), ids.length),
     ...aboutSettings(topics, { seconds: seconds ?? 0, here }),
     ...view.notes,
+    ...(await closedGroups(source, view)),
     ...differences({ ...view, here, prefix }),
   ]
   const partitions = topics.reduce((sum, one) => sum + one.partitions.length, 0)

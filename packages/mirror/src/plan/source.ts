@@ -7,8 +7,10 @@ import {
   type GroupListing,
   KafkaError,
 } from '@millrace/client'
+import { outcomes } from '../clusters.ts'
+import { GROUPS_WITH_OFFSETS } from '../follow/groups.ts'
 import { isUnsupported } from '../move/identity.ts'
-import { attend, blocks, type PlanNote } from './notes.ts'
+import { about, attend, blocks, type PlanNote } from './notes.ts'
 
 /** What the source has beside its topics. A part is null if it does not tell. */
 export interface SourceView {
@@ -56,6 +58,24 @@ export async function lookAt({ admin }: Client): Promise<SourceView> {
     configuredGroups: (await admin.configs.resources(['group']).catch(() => [])).map(({ name }) => name),
     notes,
   }
+}
+
+/** Who may describe the cluster is told of all groups, but not of their offsets. Nobody knows then whether they read the copied topics. */
+export async function closedGroups({ admin }: Client, { groups }: SourceView): Promise<readonly PlanNote[]> {
+  const ids = (groups ?? [])
+    .filter(({ type }) => type === '' || GROUPS_WITH_OFFSETS.includes(type.toLowerCase()))
+    .map(({ groupId }) => groupId)
+  const offsets = await outcomes(admin.groups.offsetsOfAll(ids))
+  const isDenied = (one: unknown): boolean =>
+    one instanceof KafkaError && one.code === ErrorCode.GROUP_AUTHORIZATION_FAILED
+  return about(
+    ids.filter((_, at) => isDenied(offsets[at])),
+    (list) =>
+      blocks(
+        `The source does not show the offsets of these groups, so promote would refuse: ${list}.`,
+        'Give its user Describe on all groups.',
+      ),
+  )
 }
 
 function withoutAuthorizer(error: unknown): 'no authorizer' {
