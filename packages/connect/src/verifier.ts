@@ -12,6 +12,10 @@ export interface SourceVerifier {
   delivery(): Promise<Wait>
   /** Why the connector cannot repair; null if it can. */
   readonly repairProblem: string | null
+  /** What records have for a value that a change has not touched, if it is not `__debezium_unavailable_value`. */
+  readonly placeholder?: string
+  /** Makes one text of a JSON value for which the log and queries have different ones. */
+  readonly comparedJson?: (text: string) => string
   close(): Promise<void>
 }
 

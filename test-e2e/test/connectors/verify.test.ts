@@ -179,6 +179,56 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
     await deleteConnectors()
   })
 
+  it.runIf(name === 'mysql')('takes times and bytes in JSON for the same in the binlog and in a query', async () => {
+    await run('CREATE TABLE audit (id int PRIMARY KEY, entry json)')
+    const source = await scene.capture('audit')
+    const times = "NOW(), CAST('2024-01-01 10:00:00.5' AS datetime(3)), CAST('-100:00:00' AS time), CURDATE()"
+    await run(`INSERT INTO audit VALUES (1, JSON_ARRAY(${times}, CAST(REPEAT('a', 99) AS binary), 1.50))`)
+    expect(findings(await verified(source))).toEqual([])
+    await unlogged('audit', "UPDATE audit SET entry = JSON_SET(entry, '$[1]', '2024-01-01 10:00:00.050000')")
+    expect(findings(await verified(source))).toEqual(['changed {"id":1} entry'])
+    await deleteConnectors()
+  })
+
+  it.runIf(isPostgres)('knows the placeholder that the connector has for large values', async () => {
+    await run(
+      'CREATE TABLE files (id int PRIMARY KEY, name text, body text, raw bytea)',
+      'ALTER TABLE files ALTER body SET STORAGE EXTERNAL, ALTER raw SET STORAGE EXTERNAL',
+      "INSERT INTO files VALUES (1, 'a', repeat('large ', 2000), repeat('large ', 2000)::bytea)",
+    )
+    const source = await scene.capture('files', { 'unavailable.value.placeholder': '__toast' })
+    await run("UPDATE files SET name = 'b'")
+    expect(findings(await verified(source))).toEqual([])
+    await deleteConnectors()
+  })
+
+  it.runIf(isPostgres)('repairs rows whose keys together would not fit into an offset', async () => {
+    await run('CREATE TABLE pages (url text PRIMARY KEY)')
+    const source = await scene.capture('pages')
+    await unlogged('pages', "INSERT INTO pages SELECT repeat('u', 1500) || n FROM generate_series(1, 800) n")
+    expect(findings(await verified(source, 'repair=true'))).toEqual([])
+    await deleteConnectors()
+  })
+
+  it('reads all large rows of a sink, and names a topic of which retention has left nothing', async () => {
+    const [full, emptied] = [`${name}_full`, `${name}_emptied`]
+    for (const topic of [full, emptied]) {
+      await run(`CREATE TABLE ${topic} (id int PRIMARY KEY, body ${isPostgres ? 'text' : 'longtext'})`)
+      await scene.client.admin.createTopic({ name: topic, partitions: 1 })
+      await scene.client.producer().sendAll([{ topic, key: '{"id":0}', value: '{"id":0,"body":"a"}' }])
+    }
+    const sink = await scene.copy('full', { topics: `${full},${emptied}`, 'table.name.format': '${topic}' })
+    expect((await verified(sink)).result).toBe('equal')
+    await scene.client.admin.deleteRecords(emptied, 0, -1)
+    const rows = Array.from({ length: 200 }, (_, at) => `(${at + 1}, repeat('x', ${at < 12 ? 500_000 : 1}))`)
+    await run(`INSERT INTO ${full} VALUES ${rows.join()}`)
+    expect((await verified(sink)).tables).toMatchObject([
+      { table: full, rows: 201, differences: { surplus: 200 } },
+      { table: `topic ${emptied}`, unverified: [{ reason: 'all its records were deleted' }] },
+    ])
+    await deleteConnectors()
+  })
+
   describe.runIf(isPostgres)('a sink whose table has a second unique index', () => {
     let sink: string
     const isEqual = () => expect.poll(async () => findings(await verified(sink, 'timeout=5'))).toEqual([])

@@ -36,7 +36,10 @@ interface Binding {
   readonly columns: readonly ComparedColumn[]
 }
 
-const PAGE_ROWS = 1_000
+/** So many rows come from the database at once, however large they are. */
+const FETCH_ROWS = 64
+const RANGE_ROWS = 1_000
+const RANGE_BYTES = 4 << 20
 
 /** Works out what the sink does with records, and reads its tables. */
 export class JdbcVerifier implements SinkVerifier {
@@ -171,14 +174,14 @@ export class JdbcVerifier implements SinkVerifier {
     const { database } = this
     const names = (some: readonly Column[]): string => some.map(({ name }) => database.quote(name)).join()
     const select = `SELECT ${names(columns)} FROM ${tableSql(database, table)}`
-    if (!key.every(isOrdered)) return yield* database.read({ sql: select, columns, pageRows: PAGE_ROWS })
+    if (!key.every(isOrdered)) return yield* database.read({ sql: select, columns, pageRows: FETCH_ROWS })
     const notNull = key.map(({ name }) => `${database.quote(name)} IS NOT NULL`).join(' AND ')
-    for (let after = ''; ;) {
-      const sql = `${select} WHERE ${notNull}${after} ORDER BY ${names(key)} LIMIT ${PAGE_ROWS}`
-      const page: (readonly ReadValue[])[] = []
-      for await (const rows of database.read({ sql, columns, pageRows: PAGE_ROWS + 1 })) page.push(...rows)
+    for (let after = '', size = FETCH_ROWS; ;) {
+      const sql = `${select} WHERE ${notNull}${after} ORDER BY ${names(key)} LIMIT ${size}`
+      const { page, isCut } = await firstRows(database.read({ sql, columns, pageRows: FETCH_ROWS }))
       yield page
-      if (page.length < PAGE_ROWS) return
+      if (!isCut && page.length < size) return
+      size = isCut ? page.length : Math.min(RANGE_ROWS, 2 * size)
       after = ` AND (${this.isAfter(key, page.at(-1) ?? [])})`
     }
   }
@@ -190,6 +193,26 @@ export class JdbcVerifier implements SinkVerifier {
     const [name, literal] = [this.database.quote(column.name), this.database.defaultSql(typed, column)]
     return `${name} >= ${literal} AND (${name} > ${literal} OR (${this.isAfter(rest, values)}))`
   }
+}
+
+/** Keeps as many rows as fit into a range, but at least one. The query is read to its end, because MySQL would lose its connection. */
+async function firstRows(
+  pages: ReturnType<Database['read']>,
+): Promise<{ readonly page: readonly (readonly ReadValue[])[]; readonly isCut: boolean }> {
+  const page: (readonly ReadValue[])[] = []
+  let [bytes, isCut] = [0, false]
+  for await (const rows of pages)
+    for (const row of rows) {
+      isCut ||= bytes > RANGE_BYTES
+      if (!isCut) page.push(row)
+      bytes += sizeOf(row)
+    }
+  return { page, isCut }
+}
+
+function sizeOf(value: ReadValue): number {
+  if (value === null || typeof value === 'string' || value instanceof Uint8Array) return value?.length ?? 0
+  return value.reduce<number>((sum, one) => sum + sizeOf(one), 0)
 }
 
 /** MySQL orders an ENUM by its numbers and compares it as text. It has the type `text`, and is never loose. */

@@ -35,6 +35,16 @@ export function compactJson(text: string): string {
   }
 }
 
+const QUERIED_TIME = /"((?:\d{4}-\d\d-\d\d |-?\d?)\d\d:\d\d:\d\d)\.(\d{6})"/g
+const QUERIED_BYTES = /"base64:type\d+:([^"]*)"/g
+
+/** Writes times and bytes as the binlog's reader does. A query does not tell them from strings that look the same, so this is for comparisons only. */
+export function comparedJson(text: string): string {
+  return text
+    .replaceAll(QUERIED_TIME, (_all, time: string, micros: string) => `"${time}${`.${micros}`.replace(/\.?0*$/, '')}"`)
+    .replaceAll(QUERIED_BYTES, (_all, base64: string) => `"${base64.replaceAll('\\n', '')}"`)
+}
+
 /** The place of the quotation mark that ends a string. A regular expression would need a place on the stack for each character of a long one. */
 function endOfString(text: string, from: number): number {
   for (let end = text.indexOf('"', from); ; end = text.indexOf('"', end + 1)) {

@@ -1,5 +1,6 @@
 import { ChangeEvents, progressIn, repairProblemOf, sourceTable, type VerifiedDatabase } from '@millrace/change-events'
 import type { SourceContext, SourceTable, SourceVerifier, Wait } from '@millrace/connect'
+import { comparedJson } from '../binlog/json.ts'
 import { isReached, isWithinSnapshot, positionOf } from '../binlog/position.ts'
 import { rereadsAt } from '../changes/rereads.ts'
 import { type ConnectorName, SourceInfo, SOURCES } from '../changes/source-info.ts'
@@ -19,6 +20,7 @@ const LOCK_SECONDS = 60
 /** Reads the tables of a connector for a verification. */
 export class MySqlVerifier implements SourceVerifier {
   readonly repairProblem: string | null
+  readonly comparedJson = comparedJson
   private readonly connector: ConnectorName
   private readonly context: Context
   private readonly database: Database

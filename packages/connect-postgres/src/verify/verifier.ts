@@ -29,6 +29,7 @@ type Context = SourceContext<PostgresConfig>
 /** Reads the tables of a connector for a verification. It leaves the slot and the publications as they are. */
 export class PostgresVerifier implements SourceVerifier {
   readonly repairProblem: string | null
+  readonly placeholder: string
   private readonly context: Context
   private readonly sql: Client
   private readonly events: ChangeEvents
@@ -41,6 +42,7 @@ export class PostgresVerifier implements SourceVerifier {
     this.sql = sql
     this.includes = tableFilter(context.config, events)
     this.repairProblem = repairProblemOf(events)
+    this.placeholder = context.config['unavailable.value.placeholder']
   }
 
   static async open(context: Context): Promise<PostgresVerifier> {

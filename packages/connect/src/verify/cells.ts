@@ -1,9 +1,9 @@
 import { decimalText, isDecimal, wholeNumber } from '../converters/decimal.ts'
 import { anyJson, decodeValue, encodeValue } from '../converters/json-values.ts'
 import { parseExactly } from '../converters/json-text.ts'
-import { isUnavailable } from '../record.ts'
+import { isUnavailable, placeholderTest } from '../record.ts'
 import { DATE, type Schema, TIME, TIMESTAMP } from '../schema.ts'
-import type { Cell, ComparedColumn } from '../verifier.ts'
+import type { Cell, ComparedColumn, SourceVerifier } from '../verifier.ts'
 
 const DAY = 86_400_000_000_000n
 /** The nanoseconds in the unit of a type, and where they are counted from. */
@@ -20,11 +20,18 @@ const TIMES: Readonly<Record<string, readonly [type: string, nanos: bigint]>> = 
   'io.debezium.time.NanoTime': ['time', 1n],
 }
 const VARIABLE_DECIMAL = 'io.debezium.data.VariableScaleDecimal'
+const JSON_TEXT = 'io.debezium.data.Json'
 
-/** Makes the cells of a column, so that a value has the same one after its column was widened. */
-export function cellMaker(schema: Schema | null): (value: unknown) => Cell {
-  const text = textMaker(schema)
-  return (value) => (value === null || value === undefined ? null : !isUnavailable(value) && text(value))
+/** How the records of a source's log differ from the rows of its queries. */
+export type ValueForms = Pick<SourceVerifier, 'placeholder' | 'comparedJson'>
+
+/** Makes the cells of a column, so that a value has the same one after its column was widened. `original` is its present schema before the converter. */
+export function cellMaker(schema: Schema | null, forms: ValueForms = {}, original?: Schema): (value: unknown) => Cell {
+  const { placeholder, comparedJson } = forms
+  const isLeftOut = placeholder === undefined ? isUnavailable : placeholderTest(placeholder)
+  const plain = textMaker(schema)
+  const text = original?.name === JSON_TEXT && comparedJson ? (value: unknown) => comparedJson(plain(value)) : plain
+  return (value) => (value === null || value === undefined ? null : !isLeftOut(value) && text(value))
 }
 
 function textMaker(schema: Schema | null): (value: unknown) => string {

@@ -4,14 +4,16 @@ import type { Comparison } from './comparison.ts'
 import type { Session } from './session.ts'
 import type { FollowedTable, SourceSides } from './source-sides.ts'
 
-/** With more keys to read again the whole table is read: each order is in every offset until it is done. */
+/** With more or longer keys to read again the whole table is read: each order is in every offset until it is done, and an offset must fit into a record. */
 const MOST_PLACES = 2_000
+const MOST_PLACE_BYTES = 128 << 10
 /** So many keys are removed in one attempt. */
 const MOST_REMOVALS = 100_000
 
 interface Work {
   /** Null for all rows. */
   places: string[] | null
+  bytes: number
   readonly surplus: Set<string>
 }
 
@@ -48,10 +50,13 @@ export class Repair {
     for await (const suspects of this.comparison.suspects())
       for (const { table, key, place, isOnlyInTopic } of suspects) {
         if (place === null && !(isOnlyInTopic && removals++ < MOST_REMOVALS)) continue
-        const work = works.get(table) ?? { places: [], surplus: new Set() }
+        const work = works.get(table) ?? { places: [], bytes: 0, surplus: new Set() }
         works.set(table, work)
         if (place === null) work.surplus.add(key)
-        else if (work.places !== null && work.places.push(place) > MOST_PLACES) work.places = null
+        else if (work.places !== null) {
+          work.bytes += Buffer.byteLength(place)
+          if (work.places.push(place) > MOST_PLACES || work.bytes > MOST_PLACE_BYTES) work.places = null
+        }
       }
     return works
   }

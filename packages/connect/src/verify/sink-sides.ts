@@ -22,6 +22,7 @@ export class SinkSides implements Sides {
   private readonly parts: SinkParts
   private readonly topics: Topics
   private readonly topicsOfTables = new Map<string, Set<string>>()
+  private readonly withRecords = new Set<string>()
   private readonly problems = new Map<string, string>()
   /** Behind the last record of each partition that does something to a table. */
   private readonly ends = new Map<number, SinkOffset>()
@@ -33,11 +34,11 @@ export class SinkSides implements Sides {
   }
 
   tables(): readonly string[] {
-    return [...new Set([...this.topicsOfTables.keys(), ...this.problems.keys()])]
+    return [...new Set([...this.topicsOfTables.keys(), ...this.problems.keys(), ...this.emptied()])]
   }
 
   problemOf(table: string): string | null {
-    return this.problems.get(table) ?? null
+    return this.problems.get(table) ?? (this.topicsOfTables.has(table) ? null : 'all its records were deleted')
   }
 
   tablesCaughtUp(): Promise<string | null> {
@@ -61,6 +62,7 @@ export class SinkSides implements Sides {
       const changes: TopicChange[] = []
       for (const record of records) {
         const { topic, partition, offset } = record
+        this.withRecords.add(topic)
         const at = this.topics.placeOf(record)
         for (const change of await this.changesOf(record).catch((error: unknown) => this.failed(record, error))) {
           if (change.kind === 'unknown') {
@@ -97,6 +99,11 @@ export class SinkSides implements Sides {
 
   shown(_table: string, key: string): string {
     return key
+  }
+
+  /** Only records name a table, so these topics stand for theirs in the report. */
+  private emptied(): readonly string[] {
+    return [...this.topics.shortened].filter((topic) => !this.withRecords.has(topic)).map((topic) => `topic ${topic}`)
   }
 
   private async changesOf(record: ConsumedRecord): Promise<readonly SinkChange[]> {

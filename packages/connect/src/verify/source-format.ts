@@ -8,9 +8,9 @@ import type { ConversionParts } from '../tasks/conversion-parts.ts'
 import { transformed } from '../transforms/chain.ts'
 import type { ConnectRecord, Fields } from '../transforms/transformation.ts'
 import type { Cell, ComparedColumn, KeyedRow, OpenSourceTable, RowChange, RowImage } from '../verifier.ts'
-import { cellMaker, doubtOf, typeOf } from './cells.ts'
+import { cellMaker, doubtOf, typeOf, type ValueForms } from './cells.ts'
 
-type Parts = Pick<ConversionParts, 'transforms' | 'converters'>
+type Parts = Pick<ConversionParts, 'transforms' | 'converters'> & { readonly forms: ValueForms }
 
 interface Shape {
   readonly columns: readonly ComparedColumn[]
@@ -32,6 +32,8 @@ export class SourceFormat {
   private readonly example: SourceRecord
   private readonly isEnvelope: boolean
   private readonly keyNames: readonly string[]
+  /** Of a row, before the converter. */
+  private readonly rowSchema: Schema | null
   /** Fields that tell about the change instead of the row, such as `__op`. */
   private metadata: ReadonlySet<string> = new Set()
   private readonly shapes = new Map<string, Shape>()
@@ -47,6 +49,7 @@ export class SourceFormat {
     const fields = made.value.schema?.fields ?? []
     this.topic = made.topic
     this.isEnvelope = fields.some(({ name }) => name === 'op') && afterOf(made.value.schema)?.type === 'struct'
+    this.rowSchema = this.isEnvelope ? afterOf(made.value.schema) : made.value.schema
     this.keyNames = Object.keys(fieldsIn(made.key.value))
   }
 
@@ -164,7 +167,11 @@ export class SourceFormat {
       return { name, type: typeOf(own), ...(original !== undefined && { doubt: doubtOf(name, original, own) }) }
     })
     const makers = fields.map(({ name, schema: own }) => {
-      const make = cellMaker(own)
+      const make = cellMaker(
+        own,
+        this.parts.forms,
+        this.rowSchema?.fields?.find((field) => field.name === name)?.schema,
+      )
       return (row: Fields): Cell => make(row[name])
     })
     this.shapes.set(signature, { columns, makers })

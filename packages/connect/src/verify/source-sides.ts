@@ -115,7 +115,7 @@ export class SourceSides implements Sides {
     this.names.push(name)
     try {
       const open = await table.open()
-      const format = await SourceFormat.of(name, open, conversion)
+      const format = await SourceFormat.of(name, open, { ...conversion, forms: this.verifier })
       // Its rows would be surplus, and a repair would remove them.
       const writer = foreignTopics.get(format.topic)
       if (writer !== undefined) throw new Error(`it shares the topic ${format.topic} with the connector ${writer}`)
