@@ -23,8 +23,9 @@ import {
   type Server,
   type Slot,
 } from './replication/slot.ts'
-import { closed, connect } from './server/connection.ts'
+import { closed, connect, pidOf } from './server/connection.ts'
 import { batchBytes } from './server/copy-reader.ts'
+import { LostConnection } from './server/errors.ts'
 import { beginWith, Snapshot } from './snapshot/snapshot.ts'
 import { capturedOf, hasTruncations, tableFilter } from './tables/chosen-tables.ts'
 import { type PresentTable, presentTables } from './tables/present-tables.ts'
@@ -65,6 +66,7 @@ export async function prepareStart(parts: StartParts): Promise<Start> {
     const server = await identify(replication)
     const slot = await findSlot(parts.sql, config['slot.name'])
     checkSlot(config, slot)
+    if (slot?.isPending === true) throw await stillPending(parts, slot)
     const offset = parts.last === null ? await committedOffset(parts.partition) : null
     const before = parts.last ?? knownPosition(offset, slot, parts.context)
     const position = before === null ? null : await usablePosition(before, slot, { parts, server, replication })
@@ -94,6 +96,14 @@ function checkSlot(config: PostgresConfig, slot: Slot | null): void {
     )
   if (slot.database !== config['database.dbname'])
     throw new Error(`The replication slot ${name} belongs to the database ${slot.database}. Set another slot.name.`)
+}
+
+/** A start that was interrupted has left the creation of the slot behind. The next attempt finds the slot complete, or gone. */
+async function stillPending({ context, sql }: StartParts, { activePid }: Slot): Promise<Error> {
+  const blockers = await blockersOf(sql, activePid ?? 0)
+  return new LostConnection(
+    `The replication slot ${context.config['slot.name']} is still being created for an earlier connection (pid ${activePid})${blockers === null ? '' : `, which is ${blockers}`}.`,
+  )
 }
 
 /** The keys of all tables whose changes do not tell them. Keys in the offset count before those in the catalog, because they were valid at its position. */
@@ -283,9 +293,8 @@ async function whileWaiting(
   { context, replication, sql }: FreshParts,
   create: () => Promise<CreatedSlot>,
 ): Promise<CreatedSlot> {
-  const { processID } = replication as Client & { readonly processID: number }
   const timer = setInterval(() => {
-    blockersOf(sql, processID).then(
+    blockersOf(sql, pidOf(replication)).then(
       (blockers) => blockers !== null && context.status(blockers),
       () => undefined,
     )

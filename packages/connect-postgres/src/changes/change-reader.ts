@@ -38,10 +38,13 @@ export interface ReaderParts extends LoggedTablesParts {
   readonly log: Logger
 }
 
-/** The last record, which waits until it is known whether its transaction ends with it. */
-interface HeldRecord {
-  readonly record: SourceRecord
-  /** The position behind it. */
+/**
+ * The records of the last change, which wait until it is known whether their transaction ends with them. They are returned together: no position lies between them, so
+ * the first ones would come again after a lost connection or a crash.
+ */
+interface HeldChange {
+  readonly records: readonly SourceRecord[]
+  /** The position behind them. */
   readonly position: Position
 }
 
@@ -62,7 +65,9 @@ export class ChangeReader {
   /** The last place in the log that an offset has told. */
   private told: number
   private moment: Moment | null = null
-  private held: HeldRecord | null = null
+  private held: HeldChange | null = null
+  /** The record for the beginning of the transaction. It has no position of its own either, and waits for the next one. */
+  private beginning: readonly SourceRecord[] = []
   /** The place of the commit of the transaction. */
   private commitLsn = 0
   /** Transactions that were committed from this place on wait. */
@@ -227,7 +232,7 @@ export class ChangeReader {
       sourcePartition: this.parts.partition,
       sourceOffset: cursor.offset,
     })
-    if (!cursor.isResumed) this.items.push(...records)
+    this.beginning = cursor.isResumed ? [] : records
   }
 
   private origin(): void {
@@ -242,12 +247,12 @@ export class ChangeReader {
     this.moment = null
     const place = { sourcePartition: this.parts.partition, sourceOffset: cursor.offset }
     const last = this.parts.events.end({ ...place, timestampMs: Math.floor(moment.timeMicros / 1000) })
-    if (held !== null) {
-      this.held = null
-      this.items.push({ ...held.record, ...(last.length === 0 && { ...place, endsTransaction: true }) })
-    }
-    this.items.push(...last)
-    if (held !== null || last.length > 0) this.told = end
+    this.held = null
+    const records = [...(held?.records ?? []), ...last]
+    const final = records.pop()
+    if (final === undefined) return
+    this.emit([...records, { ...final, ...place, endsTransaction: true }])
+    this.told = end
   }
 
   /** Returns a promise only if the catalog has to be asked: one for each change would be slow. */
@@ -296,7 +301,7 @@ export class ChangeReader {
       sourcePartition: partition,
       offsetWith: (progress) => offsetOf({ ...position, progress }),
     })
-    for (const record of records) this.items.push(record)
+    this.emit(records)
     this.cursor.move({ progress: this.snapshot.progress })
   }
 
@@ -337,11 +342,9 @@ export class ChangeReader {
     const behind = cursor.next(lsn, this.stateAt(moment))
     const sourceOffset = offsetOf(behind)
     const records = recordsAt({ sourcePartition: this.parts.partition, sourceOffset, previousOffset: cursor.offset })
-    const record = records.at(-1)
-    if (record === undefined || cursor.isDelivered(behind)) return
+    if (records.length === 0 || cursor.isDelivered(behind)) return
     this.release()
-    for (let at = 0; at < records.length - 1; at++) this.items.push(records[at] as SourceRecord)
-    this.held = { record, position: behind }
+    this.held = { records, position: behind }
     cursor.offset = sourceOffset
   }
 
@@ -351,12 +354,20 @@ export class ChangeReader {
     return { transaction, timeMicros, progress: this.snapshot.progress, keys: keys.text, tables: topics.text }
   }
 
-  /** Returns the record that was held back: its transaction goes on. */
+  /** Returns the records that were held back: their transaction goes on. */
   private release(): void {
     if (this.held === null) return
-    this.items.push(this.held.record)
+    this.emit(this.held.records)
     this.cursor.position = this.held.position
     this.held = null
+  }
+
+  private emit(records: Iterable<SourceRecord>): void {
+    if (this.beginning.length > 0) {
+      this.items.push(...this.beginning)
+      this.beginning = []
+    }
+    for (const record of records) this.items.push(record)
   }
 
   private attempt<Result>(convert: () => Result): Result | undefined {

@@ -1,6 +1,6 @@
 import { type Client, escapeIdentifier, escapeLiteral } from 'pg'
 import type { PostgresConfig } from '../config.ts'
-import { closed } from '../server/connection.ts'
+import { closed, pidOf } from '../server/connection.ts'
 import { type Chunk, CopyReader } from '../server/copy-reader.ts'
 import { LostConnection } from '../server/errors.ts'
 import { MICROS_TO_2000 } from './messages.ts'
@@ -56,7 +56,7 @@ export class Replication {
 
   /** The process that serves this connection. */
   get pid(): number {
-    return (this.client as Client & { readonly processID: number }).processID
+    return pidOf(this.client)
   }
 
   /** How long the server has been silent. It answers each report. */

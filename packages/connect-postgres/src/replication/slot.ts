@@ -1,6 +1,6 @@
 import type { Client, QueryArrayConfig } from 'pg'
 import type { PostgresConfig } from '../config.ts'
-import { quick } from '../server/connection.ts'
+import { pidOf, quick } from '../server/connection.ts'
 import { type Identity, lsnOf, lsnText, type Position } from './position.ts'
 
 /** A replication slot as it is now. */
@@ -11,6 +11,8 @@ export interface Slot {
   readonly activePid: number | null
   /** What was committed before this place in the log is not sent again. */
   readonly confirmed: number
+  /** Its creation still waits for transactions, so it has no place in the log yet. */
+  readonly isPending: boolean
   /** The server has deleted a part of the log that the slot needs. */
   readonly isLost: boolean
   /** The setting of the server that has made it do so. */
@@ -38,6 +40,7 @@ export async function findSlot(sql: Client, name: string): Promise<Slot | null> 
     database: String(row['database']),
     activePid: row['active_pid'] as number | null,
     confirmed: lsnOf(String(row['confirmed_flush_lsn'] ?? '0/0')),
+    isPending: row['confirmed_flush_lsn'] === null && row['active_pid'] !== null,
     isLost: row['wal_status'] === 'lost',
     limit: row['invalidation_reason'] === 'idle_timeout' ? IDLE_LIMIT : 'max_slot_wal_keep_size',
     safeBytes: typeof row['safe_wal_size'] === 'string' ? Number(row['safe_wal_size']) : null,
@@ -72,14 +75,14 @@ export interface CreatedSlot {
   readonly snapshot: string
 }
 
-/** Creates a slot. It waits until all transactions that write have ended. */
+/** Creates a slot. It waits until all transactions that write have ended, and the server does not notice meanwhile if the connection is closed. */
 export async function createSlot(
   replication: Client,
   config: PostgresConfig,
   isTemporary: boolean,
 ): Promise<CreatedSlot> {
   const name = config['slot.name']
-  const own = isTemporary ? `${name.slice(0, 40)}_snapshot_${process.pid}` : name
+  const own = isTemporary ? `${name.slice(0, 40)}_snapshot_${pidOf(replication)}` : name
   const options = config['slot.failover'] && !isTemporary ? "(SNAPSHOT 'export', FAILOVER)" : 'EXPORT_SNAPSHOT'
   const text = `CREATE_REPLICATION_SLOT "${own}" ${isTemporary ? 'TEMPORARY ' : ''}LOGICAL pgoutput ${options}`
   const { rows } = await replication.query<{ consistent_point: string; snapshot_name: string }>(text)

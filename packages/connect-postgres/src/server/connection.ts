@@ -73,6 +73,11 @@ export async function closed(client: Client | null): Promise<void> {
   if (isLate === true) client.connection.stream.destroy()
 }
 
+/** The process of the server that serves a connection. */
+export function pidOf(client: Client): number {
+  return (client as Client & { readonly processID: number }).processID
+}
+
 const ANSWER_MS = 30_000
 
 /** A question that the server answers at once. Without an answer the connection is lost, although nobody has closed it: its host has vanished. */

@@ -11,11 +11,15 @@ export const LOCK_NOT_AVAILABLE = '55P03'
 
 /** Errors of the network, and of a server that starts, stops or has no connection left. */
 const PASSING = /^(08|53|57P)/
+/** A deadlock, and a conflict with the recovery of a standby. */
+const CONFLICT = /^40(P01|001)/
 
-/** Marks errors of the connection as retriable, and leaves others as they are. */
+/** Marks errors of the connection and conflicts as retriable, and leaves others as they are. */
 export function asLostConnection(error: unknown): unknown {
   if (!(error instanceof Error) || error instanceof LostConnection) return error
   if (error instanceof DatabaseError) {
+    if (CONFLICT.test(error.code ?? ''))
+      return new LostConnection(`PostgreSQL has canceled a statement: ${error.message}`, { cause: error })
     if (!PASSING.test(error.code ?? '')) return error
   } else if (!isOfNetwork(error)) return error
   return new LostConnection(`PostgreSQL cannot be reached: ${error.message || String(error)}`, {
@@ -24,7 +28,7 @@ export function asLostConnection(error: unknown): unknown {
 }
 
 function isOfNetwork(error: Error & { readonly code?: string }): boolean {
-  return /^E[A-Z]+$/.test(error.code ?? '') || /^Connection terminated|not queryable|timeout/.test(error.message)
+  return /^E(AI_)?[A-Z]+$/.test(error.code ?? '') || /^Connection terminated|not queryable|timeout/.test(error.message)
 }
 
 /** Waits for an answer of the server. Rejects with {@link LostConnection} if it does not come because the connection was lost. */
