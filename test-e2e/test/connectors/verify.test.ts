@@ -229,6 +229,20 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
     await deleteConnectors()
   })
 
+  it.runIf(isPostgres)('follows an empty table without a topic, and then its rows in several partitions', async () => {
+    await run('CREATE TABLE spread (id int PRIMARY KEY)')
+    const source = await scene.capture('spread', {
+      'skipped.operations': 'none',
+      'topic.creation.default.partitions': '4',
+      'topic.creation.default.replication.factor': '1',
+    })
+    expect(findings(await verified(source))).toEqual([])
+    await run('INSERT INTO spread SELECT generate_series(1, 40)')
+    await run('TRUNCATE spread', 'INSERT INTO spread SELECT generate_series(20, 60)')
+    expect(findings(await verified(source))).toEqual([])
+    await deleteConnectors()
+  })
+
   describe.runIf(isPostgres)('a sink whose table has a second unique index', () => {
     let sink: string
     const isEqual = () => expect.poll(async () => findings(await verified(sink, 'timeout=5'))).toEqual([])
@@ -353,6 +367,26 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
         '{"id":1}',
       ])
       expect(findings(report)).toEqual(['it shares the topic shards with the connector postgres_west'])
+    })
+
+    it('a topic that also has the rows of a table without a primary key, which a repair must not remove', async () => {
+      await run('CREATE TABLE north (id int PRIMARY KEY)', 'CREATE TABLE south (id int NOT NULL)')
+      await run(
+        'ALTER TABLE south REPLICA IDENTITY FULL',
+        'INSERT INTO north VALUES (1)',
+        'INSERT INTO south VALUES (2)',
+      )
+      const both = await scene.capture('north', {
+        'table.include.list': 'public.north,public.south',
+        'message.key.columns': 'public.south:id',
+        transforms: 'one',
+        'transforms.one.type': 'RegexRouter',
+        'transforms.one.regex': '.*(north|south)',
+        'transforms.one.replacement': 'regions',
+      })
+      const { result } = await verified(both, 'repair=true')
+      expect(await recordsOf('regions')).toHaveLength(2)
+      expect(result).toBe('incomplete')
     })
 
     it('a connector that does not exist, with exit code 3', async () => {

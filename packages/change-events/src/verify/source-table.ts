@@ -33,6 +33,7 @@ const LOCKED_MS = 1_000
 const LOCKED_ATTEMPTS = 60
 /** Debezium's manual creates the column `data` of signals with 2,048 characters. */
 const SIGNAL_LENGTH = 2_000
+const NO_KEY = 'it has no primary key'
 const NO_PLACE = { sourcePartition: {}, sourceOffset: {}, previousOffset: {} } as const
 
 /** Why a source cannot repair its topics; null if it can. */
@@ -66,14 +67,16 @@ class VerifiedTable implements OpenSourceTable {
 
   static async open(name: string, database: VerifiedDatabase): Promise<VerifiedTable> {
     const described = await whenUnlocked(database, (chunks) => chunks.describe(name))
-    if (described.table.key.length === 0) throw new Error('it has no primary key')
     const table = new VerifiedTable(name, database, described)
+    // Its records may have a key all the same, and be in the topic of another table.
+    if (described.table.key.length === 0) return table
     const first = await table.chunk({ after: null, until: null, size: 1 })
     table.row = first?.rows[0]?.row ?? table.row
     return table
   }
 
   get example(): SourceRecord {
+    if (this.events.keyColumns.length === 0) throw new Error(NO_KEY)
     return this.recordOf(this.events, this.row)
   }
 
@@ -85,6 +88,7 @@ class VerifiedTable implements OpenSourceTable {
   }
 
   async *rows(): AsyncGenerator<readonly SourceRow[]> {
+    if (this.table.key.length === 0) throw new Error(NO_KEY)
     let chunk = await this.chunk({ after: null, until: null, size: FIRST_ROWS })
     while (chunk !== null) {
       const { events, rows, until, isLast } = chunk

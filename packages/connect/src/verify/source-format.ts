@@ -53,6 +53,11 @@ export class SourceFormat {
     this.keyNames = Object.keys(fieldsIn(made.key.value))
   }
 
+  /** Whether transformations choose the topic, so that it may be that of other tables, too. */
+  get isRouted(): boolean {
+    return this.topic !== this.example.topic
+  }
+
   /** Rejects with the reason if the topic cannot be compared with the table. */
   static async of(table: string, open: OpenSourceTable, parts: Parts): Promise<SourceFormat> {
     const format = new SourceFormat(table, parts, open.example)

@@ -32,6 +32,8 @@ export class SourceSides implements Sides {
   private readonly byTopic = new Map<string, FollowedTable>()
   private readonly problems = new Map<string, string>()
   private readonly withKeyless = new Set<string>()
+  /** A table that could not be opened, so that its topic is not known. */
+  private unopened: string | null = null
 
   private constructor(session: Session, verifier: SourceVerifier) {
     this.session = session
@@ -98,6 +100,8 @@ export class SourceSides implements Sides {
 
   doubtOf({ table, verdict, version }: Judged): string | null {
     const { format } = this.followed.get(table) as FollowedTable
+    if (verdict.kind === 'onlyInTopic' && this.unopened !== null && format.isRouted)
+      return `only the topic has the rows, but they may be those of ${this.unopened}, which could not be read`
     if (verdict.kind === 'onlyInTopic' && !format.hasDeletions)
       return 'only the topic has the rows, but the settings of the connector leave out deletions'
     if (verdict.kind !== 'onlyInTable' || version !== null) return null
@@ -114,7 +118,10 @@ export class SourceSides implements Sides {
     this.session.step(`looking at ${name}`)
     this.names.push(name)
     try {
-      const open = await table.open()
+      const open = await table.open().catch((error: unknown) => {
+        this.unopened = name
+        throw error
+      })
       const format = await SourceFormat.of(name, open, { ...conversion, forms: this.verifier })
       // Its rows would be surplus, and a repair would remove them.
       const writer = foreignTopics.get(format.topic)
