@@ -25,6 +25,8 @@ export interface StoredBatches {
   /** Where the first transaction begins that is still open, or the high watermark. */
   readonly lastStableOffset: number
   readonly logStart: number
+  /** The epoch of the leader that was asked. Answers with different ones may come from replicas that are compacted differently. */
+  readonly leaderEpoch: number
 }
 
 const RULES = { minBytes: 1, committedOnly: false }
@@ -35,6 +37,9 @@ const BUSY_WAIT_MS = 20
 const REST_FOR_A_PARTITION_MS = 0.25
 const PARTITION_BYTES = 1024 * 1024
 const MAX_BYTES = 8 * 1024 * 1024
+/** Apache Kafka withholds an answer that does not fit into what other requests have left of ten seconds of the quota. So the longer it does, the less is asked for. */
+const HALVED_AFTER_MS = 5_000
+const FEWEST_BYTES = 16 * 1024
 /** A broker may name a throttle time of days, and its quota may be raised meanwhile. */
 const LONGEST_THROTTLE_MS = 30_000
 /** Apache Kafka never sends a batch that is larger than ten seconds of the quota. */
@@ -45,6 +50,8 @@ const WITHHELD =
 interface Wish extends FetchPlace {
   /** When a broker first withheld the answer because of a quota. */
   withheldAtMs?: number
+  /** Of the leader that was asked last. */
+  leaderEpoch?: number
   resolve(batches: StoredBatches): void
   reject(error: Error): void
 }
@@ -167,7 +174,9 @@ export class BatchReader {
     // The broker fills its answer in this order, so each partition is the first one now and then.
     const first = Math.floor(cluster.world.random() * wishes.length)
     const positions = [...wishes.slice(first), ...wishes.slice(0, first)]
-    const question = { leader, positions, maxBytes: MAX_BYTES }
+    const question = { leader, positions, maxBytes: maxBytesFor(wishes, beganMs) }
+    for (const wish of wishes)
+      wish.leaderEpoch = cluster.known(wish.topic)?.partitions[wish.partition]?.leaderEpoch ?? -1
     const answer = await fetchRecords({ cluster, pool }, question, { ...this.rules, maxWaitMs }).catch(
       (error: Error) => error,
     )
@@ -210,7 +219,7 @@ export class BatchReader {
     )
     const isEmpty = [...answers.values()].every(({ records }) => (records?.length ?? 0) === 0)
     for (const [at, wish] of wishes.entries()) {
-      const { topic, topicId, partition } = wish
+      const { topic, topicId, partition, leaderEpoch = -1 } = wish
       const what = `topic ${topic} partition ${partition}`
       const data = answers.get(`${topic}/${partition}`) ?? answers.get(`${topicId}/${partition}`)
       if (data === undefined && throttleTimeMs > 0) {
@@ -229,9 +238,14 @@ export class BatchReader {
       const bytes = records ?? new Uint8Array()
       if (bytes.length === 0) this.quiet.set(nameOf(wish), wish.next)
       else if (this.quiet.get(nameOf(wish)) === wish.next) this.quiet.delete(nameOf(wish))
-      wish.resolve({ bytes, wasFirst: at === 0 || isEmpty, highWatermark, lastStableOffset, logStart })
+      wish.resolve({ bytes, wasFirst: at === 0 || isEmpty, highWatermark, lastStableOffset, logStart, leaderEpoch })
     }
   }
+}
+
+function maxBytesFor(wishes: readonly Wish[], nowMs: number): number {
+  const sinceMs = wishes.reduce((first, { withheldAtMs }) => Math.min(first, withheldAtMs ?? nowMs), nowMs)
+  return Math.max(FEWEST_BYTES, MAX_BYTES / 2 ** Math.floor((nowMs - sinceMs) / HALVED_AFTER_MS))
 }
 
 function nameOf({ topic, topicId, partition }: Wish): string {

@@ -1,5 +1,5 @@
 import { ErrorCode } from '@millrace/base'
-import { FetchApi } from '@millrace/protocol'
+import { FetchApi, type FetchRequest } from '@millrace/protocol'
 import { expect, it } from 'vitest'
 import { FakeCluster } from '../fake-cluster.ts'
 
@@ -55,4 +55,29 @@ it('a read that a quota never lets through names the quota', async () => {
     code: ErrorCode.THROTTLING_QUOTA_EXCEEDED,
     message: expect.stringContaining('consumer_byte_rate') as string,
   })
+})
+
+it('a read asks for less while other requests leave only a part of the quota', async () => {
+  await using cluster = await FakeCluster.start()
+  const { topicId } = cluster.topic('t')
+  cluster.write('t', 0, 'late')
+  // Kafka withholds an answer that, with the others of the last ten seconds, exceeds the quota.
+  const freeBytes = 3_000_000
+  const withholdLarge = ({ request }: { readonly request: FetchRequest }) => {
+    cluster.time.skip(2_000)
+    if (request.maxBytes <= freeBytes) cluster.forgetScripts()
+    return withheld(1)
+  }
+  cluster.script(FetchApi, withholdLarge, Number.POSITIVE_INFINITY)
+  const { bytes } = await cluster.client().batchReader().read({ topic: 't', topicId, partition: 0, offset: 0 })
+  expect(Buffer.from(bytes).includes('late')).toBe(true)
+})
+
+it('an answer names the epoch of the leader that gave it', async () => {
+  await using cluster = await FakeCluster.start()
+  const { topicId } = cluster.topic('t')
+  cluster.write('t', 0, 'one')
+  cluster.partition('t', 0).epoch = 4
+  const answer = await cluster.client().batchReader().read({ topic: 't', topicId, partition: 0, offset: 0 })
+  expect(answer.leaderEpoch).toBe(4)
 })
