@@ -1,4 +1,5 @@
-import { COPIED_IDS } from '@millrace/base'
+import { COPIED_IDS, ErrorCode } from '@millrace/base'
+import { KafkaError } from '@millrace/client'
 import {
   assembleBatch,
   baseOffset,
@@ -157,6 +158,71 @@ describe('a transaction that is open in the copy', () => {
     const { copy, time } = from(local, [inTransaction(0, 7), marker(1, 7, 'abort'), batch(2), batch(3)])
     await time.pass(2_000)
     expect(copy.status).toMatchObject({ state: 'in step', endOffset: 4 })
+  })
+
+  test.each([1, 10])(
+    'stops the copy, also under the next leader, if no offset is left for its abort (%i)',
+    async (most) => {
+      const local = compacted(copied(0, 7), copied(1, 8))
+      const left = [batch(3), inTransaction(4, 7), inTransaction(5, 8), marker(6, 8, 'commit'), marker(7, 7, 'commit')]
+      for (let leader = 0; leader < 2; leader++) {
+        const { copy, time } = from(local, left, most)
+        await time.pass(3_000)
+        expect(copy.status).toMatchObject({
+          state: 'stopped',
+          problem: expect.stringMatching(/transaction at offset 1 .*delete the copy/) as unknown,
+        })
+        expect(local.endOffset).toBeLessThanOrEqual(5)
+      }
+    },
+  )
+
+  test('waits for a later gap or its marker if the first gap is too short', async () => {
+    const local = compacted(copied(0, 7), copied(1, 8), copied(2, 9))
+    await from(local, [batch(4), batch(6), marker(7, 9, 'commit'), inTransaction(8, 8)], 1).time.pass(3_000)
+    expect(story(local).slice(3)).toEqual([
+      '3 abort of 7',
+      '4 records',
+      '5 abort of 8',
+      '6 records',
+      '7 abort of 9',
+      '8 records of 8',
+    ])
+  })
+
+  test('does not stop the copy if retention has deleted its records', async () => {
+    const local = compacted(copied(0, 7), copied(1, 8))
+    const bytes = Buffer.concat([inTransaction(3, 7), inTransaction(4, 8)])
+    const outside = new KafkaError(ErrorCode.OFFSET_OUT_OF_RANGE, 'orders')
+    const answer = ({ offset }: { readonly offset: number }) => (offset < 3 ? outside : offset < 5 ? { bytes } : {})
+    const { copy, time } = copying(local, answer, { earliest: 3, latest: 5 })
+    await time.pass(3_000)
+    expect([copy.status.state, local.logStart]).toEqual(['in step', 3])
+  })
+
+  test('goes on under a new leader without its first records if no offset is missing since', async () => {
+    const local = compacted(copied(0, 7), batch(1))
+    await from(local, [batch(1), inTransaction(2, 7), marker(3, 7, 'commit')]).time.pass(2_000)
+    expect(story(local).slice(2)).toEqual(['2 records of 7', '3 commit of 7'])
+  })
+
+  test('stops the copy when its producer writes again if an earlier release has passed the place of its marker', async () => {
+    const local = compacted(copied(0, 7), gap(1, 1), batch(2))
+    const { copy, time } = from(local, [batch(2), inTransaction(3, 7), marker(4, 7, 'commit')])
+    await time.pass(2_000)
+    expect(copy.status).toMatchObject({ state: 'stopped', endOffset: 3 })
+  })
+
+  test('gets its marker from a less compacted replica that begins to lead right after the gap was read', async () => {
+    const local = compacted(copied(0, 7))
+    const late = [inTransaction(2, 7), marker(3, 7, 'commit')]
+    const all = [inTransaction(0, 7), marker(1, 7, 'abort'), ...late]
+    const answer = ({ offset }: { readonly offset: number }, calls: number) => ({
+      bytes: Buffer.concat(calls === 0 ? late : all.slice(offset)),
+      leaderEpoch: Math.min(calls, 1),
+    })
+    await copying(local, answer, { latest: 4 }).time.pass(2_000)
+    expect(story(local)).toEqual(['0 records of 7', '1 abort of 7', '2 records of 7', '3 commit of 7'])
   })
 
   test('is named if an earlier release has passed the place of its marker', async () => {

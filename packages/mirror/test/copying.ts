@@ -2,9 +2,8 @@ import { ErrorCode } from '@millrace/base'
 import type { BatchPlace, ClientTimer, ClientWorld, StoredBatches } from '@millrace/client'
 import { baseOffset, encodeBatch, isControl, isTransactional, nextOffset, producerId } from '@millrace/records'
 import { onTestFinished } from 'vitest'
-import type { CopiedPartition } from '../src/copy/copied-partition.ts'
+import type { CopiedPartition, OpenTransaction } from '../src/copy/copied-partition.ts'
 import { GiveWay } from '../src/copy/give-way.ts'
-import type { OpenTransaction } from '../src/copy/lost-markers.ts'
 import { PartitionCopy } from '../src/copy/partition-copy.ts'
 import { SpeedLimit } from '../src/copy/speed-limit.ts'
 
@@ -138,18 +137,19 @@ export function copying(local: Copied, answer: (place: BatchPlace, calls: number
     await time.sleep(speed.answerMs)
     if (found instanceof Error) throw found
     const usual = { bytes: new Uint8Array(), wasFirst: true, highWatermark, lastStableOffset: highWatermark, logStart }
-    return { ...usual, ...found }
+    return { ...usual, leaderEpoch: 0, ...found }
   }
+  const giveWay = new GiveWay(time.clock, () => speed.hasClients)
   const copy = new PartitionCopy({
     local,
     reader: { read },
     clock: time.clock,
     offsets: { range: async () => range(), newestRecord: async () => offsets.newest ?? null },
     limit: new SpeedLimit(time.clock, () => speed.bytesPerSecond),
-    giveWay: new GiveWay(time.clock, () => speed.hasClients),
+    giveWay,
     warn: (warning) => void warnings.push(warning),
   })
   onTestFinished(() => copy.end())
   void copy.run()
-  return { copy, time, warnings, speed }
+  return { copy, time, warnings, speed, giveWay }
 }

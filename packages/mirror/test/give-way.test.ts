@@ -9,13 +9,15 @@ const REPLICATION_MS = 20
 /** Copies batches of a megabyte, each of which takes 10 ms to read and 20 ms to reach the followers. */
 function busy(backlog: number) {
   const local = new Copied()
-  const source = { latest: backlog }
+  const source = { latest: backlog, isDown: false }
   const bytesAt = (offset: number): Uint8Array => {
     const bytes = Buffer.from(MEGABYTE)
     setBaseOffset(bytes, 0, offset)
     return bytes
   }
-  const run = copying(local, ({ offset }) => (offset < source.latest ? { bytes: bytesAt(offset) } : {}), source)
+  const answer = ({ offset }: { readonly offset: number }) =>
+    source.isDown ? new Error('no connection') : offset < source.latest ? { bytes: bytesAt(offset) } : {}
+  const run = copying(local, answer, source)
   run.speed.answerMs = 10
   local.replicated = 0
   local.append = (batches) => {
@@ -46,4 +48,30 @@ test('a copy that gives way catches up with a source that gets more than its sha
     await time.pass(40)
   }
   expect(local.endOffset).toBeGreaterThanOrEqual(source.latest - 1)
+})
+
+test('a copy catches up although the rests of other partitions leave it a turn only every six seconds', async () => {
+  const { local, source, time, speed, giveWay } = busy(4)
+  speed.hasClients = true
+  // Each round of another partition with slow followers takes 1.2 seconds, and five of them come before this one.
+  let turn: Promise<void> | null = null
+  giveWay.wait = () => turn
+  giveWay.wrote = () => void (turn = time.sleep(6_000).then(() => void (turn = null)))
+  for (let second = 0; second < 60; second++) {
+    source.latest++
+    await time.pass(1_000)
+  }
+  expect(local.endOffset).toBeGreaterThanOrEqual(source.latest - 1)
+})
+
+test('what the source has got during an outage gives way', async () => {
+  const { local, source, time, speed } = busy(0)
+  speed.hasClients = true
+  await time.pass(100)
+  source.isDown = true
+  await time.pass(10_000)
+  Object.assign(source, { isDown: false, latest: 1_000 })
+  await time.pass(6_000)
+  expect(local.endOffset).toBeGreaterThan(0)
+  expect(local.endOffset * REPLICATION_MS).toBeLessThanOrEqual(6_000 / 6)
 })

@@ -1,7 +1,18 @@
 import type { ErrorCode } from '@millrace/base'
 import type { TopicPartition } from '@millrace/client'
 import type { MirrorSource } from '@millrace/settings'
-import type { OpenTransaction } from './lost-markers.ts'
+
+/** A transaction without a marker in a copy. */
+export interface OpenTransaction {
+  readonly producerId: number
+  readonly producerEpoch: number
+  /** The offset of its first record. */
+  readonly txnStartOffset: number
+  /** Of its last batch. */
+  readonly lastTimestamp: number
+  /** The last batches of its producer, as far as they are known. */
+  readonly batches?: readonly { readonly lastOffset: number }[]
+}
 
 /** A partition of this cluster that copies another one, on the broker that leads it. */
 export interface CopiedPartition extends TopicPartition {

@@ -48,7 +48,7 @@ export class GiveWay {
   }
 }
 
-/** What a source has got while it did not answer for so long belongs to the backlog. */
+/** What a source has got while the copy failed for so long belongs to the backlog. */
 const OUTAGE_MS = 5_000
 
 /** Tells the backlog of a copy from what its source gets meanwhile. Only the backlog gives way: otherwise the copy of a busy topic would never be in step. */
@@ -59,11 +59,16 @@ export class Backlog {
   private news = 0
   private last: { readonly sourceEnd: number; readonly atMs: number } | null = null
 
+  /** The copy has failed. Time alone shows no outage: among many partitions that give way, a turn can take as long. */
+  failed(atMs: number): void {
+    if (this.last !== null && atMs - this.last.atMs >= OUTAGE_MS) this.last = null
+  }
+
   /** The source has answered, and the copy is about to go from one end to another. */
   advance({ from, to, sourceEnd }: { from: number; to: number; sourceEnd: number }, atMs: number): void {
     const { last } = this
     this.last = { sourceEnd, atMs }
-    if (last !== null && atMs - last.atMs < OUTAGE_MS) this.news += sourceEnd - last.sourceEnd
+    if (last !== null) this.news += sourceEnd - last.sourceEnd
     this.news = Math.max(0, Math.min(this.news, sourceEnd - from))
     this.isAtWork = this.news < (to > from ? to : sourceEnd) - from
     if (!this.isAtWork) this.news -= to - from

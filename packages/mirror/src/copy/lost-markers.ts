@@ -10,17 +10,12 @@ import {
   readControl,
   recordCount,
 } from '@millrace/records'
+import type { CopiedPartition, OpenTransaction } from './copied-partition.ts'
+import { CopyStopped } from './problems.ts'
 import { gaps } from './take-batches.ts'
 
-/** A transaction without a marker in a copy. */
-export interface OpenTransaction {
-  readonly producerId: number
-  readonly producerEpoch: number
-  /** The offset of its first record. */
-  readonly txnStartOffset: number
-  /** Of its last batch. */
-  readonly lastTimestamp: number
-}
+type Log = Pick<CopiedPartition, 'logStart' | 'endOffset' | 'batchAt' | 'openTransactions'>
+type HasRecords = (transaction: OpenTransaction) => Promise<boolean>
 
 /**
  * Ends the open transactions of a copy whose markers may have been in the gaps of the next batches. Otherwise `read_committed` consumers would stand still, or
@@ -29,24 +24,69 @@ export interface OpenTransaction {
  * A source removes a marker only after all records of its transaction: they were aborted, replaced or deleted. So if `hasRecords` finds none there, an abort
  * shows consumers what the source shows. That is also true if the transaction goes on after the gap: its later records get their own marker.
  */
-export async function withLostMarkers(
-  batches: readonly Uint8Array[],
-  open: readonly OpenTransaction[],
-  hasRecords: (transaction: OpenTransaction) => Promise<boolean>,
-): Promise<readonly Uint8Array[]> {
-  if (open.length === 0) return batches
-  const firstGap = batches.findIndex((batch) => isGap(batch, 0))
-  if (firstGap < 0) return batches
-  const lost: Lost[] = []
-  for (const transaction of open) {
-    const found = batches.findIndex((batch) => producerId(batch, 0) === transaction.producerId)
-    const before = found < 0 ? batches.length : found
-    const next = batches[before]
-    const marker = next !== undefined && isControl(next, 0) ? readControl(next, 0).type : null
-    if (before < firstGap || marker === 'abort' || (await hasRecords(transaction))) continue
-    lost.push({ transaction, before, isCommit: marker === 'commit' })
+export class LostMarkers {
+  private readonly local: Log
+  /** Below this offset another leader, or an earlier release, may have passed the place of a marker. */
+  private readonly inheritedEnd: number
+  /** The first offsets of the transactions for which the gaps were too short so far. */
+  private waiting: readonly number[] = []
+
+  constructor(local: Log) {
+    this.local = local
+    this.inheritedEnd = local.endOffset
   }
-  return withAborts(batches, lost)
+
+  /** Throws `CopyStopped` if a producer goes on before its transaction has got an abort. `sourceStart` is where the source begins. */
+  async restore(
+    batches: readonly Uint8Array[],
+    sourceStart: number,
+    hasRecords: HasRecords,
+  ): Promise<readonly Uint8Array[]> {
+    const open = this.local.openTransactions()
+    if (open.length === 0) return batches
+    const firstGap = batches.findIndex((batch) => isGap(batch, 0))
+    const lost: Lost[] = []
+    for (const transaction of open) {
+      const found = batches.findIndex((batch) => producerId(batch, 0) === transaction.producerId)
+      const before = found < 0 ? batches.length : found
+      const next = batches[before]
+      const marker = next !== undefined && isControl(next, 0) ? readControl(next, 0).type : null
+      if (marker === 'abort') continue
+      if (!this.waiting.includes(transaction.txnStartOffset)) {
+        const mayBeLost = (firstGap >= 0 && firstGap < before) || (found >= 0 && (await this.mayBePassed(transaction)))
+        if (!mayBeLost || (await hasRecords(transaction))) continue
+      }
+      lost.push({ transaction, before, isCommit: marker === 'commit' })
+    }
+    const { whole, unended } = withAborts(batches, lost)
+    // Records that the source has deleted are deleted here, too, so no marker decides about them.
+    const kept = unended.filter(({ transaction }) => lastOffsetOf(transaction) >= sourceStart)
+    const overtaken = kept.find(({ before }) => before < batches.length)
+    if (overtaken !== undefined) throw new CopyStopped(noRoomText(overtaken.transaction))
+    const earlier = open.map(({ txnStartOffset }) => txnStartOffset).filter((first) => this.waiting.includes(first))
+    // The earlier ones stay while they are open, because writing these batches may fail.
+    this.waiting = [...new Set([...earlier, ...kept.map(({ transaction }) => transaction.txnStartOffset)])]
+    return whole
+  }
+
+  /** Whether the inherited log has offsets after the last batch of a transaction that the source had removed. */
+  private async mayBePassed(transaction: OpenTransaction): Promise<boolean> {
+    for (let offset = Math.max(lastOffsetOf(transaction) + 1, this.local.logStart); offset < this.inheritedEnd;) {
+      const batch = await this.local.batchAt(offset)
+      if (batch === null) throw new Error(`the copy cannot be read at offset ${offset}`)
+      if (isFiller(batch)) return true
+      offset = nextOffset(batch, 0)
+    }
+    return false
+  }
+}
+
+function lastOffsetOf({ batches, txnStartOffset }: OpenTransaction): number {
+  return batches?.at(-1)?.lastOffset ?? txnStartOffset
+}
+
+function noRoomText({ txnStartOffset }: OpenTransaction): string {
+  return `the source has removed the transaction at offset ${txnStartOffset} and no offset is left to abort it, so the next commit of its producer could commit aborted records: delete the copy and start again`
 }
 
 interface Lost {
@@ -58,18 +98,24 @@ interface Lost {
 }
 
 /** A gap may be too short for all. Those that have no other place come first, and of them the one that cannot wait for the next gap. */
-function withAborts(batches: readonly Uint8Array[], lost: readonly Lost[]): readonly Uint8Array[] {
+function withAborts(
+  batches: readonly Uint8Array[],
+  lost: readonly Lost[],
+): { readonly whole: readonly Uint8Array[]; readonly unended: readonly Lost[] } {
+  const overtaken: Lost[] = []
   let left = lost.toSorted((one, other) => Number(one.isCommit) - Number(other.isCommit) || one.before - other.before)
-  return batches.flatMap((batch, at) => {
+  const whole = batches.flatMap((batch, at) => {
     const due = left.find(({ before }) => before === at)
     left = left.filter(({ before }) => before > at)
     if (due?.isCommit === true) return [abortOf(due.transaction, baseOffset(batch, 0))]
+    if (due !== undefined) overtaken.push(due)
     if (left.length === 0 || !isGap(batch, 0)) return [batch]
     const end = nextOffset(batch, 0)
     const ended = left.splice(0, end - baseOffset(batch, 0))
     const first = end - ended.length
     return [...gaps(baseOffset(batch, 0), first), ...ended.map((one, n) => abortOf(one.transaction, first + n))]
   })
+  return { whole, unended: [...overtaken, ...left] }
 }
 
 /** It has the time of its records, so that searches by time find the same as at the source. */

@@ -15,9 +15,9 @@ import {
   recordCount,
   wholeBatchBytes,
 } from '@millrace/records'
-import type { CopiedPartition, CopyStatus } from './copied-partition.ts'
+import type { CopiedPartition, CopyStatus, OpenTransaction } from './copied-partition.ts'
 import { Backlog, type GiveWay } from './give-way.ts'
-import { isFiller, type OpenTransaction, withLostMarkers } from './lost-markers.ts'
+import { isFiller, LostMarkers } from './lost-markers.ts'
 import { Losses } from './losses.ts'
 import { CopyStopped } from './problems.ts'
 import { hasSameRecords, isRewritten, wholeBatches } from './same-records.ts'
@@ -52,6 +52,7 @@ export class PartitionCopy {
   readonly local: CopiedPartition
   private readonly parts: CopyParts
   private readonly losses: Losses
+  private readonly lostMarkers: LostMarkers
   private readonly backlog = new Backlog()
   private isOver = false
   private isStopped = false
@@ -77,6 +78,7 @@ export class PartitionCopy {
     this.parts = parts
     this.local = parts.local
     this.losses = new Losses(parts.local.endOffset, parts.warn)
+    this.lostMarkers = new LostMarkers(parts.local)
     this.inStepMs = parts.clock.now()
     const isEmpty = parts.local.endOffset === parts.local.logStart
     this.knownInStepMs = this.inStepMs - (isEmpty ? 0 : Math.max(0, parts.clock.wallMs() - parts.local.writtenMs))
@@ -112,6 +114,7 @@ export class PartitionCopy {
         }
         // Meanwhile the source may have become another one.
         this.isProven = false
+        this.backlog.failed(this.parts.clock.now())
         await this.pause(growingPause(PAUSE, this.failures++, () => this.parts.clock.random()))
       }
     }
@@ -134,7 +137,7 @@ export class PartitionCopy {
     const { batches, sourceEpoch, nextEpoch } = takeBatches(answer.bytes, { endOffset, sourceEpoch: this.sourceEpoch })
     const taken = batches.length > 0 ? batches : await this.holeAtEnd(answer)
     this.noteLateness(taken)
-    const whole = await withLostMarkers(taken, local.openTransactions(), (open) => this.hasRecordsOf(open))
+    const whole = await this.lostMarkers.restore(taken, answer.logStart, (open) => this.hasRecordsOf(open, answer))
     const last = whole.at(-1)
     const to = last === undefined ? endOffset : nextOffset(last, 0)
     this.backlog.advance({ from: endOffset, to, sourceEnd: answer.highWatermark }, answeredMs)
@@ -207,8 +210,8 @@ export class PartitionCopy {
     return null
   }
 
-  /** Whether the source still has any of the records that the copy has of a transaction. */
-  private async hasRecordsOf(transaction: OpenTransaction): Promise<boolean> {
+  /** Whether the replica that gave an answer still has any of the records that the copy has of a transaction. */
+  private async hasRecordsOf(transaction: OpenTransaction, { leaderEpoch }: StoredBatches): Promise<boolean> {
     const { endOffset } = this.local
     const isOfIt = (batch: Uint8Array): boolean =>
       copiedId(producerId(batch, 0)) === transaction.producerId &&
@@ -217,6 +220,8 @@ export class PartitionCopy {
       !isControl(batch, 0)
     for (let offset = transaction.txnStartOffset; offset < endOffset;) {
       const answer = await this.batchesFrom(offset)
+      // Another replica may have records and their marker where the first one has a gap.
+      if (answer !== null && answer.leaderEpoch !== leaderEpoch) throw new Error('the source has got another leader')
       const batches = answer === null ? [] : wholeBatches(answer.bytes)
       if (batches.some(isOfIt)) return true
       const last = batches.at(-1)
