@@ -279,3 +279,13 @@ test.for([
   await sites.target.admin.deleteRecords('orders', 0, 1)
   expect(await back(sites)).toMatchObject({ records: isReturned ? 1 : 0, problems })
 })
+
+test('the way back names new records that retention has removed here', async () => {
+  await using sites = await Sites.create()
+  await sites.link('promoted')
+  await sites.write('target', 'a=1', 'b=2')
+  await sites.target.admin.deleteRecords('orders', 0, 1)
+  expect((await back(sites)).problems).toEqual([
+    'orders-0: the source ends at offset 0 and not at 2, because the record there was deleted here',
+  ])
+})

@@ -1,6 +1,7 @@
+import type { Client } from '@millrace/client'
 import { expect, test } from 'vitest'
-import { movedTopics, verifyMove, type VerifyOptions } from '../src/index.ts'
-import { answerWithoutRecords, before, record, Sites } from './sites.ts'
+import { movedTopics, promoteWithoutSource, verifyMove, type VerifyOptions } from '../src/index.ts'
+import { answerWithoutRecords, before, ORDERS, record, Sites } from './sites.ts'
 
 const COMPACTED = { 'cleanup.policy': 'compact' }
 
@@ -119,4 +120,48 @@ test.for([
   await sites.link('copied')
   answerWithoutRecords(sites.source, times)
   expect(await differences(sites)).toEqual([difference])
+})
+
+/** Writes a record in a transaction, which the returned function commits. */
+async function begin(client: Client): Promise<() => Promise<void>> {
+  const [sent, done] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  const ended = client.producer({ transactionalId: 'streams' }).transaction(async (transaction) => {
+    await transaction.send({ topic: 'orders', key: 'a', value: '1' })
+    sent.resolve()
+    await done.promise
+  })
+  await sent.promise
+  return async () => {
+    done.resolve()
+    await ended
+    await expect.poll(() => client.admin.partitionOffsets([ORDERS], 'last-stable')).toEqual([2])
+  }
+}
+
+test.for([
+  ['gets time for', true, null],
+  ['differs without', false, 'the transaction at offset 0 is open here, but not at the source'],
+] as const)('a compacted copy %s a marker that the source has just written', async ([, arrives, difference]) => {
+  await using sites = await Sites.create(COMPACTED)
+  const [commitThere, commitHere] = [await begin(sites.source), await begin(sites.target)]
+  await sites.link('copied')
+  let looks = 0
+  const source = before(sites.source, 'partitionOffsets', async () => {
+    if (++looks === 2) await commitThere()
+  })
+  const sleep = async (): Promise<void> => (arrives ? commitHere() : undefined)
+  const topics = await movedTopics(sites.target)
+  const { value } = await verifyMove({ source, target: sites.target }, topics, { sleep }).next()
+  await commitHere()
+  expect(value).toMatchObject({ end: 1, difference })
+})
+
+test('a source that has lost records from before the promotion differs', async () => {
+  await using sites = await Sites.create()
+  await sites.write('both', 'a=1')
+  await sites.write('target', 'b=2')
+  await sites.link('copied')
+  await promoteWithoutSource(sites.target, [])
+  await sites.write('target', 'c=3')
+  expect(await differences(sites)).toEqual(['the source has lost 1 records that were copied'])
 })

@@ -100,6 +100,8 @@ class WayBack implements GoneBack {
     this.common.set(nameOf(ends), common)
     if (from >= to) return
     if (!topic.isPromoted) throw new Error(`the source has lost ${to - from} records that were copied`)
+    if ((await sides.own(ends).recordAt(from)) === 'deleted')
+      throw new Error(`the source ends at offset ${from} and not at ${to}, because the record there was deleted here`)
     for await (const records of returnRecords(source, { topic, partition, own: sides.own(ends), from, to })) {
       common += records
       this.common.set(nameOf(ends), common)

@@ -107,7 +107,8 @@ class Comparison {
     this.start = theirs.earliest
     if (own.latest < this.end) return `${this.end - own.latest} records are missing at the end`
     if (own.earliest > this.start) return `${own.earliest - this.start} records are missing at the beginning`
-    const lost = topic.isPromoted ? 0 : own.latest - theirs.latest
+    const copied = topic.isPromoted ? Math.min(own.latest, topic.promotedAt[partition] ?? 0) : own.latest
+    const lost = copied - theirs.latest
     return lost > 0 ? `the source has lost ${lost} records that were copied` : null
   }
 
@@ -138,6 +139,8 @@ class Comparison {
     const { source, target, place } = this.parts
     const [stable = null] = await source.admin.partitionOffsets([sourcePlace(place)], 'last-stable')
     this.end = Math.min(this.end, stable ?? this.end)
+    const open = await this.openHere()
+    if (open !== null) return `the transaction at offset ${open} is open here, but not at the source`
     const [theirs, ours] = await Promise.all([
       this.lastValues(source, sourcePlace(place)),
       this.lastValues(target, ownPlace(place)),
@@ -155,6 +158,17 @@ class Comparison {
     const [key] = differing
     if (key === undefined) return null
     return `the last value of key ${JSON.stringify(Buffer.from(key, 'latin1').toString())} is not the same`
+  }
+
+  /** Where a transaction begins that hides compared records here. Its marker may be above the compared end, and still on its way. */
+  private async openHere(): Promise<number | null> {
+    const { target, sides, place } = this.parts
+    for (let looks = 0; ; looks++) {
+      const [stable = null] = await target.admin.partitionOffsets([ownPlace(place)], 'last-stable')
+      if (stable === null || stable >= this.end) return null
+      if (place.topic.isPromoted || looks === LOOKS) return stable
+      await sides.sleep(LOOK_MS)
+    }
   }
 
   /** The offset and a checksum for each key that is not deleted. */
