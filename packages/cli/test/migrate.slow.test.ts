@@ -136,7 +136,14 @@ it('prints where the copies end when the source is lost, and does not make up wh
   await expect.poll(() => target.client.admin.offsets('ends', 1)).toMatchObject({ latest: 1 })
   const lost = ['promote', '--source-is-lost', '--dry-run', 'ends']
   expect(jsonLines(await without(...lost, '--json'))).toEqual([
-    { topic: 'ends', ends: [0, 1], missing: 0, since: expect.stringMatching(/^\d{4}-.*Z$/) },
+    {
+      topic: 'ends',
+      ends: [0, 1],
+      logEnds: [0, 1],
+      isSettled: true,
+      missing: 0,
+      since: expect.stringMatching(/^\d{4}-.*Z$/),
+    },
   ])
   const [unused] = await freePorts(1)
   expect((await without(...lost, '--http', `127.0.0.1:${unused}`)).stdout).toBe(

@@ -1,12 +1,14 @@
 import type { Client } from '@millrace/client'
 import { type LeadersView, leadersViews } from '@millrace/findings'
 import {
+  type CopyEnds,
   groupProgress,
   moveBack,
   type MovedTopic,
   planMove,
   promote,
   promoteWithoutSource,
+  settledEnds,
   startMove,
   verifyMove,
 } from '@millrace/mirror'
@@ -126,11 +128,9 @@ async function warnOfGroups(source: Client, target: Client, topics: readonly Mov
 }
 
 /** What the promotion of a copy without its source leaves behind. */
-interface Loss {
+interface Loss extends CopyEnds {
   readonly topic: string
-  /** Where each partition ends here; null without a leader. All records of the source from there on are missing. */
-  readonly ends: readonly (number | null)[]
-  /** So many of them the source has told about; null if a leader does not know. */
+  /** So many of the missing records the source has told about; null if a leader does not know. */
   readonly missing: number | null
   /** The source got the others after this time; null as above. */
   readonly since: string | null
@@ -142,13 +142,11 @@ async function promoteLost(names: readonly string[], options: PromoteOptions): P
     const topics = all.filter(({ isPromoted }) => !isPromoted)
     const askedMs = Date.now()
     const viewOf = leadersViews(await nodeViews(target, connection, options.http))
-    const places = topics.flatMap(({ name, partitions }) =>
-      Array.from({ length: partitions }, (_, partition) => ({ topic: name, partition })),
-    )
-    const ends = [...(await target.admin.partitionOffsets(places, 'latest'))]
+    const ends = await withProgress('Waiting for replication', () => settledEnds(target, topics))
+    if (ends.some(({ isSettled }) => !isSettled)) commandProcess().exitCode = 1
     // First: after the promotion nobody knows it any more, and the command may be cut off.
-    for (const { name, partitions } of topics) {
-      const loss = { topic: name, ends: ends.splice(0, partitions), ...lossBy(viewOf(name, partitions), askedMs) }
+    for (const [at, { name, partitions }] of topics.entries()) {
+      const loss = { topic: name, ...(ends[at] as CopyEnds), ...lossBy(viewOf(name, partitions), askedMs) }
       if (options.json === true) printJson(loss)
       else print(lossText(loss))
     }
@@ -167,13 +165,18 @@ function lossBy({ missing, behindMs }: LeadersView, askedMs: number): Pick<Loss,
   return { missing, since: behindMs === null ? null : new Date(askedMs - behindMs - ANSWER_MS).toISOString() }
 }
 
-function lossText({ topic, ends, missing, since }: Loss): string {
+function lossText({ topic, ends, logEnds, isSettled, missing, since }: Loss): string {
   const amount =
     missing === null
       ? 'the nodes do not know how much is missing'
       : `${counted(missing, 'record')} known to be missing, and any that the source got after ${since}`
-  const offsets = ends.map((end, partition) => `${partition}:${end ?? '?'}`).join(' ')
-  return `${topic}: ${amount}. The partitions have all records below these offsets: ${offsets}\n`
+  const text = `${topic}: ${amount}. The partitions have all records below these offsets: ${offsetList(ends)}\n`
+  if (isSettled) return text
+  return `${text}${topic}: these ends are not settled. Records may still appear up to the ends of the leaders' logs: ${offsetList(logEnds)}. Start the brokers that are down, and check the offsets before you send records again.\n`
+}
+
+function offsetList(offsets: CopyEnds['ends']): string {
+  return offsets.map((offset, partition) => `${partition}:${offset ?? '?'}`).join(' ')
 }
 
 export async function back(names: readonly string[], options: MigrateOptions): Promise<void> {

@@ -13,13 +13,14 @@ const PLACES = {
   earliest: EARLIEST,
   latest: LATEST,
   'last-stable': LATEST,
+  'log-end': LATEST,
   'max-timestamp': -3,
   'earliest-local': -4,
   'latest-tiered': -5,
 }
 
 /**
- * A place in a partition: the first record, the end, the end of what consumers of committed records can read now, the record with the highest timestamp, the first record on the brokers' own disks, the last one in
+ * A place in a partition: the first record, the end, the end of what consumers of committed records can read now, the end of the leader's log with what is not replicated yet, the record with the highest timestamp, the first record on the brokers' own disks, the last one in
  * tiered storage, or the first one at or after a time (milliseconds since 1970).
  */
 export type OffsetPlace = keyof typeof PLACES | { readonly timestamp: number }
@@ -56,7 +57,7 @@ export async function partitionOffsets(
 ): Promise<readonly (number | null)[]> {
   const timestamp = typeof at === 'string' ? PLACES[at] : at.timestamp
   const queries = partitions.map(({ topic, partition }) => ({ topic, partition, timestamp }))
-  const rules = { ...offsetRules(call), committedOnly: at === 'last-stable' }
+  const rules = { ...offsetRules(call), committedOnly: at === 'last-stable', isLogEnd: at === 'log-end' }
   const found = await listOffsetsWhereLed(call.cluster, queries, rules)
   return found.map((one) => (one === null || one.offset < 0 ? null : one.offset))
 }

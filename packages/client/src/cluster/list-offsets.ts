@@ -13,6 +13,8 @@ const { objectOf, optional, wholeFrom } = argument
 export const EARLIEST = -2
 /** The timestamp that requests the end: the offset after the last record, or the last stable offset if only committed records are read. */
 export const LATEST = -1
+/** The replica id of tools, to which a broker tells the end of its log. */
+const DEBUGGING_REPLICA = -2
 /** The timestamps that request other places, with the first version of ListOffsets that knows them: an older broker would take them for times. */
 const KNOWN_SINCE: ReadonlyMap<number, number> = new Map([
   [-3, 7],
@@ -64,6 +66,8 @@ export interface OffsetRules {
   readonly pool: ConnectionPool
   /** Whether the end is the last stable offset. */
   readonly committedOnly: boolean
+  /** Whether the end is that of the leader's log, which may be above the high watermark. */
+  readonly isLogEnd?: boolean
   readonly signal: AbortSignal
   /** How long temporary errors are retried. Default: the client's retry timeout. */
   readonly timeoutMs?: number
@@ -221,7 +225,7 @@ async function ask(cluster: Cluster, leader: number, { asked, rules, found }: As
     if (asked.some(({ timestamp }) => version < (KNOWN_SINCE.get(timestamp) ?? 0)))
       throw new KafkaError(ErrorCode.UNSUPPORTED_VERSION, 'offsets', 'the broker does not know this kind of place')
     return connection.send(ListOffsetsApi, {
-      replicaId: -1,
+      replicaId: rules.isLogEnd === true ? DEBUGGING_REPLICA : -1,
       isolationLevel: rules.committedOnly ? 1 : 0,
       topics,
       timeoutMs: cluster.options.requestTimeoutMs,

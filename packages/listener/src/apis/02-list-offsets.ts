@@ -29,12 +29,14 @@ const KNOWN_SINCE: ReadonlyMap<number, number> = new Map([
 /** The first version that knows OFFSET_NOT_AVAILABLE. */
 const OFFSET_NOT_AVAILABLE_SINCE = 5
 const UNKNOWN = -1
+/** The replica id with which tools ask for the end of the log instead of the high watermark. */
+const DEBUGGING_REPLICA = -2
 
 /**
  * Finds offsets by timestamp, on the leader. The offset is -1, without an error, when no record is that new. Right
  * after an election the latest offset is not known yet: OFFSET_NOT_AVAILABLE, on which clients retry. There is no
  * tiered storage, so the tiered timestamps find nothing. A partition that is named twice gets INVALID_REQUEST.
- * Followers do not ask, so the replica id means nothing. Programs with older franz-go, such as KMinion, leave it at 0.
+ * Followers do not ask, so any replica id but -2 is a consumer's. Programs with older franz-go, such as KMinion, leave it at 0.
  */
 export function listOffsets(
   exchange: Exchange<ListOffsetsResponse>,
@@ -117,13 +119,20 @@ class PendingListOffsets {
       this.exchange.connection.guard(() =>
         complete(error === ErrorCode.NONE ? fromHit(index, hit) : failed(index, error)),
       )
-    if (timestamp === LATEST) complete(fromOffset(index, replica.latestOffset(currentLeaderEpoch, limits.isolation)))
+    if (timestamp === LATEST && this.request.replicaId === DEBUGGING_REPLICA)
+      complete(fromOffset(index, logEnd(replica, currentLeaderEpoch)))
+    else if (timestamp === LATEST)
+      complete(fromOffset(index, replica.latestOffset(currentLeaderEpoch, limits.isolation)))
     else if (timestamp === EARLIEST || timestamp === EARLIEST_LOCAL)
       complete(fromOffset(index, replica.earliestOffset(currentLeaderEpoch)))
     else if (timestamp === MAX_TIMESTAMP) replica.maxTimestamp(limits, found)
     else if (timestamp >= 0) replica.offsetForTimestamp(timestamp, limits, found)
     else complete(failed(index, replica.earliestOffset(currentLeaderEpoch).error))
   }
+}
+
+function logEnd(replica: Replica, currentLeaderEpoch: number): OffsetAnswer {
+  return { ...replica.latestOffset(currentLeaderEpoch, 0), offset: replica.copied.endOffset }
 }
 
 function fromOffset(partitionIndex: number, { error, offset, leaderEpoch }: OffsetAnswer): PartitionResponse {

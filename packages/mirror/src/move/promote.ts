@@ -98,7 +98,8 @@ async function tryGroups({ source, target, topics }: Move): Promise<readonly str
 /** The same when the source is lost: what it had not sent is missing, and the transactions that are open in the copies are aborted. */
 export async function promoteWithoutSource(target: Client, names: readonly string[]): Promise<readonly string[]> {
   const places = partitionsOf((await chosen(target, names)).filter(({ isPromoted }) => !isPromoted))
-  const offsets = await target.admin.partitionOffsets(places.map(ownPlace), 'latest')
+  // Records above the high watermark came from the source, too.
+  const offsets = await target.admin.partitionOffsets(places.map(ownPlace), 'log-end')
   // Again, because the ends of a topic that another command has promoted meanwhile may be behind records of clients.
   const topics = await chosen(target, names)
   const copied = topics.filter(({ isPromoted }) => !isPromoted)

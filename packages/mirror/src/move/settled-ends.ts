@@ -1,0 +1,43 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Client } from '@millrace/client'
+import { ownPlace, partitionsOf } from './ends.ts'
+import type { MovedTopic } from './moved-topics.ts'
+
+/** Where the partitions of a copy end here; null without a leader. */
+export interface CopyEnds {
+  /** The high watermarks: all records below them stay. */
+  readonly ends: readonly (number | null)[]
+  /** The ends of the leaders' logs. Records from the high watermark on appear when they are replicated, and may be lost with their leader. */
+  readonly logEnds: readonly (number | null)[]
+  /** Every partition has a leader, and its two ends are the same. */
+  readonly isSettled: boolean
+}
+
+/** Enough for a broker that has failed to leave the in-sync replicas. */
+const SETTLE_MS = 30_000
+const LOOK_MS = 250
+
+/** The ends of these copies, in their order, as soon as all are settled or when the time is over. */
+export async function settledEnds(
+  target: Client,
+  topics: readonly MovedTopic[],
+  waitMs: number = SETTLE_MS,
+): Promise<readonly CopyEnds[]> {
+  const deadline = performance.now() + waitMs
+  for (;;) {
+    const found = await copyEnds(target, topics)
+    if (found.every(({ isSettled }) => isSettled) || performance.now() >= deadline) return found
+    await sleep(LOOK_MS)
+  }
+}
+
+async function copyEnds({ admin }: Client, topics: readonly MovedTopic[]): Promise<readonly CopyEnds[]> {
+  const places = partitionsOf(topics).map(ownPlace)
+  // In this order, so that a record that comes in between does not go unnoticed.
+  const watermarks = [...(await admin.partitionOffsets(places, 'latest'))]
+  const ofLogs = [...(await admin.partitionOffsets(places, 'log-end'))]
+  return topics.map(({ partitions }) => {
+    const [ends, logEnds] = [watermarks.splice(0, partitions), ofLogs.splice(0, partitions)]
+    return { ends, logEnds, isSettled: ends.every((end, at) => end !== null && end === logEnds[at]) }
+  })
+}

@@ -1,0 +1,23 @@
+import { expect, test } from 'vitest'
+import { movedTopics, promoteWithoutSource, settledEnds } from '../src/index.ts'
+import { besides, smallCluster } from './sites.ts'
+
+test('the end of a copy is not settled while its replication stalls, and a promotion stores that of its log', async () => {
+  // The copy follows this setting.
+  await using source = await smallCluster({ topics: { orders: { configs: { 'min.insync.replicas': '3' } } } })
+  await using target = await besides(source, 3)
+  const { client } = target
+  const { topicId } = await source.client.admin.describeTopic('orders')
+  const configs = { 'min.insync.replicas': '3', 'mirror.source': `${topicId}:orders` }
+  await client.admin.createTopic({ name: 'orders', assignments: [[1, 2, 3]], configs })
+  await source.send('orders', [{ value: 'one' }])
+  const look = async (): Promise<unknown> => settledEnds(client, await movedTopics(client), 0)
+  await expect.poll(look).toEqual([{ ends: [1], logEnds: [1], isSettled: true }])
+  await target.stop(3)
+  await source.send('orders', [{ value: 'two' }])
+  await expect.poll(look).toEqual([{ ends: [1], logEnds: [2], isSettled: false }])
+  await promoteWithoutSource(client, [])
+  await expect.poll(() => movedTopics(client)).toMatchObject([{ promotedAt: [2] }])
+  const [ends] = await Promise.all([settledEnds(client, await movedTopics(client)), target.start(3)])
+  expect(ends).toEqual([{ ends: [2], logEnds: [2], isSettled: true }])
+})
