@@ -35,6 +35,11 @@ export function refusedStart(end: NodeEnd): boolean {
   return end.how === 'refused' || (end.how === 'fatal' && isOfContent(end.cause))
 }
 
+/** Whether the process ended because its disk did not answer in time. */
+export function gaveUpOnDisk(end: NodeEnd): boolean {
+  return 'cause' in end && end.cause instanceof IoError && end.cause.message.startsWith('the disk does not answer')
+}
+
 /** Whether a start failed because of a disk error or the content of the disk. */
 function isOfDisk(cause: unknown): boolean {
   const failed = cause instanceof IoError || (cause instanceof MillraceError && cause.code === 'IO_FAILED')

@@ -6,6 +6,8 @@ import { damageAimed, isAimed } from './damaged-files.ts'
 import { FailedDirectories } from './failed-directories.ts'
 import type { Operations } from './operations.ts'
 import { CALM_DISK, CALM_NETWORK, type Plan } from './plan.ts'
+import { gaveUpOnDisk } from './ends.ts'
+import type { NodeEnd } from './sim-node.ts'
 
 /** A clock that is corrected slowly moves in so many steps. */
 const CLOCK_STEPS = 50
@@ -63,10 +65,13 @@ export class Nemesis {
     this.directories.restartIncomplete()
   }
 
-  /** Whether an error of this node's disk can be an injected fault. */
-  mayHaveFailed(id: number): boolean {
-    const { readErrorPer100k, writeErrorPer100k, syncErrorPer100k, fullPer100k } = this.parts.plan.disk
-    return this.touched.has(id) || readErrorPer100k + writeErrorPer100k + syncErrorPer100k + fullPer100k > 0
+  /** Whether an injected fault of this node's disk can have ended its process like this. */
+  mayHaveFailed(id: number, end: NodeEnd): boolean {
+    const { disk } = this.parts.plan
+    const errorsPer100k = disk.readErrorPer100k + disk.writeErrorPer100k + disk.syncErrorPer100k + disk.fullPer100k
+    const hasSlowCalls = disk.slowPer100k > 0 || this.slowUntilUs.has(id)
+    const mayHang = hasSlowCalls && disk.delayMeanUs >= HANGING_MEAN_US
+    return this.touched.has(id) || errorsPer100k > 0 || (mayHang && gaveUpOnDisk(end))
   }
 
   private perform(act: Act): void {
@@ -184,6 +189,9 @@ export class Nemesis {
     }
   }
 }
+
+/** A slow call takes up to 2,000 times the mean. From this mean on, that is longer than a start or a stop waits for its disk. */
+const HANGING_MEAN_US = 4_000
 
 /** Faults after which a node may take its disk out of service. */
 const OF_THE_DISK: readonly ActKind[] = ['wipe', 'damage', 'io-error', 'disk-full', 'dead-directory']
