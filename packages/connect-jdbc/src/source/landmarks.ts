@@ -1,4 +1,4 @@
-// A position is valid only in the table in which it was reached, or in a copy of it. The identity tells when to look, and two rows tell which of both it is:
+// A position is valid only in the table in which it was reached, or in a copy of it. The identity tells when to look, and a few rows tell which of both it is:
 // online schema changes, restores and VACUUM FULL give the same rows another identity.
 import { hash } from 'node:crypto'
 import type { SourceMap } from '@millrace/connect'
@@ -18,9 +18,11 @@ export interface Landmarks {
   readonly identity: string | null
   readonly first: Landmark | null
   readonly last: Landmark | null
+  /** Some rows before the last one, the latest first. */
+  readonly earlier: readonly Landmark[]
 }
 
-export const NO_LANDMARKS: Landmarks = { identity: null, first: null, last: null }
+export const NO_LANDMARKS: Landmarks = { identity: null, first: null, last: null, earlier: [] }
 
 const MOST_COLUMNS = 24
 const NAME_LENGTH = 3
@@ -53,8 +55,8 @@ export function landmarksOffset(landmarks: Landmarks): SourceMap {
 export function landmarksOf({ landmarks }: SourceMap): Landmarks {
   if (landmarks === undefined || landmarks === null) return NO_LANDMARKS
   try {
-    const found = JSON.parse(String(landmarks)) as Landmarks
-    if ([found.first, found.last].every(isLandmark)) return found
+    const found = { ...NO_LANDMARKS, ...(JSON.parse(String(landmarks)) as Partial<Landmarks>) }
+    if ([found.first, found.last, ...found.earlier].every(isLandmark)) return found
   } catch {}
   throw new Error('The field "landmarks" of the offset is not as the connector has written it. Leave it out.')
 }

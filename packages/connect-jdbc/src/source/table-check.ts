@@ -1,16 +1,16 @@
-import { isSameRow, type Landmark, type Landmarks } from './landmarks.ts'
+import { type Landmark, type Landmarks, NO_LANDMARKS } from './landmarks.ts'
 
 /** Finds rows by the columns of the mode. */
 export interface RowFinder {
-  /** The first or the last row, of all or of those up to the position. */
-  edge(end: 'first' | 'last', among: 'all' | 'read'): Promise<Landmark | null>
-  /** The rows with the same number and time. */
-  at(landmark: Landmark): Promise<readonly Landmark[]>
+  /** The first or the last row, of all or of those up to the position, after skipping some. */
+  edge(end: 'first' | 'last', among: 'all' | 'read', skipped?: number): Promise<Landmark | null>
+  /** Whether the table has this row, unchanged. */
+  has(landmark: Landmark): Promise<boolean>
 }
 
-/** Where reading goes on: at the position, at the beginning, or behind an earlier number. */
+/** Where reading goes on: at the position, at the beginning, or behind the last of the landmarks. */
 export interface Verdict {
-  readonly goOn: 'position' | 'beginning' | 'number'
+  readonly goOn: 'position' | 'beginning' | 'landmark'
   readonly landmarks: Landmarks
 }
 
@@ -19,39 +19,63 @@ export interface Checked {
   readonly rows: RowFinder
   /** The position is only a number. */
   readonly isCounted: boolean
+  /** The landmarks as the table had them before its identity was read; null if they were not looked up. */
+  readonly current: Landmarks | null
+}
+
+/** How far the earlier landmarks are from the last one. The newest rows are the ones that change most. */
+const DISTANCES = [1, 16, 256]
+
+/** The landmarks of the rows up to the position, as they are now. Rows change after they were read. */
+export async function currentLandmarks(rows: RowFinder): Promise<Landmarks> {
+  const last = await rows.edge('last', 'read')
+  if (last === null) return NO_LANDMARKS
+  const earlier: Landmark[] = []
+  for (const distance of DISTANCES) {
+    const found = await rows.edge('last', 'read', distance)
+    if (found === null) break
+    earlier.push(found)
+  }
+  return { identity: null, first: (await rows.edge('first', 'read')) ?? last, last, earlier }
+}
+
+/** The landmarks after two more rows were read. */
+export function landmarksAfter(landmarks: Landmarks, before: Landmark | null, last: Landmark): Landmarks {
+  const earlier = before === null ? landmarks.earlier : [before, ...landmarks.earlier.slice(1 - DISTANCES.length)]
+  return { ...landmarks, first: landmarks.first ?? last, last, earlier }
 }
 
 /** Finds out whether the position is valid in the table that has the name now. In doubt rows are read again. */
-export async function checkTable(landmarks: Landmarks, { identity, rows, isCounted }: Checked): Promise<Verdict> {
-  const { first, last } = landmarks
-  const anew: Verdict = { goOn: 'beginning', landmarks: { identity, first: null, last: null } }
-  if (first === null || last === null) return { goOn: 'position', landmarks: await adopted(identity, rows) }
+export async function checkTable(landmarks: Landmarks, checked: Checked): Promise<Verdict> {
+  const { identity, rows, isCounted, current } = checked
+  const { first, last, earlier } = landmarks
+  const valid: Verdict = { goOn: 'position', landmarks: { ...(current?.last ? current : landmarks), identity } }
+  // A position without landmarks counts for the table that is there.
+  if (first === null || last === null) return valid
+  const anew: Verdict = { goOn: 'beginning', landmarks: { ...NO_LANDMARKS, identity } }
+  const behind = (row: Landmark): Verdict => ({
+    goOn: 'landmark',
+    landmarks: { identity, first, last: row, earlier: [] },
+  })
   if (identity !== landmarks.identity) {
-    const isCopy = (await stateOf(last, rows)) === 'same' && (await stateOf(first, rows)) !== 'other'
-    if (!isCopy) return anew
+    if (await rows.has(last)) return valid
+    const unchanged = await firstUnchanged(earlier, rows)
+    return unchanged === null ? anew : behind(unchanged)
   }
   const highest = isCounted ? await rows.edge('last', 'all') : last
   if (highest === null) return anew
-  if (wholeOf(highest.number) >= wholeOf(last.number))
-    return { goOn: 'position', landmarks: { ...landmarks, identity } }
-  // The last rows are gone, and their numbers may be used again. If the table begins with another row, it was emptied.
+  if (wholeOf(highest) >= wholeOf(last)) return valid
+  // The last rows are gone, and their numbers may be used again. If the table begins as low with other rows, it was emptied.
   const lowest = await rows.edge('first', 'all')
-  const isRefilled = wholeOf(lowest?.number ?? null) <= wholeOf(first.number) && (await stateOf(first, rows)) !== 'same'
-  return isRefilled ? anew : { goOn: 'number', landmarks: { identity, first, last: highest } }
+  const isRefilled = wholeOf(lowest) <= wholeOf(first) && (await firstUnchanged([first, ...earlier], rows)) === null
+  return isRefilled ? anew : behind(highest)
 }
 
-/** A position without landmarks counts for the table that is there. */
-async function adopted(identity: string | null, rows: RowFinder): Promise<Landmarks> {
-  const last = await rows.edge('last', 'read')
-  return { identity, first: last === null ? null : ((await rows.edge('first', 'read')) ?? last), last }
+async function firstUnchanged(landmarks: readonly Landmark[], rows: RowFinder): Promise<Landmark | null> {
+  for (const landmark of landmarks) if (await rows.has(landmark)) return landmark
+  return null
 }
 
-async function stateOf(landmark: Landmark, rows: RowFinder): Promise<'same' | 'other' | 'gone'> {
-  const found = await rows.at(landmark)
-  if (found.length === 0) return 'gone'
-  return found.some(({ digest }) => isSameRow(digest, landmark.digest)) ? 'same' : 'other'
-}
-
-function wholeOf(digits: string | null): bigint {
-  return BigInt((digits ?? '0').replace(/\..*$/, ''))
+function wholeOf(landmark: Landmark | null): bigint {
+  return BigInt((landmark?.number ?? '0').replace(/\..*$/, ''))
 }

@@ -3,12 +3,12 @@ import type { Logger, SourceMap, SourcePosition, SourceRecord } from '@millrace/
 import { type Column, type Database, fromSql, isTable, type ReadValue, type Selection } from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
 import { dateTimeText, type Moment, parseDateTime } from '../times.ts'
-import { digestOf, type Landmark, type Landmarks, landmarksOffset } from './landmarks.ts'
+import { digestOf, isSameRow, type Landmark, type Landmarks, landmarksOffset } from './landmarks.ts'
 import { type Markers, markersOf } from './markers.ts'
 import { BEGINNING, offsetOf, partitionOf, type Position, type Start } from './position.ts'
 import { type RowSchema, momentOf, rowSchema } from './row-schema.ts'
 import { readsTimes, type SourceConfig } from './source-config.ts'
-import { checkTable, type RowFinder } from './table-check.ts'
+import { checkTable, currentLandmarks, landmarksAfter, type RowFinder } from './table-check.ts'
 
 /** A row with what its position depends on, as the database has written it. */
 interface Row {
@@ -23,8 +23,9 @@ interface Version {
   readonly markers: Markers
 }
 
-/** Among how many rows with the same time a landmark is looked for. */
-const MOST_TIES = 10_000
+const SLOW_LOOKUP_MS = 1_000
+/** The pause after a slow lookup, in multiples of its duration. */
+const SLOW_LOOKUP_PAUSES = 50
 const HINT_INTERVAL_MS = 60_000
 /** Clocks of computers differ less, and time zones more. */
 const CLOCK_DIFFERENCE_MS = 10 * 60_000
@@ -40,6 +41,7 @@ export class TableReader {
   private landmarksOffset: SourceMap = {}
   /** What the last query has found; null while that is not known. */
   private seen: { readonly columns: readonly Column[]; readonly identity: string | null } | null = null
+  private lookUpDueMs = 0
   private hintDueMs = 0
   private lastHint: string | null = null
 
@@ -63,12 +65,11 @@ export class TableReader {
   async read(database: Database): Promise<AsyncGenerator<readonly (SourceRecord | SourcePosition)[]> | null> {
     const { selection } = this
     this.seen = null
-    const identity = isTable(selection) ? await database.identity(selection) : null
     const columns = await database.describe(selection)
     if (columns === null) return null
-    this.seen = { columns, identity }
+    this.seen = { columns, identity: isTable(selection) ? await database.identity(selection) : null }
     const version = { columns, markers: markersOf(columns, this.config, this.name) }
-    const moved = await this.check(database, version, identity)
+    const moved = await this.check(database, version)
     const sql = await this.sql(database, version)
     const pages = database.read({ sql, columns, pageRows: this.config['batch.max.rows'] })
     return this.records(pages, rowSchema(isTable(selection) ? selection.name : null, columns, this.config), {
@@ -110,21 +111,20 @@ export class TableReader {
   }
 
   /** Moves the position back if it is not valid in this table. Returns the offset if that has changed. */
-  private async check(
-    database: Database,
-    version: Version,
-    identity: string | null,
-  ): Promise<readonly SourcePosition[]> {
-    if (!this.hasLandmarks) return []
+  private async check(database: Database, version: Version): Promise<readonly SourcePosition[]> {
+    const { selection, hasLandmarks } = this
+    const { columns, markers } = version
+    const rows = this.finder(database, version)
+    const current = hasLandmarks ? await this.lookUp(rows) : null
+    // Only now, because the queries before have waited for a migration that holds the table.
+    const identity = isTable(selection) ? await database.identity(selection) : null
+    this.seen = { columns, identity }
+    if (!hasLandmarks) return []
     const before = this.offset
-    const isCounted = version.markers.times.length === 0
-    const { goOn, landmarks } = await checkTable(this.landmarks, {
-      identity,
-      isCounted,
-      rows: this.finder(database, version),
-    })
+    const isCounted = markers.times.length === 0
+    const { goOn, landmarks } = await checkTable(this.landmarks, { identity, isCounted, rows, current })
     this.mark(landmarks)
-    if (goOn === 'number') this.position = { number: landmarks.last?.number ?? null, time: null }
+    if (goOn === 'landmark') this.position = positionAt(landmarks.last as Landmark, zoneOf(markers, this.config))
     if (goOn === 'beginning') {
       const ms = readsTimes(this.config) ? (this.config['timestamp.initial'] ?? -1) : -1
       this.position = ms === -1 ? BEGINNING : { number: null, time: { ms, nanos: 0 } }
@@ -133,29 +133,43 @@ export class TableReader {
     return isDeepStrictEqual(before, this.offset) ? [] : [this.start]
   }
 
+  /** Without an index this reads the whole table several times, so it is then done less often. */
+  private async lookUp(rows: RowFinder): Promise<Landmarks | null> {
+    const startMs = performance.now()
+    if (startMs < this.lookUpDueMs) return null
+    const found = await currentLandmarks(rows)
+    const tookMs = performance.now() - startMs
+    this.lookUpDueMs = tookMs < SLOW_LOOKUP_MS ? 0 : startMs + tookMs * SLOW_LOOKUP_PAUSES
+    return found
+  }
+
   private finder(database: Database, { columns, markers }: Version): RowFinder {
     const { number, time, order, select } = expressionsOf(database, this.selection, { columns, markers })
-    const find = async (rest: string): Promise<readonly Landmark[]> => {
-      const found: Landmark[] = []
+    const find = async (rest: string, isWanted = (_: Landmark): boolean => true): Promise<Landmark | null> => {
+      const landmark = (values: readonly ReadValue[]): Landmark =>
+        landmarkOf(rowOf(values, columns.length, markers), columns)
+      let found: Landmark | null = null
+      // To end a query early would end a connection to MySQL.
       for await (const page of database.read({ sql: `${select} ${rest}`, columns, pageRows: 100 }))
-        found.push(...page.map((values) => landmarkOf(rowOf(values, columns.length, markers), columns)))
+        found ??= page.map(landmark).find(isWanted) ?? null
       return found
     }
     const text = (value: string | null): string | null => (value === null ? null : database.defaultSql(value, TEXT))
     return {
-      edge: async (end, among) => {
+      edge: async (end, among, skipped = 0) => {
         if (among === 'read' && this.position.number === null && this.position.time === null) return null
         const unread = among === 'read' ? this.knownRows(number, time, markers) : []
         const conditions = [...order.map((one) => `${one} IS NOT NULL`), ...unread.map((one) => `NOT (${one})`)]
         const sorted = order.map((one) => (end === 'last' ? `${one} DESC` : one))
-        return (await find(`WHERE ${conditions.join(' AND ')} ORDER BY ${sorted.join()} LIMIT 1`))[0] ?? null
+        return find(`WHERE ${conditions.join(' AND ')} ORDER BY ${sorted.join()} LIMIT 1 OFFSET ${skipped}`)
       },
-      at: (landmark) => {
+      has: async (landmark) => {
         const conditions = [
           ...(number === null || landmark.number === null ? [] : [`${number} = ${landmark.number}`]),
           ...(time === null || landmark.time === null ? [] : [`${time} = ${text(landmark.time)}`]),
         ]
-        return find(`WHERE ${conditions.join(' AND ') || '1 = 0'} LIMIT ${MOST_TIES}`)
+        const isSame = ({ digest }: Landmark): boolean => isSameRow(digest, landmark.digest)
+        return (await find(`WHERE ${conditions.join(' AND ') || '1 = 0'}`, isSame)) !== null
       },
     }
   }
@@ -183,18 +197,19 @@ export class TableReader {
     const zone = zoneOf(markers, this.config)
     /** Only the next row shows whether a row is the last one with its time. */
     let held: Row | null = null
+    /** The row at the position. */
+    let passed: Row | null = null
     const released = (next: Row | null, at = 0): readonly SourceRecord[] => {
       const row = held
       held = next
       if (row === null) return []
+      // A digest of every row would cost too much: those at the end of each page are enough.
+      if (this.hasLandmarks && (at === 0 || this.landmarks.first === null))
+        this.mark(landmarksAfter(this.landmarks, passed && landmarkOf(passed, columns), landmarkOf(row, columns)))
       // Rows that share a time are read again together, unless a number tells them apart.
-      if (markers.number !== null || next?.time !== row.time || next === null)
-        this.position = { number: row.number, time: row.time === null ? null : momentOf(row.time, zone) }
-      // A digest of every row would cost too much: one of each page and the last one are enough.
-      const { identity, first } = this.landmarks
-      if (this.hasLandmarks && (at === 0 || first === null)) {
-        const last = landmarkOf(row, columns)
-        this.mark({ identity, first: first ?? last, last })
+      if (markers.number !== null || next?.time !== row.time || next === null) {
+        this.position = positionAt(row, zone)
+        passed = row
       }
       return [this.record(dataOf, row)]
     }
@@ -261,6 +276,10 @@ function expressionsOf(database: Database, selection: Selection, { columns, mark
     (one, at) => `${one} AS millrace_${at}`,
   )
   return { number, time, order, select: `SELECT ${selected.join()} FROM ${fromSql(database, selection)}` }
+}
+
+function positionAt({ number, time }: Pick<Row, 'number' | 'time'>, zone: string): Position {
+  return { number, time: time === null ? null : momentOf(time, zone) }
 }
 
 function landmarkOf({ number, time, values }: Row, columns: readonly Column[]): Landmark {

@@ -152,6 +152,23 @@ export function describeMigrations(open: () => Promise<Place>): void {
     const names = async (run: SourceRun, count: number): Promise<readonly unknown[]> =>
       (await run.take(count)).map(({ value }) => (value.value as { readonly name: string }).name)
 
+    const rebuild = (table: string) =>
+      ask(isSqlite() ? 'VACUUM' : `${place.url.includes('postgres') ? 'VACUUM FULL' : 'OPTIMIZE TABLE'} ${table}`)
+    /** The names that a source reads after something was done while it was stopped, up to a row that is added last. */
+    const readAfter = async (table: string, mode: string, work: () => Promise<void>): Promise<readonly unknown[]> => {
+      await create(table, 'row', [1, 2, 3, 4])
+      const first = await runSource(jdbcSource, settings(table, mode))
+      await first.take(4)
+      await first.commit()
+      await first.stop()
+      await work()
+      await insert(table, 'row', [9])
+      await using second = await runSource(jdbcSource, settings(table, mode), { offsets: first.offsets })
+      const read: unknown[] = []
+      while (!read.includes('row9')) read.push(...(await names(second, 1)))
+      return read
+    }
+
     describe.each(['incrementing', 'timestamp', 'timestamp+incrementing'])('in the mode %s', (mode) => {
       const named = (name: string): string => `${name}_${mode.replace('+', '_')}`
 
@@ -185,6 +202,22 @@ export function describeMigrations(open: () => Promise<Place>): void {
         expect(await names(run, 1)).toEqual(['row3'])
       })
 
+      it.each([
+        ['first_changed', `UPDATE $ SET name = 'changed' WHERE id = 1`],
+        ['last_deleted', 'DELETE FROM $ WHERE id = 4'],
+        ['old_deleted', 'DELETE FROM $ WHERE id < 3'],
+      ])('reads nothing twice from a table that was rebuilt: %s', async (name, statement) => {
+        const table = named(name)
+        const work = () => ask(statement.replace('$', table)).then(() => rebuild(table))
+        expect(await readAfter(table, mode, work)).toEqual(['row9'])
+      })
+
+      it('goes on behind the last unchanged row of a rebuilt table', async () => {
+        const table = named('diverged')
+        const change = `UPDATE ${table} SET name = 'other', at = '2024-02-12 10:00:05' WHERE id = 4`
+        expect(await readAfter(table, mode, () => ask(change).then(() => rebuild(table)))).toEqual(['other', 'row9'])
+      })
+
       // Both versions wrote exactly these offsets after the second row.
       it('goes on at an offset of the releases bfbfe45b and 3521d7e3, and notices another table from then on', async () => {
         const table = named('released')
@@ -201,6 +234,47 @@ export function describeMigrations(open: () => Promise<Place>): void {
         await create(table, 'new', [1])
         expect(await names(run, 1)).toEqual(['new1'])
       })
+    })
+
+    it('reads nothing twice when all rows have changed, and the newest is deleted or the table rebuilt', async () => {
+      await create('worked', 'row', [1, 2, 3])
+      await using run = await runSource(jdbcSource, settings('worked', 'incrementing'))
+      const expectNext = async (id: number): Promise<void> => {
+        await insert('worked', 'row', [id])
+        expect(await names(run, 1)).toEqual([`row${id}`])
+      }
+      await run.take(3)
+      await ask(`UPDATE worked SET name = 'done'`)
+      await expectNext(4)
+      await expectNext(5)
+      await ask('DELETE FROM worked WHERE id = 5')
+      await expect(run.take(1, 200)).rejects.toThrow('only 0 of 1')
+      await expectNext(6)
+      await rebuild('worked')
+      await expectNext(7)
+    })
+
+    it('finds its row among many with the same time in a rebuilt table', async () => {
+      await create('digits', 'row', [0, 1, 2, 3, 4, 5, 6, 7, 8, 9])
+      await create('tied', 'row', [1])
+      await ask(`INSERT INTO tied SELECT 10 + a.id + 10 * b.id + 100 * c.id + 1000 * d.id, 'tie', '2024-02-12 10:00:01'
+        FROM digits a, digits b, digits c, digits d`)
+      await using run = await runSource(jdbcSource, settings('tied', 'timestamp'))
+      await run.take(10_001)
+      await rebuild('tied')
+      await insert('tied', 'row', [2])
+      expect(await names(run, 1)).toEqual(['row2'])
+    })
+
+    it('reads all of a table that a transaction has truncated and filled while the source waited', async (test) => {
+      test.skip(!place.url.includes('postgres'), 'only PostgreSQL truncates within a transaction')
+      await create('reloaded', 'old', [1, 4])
+      await using run = await runSource(jdbcSource, settings('reloaded', 'timestamp'))
+      await run.take(2)
+      const reading = names(run, 1)
+      await ask(`TRUNCATE reloaded; INSERT INTO reloaded VALUES (2, 'new2', '2024-02-12 10:00:02'), (5, 'new5', '2024-02-12 10:00:05');
+        DO $$ BEGIN WHILE NOT EXISTS (SELECT FROM pg_locks WHERE NOT granted) LOOP PERFORM pg_sleep(0.02); END LOOP; END $$`)
+      expect(await reading).toEqual(['new2'])
     })
 
     it('reads a table that was emptied, and nothing twice when rows are only changed or deleted', async () => {
