@@ -27,10 +27,11 @@ export function hasConstraints(definition: string): boolean {
   return (definition.match(/^\s*(?:PRIMARY|UNIQUE) KEY/gm) ?? []).length > 1
 }
 
-/** InnoDB gives a table another id when it is created, truncated or rebuilt. The view has another name in MariaDB, and needs the right PROCESS. */
+/** InnoDB gives a table, or each of its partitions, another id when it is created, truncated or rebuilt. The view has another name in MariaDB, and needs the right PROCESS. */
 export function tableIdSql({ schema, name }: TableName, isMariadb: boolean): string {
+  const path = `CONCAT(${schemaSql(schema)}, '/', ${mysql.escape(name)})`
   return `SELECT table_id FROM information_schema.${isMariadb ? 'innodb_sys_tables' : 'innodb_tables'}
-    WHERE name = CONCAT(${schemaSql(schema)}, '/', ${mysql.escape(name)})`
+    WHERE SUBSTRING_INDEX(name, '#', 1) = ${path} ORDER BY table_id LIMIT 1`
 }
 
 export function creationSql(table: TableName): string {

@@ -136,10 +136,11 @@ class PostgresDatabase implements Database {
     return (await this.client.query(NOTICES_ORDER, [tableSql(this, table)])).rowCount === 1
   }
 
-  /** TRUNCATE gives a table another file. */
+  /** TRUNCATE gives a table another file, or all of its partitions. */
   async identity(table: TableName): Promise<string | null> {
-    const sql = `SELECT oid || '.' || relfilenode AS id FROM pg_class WHERE oid = to_regclass($1)`
-    return (await this.client.query<{ id: string }>(sql, [tableSql(this, table)])).rows[0]?.id ?? null
+    const sql = `WITH RECURSIVE parts AS (SELECT to_regclass($1)::oid AS oid UNION SELECT inhrelid FROM pg_inherits JOIN parts ON inhparent = parts.oid)
+      SELECT to_regclass($1)::oid || '.' || coalesce(min(nullif((SELECT relfilenode FROM pg_class c WHERE c.oid = parts.oid), 0)::bigint), 0) AS id FROM parts`
+    return (await this.client.query<{ id: string | null }>(sql, [tableSql(this, table)])).rows[0]?.id ?? null
   }
 
   async has(key: Omit<Write, 'action'>): Promise<boolean> {

@@ -79,7 +79,8 @@ export async function committedPosition(
     : [partitionOf(selection, false)]
   for (const partition of partitions) {
     const found = await offset(partition)
-    if (found !== null && Object.keys(found).length > 0)
+    // An empty offset is the beginning of a table, except in the partitions that the mode `bulk` writes.
+    if (found !== null && (Object.keys(found).length > 0 || 'protocol' in partition))
       return { position: positionOf(found), landmarks: landmarksOf(found) }
   }
   return null

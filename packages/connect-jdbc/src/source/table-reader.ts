@@ -145,7 +145,7 @@ export class TableReader {
 
   private finder(database: Database, { columns, markers }: Version): RowFinder {
     const { number, time, order, select } = expressionsOf(database, this.selection, { columns, markers })
-    const find = async (rest: string, isWanted = (_: Landmark): boolean => true): Promise<Landmark | null> => {
+    const find = async (rest: string, isWanted: (one: Landmark) => boolean = () => true): Promise<Landmark | null> => {
       const landmark = (values: readonly ReadValue[]): Landmark =>
         landmarkOf(rowOf(values, columns.length, markers), columns)
       let found: Landmark | null = null

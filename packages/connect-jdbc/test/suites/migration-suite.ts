@@ -277,6 +277,40 @@ export function describeMigrations(open: () => Promise<Place>): void {
       expect(await reading).toEqual(['new2'])
     })
 
+    it('notices that a partitioned table was truncated', async (test) => {
+      test.skip(isSqlite(), 'it has no partitions')
+      const table = `CREATE TABLE parted (id INTEGER NOT NULL PRIMARY KEY, name VARCHAR(20), at ${place.timestamp}) PARTITION BY HASH (id)`
+      if (!place.url.includes('postgres')) await ask(`${table} PARTITIONS 2`)
+      else await ask(table, 'CREATE TABLE parted_0 PARTITION OF parted FOR VALUES WITH (MODULUS 1, REMAINDER 0)')
+      await insert('parted', 'old', [1, 2])
+      const first = await runSource(jdbcSource, settings('parted', 'incrementing'))
+      await first.take(2)
+      await first.commit()
+      await first.stop()
+      await ask('TRUNCATE parted')
+      await insert('parted', 'new', [1, 2, 3])
+      await using second = await runSource(jdbcSource, settings('parted', 'incrementing'), { offsets: first.offsets })
+      expect(await names(second, 1)).toEqual(['new1'])
+    })
+
+    it('stays at the beginning of a table that was replaced by an empty one, across a restart', async () => {
+      const given = { ...settings('begun', 'timestamp'), 'timestamp.initial': '-1' }
+      await create('begun', 'old', [1])
+      const first = await runSource(jdbcSource, settings('begun', 'timestamp'))
+      await first.take(1)
+      await ask('DROP TABLE begun', `CREATE TABLE begun (id INTEGER, name VARCHAR(20), at ${place.timestamp} NOT NULL)`)
+      const isAtBeginning = async (): Promise<boolean> => {
+        await first.take(1, 50).catch(() => undefined)
+        await first.commit()
+        return first.offsets[0]?.sourceOffset?.['timestamp'] === undefined
+      }
+      await expect.poll(isAtBeginning).toBe(true)
+      await first.stop()
+      await insert('begun', 'new', [2])
+      await using second = await runSource(jdbcSource, given, { offsets: first.offsets })
+      expect(await names(second, 1)).toEqual(['new2'])
+    })
+
     it('reads a table that was emptied, and nothing twice when rows are only changed or deleted', async () => {
       await create('refilled', 'old', [1, 2, 3, 4])
       await using run = await runSource(jdbcSource, settings('refilled', 'incrementing'))
