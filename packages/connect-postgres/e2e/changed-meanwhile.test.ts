@@ -169,6 +169,26 @@ describe.skipIf(!HAS_SERVERS)('a record', () => {
     expect(encodeValue(schema, value)).toContain('"moods":["ok",null]')
   })
 
+  it('has no default that is only a part of an expression, or text of another type', async () => {
+    const defaults = [
+      ['integer DEFAULT 0.0', 0],
+      ['integer DEFAULT 1024::bigint * 1024', undefined],
+      ["date DEFAULT 'now'::text::date", 0],
+      ["time DEFAULT 'now'::text::time", 0],
+      ["interval DEFAULT '30 days'::text::interval", 0],
+      ["interval DEFAULT interval '1 day' * 7", undefined],
+      ["timestamptz(0) DEFAULT date '2020-01-02'", '1970-01-01T00:00:00Z'],
+      ["varchar(9) DEFAULT 'a||b'::text", 'a||b'],
+      ['bigint DEFAULT -1', -1],
+    ] as const
+    const columns = defaults.map(([column], at) => `c${at} ${column}`).join()
+    await using database = await createDatabase(server, `CREATE TABLE t (${columns}); INSERT INTO t DEFAULT VALUES`)
+    await using run = await database.read()
+    const [record] = await run.take(1)
+    const fields = record?.value.schema?.fields?.[1]?.schema.fields ?? []
+    expect(fields.map(({ schema }) => schema.default)).toEqual(defaults.map(([, value]) => value))
+  })
+
   it('allows the label that its enum has got since the last change', async () => {
     const tables = "CREATE TYPE mood AS ENUM ('sad'); CREATE TABLE t (id integer PRIMARY KEY, mood mood)"
     await using database = await createDatabase(server, tables)

@@ -332,3 +332,20 @@ it.skipIf(!HAS_SERVERS).each([
   await sql.query(repair || 'COMMIT')
   expect(idsOf(await take(run, 2))).toEqual([1, 2])
 })
+
+it.skipIf(!HAS_SERVERS)('a signal orders the columns and rows that the publication has now', async () => {
+  await using database = await createDatabase(
+    server,
+    `${SIGNALS}; CREATE TABLE orders (id integer PRIMARY KEY, note text); INSERT INTO orders VALUES (1, 'a'), (2, 'b');
+     CREATE PUBLICATION dbz_publication FOR TABLE signals, orders (id) WHERE (id = 1)`,
+  )
+  await using run = await database.read(SETTINGS)
+  await reading(run)
+  const rows = async (): Promise<readonly unknown[]> => {
+    await signal(database, 'execute-snapshot', { 'data-collections': ['public.orders'] })
+    return (await take(run, 1)).map((record) => changeOf(record)[1])
+  }
+  expect(await rows()).toEqual([{ id: 1 }])
+  await database.sql.query('ALTER PUBLICATION dbz_publication SET TABLE signals, orders (id, note) WHERE (id = 2)')
+  expect(await rows()).toEqual([{ id: 2, note: 'b' }])
+})

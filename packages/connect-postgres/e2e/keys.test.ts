@@ -21,6 +21,7 @@ describe.skipIf(!HAS_SERVERS)('a deletion keeps its key although the table has c
     ['FULL', `BEGIN; DELETE FROM t; ${NEW_KEY}; COMMIT`],
     ['FULL', `DELETE FROM t; ${COPY}`],
     ['FULL', 'DELETE FROM t; ALTER TABLE t DROP CONSTRAINT t_pkey'],
+    ['FULL', 'DELETE FROM t; ALTER TABLE t RENAME id TO code'],
     ['DEFAULT', 'DELETE FROM t; DROP TABLE t'],
     ['DEFAULT', `DELETE FROM t; ${NEW_KEY}`],
   ])('with REPLICA IDENTITY %s: %s', async (identity, statements) => {
@@ -60,4 +61,16 @@ it.skipIf(!HAS_SERVERS)('changes have the new key from the moment that it is the
     Object.values(JSON.parse(String(second.offsets[0]?.sourceOffset['table_keys'])) as object)
   await commitUntil(second, () => JSON.stringify(remembered()) === '[["id","number"]]')
   expect(remembered()).toEqual([['id', 'number']])
+})
+
+it.skipIf(!HAS_SERVERS)('the rest of a key whose generated column is not published is no key', async () => {
+  await using database = await createDatabase(
+    server,
+    `CREATE TABLE t (shop integer, mail text, folded text GENERATED ALWAYS AS (lower(mail)) STORED, PRIMARY KEY (shop, folded));
+     INSERT INTO t VALUES (1, 'A')`,
+  )
+  await using run = await database.read()
+  const rows = await run.take(1)
+  await database.sql.query("INSERT INTO t VALUES (1, 'B')")
+  expect([...rows, ...(await run.take(1))].map(({ key }) => key?.value)).toEqual([null, null])
 })

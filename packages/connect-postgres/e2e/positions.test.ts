@@ -3,6 +3,7 @@ import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import type { Client } from 'pg'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { changeOf, idsOf } from '../../change-events/test/records.ts'
+import { lsnOf } from '../src/replication/position.ts'
 import { commitUntil, connectTo, createDatabase, skipAhead, startServer } from './databases.ts'
 
 const TABLE = 'CREATE TABLE items (id integer PRIMARY KEY, note text)'
@@ -192,6 +193,23 @@ it.skipIf(!HAS_SERVERS)(
   },
 )
 
+it.skipIf(!HAS_SERVERS)('the position moves, and new tables are found, after the clock was set back', async () => {
+  await using database = await createDatabase(server, TABLE)
+  const { sql, read, confirmed } = database
+  skipAhead(86_400_000)
+  await using run = await read()
+  await commitUntil(run, () => run.told.statuses[0]?.startsWith('reading changes') === true)
+  await sql.query('CREATE TABLE early (id integer PRIMARY KEY); INSERT INTO early VALUES (1)')
+  await run.take(1)
+  skipAhead(-86_400_000)
+  await sql.query('CREATE TABLE late (id integer PRIMARY KEY); INSERT INTO late VALUES (2)')
+  expect(idsOf(await run.take(1))).toEqual([2])
+  const { rows } = await sql.query<{ lsn: string }>('SELECT pg_current_wal_insert_lsn() AS lsn')
+  await sql.query('CREATE SEQUENCE numbers')
+  const behind = lsnOf(rows[0]?.lsn ?? '')
+  await commitUntil(run, async () => lsnOf((await confirmed()) ?? '') > behind)
+})
+
 it.skipIf(!HAS_SERVERS)('the connector names the transaction that a new slot waits for', async () => {
   await using database = await createDatabase(server, `${TABLE}; INSERT INTO items VALUES (1)`)
   const idle = await connectTo(server, database.properties['database.dbname'])
@@ -287,7 +305,7 @@ it.skipIf(!HAS_SERVERS)('the position is not kept by a slot when only the rows a
 })
 
 it.skipIf(!HAS_SERVERS)(
-  'the position is still right after a failover, but not if the new timeline begins before it',
+  'the position waits for a standby and is still right after a failover, but not if the new timeline begins before it',
   async () => {
     await using own = await startServer('postgres')
     await using database = await createDatabase(own, TABLE)
@@ -302,6 +320,11 @@ it.skipIf(!HAS_SERVERS)(
     await own.kill()
     await own.start()
     const sql = await connectTo(own, properties['database.dbname'])
+    // A standby that has restarted takes connections before it has replayed all that it had sent.
+    const ahead = first.offsets.map((one) => ({ ...one, sourceOffset: { ...one.sourceOffset, lsn_commit: 2 ** 40 } }))
+    const waiting = await read({}, { offsets: ahead })
+    await expect.poll(() => waiting.told.statuses[0]).toContain('has not reached the offset')
+    await waiting.stop()
     await sql.query('SELECT pg_promote()')
     await sql.query('INSERT INTO items VALUES (2)')
     const second = await read({}, { offsets: first.offsets })

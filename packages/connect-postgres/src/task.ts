@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ChangeEvents, readNextChunk, runHeartbeatQuery, type SourceItem } from '@millrace/change-events'
+import { ChangeEvents, isOver, readNextChunk, runHeartbeatQuery, type SourceItem } from '@millrace/change-events'
 import type { SourceContext, SourceMap, SourcePosition, SourceTask } from '@millrace/connect'
 import { type Client, DatabaseError } from 'pg'
 import { ChangeReader, type ReaderParts } from './changes/change-reader.ts'
@@ -169,9 +169,8 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   /** The position of changes that have no records, and heartbeats. */
   private async idleItems(log: ChangeReader, sql: Client): Promise<readonly SourceItem[]> {
     const items: SourceItem[] = []
-    const now = Date.now()
-    if (now >= this.lastIdleMs + IDLE_MS) {
-      this.lastIdleMs = now
+    if (isOver(this.lastIdleMs + IDLE_MS, IDLE_MS)) {
+      this.lastIdleMs = Date.now()
       const rows = log.snapshot.table === null ? '' : `, and the rows of ${log.snapshot.table}`
       const more = `${rows}${this.warnings.status}${this.later?.waiting ?? ''}${await this.missing.status(namesIn(sql))}`
       this.context.status(`reading changes at ${lsnText(log.position.committed)}${more}`)

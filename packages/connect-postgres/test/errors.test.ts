@@ -14,6 +14,7 @@ it.each([
 it.each([
   ['canceling statement due to conflict with recovery', '40001', true],
   ['deadlock detected', '40P01', true],
+  ['terminating connection due to idle-in-transaction timeout', '25P03', true],
   ['permission denied for table items', '42501', false],
 ])('whether "%s" (%s) is retriable: %s', (message, code, answer) => {
   expect(isRetriable(asLostConnection(Object.assign(new DatabaseError(message, 0, 'error'), { code })))).toBe(answer)

@@ -1,3 +1,4 @@
+import { isOver } from '@millrace/change-events'
 import type { SourceContext } from '@millrace/connect'
 import type { Client } from 'pg'
 import type { PostgresConfig } from '../config.ts'
@@ -23,7 +24,7 @@ export class SlotWatch {
 
   /** Tells how much log the slot keeps. Returns the slot if it was looked at, and undefined if that was a moment ago. */
   async look(sql: Client): Promise<Slot | null | undefined> {
-    if (Date.now() < this.lastMs + INTERVAL_MS) return undefined
+    if (!isOver(this.lastMs + INTERVAL_MS, INTERVAL_MS)) return undefined
     const name = this.context.config['slot.name']
     const slot = await findSlot(sql, name)
     const { rows } = await sql.query<{ kept: string | null; limit: string }>(quick(KEPT, [name]))

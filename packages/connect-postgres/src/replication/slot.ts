@@ -1,6 +1,7 @@
 import type { Client, QueryArrayConfig } from 'pg'
 import type { PostgresConfig } from '../config.ts'
 import { pidOf, quick } from '../server/connection.ts'
+import { LostConnection } from '../server/errors.ts'
 import { type Identity, lsnOf, lsnText, type Position } from './position.ts'
 
 /** A replication slot as it is now. */
@@ -24,6 +25,7 @@ export interface Slot {
 /** The server, and the end of its log. */
 export interface Server extends Identity {
   readonly end: number
+  readonly isStandby: boolean
 }
 
 const IDLE_LIMIT = 'idle_replication_slot_timeout'
@@ -60,12 +62,15 @@ export async function keepSlot(sql: Client, name: string): Promise<void> {
 }
 
 export async function identify(replication: Client): Promise<Server> {
+  // Asked first, so that the end is never that of a standby which counts as promoted.
+  const recovery = await replication.query<{ standby: boolean }>('SELECT pg_is_in_recovery() AS standby')
+  const isStandby = recovery.rows[0]?.standby === true
   const { rows } = await replication.query<{ systemid: string; timeline: number | string; xlogpos: string }>(
     'IDENTIFY_SYSTEM',
   )
   const [row] = rows
   if (row === undefined) throw new Error('PostgreSQL did not answer IDENTIFY_SYSTEM.')
-  return { systemId: row.systemid, timeline: Number(row.timeline), end: lsnOf(row.xlogpos) }
+  return { systemId: row.systemid, timeline: Number(row.timeline), end: lsnOf(row.xlogpos), isStandby }
 }
 
 export interface CreatedSlot {
@@ -102,7 +107,7 @@ export async function blockersOf(sql: Client, pid: number): Promise<string | nul
   return `waiting for the transaction of ${each.join(', ')} to end`
 }
 
-/** Why changes after a position are missing in the slot; null if there are all. */
+/** Why changes after a position are missing in the slot; null if there are all. Rejects with a retriable error while a standby is behind the position. */
 export async function gapAfter(
   position: Position,
   slot: Slot | null,
@@ -116,6 +121,9 @@ export async function gapAfter(
   if (identity === null) return null
   if (identity.systemId !== server.systemId)
     return `the offset is from the database system ${identity.systemId}, and this is ${server.systemId}`
+  // After a restart, a standby takes connections before it has replayed all that it had sent.
+  if (server.end < position.committed && server.isStandby)
+    throw new LostConnection(`The standby is at ${lsnText(server.end)}, and has not reached the offset ${at} yet.`)
   if (server.end < position.committed)
     return `the log of the database ends at ${lsnText(server.end)}, before the offset ${at}`
   if (identity.timeline !== server.timeline && (await hasLeft(position, identity, { server, replication })))

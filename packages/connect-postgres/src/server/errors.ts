@@ -9,8 +9,8 @@ export class LostConnection extends Error {
 export const INSUFFICIENT_PRIVILEGE = '42501'
 export const LOCK_NOT_AVAILABLE = '55P03'
 
-/** Errors of the network, and of a server that starts, stops or has no connection left. */
-const PASSING = /^(08|53|57P)/
+/** Errors of the network, and of a server that starts, stops, has no connection left, or has ended the session of a worker that stood still. */
+const PASSING = /^(08|53|57P|25P03)/
 /** A deadlock, and a conflict with the recovery of a standby. */
 const CONFLICT = /^40(P01|001)/
 

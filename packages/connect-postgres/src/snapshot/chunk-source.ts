@@ -29,16 +29,28 @@ import { ALL_ROWS } from './snapshot.ts'
 /** A table as it was when its last chunk was read. */
 interface OpenTable {
   readonly published: PublishedTable
-  /** With all its columns, published or not. */
-  readonly shape: LoggedTable
+  readonly shape: Shape
   readonly table: ReadableTable
   readonly events: TableEvents
+}
+
+/** What decides which columns and rows of a table are read. */
+interface Shape {
+  /** With all its columns, published or not. */
+  readonly table: LoggedTable
+  /** Changes with the publications and with what they say about the table. */
+  readonly publications: unknown
 }
 
 interface ChunkParts extends Pick<StartParts, 'context' | 'events' | 'publications' | 'sql'> {
   /** Transactions that may be in the log before the place where its reader began, so that it does not know them. */
   readonly earlier?: readonly number[]
 }
+
+/** Much faster than `pg_publication_tables`, which lists all tables first. */
+const PUBLICATION_VERSIONS = `
+  SELECT xmin::text FROM pg_publication WHERE pubname = ANY ($1)
+  UNION ALL SELECT xmin::text FROM pg_publication_rel WHERE prrelid = $2 ORDER BY 1`
 
 const TAB = 0x09
 const WAIT_MS = 1_000
@@ -117,26 +129,34 @@ export class PostgresChunks implements ChunkSource {
   private async opened(sql: Client, name: string): Promise<OpenTable> {
     const { context, events } = this.parts
     const known = this.open?.published.path.join('.') === name && (await this.isSame(sql, this.open)) ? this.open : null
-    const published = known?.published ?? (await this.lockedTable(sql, name))
+    const { published, shape } = known ?? (await this.lockedTable(sql, name))
     const table = await readableTable(sql, context.config, await describedTable(sql, published))
     if (known !== null && isDeepStrictEqual([table.key, table.columns], [known.table.key, known.table.columns]))
       return known
-    this.open = { published, shape: await shapeOf(sql, published), table, events: events.table(table) }
+    this.open = { published, shape, table, events: events.table(table) }
     return this.open
   }
 
   private async isSame(sql: Client, { published, shape }: OpenTable): Promise<boolean> {
-    return (await lock(sql, published)) && isDeepStrictEqual(await shapeOf(sql, published), shape)
+    return (await lock(sql, published)) && isDeepStrictEqual(await this.shapeOf(sql, published), shape)
   }
 
-  private async lockedTable(sql: Client, name: string): Promise<PublishedTable> {
+  private async shapeOf(sql: Client, table: PublishedTable): Promise<Shape> {
+    const { rows } = await sql.query(PUBLICATION_VERSIONS, [this.parts.publications.names, table.id])
+    return { table: await describedTable(sql, { ...table, columns: null }), publications: rows }
+  }
+
+  private async lockedTable(sql: Client, name: string): Promise<Pick<OpenTable, 'published' | 'shape'>> {
     const { publications } = this.parts
     const found = (await publishedTables(sql, publications)).find(({ path }) => path.join('.') === name)
     if (found === undefined) throw new Error(`${name} is not in the publication ${publications.names.join(' or ')}`)
     // It may have been altered or replaced before the lock was granted.
-    const [published] = (await lock(sql, found)) ? await publishedTables(sql, publications, found.id) : []
+    if (!(await lock(sql, found))) throw new TableLocked()
+    // The lock lets publications change. The shape is taken first, so that the next chunk notices it.
+    const shape = await this.shapeOf(sql, found)
+    const [published] = await publishedTables(sql, publications, found.id)
     if (published === undefined) throw new TableLocked()
-    return published
+    return { published, shape }
   }
 
   /** Reads as many of the rows as fit into the memory of the task, but at least one. */
@@ -174,10 +194,6 @@ async function lock(sql: Client, table: PublishedTable): Promise<boolean> {
   if (!(await hasName(sql, table))) return false
   await sql.query(`LOCK TABLE ${rowsOf(table)} IN ACCESS SHARE MODE`)
   return hasName(sql, table)
-}
-
-function shapeOf(sql: Client, table: PublishedTable): Promise<LoggedTable> {
-  return describedTable(sql, { ...table, columns: null })
 }
 
 async function highestKey(sql: Client, query: ChunkQuery): Promise<RowKey | null> {

@@ -1,4 +1,4 @@
-import type { SourceItem } from '@millrace/change-events'
+import { isOver, type SourceItem } from '@millrace/change-events'
 import type { SourceMap } from '@millrace/connect'
 import { type Client, DatabaseError } from 'pg'
 import type { Overlap } from '../changes/logged-tables.ts'
@@ -88,7 +88,8 @@ export class LaterTables {
   async next(safe: number): Promise<readonly SourceItem[] | null> {
     const { log } = this.parts
     if (this.open !== null) return log.isAtLimit ? this.nextRows(this.open) : null
-    if (this.found === null && log.isBetweenTransactions && Date.now() >= this.nextSearchMs) await this.find(safe)
+    if (this.found === null && log.isBetweenTransactions && isOver(this.nextSearchMs, LONGEST_PAUSE_MS))
+      await this.find(safe)
     if (this.found === null || !log.isAtLimit) return null
     const { findings, wanted } = this.found
     this.found = null
@@ -178,7 +179,7 @@ export class LaterTables {
   }
 
   private isDue(id: number): boolean {
-    return (this.delays.get(id)?.notBeforeMs ?? 0) <= Date.now()
+    return isOver(this.delays.get(id)?.notBeforeMs ?? 0, REFUSED_MS)
   }
 
   /** Leaves out tables that are gone, and for a while those that are locked or that PostgreSQL refuses. */

@@ -47,12 +47,13 @@ interface ColumnRow {
   readonly name: string
   readonly type: number
   readonly required: boolean
+  readonly generated: boolean
   readonly default: string | null
 }
 
 /** With the id of the table, `pg_get_expr` would wait behind a migration, which may wait for a snapshot of the connector. Defaults name no columns. */
 const COLUMNS = `
-  SELECT attname AS name, atttypid AS type, attnotnull AS required,
+  SELECT attname AS name, atttypid AS type, attnotnull AS required, attgenerated <> '' AS generated,
     CASE attgenerated WHEN '' THEN pg_get_expr(adbin, 0) END AS default
   FROM pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
   WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped
@@ -98,7 +99,8 @@ export async function readableTable(
     await sql.query<TypeRow>(TYPES, [logged.columns.map(({ typeId }) => typeId)]),
   ]
   const typesById = new Map(types.rows.map((row) => [row.id, row]))
-  const now = { key: keys.get(logged.id), isGone: columns.rows.length === 0 }
+  const generated = columns.rows.filter((row) => row.generated).map(({ name }) => name)
+  const now = { key: keys.get(logged.id), generated, isGone: columns.rows.length === 0 }
   const known = new Map(columns.rows.map((row) => [row.name, row]))
   const key = keyOf(logged, now, earlier)
   const made = logged.columns.map((column) => {
@@ -139,6 +141,8 @@ export function marksKey({ identity, columns }: LoggedTable): boolean {
 
 interface Present {
   readonly key: CatalogKey | undefined
+  /** The names of the generated columns. */
+  readonly generated: readonly string[]
   /** The table was dropped. */
   readonly isGone: boolean
 }
@@ -149,11 +153,15 @@ function keyOf(table: LoggedTable, present: Present, earlier: EarlierKey | undef
   const names = new Set(table.columns.map(({ name }) => name))
   if (marksKey(table)) {
     const marked = table.columns.filter(({ isIdentity }) => isIdentity).map(({ name }) => name)
-    const isSame = marked.length === now.length && marked.every((name) => now.includes(name))
-    return isSame ? now : marked
+    const published = now.filter((name) => names.has(name) || !present.generated.includes(name))
+    const isSame = marked.length === published.length && marked.every((name) => published.includes(name))
+    if (!isSame) return marked
+    // Without its generated columns, a key would be the same for different rows.
+    return published.length === now.length ? now : []
   }
-  const key = earlier !== undefined && isValid(earlier, present) ? earlier.columns : now
-  return key.every((name) => names.has(name)) ? key : []
+  // A column of the key may have been renamed since.
+  const keys = earlier === undefined ? [now] : isValid(earlier, present) ? [earlier.columns] : [now, earlier.columns]
+  return keys.find((key) => key.every((name) => names.has(name))) ?? []
 }
 
 /** Whether a change was made before the table got its present key, or lost it. Ids of transactions begin again after 32 bits. */

@@ -1,8 +1,8 @@
 import { isDecimal, unscaledText } from '@millrace/connect'
 import type { ColumnType, PostgresType } from './column-types.ts'
 
-const QUOTED = /^\(*'((?:[^']|'')*)'::/
-const NUMBER = /^\(*(-?[\d.]+)\)*(?:::.*)?$/
+/** A quoted text or a number, with nothing but casts. */
+const CONSTANT = /^\(*(?:'((?:[^']|'')*)'|(-?[\d.]+))\)*(?:::(?:[\w. ]|"[^"]*"|\([\d,]+\))+\)*)*$/
 const FUNCTION = /^\(?[\w.]+\(.*\)|^(?:current_(?:timestamp|time|date)|localtime(?:stamp)?)$/is
 
 /** What stands in a schema for a default that the database computes, such as `now()` or the next number of a sequence, as in Debezium. */
@@ -28,6 +28,17 @@ const COMPUTED: Readonly<Record<string, string>> = {
   interval: 'PT0S',
 }
 
+const MOMENT = /^\d+-\d\d-\d\d|infinity$/
+
+/** How PostgreSQL writes values. Other constants, such as `('now'::text)::date`, are converted for each row. */
+const WRITTEN: Readonly<Record<string, RegExp>> = {
+  date: MOMENT,
+  time: /^\d\d:\d\d:[\d.]+$/,
+  timestamp: MOMENT,
+  timestamptz: /\+00( BC)?$|infinity$/,
+  interval: /^P|infinity$/,
+}
+
 /** Reads the default of a column from its expression. Returns undefined if a schema cannot have it. */
 export function defaultOf(expression: string, type: PostgresType, { schema, read, scale }: ColumnType): unknown {
   if (schema.type === 'struct' || schema.type === 'array' || schema.type === 'map') return undefined
@@ -36,7 +47,8 @@ export function defaultOf(expression: string, type: PostgresType, { schema, read
   if (text === undefined) return undefined
   // A decimal number in a schema is never NaN or infinite.
   if (isDecimal(schema) && !/\d/.test(text)) return undefined
-  const bytes = Buffer.from(scale === undefined ? text : rounded(text, scale))
+  const digits = /^int\d$/.test(type.name) ? 0 : scale
+  const bytes = Buffer.from(digits === undefined ? text : rounded(text, digits))
   return read(bytes, 0, bytes.length)
 }
 
@@ -53,9 +65,8 @@ function rounded(text: string, scale: number): string {
 
 function textOf(expression: string, type: PostgresType): string | undefined {
   if (expression === 'true' || expression === 'false') return expression.charAt(0)
-  const quoted = QUOTED.exec(expression)?.[1]?.replaceAll("''", "'")
-  if (quoted !== undefined && !expression.includes('||')) return quoted
-  const [, number] = NUMBER.exec(expression) ?? []
-  if (number !== undefined) return number
+  const [, quoted, number] = CONSTANT.exec(expression) ?? []
+  const text = quoted?.replaceAll("''", "'") ?? number
+  if (text !== undefined) return WRITTEN[type.name]?.test(text) === false ? COMPUTED[type.name] : text
   return FUNCTION.test(expression) ? COMPUTED[type.name] : undefined
 }
