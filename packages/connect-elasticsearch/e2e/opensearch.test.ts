@@ -111,6 +111,8 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
       // A record that is read again has its timestamp, too. That is its version if the server was slow to create the index.
       const first = record('replayed', 'k', { n: 1 }, { offset: 0, timestamp: 1_000 })
       await sink.put([first, record('replayed', 'k', { n: 2 }, { timestamp: 2_000 })])
+      // Records are read again only after the partition was given up.
+      await sink.close()
       await sink.put([first])
       expect(await documents('replayed')).toEqual({ k: { n: 2 } })
       expect(sink.told.gauges.get('outdated_records')).toBe(1)

@@ -1,4 +1,4 @@
-import type { SinkContext, SinkRecord } from '@millrace/connect'
+import type { SinkContext, SinkRecord, TopicPartition } from '@millrace/connect'
 import { BulkWriter, type Outcome } from './bulk.ts'
 import { type Change, Changes, combined, isOlder, placeOf } from './changes.ts'
 import type { Config } from './config.ts'
@@ -26,6 +26,8 @@ export class RecordWriter {
   private readonly bulk: BulkWriter
   /** Records that are stored or left out. */
   private done = new WeakSet<SinkRecord>()
+  /** The highest offset of each partition in the calls of `write` that have succeeded. */
+  private readonly highest = new WeakMap<TopicPartition, number>()
   /** Documents whose records are written one by one, because the server has refused what they amount to. */
   private readonly single = new Set<string>()
   /** How many records were older than their documents, and how many of them were reported. */
@@ -50,6 +52,7 @@ export class RecordWriter {
   async write(records: readonly SinkRecord[]): Promise<void> {
     const open = (): readonly SinkRecord[] => records.filter((record) => !this.done.has(record))
     for (let left = open(); left.length > 0; left = open()) await this.writeOnce(left)
+    for (const { source, offset } of records) this.highest.set(source, Math.max(offset, this.highest.get(source) ?? 0))
     this.done = new WeakSet()
     this.single.clear()
   }
@@ -135,8 +138,9 @@ export class RecordWriter {
     }
     if (outcome.kind === 'outdated') {
       if (version?.from === 'offsets') {
+        const isTruncated = records.some(({ source, offset }) => offset <= (this.highest.get(source) ?? -1))
         // An index that was filled from another one has its versions, but not its notes.
-        if (outcome.version >= LEAST_TIMESTAMP) await this.versions.useTimestamps(target)
+        if (isTruncated || outcome.version >= LEAST_TIMESTAMP) await this.versions.useTimestamps(target)
         // The versions in the index can be those of the topic as it was before.
         if ((await this.versions.kindOf(target, record.source.topic)) === 'timestamps') return
       }

@@ -74,3 +74,16 @@ it('stores new values in an index that has timestamps as versions and does not s
   await sink.put([{ ...record('orders', 5, ['key', 'new']), timestamp: 1_700_000_000_001 }])
   expect(cluster.documents.get('orders/key')?.document).toEqual({ value: 'new' })
 })
+
+it('stores the values that follow a truncation of the partition, although their offsets are smaller', async () => {
+  await using cluster = await FakeCluster.start()
+  cluster.mappings.set('orders', { _meta: { document_versions: 'offsets of topic id-of-orders with 1 partitions' } })
+  await using sink = await runSink(elasticsearchSink, { 'connection.url': cluster.url })
+  await sink.put([record('orders', 8, ['one', 'old']), record('orders', 9, ['two', 'old'])])
+  expect(await sink.flush()).toMatchObject([{ offset: 10 }])
+  await sink.put([record('orders', 5, ['three', 'new'])])
+  await sink.put([record('orders', 6, ['one', 'new']), record('orders', 7, ['two', 'new'])])
+  const stored = ['one', 'two'].map((key) => cluster.documents.get(`orders/${key}`)?.document)
+  expect(stored).toEqual([{ value: 'new' }, { value: 'new' }])
+  expect(await sink.flush()).toMatchObject([{ offset: 8 }])
+})

@@ -169,7 +169,10 @@ export interface SinkTask<Config> {
   start?(context: SinkContext<Config>): Promise<void> | void
   /** The task now has these partitions, besides those that it had. */
   open?(partitions: readonly TopicPartition[]): Promise<void> | void
-  /** Stores records, which are in order per partition. A task with `flush` may store them later, but resolves only when it has room for more. */
+  /**
+   * Stores records, which are in order per partition. Their offsets go back only when an unclean leader election has truncated it. A task with `flush` may
+   * store them later, but resolves only when it has room for more.
+   */
   put(records: readonly SinkRecord[]): Promise<void>
   /**
    * Returns the offsets up to which everything is stored, of the partitions where they have changed. Called at the interval `offset.flush.interval.ms`,

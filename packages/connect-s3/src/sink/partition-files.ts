@@ -139,6 +139,15 @@ export class PartitionFiles {
     this.lastEnd = next
   }
 
+  /** Ends the objects, and goes on at an earlier offset. Returns false, and stays where it is, until they are committed: new ones may get their names. */
+  rewind(offset: number): boolean {
+    this.end()
+    if (!this.isCommitted) return false
+    this.next = offset
+    this.lastEnd = 0
+    return true
+  }
+
   /** The group has this offset. */
   commit(offset: number): void {
     this.committedUpTo = offset

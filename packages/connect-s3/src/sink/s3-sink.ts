@@ -49,6 +49,8 @@ class S3SinkTask implements SinkTask<SinkConfig> {
   private hasCopies = false
   /** Partitions whose earlier task may have left unfinished uploads. */
   private readonly opened = new Set<TopicPartition>()
+  /** Records of a `put` that has failed, which the worker hands over again. Offsets do not tell them: those also come again after a truncation. */
+  private taken = new WeakSet<SinkRecord>()
 
   start(context: SinkContext<SinkConfig>): void {
     const { config } = context
@@ -93,18 +95,18 @@ class S3SinkTask implements SinkTask<SinkConfig> {
     await this.findAll(records)
     for (const record of records) {
       const files = this.files.get(record.source)
-      // After an error the worker hands the same records over again.
-      if (files === undefined || record.offset < files.next) continue
-      if (this.isCopy(record)) {
-        files.next = record.offset + 1
-        continue
+      if (files === undefined || this.taken.has(record)) continue
+      if (record.offset < files.next) this.rewind(record, files)
+      if (!this.isCopy(record)) {
+        if (files.archive === null) await this.find(record, files)
+        const problem = this.add(record, files)
+        if (problem !== null) await this.context.reject(record, problem)
       }
-      if (files.archive === null) await this.find(record, files)
-      const problem = this.add(record, files)
-      if (problem !== null) await this.context.reject(record, problem)
       files.next = record.offset + 1
+      this.taken.add(record)
       if (this.uploads.bytes > this.context.bufferBytes) await this.makeRoom()
     }
+    this.taken = new WeakSet()
   }
 
   flush(): readonly SinkOffset[] {
@@ -140,6 +142,13 @@ class S3SinkTask implements SinkTask<SinkConfig> {
   async stop(): Promise<void> {
     await Promise.all(Array.from(this.files.values(), (files) => files.abandon()))
     this.client?.destroy()
+  }
+
+  /** The partition was truncated, and other records have the offsets of those that the sink has taken. */
+  private rewind({ source, offset }: SinkRecord, files: PartitionFiles): void {
+    const fields = { ...source, from: files.next, to: offset }
+    if (!files.rewind(offset)) throw retriable('the partition was truncated, and its older records are being stored')
+    this.context.log.warn(fields, 'partition was truncated: objects may have records that the topic has lost')
   }
 
   /** Whether the source has read the record in the folder of this sink. Otherwise the two would copy records round and round. */

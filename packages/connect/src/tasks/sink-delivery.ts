@@ -173,6 +173,8 @@ export class SinkDelivery<Config> {
   private taken({ record, source, next }: SinkItem): void {
     const progress = this.partitions.get(placeKey(source))
     if (progress?.source !== source) return
+    // The partition was truncated. A committed offset beyond that place would make the next task skip records.
+    if (next <= progress.next) Object.assign(progress, { given: 0, stored: 0, committed: 0 })
     progress.next = next
     if (record !== null) progress.given = next
     // A task without `flush` stores at once.
