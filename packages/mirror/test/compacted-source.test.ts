@@ -232,6 +232,45 @@ describe('a transaction that is open in the copy', () => {
   })
 })
 
+describe('compaction removes the copied records of two open transactions, and one offset after them', () => {
+  const first = [inTransaction(0, 7), inTransaction(1, 8)]
+  const left = [batch(3), inTransaction(4, 7), inTransaction(5, 8), marker(6, 8, 'commit'), marker(7, 7, 'commit')]
+
+  test.each([
+    ['in step', 'the same replica had the records a moment ago', 1_000, 0],
+    ['stopped', 'it had them longer ago than it keeps markers', 61_000, 0],
+    ['stopped', 'another replica had them', 1_000, 1],
+  ])('the copy is %s if %s', async (state, _, laterMs, leaderEpoch) => {
+    for (const most of [1, 10]) {
+      let isCompacted = false
+      const answer = ({ offset }: { readonly offset: number }, calls: number) => {
+        if (calls === 0) return { bytes: Buffer.concat(first) }
+        if (!isCompacted) return new Error('no connection')
+        return { bytes: Buffer.concat(left.filter((one) => nextOffset(one, 0) > offset).slice(0, most)), leaderEpoch }
+      }
+      const { copy, time } = copying(compacted(), answer, { latest: 8 })
+      await time.pass(laterMs)
+      isCompacted = true
+      await time.pass(10_000)
+      expect(copy.status.state).toBe(state)
+    }
+  })
+
+  test.each([
+    ['in step', 'younger', 2_000],
+    ['stopped', 'older', 62_000],
+  ])('a new leader is %s if they are %s than delete.retention.ms', async (state, _, wallMs) => {
+    const local = compacted(inTransaction(0, 7 + COPIED_IDS), inTransaction(1, 8 + COPIED_IDS))
+    local.writtenMs = 1_000
+    local.replicated = 0
+    const { copy, time } = from(local, left)
+    await time.pass(wallMs)
+    local.replicated = Number.POSITIVE_INFINITY
+    await time.pass(3_000)
+    expect(copy.status.state).toBe(state)
+  })
+})
+
 test.each([
   ['warns', 60_001, expect.stringContaining('delete.retention.ms') as unknown],
   ['does not warn', 30_000, null],

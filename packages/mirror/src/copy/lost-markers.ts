@@ -15,7 +15,14 @@ import { CopyStopped } from './problems.ts'
 import { gaps } from './take-batches.ts'
 
 type Log = Pick<CopiedPartition, 'logStart' | 'endOffset' | 'batchAt' | 'openTransactions'>
-type HasRecords = (transaction: OpenTransaction) => Promise<boolean>
+
+/** What the source tells about the open transactions of a copy. */
+interface Source {
+  readonly logStart: number
+  hasRecords(transaction: OpenTransaction): Promise<boolean>
+  /** It is too early for compaction to have removed the marker. */
+  keepsMarker(transaction: OpenTransaction): boolean
+}
 
 /**
  * Ends the open transactions of a copy whose markers may have been in the gaps of the next batches. Otherwise `read_committed` consumers would stand still, or
@@ -36,12 +43,8 @@ export class LostMarkers {
     this.inheritedEnd = local.endOffset
   }
 
-  /** Throws `CopyStopped` if a producer goes on before its transaction has got an abort. `sourceStart` is where the source begins. */
-  async restore(
-    batches: readonly Uint8Array[],
-    sourceStart: number,
-    hasRecords: HasRecords,
-  ): Promise<readonly Uint8Array[]> {
+  /** Throws `CopyStopped` if a producer goes on before its transaction has got an abort. */
+  async restore(batches: readonly Uint8Array[], source: Source): Promise<readonly Uint8Array[]> {
     const open = this.local.openTransactions()
     if (open.length === 0) return batches
     const firstGap = batches.findIndex((batch) => isGap(batch, 0))
@@ -54,13 +57,15 @@ export class LostMarkers {
       if (marker === 'abort') continue
       if (!this.waiting.includes(transaction.txnStartOffset)) {
         const mayBeLost = (firstGap >= 0 && firstGap < before) || (found >= 0 && (await this.mayBePassed(transaction)))
-        if (!mayBeLost || (await hasRecords(transaction))) continue
+        if (!mayBeLost || (await source.hasRecords(transaction))) continue
       }
       lost.push({ transaction, before, isCommit: marker === 'commit' })
     }
     const { whole, unended } = withAborts(batches, lost)
-    // Records that the source has deleted are deleted here, too, so no marker decides about them.
-    const kept = unended.filter(({ transaction }) => lastOffsetOf(transaction) >= sourceStart)
+    // Records that the source has deleted are deleted here, too, so no marker decides about them. And a transaction whose own marker is still to come needs no abort.
+    const kept = unended.filter(
+      ({ transaction }) => lastOffsetOf(transaction) >= source.logStart && !source.keepsMarker(transaction),
+    )
     const overtaken = kept.find(({ before }) => before < batches.length)
     if (overtaken !== undefined) throw new CopyStopped(noRoomText(overtaken.transaction))
     const earlier = open.map(({ txnStartOffset }) => txnStartOffset).filter((first) => this.waiting.includes(first))

@@ -19,6 +19,7 @@ import type { CopiedPartition, CopyStatus, OpenTransaction } from './copied-part
 import { Backlog, type GiveWay } from './give-way.ts'
 import { isFiller, LostMarkers } from './lost-markers.ts'
 import { Losses } from './losses.ts'
+import { MarkerAges } from './marker-ages.ts'
 import { CopyStopped } from './problems.ts'
 import { hasSameRecords, isRewritten, wholeBatches } from './same-records.ts'
 import type { SourceOffsets } from './source-offsets.ts'
@@ -53,6 +54,7 @@ export class PartitionCopy {
   private readonly parts: CopyParts
   private readonly losses: Losses
   private readonly lostMarkers: LostMarkers
+  private readonly markerAges: MarkerAges
   private readonly backlog = new Backlog()
   private isOver = false
   private isStopped = false
@@ -79,6 +81,7 @@ export class PartitionCopy {
     this.local = parts.local
     this.losses = new Losses(parts.local.endOffset, parts.warn)
     this.lostMarkers = new LostMarkers(parts.local)
+    this.markerAges = new MarkerAges(parts.local, parts.clock)
     this.inStepMs = parts.clock.now()
     const isEmpty = parts.local.endOffset === parts.local.logStart
     this.knownInStepMs = this.inStepMs - (isEmpty ? 0 : Math.max(0, parts.clock.wallMs() - parts.local.writtenMs))
@@ -122,6 +125,7 @@ export class PartitionCopy {
 
   private async step(): Promise<void> {
     const { local, parts } = this
+    const askedMs = parts.clock.now()
     // What follows in the answer that proves the copy belongs to it, whatever happens at the source later.
     const proof = this.isProven ? null : await this.prove()
     // The source may have deleted what comes next. Then its first batch tells how large the hole is.
@@ -137,7 +141,7 @@ export class PartitionCopy {
     const { batches, sourceEpoch, nextEpoch } = takeBatches(answer.bytes, { endOffset, sourceEpoch: this.sourceEpoch })
     const taken = batches.length > 0 ? batches : await this.holeAtEnd(answer)
     this.noteLateness(taken)
-    const whole = await this.lostMarkers.restore(taken, answer.logStart, (open) => this.hasRecordsOf(open, answer))
+    const whole = await this.withLostMarkers(taken, answer, askedMs)
     const last = whole.at(-1)
     const to = last === undefined ? endOffset : nextOffset(last, 0)
     this.backlog.advance({ from: endOffset, to, sourceEnd: answer.highWatermark }, answeredMs)
@@ -149,6 +153,19 @@ export class PartitionCopy {
     this.nextEpoch = nextEpoch
     if (nextEpoch !== null || answer.highWatermark < endOffset) this.isProven = false
     this.follow(answer, answeredMs)
+  }
+
+  private withLostMarkers(
+    batches: readonly Uint8Array[],
+    answer: StoredBatches,
+    askedMs: number,
+  ): Promise<readonly Uint8Array[]> {
+    this.markerAges.answered({ leaderEpoch: answer.leaderEpoch, askedMs })
+    return this.lostMarkers.restore(batches, {
+      logStart: answer.logStart,
+      hasRecords: (open) => this.hasRecordsOf(open, answer),
+      keepsMarker: (open) => this.markerAges.isKept(open),
+    })
   }
 
   /** Null if the source has no such offset. */
