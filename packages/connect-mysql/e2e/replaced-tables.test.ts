@@ -105,6 +105,15 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
     expect(words((await session(offsets)).records)).toBe(expected)
   })
 
+  it.each([
+    { view: 'a view', more: [] },
+    { view: 'a view whose table is gone', more: ['DROP TABLE base'] },
+  ])('reads a replaced table after $view was renamed', async ({ more }) => {
+    const offsets = await begin('CREATE TABLE base (id int)', 'CREATE VIEW v AS SELECT id FROM base')
+    await sql('RENAME TABLE v TO u', ...more, ...COPY, ...SWAP)
+    expect(words((await session(offsets)).records)).toBe('t r2')
+  })
+
   it('warns of the former rows instead, if truncations are skipped', async () => {
     const offsets = await begin()
     await sql(...COPY, ...SWAP, PARTITIONS, 'ALTER TABLE t DROP PARTITION p')

@@ -97,6 +97,7 @@ export async function orderOf(database: Database, path: Path, names: readonly st
 
 /** Waits for statements that change a table, and keeps further ones away until the transaction ends. Returns whether there is a table. */
 export async function holdTable(database: Database, path: Path): Promise<boolean> {
+  if (await isViewOrSequence(database, path)) return false
   try {
     await database.run(`SELECT 1 FROM ${quotedName(path)} LIMIT 0`)
     return true
@@ -104,6 +105,12 @@ export async function holdTable(database: Database, path: Path): Promise<boolean
     if (['ER_NO_SUCH_TABLE', 'ER_BAD_DB_ERROR'].includes(codeOf(error))) return false
     throw error
   }
+}
+
+/** `RENAME TABLE` renames them, too, and the binlog does not tell them from tables. */
+async function isViewOrSequence(database: Database, path: Path): Promise<boolean> {
+  const query = `SELECT 1 FROM information_schema.TABLES WHERE ${OF_ONE} AND TABLE_TYPE IN ('VIEW', 'SEQUENCE')`
+  return (await database.rows(query, path)).length > 0
 }
 
 /** The character set that new columns of a table have now. A table that is gone had that of its database. */
