@@ -49,6 +49,8 @@ interface ChangedRow {
   readonly after: Row | null
   /** The columns that the log has left out of a row, because the update has not changed them. */
   readonly unavailableIn?: (row: Row) => readonly string[]
+  /** The change has no record, because a setting skips it. */
+  readonly isSkipped?: boolean
 }
 
 interface State {
@@ -201,10 +203,12 @@ export class IncrementalSnapshot {
   }
 
   /** A row was changed, or its table emptied. */
-  change(path: Table['path'], operation: Operation, { before, after, unavailableIn }: ChangedRow): void {
+  change(path: Table['path'], operation: Operation, { before, after, unavailableIn, isSkipped }: ChangedRow): void {
     this.removals.written(path, after)
     const { window } = this
     if (window === null || !window.isOpen || !isSame(window.chunk.path, path)) return
+    // Without a record, the change cannot stand for its row.
+    if (isSkipped === true && after !== null) return
     if (operation === 't') window.rows.clear()
     const [former, name] = [before, after].map((row) => (row === null ? null : nameOf(row, window.chunk.identity)))
     if (typeof former === 'string' && former !== name) window.rows.delete(former)

@@ -1,5 +1,5 @@
 // What users of Debezium know: rows that signals order while changes go on, the topic with statements, and heartbeats.
-import type { SourceRecord, SourceRun } from '@millrace/connect'
+import type { Properties, SourceRecord, SourceRun } from '@millrace/connect'
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { describe, expect, it } from 'vitest'
 import { idsOf, valueOf } from '../../change-events/test/records.ts'
@@ -16,8 +16,8 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
   const SIGNALS = 'signals (id varchar(42) PRIMARY KEY, type varchar(32), data text)'
 
   /** Starts a connector that reads no rows by itself. */
-  async function start(name: string, offsets: SourceRun['offsets'] = []): Promise<SourceRun> {
-    const settings = { 'snapshot.mode': 'no_data', 'signal.data.collection': `${name}.signals` }
+  async function start(name: string, offsets: SourceRun['offsets'] = [], more: Properties = {}): Promise<SourceRun> {
+    const settings = { 'snapshot.mode': 'no_data', 'signal.data.collection': `${name}.signals`, ...more }
     const run = await database.source(name, { ...settings, 'incremental.snapshot.chunk.size': '10' }, { offsets })
     await expect.poll(() => run.told.statuses[0]).toMatch(/^reading changes/)
     return run
@@ -76,6 +76,20 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
       expect([name, idsOf(records)]).toEqual([name, rows.map(({ id }) => Number(id))])
     }
     await run.stop()
+  })
+
+  it('has a row whose change between the watermarks gives no record', async () => {
+    await database.empty('quiet')
+    await database.run(
+      `CREATE TABLE quiet.${SIGNALS}`,
+      'CREATE TABLE quiet.t (id int PRIMARY KEY, visits int)',
+      'INSERT INTO quiet.t VALUES (1, 0), (2, 0), (3, 0)',
+      'CREATE TRIGGER quiet.visit AFTER INSERT ON quiet.signals FOR EACH ROW UPDATE quiet.t SET visits = visits + 1 WHERE id = 1',
+    )
+    const settings = { 'column.exclude.list': 'quiet.t.visits', 'skip.messages.without.change': 'true' }
+    await using run = await start('quiet', [], settings)
+    await order('quiet', ['quiet.t'])
+    expect(idsOf(await take(run, 2))).toEqual([1, 2])
   })
 
   it('begins a table again whose key has changed between two chunks', async () => {

@@ -381,10 +381,10 @@ export class ChangeReader {
     try {
       const changed = rows()
       if (changed === null) return []
-      this.snapshot.change(table.path, changed.operation, changed)
       const records = table.events.records({ ...changed, ...position, previousOffset, source })
-      // A change that is skipped does not stand for its row.
-      if (records.length > 0) this.parts.rereads.snapshot.change(table.path, changed.operation, changed)
+      const seen = { ...changed, isSkipped: records.length === 0 }
+      this.snapshot.change(table.path, changed.operation, seen)
+      this.parts.rereads.snapshot.change(table.path, changed.operation, seen)
       return records
     } catch (error) {
       events.failed(error, position)

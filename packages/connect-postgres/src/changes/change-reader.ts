@@ -316,9 +316,13 @@ export class ChangeReader {
     const { moment, position } = this
     if (moment === null) return
     const { operation, before, after, lsn } = change
-    this.snapshot.change(path, operation, { before, after, unavailableIn: (row) => rows.unavailableIn(row) })
     const source = this.info.at(moment, { path, committed: position.committed, lsn, snapshot: 'false' })
-    this.add(lsn, (place) => events.records({ operation, before, after, source, ...place }))
+    this.add(lsn, (place) => {
+      const records = events.records({ operation, before, after, source, ...place })
+      const unavailableIn = rows.unavailableIn.bind(rows)
+      this.snapshot.change(path, operation, { before, after, unavailableIn, isSkipped: records.length === 0 })
+      return records
+    })
   }
 
   private logicalMessage(): void {
