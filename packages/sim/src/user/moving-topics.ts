@@ -157,7 +157,7 @@ async function loseElection(move: Move, [first = 0, second = 0, third = 0]: read
     assignments,
     configs: { ...configs, 'mirror.source': `${ZERO_UUID}:${move.source}` },
   })
-  await writeThroughElection(move)
+  const acknowledged = await writeThroughElection(move)
   await move.mover.sleep(LOOKED_MS)
   const source = await move.read(move.source, false)
   const copy = await move.read(move.copy, false)
@@ -167,23 +167,31 @@ async function loseElection(move: Move, [first = 0, second = 0, third = 0]: read
     if (source.get(place) !== value) lostAt.set(partitionOf(place), lost ?? place)
     else if (lost !== undefined) broken(`the source has lost ${lost}, but the copy goes on with ${value} at ${place}`)
   }
+  // A second unclean election can bring back what the first one has lost.
+  for (const [place, value] of acknowledged)
+    if ((copy.get(place) ?? value) !== value) lostAt.set(partitionOf(place), place)
   for (const place of source.keys())
     if (!lostAt.has(partitionOf(place)) && !copy.has(place)) broken(`${place} is not copied, although nothing is lost`)
 }
 
-/** One partition of the source is longer than its copy again at once, the other one only in the end. The speed limit hides the moment in which both are shorter. */
-async function writeThroughElection(move: Move): Promise<void> {
+/**
+ * One partition of the source is longer than its copy again at once, the other one only in the end. The speed limit hides the moment in which both are shorter.
+ * Returns the place and value of each acknowledged record.
+ */
+async function writeThroughElection(move: Move): Promise<readonly (readonly [string, string])[]> {
   const { client, cluster, draw, mover } = move
   const producer = client.producer({ idempotent: false, deliveryTimeoutMs: 120_000 })
   const quick = draw.pick([0, 1])
   const slowed = mover.sleep(BEFORE_ELECTION_MS).then(() => move.limitSpeed('1'))
   let [sent, highest, isHealed] = [0, -1, false]
   void cluster.healed.then(() => (isHealed = true))
-  const send = (partition: number): Promise<number> =>
-    producer.send({ topic: move.source, partition, value: `value ${++sent}` }).then(
-      ({ offset }) => offset,
-      () => highest + 1,
-    )
+  const acknowledged: [string, string][] = []
+  const send = async (partition: number): Promise<number> => {
+    const value = `value ${++sent}`
+    const written = await producer.send({ topic: move.source, partition, value }).catch(() => null)
+    if (written !== null) acknowledged.push([`${partition}/${written.offset}`, value])
+    return written?.offset ?? highest + 1
+  }
   const grow = async (partition: number): Promise<void> => {
     for (let records = 0; records < 70; records++) await send(partition)
   }
@@ -198,4 +206,5 @@ async function writeThroughElection(move: Move): Promise<void> {
   await move.limitSpeed(null)
   await mover.sleep(LOOKED_MS)
   await grow(1 - quick)
+  return acknowledged
 }
