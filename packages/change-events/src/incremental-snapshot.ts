@@ -174,7 +174,7 @@ export class IncrementalSnapshot {
   /** Follows a signal. `known` are the tables that the connector reads: only `execute-snapshot` needs them. Returns the rows to write before it, if it closes their window. */
   signal(signal: Signal, known: readonly string[]): ClosedWindow | null {
     try {
-      return Removals.follows(signal) ? this.remove(signal) : this.follow(signal, known)
+      return Removals.follows(signal) ? this.remove(signal, known) : this.follow(signal, known)
     } catch (error) {
       this.log.warn({ signal: signal.id, type: signal.type, reason: (error as Error).message }, 'a signal was ignored')
       return null
@@ -258,8 +258,8 @@ export class IncrementalSnapshot {
     }
   }
 
-  private remove(signal: Signal): ClosedWindow | null {
-    const removed = this.removals.signal(signal)
+  private remove(signal: Signal, known: readonly string[]): ClosedWindow | null {
+    const removed = this.removals.signal(signal, known)
     if (removed === null) return null
     const rows = removed.rows.map((row) => ({ row, progress: this.progress }))
     return { path: removed.table.path, events: removed.events, rows, isRemoval: true }

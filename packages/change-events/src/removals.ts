@@ -10,6 +10,11 @@ export const REMOVE_KEYS = 'remove-keys'
 /** With the data `{ "watch": ID }`. */
 export const END_WATCH = 'end-watch'
 
+/** Whether a signal needs the names of the tables that the connector reads. */
+export function namesTables({ type }: Signal): boolean {
+  return type === 'execute-snapshot' || type === WATCH_KEYS
+}
+
 /** A table as it is now, with what makes its records. */
 export interface DescribedTable {
   readonly table: Table
@@ -43,11 +48,16 @@ export class Removals {
     return type === WATCH_KEYS || type === REMOVE_KEYS || type === END_WATCH
   }
 
-  /** Returns the keys to remove, as rows. Throws an error with the reason if it cannot. */
-  signal({ id, type, data }: Signal): (DescribedTable & { readonly rows: readonly Row[] }) | null {
+  /** Returns the keys to remove, as rows. Throws an error with the reason if it cannot. `known` are the tables of the connector. */
+  signal(
+    { id, type, data }: Signal,
+    known: readonly string[],
+  ): (DescribedTable & { readonly rows: readonly Row[] }) | null {
     const order = parseExactly(data ?? '') as Pick<Watch, 'table' | 'columns'> & { watch: string; keys: unknown[][] }
     if (type === WATCH_KEYS) {
       if (typeof order.table !== 'string' || !Array.isArray(order.columns)) throw new Error('it names no table and key')
+      // Connectors may share the table for signals.
+      if (!known.includes(order.table)) throw new Error(`the connector does not read ${order.table}`)
       this.watch = { id, table: order.table, columns: order.columns, changed: new Set(), described: null }
     }
     const watch = this.watch?.id === order.watch ? this.watch : null

@@ -23,7 +23,9 @@ function removed(keys: readonly number[]): readonly unknown[] {
 
 beforeEach(async () => {
   snapshot = new IncrementalSnapshot({}, log)
-  snapshot.signal({ id: 'one', type: 'watch-keys', data: '{"table":"public.orders","columns":["id"]}' }, [])
+  snapshot.signal({ id: 'one', type: 'watch-keys', data: '{"table":"public.orders","columns":["id"]}' }, [
+    'public.orders',
+  ])
   await snapshot.removals.prepare(async () => ({ table, events: events.table(table) }))
 })
 

@@ -1,6 +1,7 @@
 import type { Cell, ComparedColumn } from '@millrace/connect'
 import type { Column, SqlValue } from '../database/database.ts'
 import { dateTimeText, parseDateTime } from '../times.ts'
+import { isFloat } from './fit.ts'
 
 /** Makes the same text of a value that is written to a column, and of what the database returns for it. */
 export function cellOf(value: SqlValue | undefined, column: Column): Cell {
@@ -17,7 +18,9 @@ export function cellOf(value: SqlValue | undefined, column: Column): Cell {
 
 const MOST_DIMENSIONS = 6
 
-function textOf(text: string, { kind, type, size }: Column): string {
+function textOf(text: string, { kind, type, size, keepsDigits }: Column): string {
+  // SQLite has a float for such a number, which comes back with an exponent.
+  if (keepsDigits && kind === 'decimal' && /^-?0\.0{6}\d+$/.test(text) && isFloat(text, 64)) return String(Number(text))
   switch (kind) {
     case 'boolean':
       return String(/^(t|true|1|y|yes|on)$/i.test(text))
@@ -54,10 +57,26 @@ function jsonText(text: string): string {
       ? Object.fromEntries(Object.entries(value).toSorted(([one], [other]) => (one < other ? -1 : 1)))
       : value
   try {
-    return JSON.stringify(JSON.parse(text), sorted)
+    return JSON.stringify(JSON.parse(text, withAllDigits), sorted)
   } catch {
     return text
   }
+}
+
+/** All databases keep integers of 64 bits in JSON. Of other numbers MySQL makes doubles. */
+function withAllDigits(_name: string, value: unknown, { source = '' }: { readonly source?: string } = {}): unknown {
+  const isLong = /^-?\d{16,}$/.test(source) && Math.abs(Number(value)) <= 2 ** 64
+  return isLong && String(value) !== source ? `\0${source}` : value
+}
+
+/** Whether a cell has more digits after the point than its column keeps. */
+export function losesDigits(cell: Cell, { kind, scale, keepsDigits }: Column): boolean {
+  if (keepsDigits || !/^(integer|decimal|time|timestamp|instant)$/.test(kind)) return false
+  return decimalsOf(String(cell).replace(/0+$/, '')) > Math.max(0, scale ?? (kind === 'integer' ? 0 : Infinity))
+}
+
+function decimalsOf(text: string): number {
+  return /\.(\d*)/.exec(text)?.[1]?.length ?? 0
 }
 
 /** Whether the database returns a value of the column as it was written, so that it can identify a row. */
@@ -77,15 +96,16 @@ export function comparedColumn(column: Column): ComparedColumn {
   return { name, type: null, doubt }
 }
 
-function isRounded(written: string, read: string, { kind, scale, size }: Column): boolean {
+function isRounded(written: string, read: string, { kind, scale, size, element, keepsDigits }: Column): boolean {
+  if (element !== undefined) return read.startsWith('[') && areRounded(JSON.parse(written), JSON.parse(read), element)
   const distance = Math.abs(Number(written) - Number(read))
-  const decimals = (text: string): number => /\.(\d*)/.exec(text)?.[1]?.length ?? 0
-  const hasMoreDigits = decimals(written) > (scale ?? decimals(read))
+  const hasMoreDigits = decimalsOf(written) > (scale ?? decimalsOf(read))
   switch (kind) {
     case 'float':
       return size === 32 && distance <= Math.abs(Number(read)) * 1e-5
     case 'integer':
     case 'decimal':
+      if (keepsDigits) return written.includes('.') && distance <= Math.abs(Number(read)) * 1e-15
       return (hasMoreDigits || written.includes('e')) && distance <= 10 ** -(scale ?? 0)
     case 'time':
     case 'timestamp':
@@ -98,4 +118,10 @@ function isRounded(written: string, read: string, { kind, scale, size }: Column)
     default:
       return false
   }
+}
+
+function areRounded(written: readonly Cell[], read: readonly Cell[], element: Column): boolean {
+  const isNear = (one: Cell, other: Cell | undefined): boolean =>
+    one === other || (typeof one === 'string' && typeof other === 'string' && isRounded(one, other, element))
+  return written.length === read.length && written.every((one, at) => isNear(one, read[at]))
 }

@@ -115,7 +115,7 @@ function nearestFloat(value: SqlValue, bits: number): number {
 }
 
 /** Whether the nearest float is the value, or gives all of its digits back. */
-function isFloat(value: SqlValue, bits: number): boolean {
+export function isFloat(value: SqlValue, bits: number): boolean {
   const nearest = nearestFloat(value, bits)
   if (nearest === value) return true
   const { digits = '' } = digitsOf(value) ?? {}

@@ -17,7 +17,7 @@ import { advanced, isBefore, type LogPosition, positionOf } from './source-posit
 import { type ToSql, toSql } from './sql-values.ts'
 import { TableNames } from './table-names.ts'
 import { columnNamed } from './tables.ts'
-import { cellOf, comparedColumn, isExact } from './compared-values.ts'
+import { cellOf, comparedColumn, isExact, losesDigits } from './compared-values.ts'
 
 interface Target {
   readonly name: TableName
@@ -125,6 +125,11 @@ export class JdbcVerifier implements SinkVerifier {
     const cells = parts.map(({ field, column, convert }) => cellOf(convert(field.of(record, event.row)), column))
     const ofKey = parts.slice(0, keyLength)
     const keyColumns = ofKey.map(({ column }) => column)
+    const rounded = keyColumns.find((column, at) => losesDigits(cells[at] ?? null, column))
+    if (rounded !== undefined)
+      return [
+        { kind: 'unknown', table, reason: `the column ${rounded.name} of the key has fewer digits than the records` },
+      ]
     const key = keyText(keyColumns, cells)
     if (event.operation === 'delete') return [{ kind: 'delete', table, key }]
     const write: SinkChange = { kind: 'write', table, key, row: { columns, cells } }

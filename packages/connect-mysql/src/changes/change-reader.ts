@@ -3,6 +3,7 @@ import {
   type ClosedWindow,
   filterOf,
   IncrementalSnapshot,
+  namesTables,
   type Pattern,
   progressIn,
   type Row,
@@ -335,7 +336,7 @@ export class ChangeReader {
       const rows = rowsOf(change, table)
       const signal = row < skipped ? null : parts.events.signals.signalOf(rows.operation, rows)
       if (signal !== null) {
-        const names = signal.type === 'execute-snapshot' ? await parts.tableNames() : []
+        const names = namesTables(signal) ? await parts.tableNames() : []
         const closed = snapshot.signal(signal, names)
         if (closed !== null) this.closeWindow(closed, place)
       }

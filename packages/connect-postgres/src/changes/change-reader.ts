@@ -2,6 +2,7 @@ import {
   type Change,
   type ClosedWindow,
   IncrementalSnapshot,
+  namesTables,
   type Operation,
   type Row,
   type Signal,
@@ -287,7 +288,7 @@ export class ChangeReader {
   }
 
   private async applySignal(signal: Signal): Promise<ClosedWindow | null> {
-    return this.snapshot.signal(signal, signal.type === 'execute-snapshot' ? await this.parts.tables() : [])
+    return this.snapshot.signal(signal, namesTables(signal) ? await this.parts.tables() : [])
   }
 
   private closeWindow(window: ClosedWindow, lsn: number): void {

@@ -1,4 +1,5 @@
 import { PassThrough } from 'node:stream'
+import { isDeepStrictEqual } from 'node:util'
 import type { FastifyRequest } from 'fastify'
 import type { VerifyLine } from '../verify/report.ts'
 import { Session } from '../verify/session.ts'
@@ -34,7 +35,8 @@ export function addVerifyRoutes({ server, worker }: RoutePlace): void {
       const target = worker.configs.get(name)?.target ?? 'DELETED'
       return target === 'STARTED' ? null : target.toLowerCase()
     }
-    const session = new Session({ clients: worker.clients, signal: ending.signal, timeoutMs, rest })
+    const isReconfigured = (): boolean => !isDeepStrictEqual(worker.configs.get(name)?.config ?? config, config)
+    const session = new Session({ clients: worker.clients, signal: ending.signal, timeoutMs, rest, isReconfigured })
     const answer = new PassThrough()
     const lineOf = (line: VerifyLine): string => `${JSON.stringify(line, hidden)}\n`
     // Keys are data of the user, and may look like a password by chance.

@@ -10,6 +10,8 @@ export interface SessionParts {
   readonly timeoutMs: number
   /** `paused` or `stopped`; null if the connector should run. */
   readonly rest: () => string | null
+  /** Whether the connector has other settings than those with which the verification began. */
+  readonly isReconfigured: () => boolean
 }
 
 const ASK_MS = 100
@@ -23,15 +25,17 @@ export class Session {
   readonly timeoutMs: number
   readonly counts = { records: 0, rows: 0 }
   private readonly rest: SessionParts['rest']
+  private readonly isReconfigured: () => boolean
   private text = 'connecting'
   /** What was awaited in vain. Nobody waits for it twice. */
   private readonly givenUp = new Set<string>()
 
-  constructor({ clients, signal, timeoutMs, rest }: SessionParts) {
+  constructor({ clients, signal, timeoutMs, rest, isReconfigured }: SessionParts) {
     this.clients = clients
     this.signal = signal
     this.timeoutMs = timeoutMs
     this.rest = rest
+    this.isReconfigured = isReconfigured
   }
 
   get progress(): VerifyProgress {
@@ -40,6 +44,7 @@ export class Session {
 
   step(text: string): void {
     this.signal.throwIfAborted()
+    if (this.isReconfigured()) throw new Error('The settings of the connector have changed meanwhile. Run it again.')
     this.text = text
   }
 

@@ -26,6 +26,8 @@ export class SinkSides implements Sides {
   private readonly problems = new Map<string, string>()
   /** Behind the last record of each partition that does something to a table. */
   private readonly ends = new Map<number, SinkOffset>()
+  /** The last record of each partition whose effect is not known. */
+  private readonly unread = new Map<number, SinkOffset>()
 
   constructor(session: Session, parts: SinkParts) {
     this.session = session
@@ -94,6 +96,9 @@ export class SinkSides implements Sides {
     const topics = [...(this.topicsOfTables.get(table) ?? [])]
     if (version === null && topics.some((topic) => this.topics.shortened.has(topic)))
       return 'the topic has no record, but its oldest records were deleted'
+    const unread = version === null ? [...this.unread.values()] : [this.unread.get(version.stream)]
+    if (unread.some((one) => one !== undefined && topics.includes(one.topic) && one.offset > (version?.offset ?? -1)))
+      return 'the rows may come from records that cannot be read now'
     return this.parts.verifier.doubtOf?.(table) ?? null
   }
 
@@ -119,8 +124,10 @@ export class SinkSides implements Sides {
     return made === null ? [] : this.parts.verifier.changesOf(made)
   }
 
-  /** The sink cannot have stored the record either, so the tables are compared without it. */
-  private failed({ topic, partition, offset }: ConsumedRecord, error: unknown): readonly SinkChange[] {
+  /** The sink may have stored the record all the same, with other settings or at a better moment. */
+  private failed(record: ConsumedRecord, error: unknown): readonly SinkChange[] {
+    const { topic, partition, offset } = record
+    this.unread.set(this.topics.placeOf(record).stream, { topic, partition, offset })
     const reason = `offset ${offset} of partition ${partition} cannot be stored: ${this.session.reasonOf(error)}`
     if ((error as { readonly retriable?: boolean }).retriable === true) throw error
     return [{ kind: 'unknown', table: `topic ${topic}`, reason }]

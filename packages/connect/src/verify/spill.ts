@@ -136,7 +136,7 @@ function temporaryFile(): Scratch {
     return file
   })
   return {
-    append: async (text) => (await opening).appendFile(text),
+    append: (text) => opening.then((file) => file.appendFile(text)).catch(unwritable),
     async *read() {
       const [file, buffer, decoder] = [await opening, Buffer.allocUnsafe(READ_BYTES), new TextDecoder()]
       for (let position = 0; ;) {
@@ -148,4 +148,11 @@ function temporaryFile(): Scratch {
     },
     close: async () => (await opening.catch(() => null))?.close(),
   }
+}
+
+function unwritable(cause: Error): never {
+  throw new Error(
+    `A temporary file in ${tmpdir()} cannot be written: ${cause.message}. Make room there, or give the worker another TMPDIR.`,
+    { cause },
+  )
 }
