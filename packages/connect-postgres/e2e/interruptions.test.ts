@@ -3,6 +3,7 @@ import type { SourceRecord, SourceRun } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
 import { idsOf } from '../../change-events/test/records.ts'
+import { CopyReader } from '../src/server/copy-reader.ts'
 import { PostgresTask } from '../src/task.ts'
 import { commitUntil, connectTo, createDatabase, type Database, startServer } from './databases.ts'
 
@@ -103,4 +104,24 @@ it.skipIf(!HAS_SERVERS)('a snapshot begins again that PostgreSQL has ended becau
   await migration.query('LOCK TABLE items; COMMIT').catch(() => undefined)
   await migration.end()
   expect(idsOf([await taking])).toEqual([1])
+})
+
+it.skipIf(!HAS_SERVERS).each([
+  ['is swapped with another', 'ALTER SCHEMA one RENAME TO away; ALTER SCHEMA two RENAME TO one', 'one'],
+  ['is renamed', 'ALTER SCHEMA one RENAME TO away', 'two'],
+])('a snapshot begins again if the schema of a locked table %s', async (_, statements, schema) => {
+  await using database = await createDatabase(
+    server,
+    `CREATE SCHEMA one CREATE TABLE items (id integer PRIMARY KEY); INSERT INTO one.items VALUES (1);
+     CREATE SCHEMA two CREATE TABLE items (id integer PRIMARY KEY); INSERT INTO two.items VALUES (2)`,
+  )
+  const submit = vi.spyOn(CopyReader.prototype, 'submit').mockImplementationOnce(function (this: CopyReader, ...args) {
+    void database.sql.query(statements).then(() => this.submit(...args))
+  })
+  onTestFinished(() => submit.mockRestore())
+  await using run = await database.read()
+  expect(await run.take(2)).toMatchObject([
+    { topic: 't.away.items', key: { value: { id: 1 } } },
+    { topic: `t.${schema}.items`, key: { value: { id: 2 } } },
+  ])
 })

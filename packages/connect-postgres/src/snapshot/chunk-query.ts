@@ -1,6 +1,6 @@
 import type { ChunkRequest, RowKey } from '@millrace/change-events'
 import { escapeIdentifier, escapeLiteral } from 'pg'
-import { type PublishedTable, rowsOf } from '../tables/published-tables.ts'
+import { conditionOf, type PublishedTable, rowsOf } from '../tables/published-tables.ts'
 
 /** The statements that read a table in the order of some of its columns. Their values are compared by the database, as text of it. */
 export class ChunkQuery {
@@ -36,9 +36,8 @@ export class ChunkQuery {
   }
 
   private from(conditions: readonly string[]): string {
-    const { condition } = this.published
     const { filter } = this.request.table
-    const all = [condition, filter].flatMap((one) => (one === null ? [] : `(${one})`))
+    const all = [conditionOf(this.published), filter].flatMap((one) => (one === null ? [] : `(${one})`))
     return `FROM ${rowsOf(this.published)} WHERE ${[...all, ...conditions].join(' AND ')}`
   }
 }

@@ -12,16 +12,24 @@ import {
   TableLocked,
 } from '@millrace/change-events'
 import { STRING } from '@millrace/connect'
-import { type Client, DatabaseError, escapeIdentifier } from 'pg'
+import { type Client, escapeIdentifier } from 'pg'
 import { lsnOf } from '../replication/position.ts'
 import { RowReader } from '../replication/rows.ts'
 import { quick } from '../server/connection.ts'
 import { batchBytes, CopyReader } from '../server/copy-reader.ts'
-import { asked, LOCK_NOT_AVAILABLE } from '../server/errors.ts'
+import { asked } from '../server/errors.ts'
+import { isLocked } from '../server/locks.ts'
 import { holdsLock, unseenTransactions } from '../server/visibility.ts'
 import type { StartParts } from '../start.ts'
 import { type LoggedTable, type ReadableTable, readableTable } from '../tables/catalog.ts'
-import { describedTable, hasName, type PublishedTable, publishedTables, rowsOf } from '../tables/published-tables.ts'
+import {
+  describedTable,
+  hasName,
+  isOfOtherTable,
+  type PublishedTable,
+  publishedTables,
+  rowsOf,
+} from '../tables/published-tables.ts'
 import { readText } from '../tables/text-values.ts'
 import { ChunkQuery } from './chunk-query.ts'
 import { ALL_ROWS } from './snapshot.ts'
@@ -103,7 +111,7 @@ export class PostgresChunks implements ChunkSource {
     try {
       return await read(sql)
     } catch (error) {
-      throw error instanceof DatabaseError && error.code === LOCK_NOT_AVAILABLE ? new TableLocked() : error
+      throw isLocked(error) || isOfOtherTable(error) ? new TableLocked() : error
     } finally {
       await sql.query('ROLLBACK')
     }

@@ -19,11 +19,14 @@ import { offsetOf, type Position } from '../replication/position.ts'
 import { RowReader } from '../replication/rows.ts'
 import { closed, connect } from '../server/connection.ts'
 import { type Chunk, CopyReader } from '../server/copy-reader.ts'
+import { LostConnection } from '../server/errors.ts'
 import { isLocked, SHORT_LOCKS } from '../server/locks.ts'
 import { type LoggedColumn, readableTable } from '../tables/catalog.ts'
 import {
+  conditionOf,
   describedTable,
   hasName,
+  isOfOtherTable,
   leavesOf,
   nameOf,
   type PublishedTable,
@@ -107,11 +110,23 @@ export class Snapshot {
       if (this.parts.truncated.includes(next.id)) return this.truncation(this.table)
     }
     const { table } = this
-    const chunks = await table.copy.next(timeoutMs)
+    const chunks = await this.chunksOf(table, timeoutMs)
     if (chunks !== null) return asTransaction(chunks.flatMap((chunk) => this.rows(table, chunk)))
     this.table = null
     await closed(table.own)
     return this.unlock()
+  }
+
+  private async chunksOf({ copy, path }: OpenTable, timeoutMs: number): Promise<readonly Chunk[] | null> {
+    try {
+      return await copy.next(timeoutMs)
+    } catch (error) {
+      const isOwnStatement = overriddenRows(this.parts.properties, path) === null
+      if (!isOwnStatement || !(isMissing(error) || isOfOtherTable(error))) throw error
+      throw new LostConnection(`The schema of ${path.join('.')} was renamed before its rows were read.`, {
+        cause: error,
+      })
+    }
   }
 
   /** Releases the lock of the last table, for which its migrations wait. */
@@ -216,7 +231,7 @@ export class Snapshot {
         await sql.query(`LOCK TABLE ${rowsOf(table)} IN ACCESS SHARE MODE`)
         if (await hasName(present, table)) return table
       } catch (error) {
-        if (!(error instanceof DatabaseError) || !MISSING.has(error.code ?? '')) throw error
+        if (!isMissing(error)) throw error
       }
       // It was renamed or dropped meanwhile.
       await sql.query('ROLLBACK TO SAVEPOINT one_table')
@@ -224,9 +239,9 @@ export class Snapshot {
   }
 
   private statement(published: PublishedTable, columns: readonly LoggedColumn[]): string {
-    const { path, condition } = published
+    const { path } = published
     const names = columns.map(({ name }) => escapeIdentifier(name)).join(', ')
-    const rows = rowsOf(published) + (condition === null ? '' : ` WHERE ${condition}`)
+    const rows = `${rowsOf(published)} WHERE ${conditionOf(published)}`
     return `COPY (SELECT ${names} FROM ${overriddenRows(this.parts.properties, path) ?? rows}) TO STDOUT`
   }
 
@@ -264,13 +279,15 @@ async function presentReader(config: PostgresConfig, table: PublishedTable): Pro
     return reader
   } catch (error) {
     await closed(reader)
-    if (isLocked(error)) return null
+    if (isLocked(error) || isMissing(error)) return null
     throw error
   }
 }
 
 /** Undefined table, and undefined schema. */
-const MISSING: ReadonlySet<string> = new Set(['42P01', '3F000'])
+function isMissing(error: unknown): boolean {
+  return error instanceof DatabaseError && (error.code === '42P01' || error.code === '3F000')
+}
 
 /** The files of a table and its partitions, as the connection sees them. A table that is rewritten gets new ones. */
 async function filesOf(sql: Client, { id }: PublishedTable): Promise<string> {

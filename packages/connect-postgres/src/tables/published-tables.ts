@@ -1,4 +1,4 @@
-import { type Client, escapeIdentifier } from 'pg'
+import { type Client, DatabaseError, escapeIdentifier, escapeLiteral } from 'pg'
 import type { LoggedTable } from './catalog.ts'
 
 /** A table that a publication has. */
@@ -80,6 +80,23 @@ export async function describedTable(sql: Client, { id, path, columns }: Publish
 /** What follows FROM to read the rows that the log would have. */
 export function rowsOf(table: Pick<PublishedTable, 'path' | 'isPartitioned'>): string {
   return `${table.isPartitioned ? '' : 'ONLY '}${nameOf(table)}`
+}
+
+const OTHER_TABLE = 'another table has the name'
+
+/**
+ * What follows WHERE to read the rows that the log would have. No lock keeps a schema from being renamed, so the statement itself fails, while it is planned, if it names
+ * another table.
+ */
+export function conditionOf(table: PublishedTable): string {
+  const isSame = `${escapeLiteral(nameOf(table))}::regclass::oid = ${table.id}::oid`
+  const guard = `(CASE WHEN ${isSame} THEN 'true' ELSE '${OTHER_TABLE}' END)::boolean`
+  return table.condition === null ? guard : `${guard} AND (${table.condition})`
+}
+
+/** Whether a statement with {@link conditionOf} has named another table. */
+export function isOfOtherTable(error: unknown): boolean {
+  return error instanceof DatabaseError && error.message.includes(OTHER_TABLE)
 }
 
 /** Whether a table has its name now, whatever the snapshot of the connection shows. */
