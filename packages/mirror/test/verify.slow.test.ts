@@ -1,9 +1,13 @@
 import type { Client } from '@millrace/client'
+import { encodeBatch } from '@millrace/records'
 import { expect, test } from 'vitest'
 import { movedTopics, promoteWithoutSource, verifyMove, type VerifyOptions } from '../src/index.ts'
+import { type MovedPartition, partitionsOf } from '../src/move/ends.ts'
+import { returningId } from '../src/move/return-records.ts'
 import { answerWithoutRecords, before, ORDERS, record, Sites } from './sites.ts'
 
 const COMPACTED = { 'cleanup.policy': 'compact' }
+const STRAY = 'the source got the record at offset 1 after the promotion, and it is missing here'
 
 async function differences(sites: Sites, sleep: VerifyOptions['sleep'] = async () => undefined): Promise<unknown[]> {
   const found: unknown[] = []
@@ -165,3 +169,23 @@ test('a source that has lost records from before the promotion differs', async (
   await sites.write('target', 'c=3')
   expect(await differences(sites)).toEqual(['the source has lost 1 records that were copied'])
 })
+
+test.for([
+  ['a value differs', 'a=2', false, STRAY],
+  ['a deletion differs', 'a=', false, STRAY],
+  ['one that has gone back does not', 'a=2', true, null],
+] as const)(
+  'of the records that the source got after the promotion and whose keys are newer here, %s',
+  async ([, late, hasGoneBack, difference]) => {
+    await using sites = await Sites.create(COMPACTED)
+    await sites.write('both', 'a=1')
+    await sites.link('copied')
+    await promoteWithoutSource(sites.target, [])
+    const [place] = partitionsOf(await movedTopics(sites.target))
+    const returned = { producerId: returningId(place as MovedPartition), producerEpoch: 0, baseSequence: 0 }
+    await sites.source.admin.writeBatch(ORDERS, encodeBatch([record(late)], hasGoneBack ? returned : {}))
+    // The deletion of an unknown key stands for a record that compaction has removed.
+    await sites.write('target', 'z=', 'a=3')
+    expect(await differences(sites)).toEqual([difference])
+  },
+)

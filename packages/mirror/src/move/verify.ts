@@ -4,13 +4,16 @@ import {
   attributes,
   baseOffset,
   baseTimestamp,
+  isControl,
   lastOffset,
   maxTimestamp,
+  producerId,
   recordCount,
   recordsSection,
 } from '@millrace/records'
 import { endsOf, type MovedPartition, ownPlace, partitionsOf, sourcePlace } from './ends.ts'
 import type { MovedTopic } from './moved-topics.ts'
+import { returningId } from './return-records.ts'
 import { isSameRecord, Sides, type Sleep, type StoredRecord, storedRecords } from './sides.ts'
 
 /** What the comparison of a partition has shown. */
@@ -141,6 +144,9 @@ class Comparison {
     this.end = Math.min(this.end, stable ?? this.end)
     const open = await this.openHere()
     if (open !== null) return `the transaction at offset ${open} is open here, but not at the source`
+    const stray = await this.strayAtSource()
+    if (stray !== null)
+      return `the source got the record at offset ${stray} after the promotion, and it is missing here`
     const [theirs, ours] = await Promise.all([
       this.lastValues(source, sourcePlace(place)),
       this.lastValues(target, ownPlace(place)),
@@ -158,6 +164,20 @@ class Comparison {
     const [key] = differing
     if (key === undefined) return null
     return `the last value of key ${JSON.stringify(Buffer.from(key, 'latin1').toString())} is not the same`
+  }
+
+  /** The last record that a producer wrote to the source after the promotion. By its key it can look like one that compaction has removed here. */
+  private async strayAtSource(): Promise<number | null> {
+    const { sides, place } = this.parts
+    const promotedAt = place.topic.promotedAt[place.partition] ?? this.end
+    let last: Uint8Array | null = null
+    for await (const batch of sides.source(place).batches(Math.max(this.start, promotedAt), this.end))
+      if (!isControl(batch, 0) && producerId(batch, 0) !== returningId(place)) last = batch
+    const theirs = last === null ? undefined : storedRecords(last).at(-1)
+    if (theirs === undefined || theirs.offset < promotedAt) return null
+    // A promotion without the source does not stop the copy before it reads the ends.
+    const ours = await sides.own(place).recordAt(theirs.offset)
+    return ours !== null && ours !== 'deleted' && isSameRecord(theirs, ours, place.topic) ? null : theirs.offset
   }
 
   /** Where a transaction begins that hides compared records here. Its marker may be above the compared end, and still on its way. */
