@@ -103,6 +103,25 @@ describe('another replica of the source leads', () => {
   })
 })
 
+describe('compaction has removed the last offsets of the copy at the source, and a new leader here', () => {
+  const own = (): Copied => compacted(batch(0), batch(1), gap(2, 4_999), batch(5_000), batch(5_001))
+
+  test.each([
+    ['stopped', 'another record', [batch(0), batch(1, { text: 'other' }), batch(5_002)]],
+    ['stopped', 'another record before gaps', [batch(0), batch(1, { text: 'other' }), gap(2, 9), gap(10, 5_002)]],
+    ['stopped', 'another record right before them', [batch(0), batch(5_000, { text: 'other' }), batch(5_002)]],
+    ['in step', 'the same record', [batch(0), batch(1), batch(5_002)]],
+    ['in step', 'a record where the copy has a gap', [batch(0), batch(7), batch(5_002)]],
+    ['in step', 'nothing', [batch(5_002)]],
+  ])('is %s if the last that is left is %s', async (state, _, theirs) => {
+    for (const most of [1, 10]) {
+      const { copy, time } = from(own(), theirs, most)
+      await time.pass(10_000)
+      expect(copy.status).toMatchObject({ state, endOffset: state === 'stopped' ? 5_002 : 5_003 })
+    }
+  })
+})
+
 describe('a transaction that is open in the copy', () => {
   const copied = (at: number, id: number): Uint8Array => inTransaction(at, id + COPIED_IDS)
 

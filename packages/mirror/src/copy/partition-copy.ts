@@ -17,11 +17,12 @@ import {
 } from '@millrace/records'
 import type { CopiedPartition, CopyStatus, OpenTransaction } from './copied-partition.ts'
 import { Backlog, type GiveWay } from './give-way.ts'
+import { differingOffset } from './last-records.ts'
 import { isFiller, LostMarkers } from './lost-markers.ts'
 import { Losses } from './losses.ts'
 import { MarkerAges } from './marker-ages.ts'
-import { CopyStopped } from './problems.ts'
-import { hasSameRecords, isRewritten, wholeBatches } from './same-records.ts'
+import { CopyStopped, otherRecordsAt } from './problems.ts'
+import { hasRecordsBefore, hasSameRecords, isRewritten, wholeBatches } from './same-records.ts'
 import type { SourceOffsets } from './source-offsets.ts'
 import type { SpeedLimit } from './speed-limit.ts'
 import { type CopiedEnd, copiedId, gaps, takeBatches } from './take-batches.ts'
@@ -193,8 +194,14 @@ export class PartitionCopy {
     const answer = copied === null ? null : await this.batchesFrom(lastOffset(copied, 0))
     if (copied !== null && answer !== null) {
       if (!hasSameRecords(copied, answer.bytes) || isRewritten(answer.bytes, this.lastTaken))
-        throw new CopyStopped(`the source has other records at offset ${local.endOffset - 1} than were copied`)
+        throw otherRecordsAt(local.endOffset - 1)
       if (answer.highWatermark < local.endOffset) await this.checkRange()
+    }
+    // A batch that compaction has removed proves nothing.
+    if (copied !== null && local.isCompacted && (answer === null || !hasRecordsBefore(answer.bytes, local.endOffset))) {
+      const range = { from: Math.max(local.logStart, this.sourceStart), to: baseOffset(copied, 0) }
+      const differing = await differingOffset(local, range, (offset) => this.batchesFrom(offset))
+      if (differing !== null) throw otherRecordsAt(differing)
     }
     this.sourceEpoch = null
     this.isProven = true

@@ -5,6 +5,10 @@ export class CopyStopped extends Error {
   override readonly name = 'CopyStopped'
 }
 
+export function otherRecordsAt(offset: number): CopyStopped {
+  return new CopyStopped(`the source has other records at offset ${offset} than were copied`)
+}
+
 /** Throws if a batch of the source was damaged on its way. It is asked for again. */
 export function checkCrc(batch: Uint8Array): void {
   if (!crcMatches(batch, 0)) throw new Error(`the batch at offset ${baseOffset(batch, 0)} does not match its CRC`)

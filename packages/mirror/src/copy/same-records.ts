@@ -45,6 +45,10 @@ export function isRewritten(bytes: Uint8Array, { endOffset, sourceEpoch }: Copie
   )
 }
 
+export function hasRecordsBefore(bytes: Uint8Array, offset: number): boolean {
+  return wholeBatches(bytes).some((batch) => baseOffset(batch, 0) < offset && recordCount(batch, 0) > 0)
+}
+
 /** The batches of an answer, which may end with an incomplete one. */
 export function wholeBatches(bytes: Uint8Array): readonly Uint8Array[] {
   const batches: Uint8Array[] = []
