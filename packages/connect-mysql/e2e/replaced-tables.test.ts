@@ -68,7 +68,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
   }
 
   const words = (records: readonly SourceRecord[]): string =>
-    records.map((record) => `${valueOf(record)?.op}${String(idsOf([record])[0] ?? '')}`).join(' ')
+    records.map((record) => `${valueOf(record)?.op}${(idsOf([record])[0] as number | undefined) ?? ''}`).join(' ')
 
   const onlyMariaDb: readonly (readonly [string, readonly string[], string])[] = [
     ['CREATE OR REPLACE', ['CREATE OR REPLACE TABLE t (id int PRIMARY KEY) SELECT 2 AS id'], 't c2'],
@@ -164,10 +164,9 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
       ['r', { id: 2, b: 20, a: null }],
       ['r', { id: 3, b: 30, a: 300 }],
     ])
-    expect(offsets.flatMap(({ sourcePartition: { table } }) => table ?? []).toSorted()).toEqual([
-      'shop.marks',
-      'shop.t',
-    ])
+    expect(offsets.flatMap(({ sourcePartition: { table } }) => (table as string | undefined) ?? []).toSorted()).toEqual(
+      ['shop.marks', 'shop.t'],
+    )
   })
 
   it.each([

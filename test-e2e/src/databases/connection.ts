@@ -35,6 +35,15 @@ export async function connect(name: DatabaseName, { settings }: Server, database
   }
 }
 
+/** Runs statements, and closes the connection also if they fail. */
+export async function queryOnce(sql: Sql, text: string): Promise<readonly Row[]> {
+  try {
+    return await sql.query(text)
+  } finally {
+    await sql.close()
+  }
+}
+
 /** What a connector needs to log in. */
 export function loginOf({ settings }: Server): Readonly<Record<string, string>> {
   const { HOST = '', PORT = '', USER = '', PASSWORD = '' } = settings

@@ -1,6 +1,7 @@
 import { copyFileSync, cpSync, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { queryOnce } from '../databases/connection.ts'
 import { NOTES } from './application.ts'
 import type { Side } from './dialect.ts'
 import type { Life } from './life.ts'
@@ -55,7 +56,7 @@ async function keepTables({ options, sessions }: Life, side: Side, folder: strin
 /** The scripts of the test servers write the log beside the data. */
 async function keepServerLog({ options: { world } }: Life, folder: string): Promise<void> {
   const sql = await world.connect('source')
-  const [row] = await sql.query(`SELECT ${world.dialect.dataFolder} AS folder`).finally(() => sql.close())
+  const [row] = await queryOnce(sql, `SELECT ${world.dialect.dataFolder} AS folder`)
   const log = join(String(row?.['folder']), '..', 'log')
   if (!existsSync(log)) throw new Error(`The log of the database is not at ${log}. It may be in a container.`)
   copyFileSync(log, join(folder, 'database.log'))

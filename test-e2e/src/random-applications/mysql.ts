@@ -1,5 +1,5 @@
 import type { TestServer } from '@millrace/test-servers'
-import { connect, loginOf, type Row } from '../databases/connection.ts'
+import { connect, loginOf, type Row, queryOnce } from '../databases/connection.ts'
 import {
   type Dialect,
   type Draw,
@@ -130,7 +130,7 @@ export async function openMysql(flavour: Flavour, server: TestServer, name: stri
   const databases = { source: name, target: `${name}_target` }
   const run = async (text: string): Promise<readonly Row[]> => {
     const sql = await connect(flavour, server)
-    return sql.query(text).finally(() => sql.close())
+    return queryOnce(sql, text)
   }
   for (const database of Object.values(databases)) await run(`CREATE DATABASE ${database} CHARACTER SET utf8mb4`)
   const version = String((await run('SELECT version() AS version'))[0]?.['version'])

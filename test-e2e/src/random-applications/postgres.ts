@@ -1,5 +1,5 @@
 import type { TestServer } from '@millrace/test-servers'
-import { connect, loginOf } from '../databases/connection.ts'
+import { connect, loginOf, queryOnce } from '../databases/connection.ts'
 import { type Dialect, type Draw, documentKind, hexOf, pick, type ValueKind, type World } from './dialect.ts'
 import { persist } from './patience.ts'
 
@@ -127,5 +127,5 @@ export async function openPostgres(server: TestServer, name: string): Promise<Wo
 
 async function run(server: TestServer, text: string, database?: string): Promise<void> {
   const sql = await connect('postgres', server, database)
-  await sql.query(text).finally(() => sql.close())
+  await queryOnce(sql, text)
 }

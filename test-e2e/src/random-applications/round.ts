@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startServer, type TestServer } from '@millrace/test-servers'
 import type { TestCluster } from '@millrace/testing'
-import { connect, type DatabaseName } from '../databases/connection.ts'
+import { connect, type DatabaseName, queryOnce } from '../databases/connection.ts'
 import { startSmallCluster } from '../databases/small-cluster.ts'
 import { type Draw, drawOf, pick, type World } from './dialect.ts'
 import { keepEvidence } from './evidence.ts'
@@ -177,7 +177,7 @@ export class Round {
   private async configureServer(): Promise<void> {
     if (this.serverSettings === null) return
     const sql = await connect(this.stage.plan.database, this.stage.server)
-    await sql.query(this.serverSettings).finally(() => sql.close())
+    await queryOnce(sql, this.serverSettings)
   }
 }
 

@@ -124,7 +124,7 @@ export class Scene implements AsyncDisposable {
 
   /** Runs `millrace connector verify`. */
   async verify(args: readonly string[]): Promise<Run> {
-    const pid = this.worker.process.pid as number
+    const pid = this.worker.process.pid
     const [startMs, startCpuMs, bytesBefore] = [performance.now(), cpuMs(pid), residentBytes(pid)]
     let peakBytes = bytesBefore
     const timer = setInterval(() => (peakBytes = Math.max(peakBytes, residentBytes(pid))), SAMPLE_MS)

@@ -26,7 +26,7 @@ export async function verifyUnderWrites(scene: Scene, { rows, withSink, told }: 
     equal(run.code, code, `${step}: ${run.stdout}${run.stderr}`)
     const [table] = (JSON.parse(run.stdout) as Report).tables
     deepStrictEqual(table?.unverified, [])
-    return table as Report['tables'][number]
+    return table
   }
   await fill(scene, rows)
   const source = await scene.capture('orders')
@@ -76,7 +76,7 @@ async function keepWriting({ name, server }: Scene, rows: number): Promise<Async
       await sleep(WRITE_PAUSE_MS)
     }
   }
-  const writing = write().finally(() => sql.close())
+  const writing = write().finally(() => void sql.close())
   writing.catch(() => undefined)
   return { [Symbol.asyncDispose]: () => (ending.abort(), writing) }
 }

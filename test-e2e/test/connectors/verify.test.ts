@@ -170,9 +170,10 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
     await run('SET GLOBAL rpl_semi_sync_source_timeout = 600000, GLOBAL rpl_semi_sync_source_enabled = ON')
     const inserted = writer.query('INSERT INTO delayed_rows VALUES (1)')
     await expect.poll(() => recordsOf(scene.topicOf('delayed_rows'))).toHaveLength(1)
-    const report = await verified(source, 'timeout=2').finally(() =>
-      run('SET GLOBAL rpl_semi_sync_source_enabled = OFF'),
-    )
+    const verifying = verified(source, 'timeout=2')
+    await Promise.allSettled([verifying])
+    await run('SET GLOBAL rpl_semi_sync_source_enabled = OFF')
+    const report = await verifying
     await inserted
     expect(findings(report)).toEqual([expect.stringContaining('nothing has moved')])
     expect(findings(await verified(source))).toEqual([])
@@ -302,7 +303,7 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
       await run('UPDATE notes SET price = 2.5')
       const other = await connect(name, scene.server)
       await other.query('BEGIN; INSERT INTO notes VALUES (9)')
-      const report = await verified(source).finally(() => other.close())
+      const report = await verified(source).finally(() => void other.close())
       expect(findings(report)).toEqual([])
     })
 

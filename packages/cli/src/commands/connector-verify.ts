@@ -43,7 +43,7 @@ async function verified(name: string, options: VerifyOptions): Promise<VerifyRep
   const timer = setTimeout(() => silence.abort(), SILENCE_MS)
   const tell = progressPrinter()
   try {
-    const path = `/connectors/${encodeURIComponent(name)}/verify?${query}`
+    const path = `/connectors/${encodeURIComponent(name)}/verify?${query.toString()}`
     const { body } = await request(options, { method: 'POST', path, signal: silence.signal })
     for await (const line of linesOf(body)) {
       timer.refresh()

@@ -15,7 +15,8 @@ export interface LogPosition {
 
 /** Null for records that do not come from the log of PostgreSQL, MySQL or MariaDB, and for truncations, which may be followed by a snapshot. */
 export function positionOf({ source, isFromLog }: ChangeEvent): LogPosition | null {
-  if (source === null || !isFromLog || String(source['snapshot'] ?? false) !== 'false') return null
+  const snapshot = source?.['snapshot'] ?? false
+  if (source === null || !isFromLog || (snapshot !== false && snapshot !== 'false')) return null
   const place = 'sequence' in source && 'lsn' in source ? inWal(source) : inBinlog(source)
   const ms = Number(source['ts_ms'] ?? Number.NaN)
   if (place === null || Number.isNaN(ms)) return null

@@ -179,7 +179,10 @@ export class JdbcVerifier implements SinkVerifier {
     const { database } = this
     const names = (some: readonly Column[]): string => some.map(({ name }) => database.quote(name)).join()
     const select = `SELECT ${names(columns)} FROM ${tableSql(database, table)}`
-    if (!key.every(isOrdered)) return yield* database.read({ sql: select, columns, pageRows: FETCH_ROWS })
+    if (!key.every(isOrdered)) {
+      yield* database.read({ sql: select, columns, pageRows: FETCH_ROWS })
+      return
+    }
     const notNull = key.map(({ name }) => `${database.quote(name)} IS NOT NULL`).join(' AND ')
     for (let after = '', size = FETCH_ROWS; ;) {
       const sql = `${select} WHERE ${notNull}${after} ORDER BY ${names(key)} LIMIT ${size}`

@@ -40,7 +40,9 @@ export function change(schema: Schema, op: string, rows: { before?: object; afte
 }
 
 /** The sink with other parts in its context. */
-export function sinkWith(parts: Partial<Pick<SinkContext<never>, 'reject' | 'certainty' | 'requestCommit'>>): typeof jdbcSink {
+export function sinkWith(
+  parts: Partial<Pick<SinkContext<never>, 'reject' | 'certainty' | 'requestCommit'>>,
+): typeof jdbcSink {
   return {
     ...jdbcSink,
     createTask() {

@@ -245,7 +245,8 @@ export class ChangeReader {
       for (const snapshot of [this.snapshot, parts.rereads.snapshot]) snapshot.replaced(path)
     if (cursor.isWithinTransaction) {
       yield* this.replace(tables, header, place)
-      return cursor.next()
+      cursor.next()
+      return
     }
     const changes = (await parts.schemaChanges?.of(data.sql, statement, place)) ?? []
     for (const change of changes) this.schemaChange(change, header)

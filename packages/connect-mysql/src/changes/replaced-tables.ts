@@ -50,8 +50,8 @@ export class ReplacedTables {
     const { kind, path, hadTable } = change
     if (events.signals.has(path)) return
     if (kind === 'gone' || kind === 'created') rereads.cancel(path)
-    if (kind === 'gone') return
-    if (kind === 'altered') return yield* this.altered(change, cause)
+    if (kind === 'altered') yield* this.altered(change, cause)
+    if (kind === 'gone' || kind === 'altered') return
     const isSkipped = context.config['skipped.operations'].includes('t')
     const isChosen = snapshotFilter(context.config, events)(change)
     // Without a truncation, the remaining rows would tell nothing about those that are gone.
@@ -90,7 +90,8 @@ export class ReplacedTables {
     const isAtOnce = isKeyless || this.parts.isMissedBySnapshot(path, cause.place)
     if (!isAtOnce && change.shape !== null) {
       if (truncates) yield this.truncation(path, change.shape, cause)
-      return rereads.order(path)
+      rereads.order(path)
+      return
     }
     await tell(`reading ${path.join('.')}, because a statement has replaced its rows`)
     // Only rows without a key need the exact position, which MySQL does not tell without a lock.
@@ -101,7 +102,10 @@ export class ReplacedTables {
     if (truncates || (withRows && isKeyless && change.isRepeated))
       yield this.truncation(path, change.shape ?? view.tables[0]?.shape ?? versions.known(path), cause)
     if (!withRows && !(isCovered && snapshotFilter(context.config, events)(change))) return
-    if (!isAtOnce && view.tables[0]?.shape.key.length !== 0) return rereads.order(path)
+    if (!isAtOnce && view.tables[0]?.shape.key.length !== 0) {
+      rereads.order(path)
+      return
+    }
     rereads.cancel(path)
     for await (const rows of tableRows(view.database, path, this.parts)) {
       const source = cause.source(path, 'incremental')

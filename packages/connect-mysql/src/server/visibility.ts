@@ -45,7 +45,9 @@ async function status(database: Database, name: 'file' | 'position'): Promise<st
 /** Called after a commit of this session: waits until all that stands before it in the binlog is visible. Only MySQL can be set to commit in another order. */
 export async function awaitEarlierCommits(database: Database, waiting: Waiting): Promise<void> {
   if (database.isMariaDb) return
-  const { ordered } = await database.one<{ ordered: number }>('SELECT @@GLOBAL.binlog_order_commits AS ordered')
+  const { ordered } = await database.one<{ ordered: number | string }>(
+    'SELECT @@GLOBAL.binlog_order_commits AS ordered',
+  )
   if (Number(ordered) === 0) await awaitCommits(database, waiting)
 }
 

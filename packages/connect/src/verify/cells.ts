@@ -44,7 +44,7 @@ function textMaker(schema: Schema | null): (value: unknown) => string {
     }
   if (schema !== null && isDecimal(schema)) return (value) => withoutLastZeros(String(value))
   return (value) => {
-    if (typeof value !== 'object') return String(value)
+    if (typeof value !== 'object') return String(value as string | number | bigint | boolean)
     return value instanceof Uint8Array ? Buffer.from(value).toString('base64') : anyJson(value)
   }
 }
