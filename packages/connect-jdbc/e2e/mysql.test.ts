@@ -174,4 +174,27 @@ describe.skipIf(!HAS_SERVERS).each(['mysql', 'mariadb'] as const)('%s', (name) =
     const record = keyed('keyless', 1, { schema: struct({ name: TEXT }), value: { name: 'a' } })
     await expect(run.put([record])).rejects.toThrow(/has no primary key or unique index/)
   })
+
+  it('blames no record for a table that it cannot create, or whose trigger has lost its user', async () => {
+    await place.ask('CREATE TABLE orphaned (name TEXT)')
+    await place.ask('CREATE DEFINER = gone TRIGGER orphan BEFORE INSERT ON orphaned FOR EACH ROW SET @seen = 1')
+    const config = { 'connection.url': place.url, 'auto.create': 'true' }
+    await using run = await runSink(jdbcSink, config)
+    const value = { schema: struct({ name: TEXT }), value: { name: 'a' } }
+    await expect(run.put([{ topic: 'orphaned', value }])).rejects.toThrow(/definer/)
+    const key = { schema: struct({ a: TEXT, b: TEXT, c: TEXT, d: TEXT }), value: { a: 'a', b: 'b', c: 'c', d: 'd' } }
+    await using creating = await runSink(jdbcSink, { ...config, 'pk.mode': 'record_key' })
+    await expect(creating.put([{ topic: 'long_key', key, value }])).rejects.toThrow(/long_key.*key was too long/)
+  })
+
+  it('writes into a view whose definition it may not see', async () => {
+    await place.ask('CREATE TABLE behind (name TEXT)')
+    await place.ask('CREATE VIEW facade AS SELECT name FROM behind')
+    await place.ask(`CREATE USER writer IDENTIFIED BY 'writer'`)
+    await place.ask('GRANT SELECT, INSERT ON facade TO writer')
+    const url = `${place.url.replace(/[?].*/, '')}?user=writer&password=writer`
+    await using run = await runSink(jdbcSink, { 'connection.url': url })
+    await run.put([{ topic: 'facade', value: { schema: struct({ name: TEXT }), value: { name: 'a' } } }])
+    expect(await place.ask('SELECT name FROM behind')).toEqual([{ name: 'a' }])
+  })
 })

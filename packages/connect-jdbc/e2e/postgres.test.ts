@@ -3,7 +3,7 @@ import { HAS_SERVERS } from '@millrace/test-servers'
 import { Client } from 'pg'
 import { describe, expect, it } from 'vitest'
 import { jdbcSink, jdbcSource } from '../src/index.ts'
-import { INT32, keyed, struct, TEXT } from '../test/suites/place.ts'
+import { INT32, keyed, sinkWith, struct, TEXT } from '../test/suites/place.ts'
 import { useServer } from './servers.ts'
 
 describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
@@ -164,5 +164,44 @@ describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
     await using run = await runSink(jdbcSink, config)
     const record = keyed('keyless', 1, { schema: struct({ name: TEXT }), value: { name: 'a' } })
     await expect(run.put([record])).rejects.toThrow(/no unique or exclusion constraint/)
+  })
+
+  const upserts = () => ({ 'connection.url': place.url, 'insert.mode': 'upsert', 'pk.mode': 'record_key' })
+
+  it('keeps the collation of a column that it widens, and leaves a domain as it is', async () => {
+    await place.ask(`CREATE DOMAIN positive AS INTEGER CHECK (VALUE > 0);
+      CREATE TABLE collated (id INTEGER PRIMARY KEY, name VARCHAR(3) COLLATE "C", amount positive)`)
+    const schema = struct({ name: TEXT, amount: { type: 'int64' } })
+    await using run = await runSink(jdbcSink, { ...upserts(), 'auto.evolve': 'true' })
+    await run.put([1, 2 ** 40].map((amount, id) => keyed('collated', id, { schema, value: { name: 'long', amount } })))
+    expect(
+      await place.ask('SELECT name, pg_collation_for(name) AS rule, pg_typeof(amount) AS type FROM collated'),
+    ).toEqual([{ name: 'long', rule: '"C"', type: 'positive' }])
+    expect(run.rejected.map(({ record }) => record.offset)).toEqual([1])
+  })
+
+  it('widens a column that somebody else has just widened too little', async () => {
+    await place.ask('CREATE TABLE contested (id INTEGER PRIMARY KEY, name VARCHAR(3), flag BOOLEAN)')
+    const migrations: Promise<unknown>[] = []
+    // The first record is rejected while the sink holds the table, so that the migration comes right after its transaction.
+    const reject = async (): Promise<void> => {
+      if (migrations.push(place.ask('ALTER TABLE contested ALTER name TYPE VARCHAR(4)')) > 1) return
+      await expect.poll(() => place.ask('SELECT 1 FROM pg_locks WHERE NOT granted')).toHaveLength(1)
+    }
+    const schema = struct({ name: TEXT, flag: INT32 })
+    await using run = await runSink(sinkWith({ reject }), { ...upserts(), 'auto.evolve': 'true' })
+    await run.put([
+      keyed('contested', 1, { schema, value: { name: 'a', flag: 2 } }),
+      keyed('contested', 2, { schema, value: { name: 'longer', flag: 1 } }),
+    ])
+    await Promise.all(migrations)
+    expect(await place.ask('SELECT name FROM contested')).toEqual([{ name: 'longer' }])
+  })
+
+  it('blames no record for a table that refuses all changes', async () => {
+    await place.ask('CREATE TABLE published (id INTEGER UNIQUE, name TEXT); CREATE PUBLICATION one FOR TABLE published')
+    await using run = await runSink(jdbcSink, upserts())
+    const record = keyed('published', 1, { schema: struct({ name: TEXT }), value: { name: 'a' } })
+    await expect(run.put([record])).rejects.toThrow(/replica identity/)
   })
 })

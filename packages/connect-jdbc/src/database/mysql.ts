@@ -23,7 +23,14 @@ import {
 } from './database.ts'
 import { creationSql, dependentsSql, hasConstraints, referrersSql, tableIdSql, widerColumn } from './mysql-catalog.ts'
 import { columnOf, type NamedRow, newType, readValue, targetColumn } from './mysql-columns.ts'
-import { CONFLICTS_OF_ROWS, faultOf, NO_SUCH_TABLE, numberOf, OUT_OF_RANGE } from './mysql-errors.ts'
+import {
+  CONFLICTS_OF_ROWS,
+  faultOf,
+  NO_SUCH_TABLE,
+  numberOf,
+  OUT_OF_RANGE,
+  TABLE_ACCESS_DENIED,
+} from './mysql-errors.ts'
 import { countOf, literal, type Statement, statementOf } from './mysql-statements.ts'
 
 /** How long the end of a connection may wait for a statement. */
@@ -160,9 +167,12 @@ class MysqlDatabase implements Database {
   }
 
   async noticesOrder(table: TableName): Promise<boolean> {
-    return (
-      hasConstraints(await this.definitionOf(table)) || (await rowsOf(this.connection, dependentsSql(table))).length > 0
-    )
+    // Who may write into a view, or into some columns, need not have the right to see the definition.
+    const mayNotice = await this.definitionOf(table).then(hasConstraints, (error: unknown) => {
+      if (numberOf(error) !== TABLE_ACCESS_DENIED) throw error
+      return true
+    })
+    return mayNotice || (await rowsOf(this.connection, dependentsSql(table))).length > 0
   }
 
   /** Without the id there is only the second in which the table was created. */

@@ -72,6 +72,12 @@ export const NOTICES_ORDER = `
   AND (relkind NOT IN ('r', 'p') OR relhasrules OR EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid)
     OR (SELECT count(*) FROM pg_index WHERE indrelid = c.oid AND (indisunique OR indisexclusion)) > 1) LIMIT 1`
 
+/** Another type resets the collation of a column. There is no row for a domain, which would lose its constraints and its default. */
+export const COLLATE_CLAUSE = `
+  SELECT coalesce(' COLLATE ' || collnamespace::regnamespace || '.' || quote_ident(collname), '') AS clause
+  FROM pg_attribute JOIN pg_type t ON t.oid = atttypid LEFT JOIN pg_collation c ON c.oid = attcollation
+  WHERE attrelid = to_regclass($1) AND attname = $2 AND typtype <> 'd'`
+
 /** The types without limits. */
 export const WIDEST: Readonly<Record<WiderType['kind'], string>> = {
   integer: 'BIGINT',

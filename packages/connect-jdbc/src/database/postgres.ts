@@ -19,7 +19,7 @@ import {
   withoutRows,
   type Write,
 } from './database.ts'
-import { arraysOf, NOTICES_ORDER, plainText, WIDEST, writeSql } from './postgres-statements.ts'
+import { arraysOf, COLLATE_CLAUSE, NOTICES_ORDER, plainText, WIDEST, writeSql } from './postgres-statements.ts'
 import { newType } from './postgres-types.ts'
 
 /** The kinds of the types in `pg_type`. */
@@ -152,8 +152,10 @@ class PostgresDatabase implements Database {
     await this.client.query(`DELETE FROM ${tableSql(this, table)}`).catch(withoutRows)
   }
 
-  async widenSql(table: TableName, { name, kind }: Column, wider: WiderType): Promise<string> {
-    const type = `${WIDEST[wider.kind]}${kind === 'array' ? '[]' : ''}`
+  async widenSql(table: TableName, { name, kind }: Column, wider: WiderType): Promise<string | null> {
+    const [kept] = (await this.client.query<{ clause: string }>(COLLATE_CLAUSE, [tableSql(this, table), name])).rows
+    if (kept === undefined) return null
+    const type = `${WIDEST[wider.kind]}${kind === 'array' ? '[]' : ''}${kept.clause}`
     return `ALTER TABLE ${tableSql(this, table)} ALTER COLUMN ${this.quote(name)} TYPE ${type}`
   }
 
@@ -228,7 +230,7 @@ function faultOf(error: unknown): Fault {
   const { code = '' } = error
   if (/^(40|55P03)/.test(code)) return 'conflict'
   if (/^(08|53|57|58|25006|25P03)/.test(code)) return 'lost'
-  return /^(28|3D|3F|42501|42P01|42P10)/.test(code) ? 'setup' : 'refused'
+  return /^(28|3D|3F|42501|42P01|42P10|55000|XX001|XX002)/.test(code) ? 'setup' : 'refused'
 }
 
 const TABLE_KINDS: Readonly<Record<string, readonly string[]>> = {

@@ -238,9 +238,11 @@ function writeSql(database: Database, { action, table, columns, keyLength }: Wri
 
 function inputOf(value: SqlValue, { kind }: Column): SQLInputValue {
   if (typeof value === 'boolean') return value ? 1n : 0n
+  // SQLite would store null for NaN, and has no integers beyond 64 bits.
+  if (Number.isNaN(value) || (typeof value === 'bigint' && BigInt.asIntN(64, value) !== value)) return String(value)
   // Node binds a number as a float, which would be stored as 5.0 in a column of text.
-  if (typeof value === 'number' && Number.isInteger(value) && kind !== 'float') return BigInt(value)
-  return value as SQLInputValue
+  const isInteger = typeof value === 'number' && Number.isInteger(value) && Math.abs(value) < 2 ** 63
+  return isInteger && kind !== 'float' ? BigInt(value) : (value as SQLInputValue)
 }
 
 /** What the declared type of a column contains. The first match counts. */

@@ -81,7 +81,8 @@ function exactFit(schema: Schema | null, { kind, size, scale = 0 }: Column): Fit
     const { digits = '', point = 0 } = digitsOf(shortest(value, schema)) ?? {}
     const isSilent = digits !== '' && digits.length - point > scale
     if (!isSilent && (isInRange || holdsAtEdge(value, { kind, size, whole, point }))) return null
-    if (!isSilent && kind === 'integer' && schema?.type !== 'bytes') return { wider: { kind }, isSilent }
+    const isBigint = kind === 'integer' && schema?.type !== 'bytes' && Math.abs(Number(value)) <= 2 ** 63
+    if (!isSilent && isBigint) return { wider: { kind }, isSilent }
     const isRounding = isSilent && isInRange
     const places = Math.max(scale, ofSchema, digits.length - point)
     return { wider: { kind: 'decimal', whole: Math.max(whole, point), scale: places }, isSilent, isRounding }
@@ -90,7 +91,8 @@ function exactFit(schema: Schema | null, { kind, size, scale = 0 }: Column): Fit
 
 /** As floats, the last numbers of a range look like the first beyond it. Integers of 64 bits are left to the database, which knows whether they have a sign. */
 function holdsAtEdge(value: SqlValue, of: { kind: string; size: number; whole: number; point: number }): boolean {
-  return of.kind === 'decimal' ? of.point <= of.whole : of.size === 64 || Number(value) === -(2 ** (of.size - 1))
+  if (of.kind === 'decimal') return of.point <= of.whole
+  return of.size === 64 ? Math.abs(Number(value)) <= 2 ** 64 : Number(value) === -(2 ** (of.size - 1))
 }
 
 /** A `float32` has digits as a double that its source never had. */
@@ -125,8 +127,8 @@ export function isFloat(value: SqlValue, bits: number): boolean {
 
 /** A numeric column of SQLite makes an integer or a float of text, whatever size it declares. */
 function sqliteNumber(value: SqlValue): Misfit | null {
-  if (typeof value !== 'string' || isFloat(value, 64)) return null
-  if (/^-?\d+$/.test(value)) return BigInt.asIntN(64, BigInt(value)) === BigInt(value) ? null : cut(null)
+  if ((typeof value !== 'string' && typeof value !== 'bigint') || isFloat(value, 64)) return null
+  if (/^-?\d+$/.test(String(value))) return BigInt.asIntN(64, BigInt(value)) === BigInt(value) ? null : cut(null)
   return Number.isFinite(Number(value)) ? rounded(null) : cut(null)
 }
 

@@ -199,7 +199,7 @@ export class RecordWriter {
     return mode === 'insert' || steps.some(({ event }) => Object.values(event.row ?? {}).some(isUnavailable))
   }
 
-  /** A change of a table is tried once for a batch. If it has failed or has not helped, the records that need it are refused. */
+  /** A change of a table is tried once for a batch. If it has failed or has not helped, the records that need it are refused. None is to blame for a missing table. */
   private detour(database: Database, { tried }: Batch, { change, message }: NeedsChange): Error {
     const name = changeName(change)
     if (tried.has(name))
@@ -211,7 +211,8 @@ export class RecordWriter {
         // A table that the sink may not widen still takes the other records.
         const fault = this.session.faultOf(error)
         if (fault !== 'refused' && (fault !== 'setup' || change.kind !== 'widen')) throw error
-        return error as Error
+        if (change.kind !== 'create') return error as Error
+        throw new SetupError(`${message} The sink could not create it: ${(error as Error).message}`, { cause: error })
       })
       tried.set(name, failure ?? null)
     })
@@ -256,6 +257,7 @@ function isPlaced(step: Step): step is Placed {
 
 function changeName(change: TableChange): string {
   const table = plainName(change.table)
-  if (change.kind === 'widen') return JSON.stringify([table, change.column.name, change.wider])
+  // A column that somebody else has changed meanwhile gets another try.
+  if (change.kind === 'widen') return JSON.stringify([table, change.column, change.wider])
   return JSON.stringify([table, change.kind === 'add' ? change.fields.map(({ name }) => name) : null])
 }

@@ -155,8 +155,7 @@ function simple(value: unknown): SqlValue {
 /** JSON has bytes as Base64. */
 function bytesOfJson(value: unknown): SqlValue {
   if (typeof value !== 'string') return simple(value)
-  if (/^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/.test(value))
-    return Buffer.from(value, 'base64')
+  if (value.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(value)) return Buffer.from(value, 'base64')
   throw new RefusedError('Text without a schema for a column of bytes must be Base64.')
 }
 

@@ -69,6 +69,27 @@ export function describeMigrations(open: () => Promise<Place>): void {
       expect(run.rejected).toEqual([])
     })
 
+    it('stores numbers beyond 64 bits, in a wider column where that is needed', async () => {
+      await ask('CREATE TABLE huge (id INTEGER PRIMARY KEY, amount BIGINT, digits TEXT)')
+      const schema = struct({ amount: { type: 'float64' }, digits: { type: 'int64' } })
+      await using run = await start({ 'auto.evolve': 'true' })
+      await run.put([keyed('huge', 1, { schema, value: { amount: 1e20, digits: 1 } })])
+      await run.put([keyed('huge', 2, { schema: null, value: { digits: 2n ** 64n - 1n } })])
+      expect(await place.ask('SELECT amount, digits FROM huge ORDER BY id')).toEqual([
+        { amount: String(1e20), digits: '1' },
+        { amount: null, digits: '18446744073709551615' },
+      ])
+    })
+
+    it('never makes null of NaN', async () => {
+      await ask('CREATE TABLE measured (id INTEGER PRIMARY KEY, total DOUBLE PRECISION)')
+      await using run = await start()
+      await run.put([keyed('measured', 1, { schema: struct({ total: { type: 'float64' } }), value: { total: NaN } })])
+      expect(await place.ask('SELECT total FROM measured')).toEqual(
+        /mysql|mariadb/.test(place.url) ? [] : [{ total: 'NaN' }],
+      )
+    })
+
     it('writes by the table as it is after a migration that it has waited for', async (test) => {
       test.skip(!place.url.includes('postgres'), 'only PostgreSQL lets a migration wait within a transaction')
       await narrow('awaited')
