@@ -197,4 +197,19 @@ describe.skipIf(!HAS_SERVERS).each(['mysql', 'mariadb'] as const)('%s', (name) =
     await run.put([{ topic: 'facade', value: { schema: struct({ name: TEXT }), value: { name: 'a' } } }])
     expect(await place.ask('SELECT name FROM behind')).toEqual([{ name: 'a' }])
   })
+
+  it('gives more places to a decimal that it has created, unless a row needs all digits before the point', async () => {
+    const config = { 'connection.url': place.url, 'auto.create': 'true', 'auto.evolve': 'true' }
+    const record = (price: string) => {
+      const parameters = { scale: String(price.split('.')[1]?.length) }
+      const schema = struct({ price: { type: 'bytes', name: DECIMAL, parameters } })
+      return { topic: 'rescaled', value: { schema, value: { price } } }
+    }
+    const prices = ['1.25', '1.2345', `${'9'.repeat(61)}.0000`, '2.000001']
+    await using run = await runSink(jdbcSink, config)
+    for (const price of prices) await run.put([record(price)])
+    const rows = await place.ask('SELECT price FROM rescaled ORDER BY price')
+    expect(rows.map(({ price }) => price)).toEqual(['1.2345', '1.2500', '2.0000', prices[2]])
+    expect(run.told.statuses[0]).toContain('rounds values of rescaled.price.')
+  })
 })

@@ -3,7 +3,7 @@ import type { Column, SqlValue, WiderType } from '../database/database.ts'
 
 /** Why a column cannot hold a value. */
 export interface Misfit {
-  /** The type that holds this value and all that the column may have now; null if there is none. */
+  /** The type that holds this value; null if there is none. The database refuses it if a row that it has would not fit. */
   readonly wider: WiderType | null
   /** The database would round or cut the value without an error. It refuses other values itself. */
   readonly isSilent: boolean
@@ -85,7 +85,7 @@ function exactFit(schema: Schema | null, { kind, size, scale = 0 }: Column): Fit
     if (!isSilent && isBigint) return { wider: { kind }, isSilent }
     const isRounding = isSilent && isInRange
     const places = Math.max(scale, ofSchema, digits.length - point)
-    return { wider: { kind: 'decimal', whole: Math.max(whole, point), scale: places }, isSilent, isRounding }
+    return { wider: { kind: 'decimal', whole: point, scale: places }, isSilent, isRounding }
   }
 }
 
