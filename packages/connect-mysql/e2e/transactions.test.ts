@@ -81,6 +81,18 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect(idsOf(await run.take(7))).toEqual([0, 1, 2, 3, 4, 12, 13])
   })
 
+  it.runIf(flavour === 'mariadb')('delivers a transaction of very many statements and savepoints', async () => {
+    await database.empty('many')
+    await database.run('CREATE TABLE many.t (id int PRIMARY KEY)', 'CREATE TABLE many.other (id int PRIMARY KEY)')
+    await using run = await database.source('many', { 'snapshot.mode': 'no_data', 'table.include.list': 'many.t' })
+    await expect.poll(() => run.told.statuses[0]).toMatch(/^reading changes/)
+    const step = `INSERT INTO many.other VALUES (n);
+      EXECUTE IMMEDIATE concat('SAVEPOINT s', n); EXECUTE IMMEDIATE concat('RELEASE SAVEPOINT s', n);`
+    const insert = (id: number): string => `INSERT INTO many.t VALUES (${id})`
+    await database.run('USE many', 'BEGIN', insert(1), `FOR n IN 1..50000 DO ${step} END FOR`, insert(2), 'COMMIT')
+    expect(idsOf(await run.take(2))).toEqual([1, 2])
+  })
+
   it.runIf(flavour === 'mariadb')('lets the server wait for longer than its net_write_timeout', async () => {
     await database.empty('slow')
     await database.run('CREATE TABLE slow.t (id int PRIMARY KEY, note text)', 'SET GLOBAL net_write_timeout = 1')

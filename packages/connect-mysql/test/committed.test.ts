@@ -65,3 +65,15 @@ it('reads a large transaction ahead once, and hands it over as it comes', async 
   const events = log('BEGIN', 1, 'COMMIT', 'BEGIN', 600, 'SAVEPOINT `a`', 700, 'ROLLBACK TO `a`', 800, 'COMMIT')
   expect(await remaining(events)).toEqual({ sizes: [1, 600, 800], again: [130], count: 10 })
 })
+
+it('does not hold a transaction of very many small statements', async () => {
+  const [begin, row, commit] = log('BEGIN', 1, 'COMMIT') as [BinlogEvent, BinlogEvent, BinlogEvent]
+  const events = [begin, ...Array.from({ length: 200_000 }, () => row), commit]
+  let reads = 0
+  async function* all() {
+    reads++
+    yield events
+  }
+  const batches = await Array.fromAsync(committed(all(), { isMariaDb: true, file: 'binlog.1', readAgain: all }))
+  expect({ reads, count: batches.flat().length }).toEqual({ reads: 2, count: events.length })
+})

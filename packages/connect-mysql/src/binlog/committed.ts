@@ -13,6 +13,8 @@ export interface CommittedOptions {
 }
 
 const MOST_BYTES = 32 << 20
+/** An event takes far more memory than a small row in it. These also fit into the arguments of a call. */
+const MOST_EVENTS = 50_000
 const OTHER: EventData = Object.freeze({ kind: 'other' })
 
 /**
@@ -40,7 +42,7 @@ export async function* committed(
         continue
       }
       transaction.add(event)
-      if (transaction.bytes > mostBytes) await transaction.lookAhead(readAgain)
+      if (transaction.bytes > mostBytes || transaction.held > MOST_EVENTS) await transaction.lookAhead(readAgain)
       if (transaction.isKnown) ready.push(...transaction.release())
       if (transaction.isDone) transaction = null
     }
@@ -71,6 +73,11 @@ class Transaction {
 
   get isDone(): boolean {
     return this.own.isDone
+  }
+
+  /** How many events wait for the end. */
+  get held(): number {
+    return this.events.length
   }
 
   get isKnown(): boolean {
@@ -109,7 +116,8 @@ class Transaction {
 class Outcome {
   isDone = false
   private rows = 0
-  private savepoints: { readonly name: string; readonly rows: number }[] = []
+  /** The rows before each savepoint. The binlog does not tell of their release, and frameworks give each one a new name. */
+  private readonly savepoints = new Map<string, number>()
   private readonly undone: { readonly from: number; readonly to: number }[] = []
 
   add(data: EventData): void {
@@ -131,13 +139,8 @@ class Outcome {
     // The server writes these statements itself, with the name in backticks.
     const [, statement = '', name = ''] = /^(savepoint|rollback to)\s+(?:savepoint\s+)?(.+)$/is.exec(sql) ?? []
     if (statement === '') return
-    const at = this.savepoints.findIndex((one) => one.name.toLowerCase() === name.toLowerCase())
-    if (/^savepoint$/i.test(statement)) {
-      if (at >= 0) this.savepoints.splice(at, 1)
-      this.savepoints.push({ name, rows: this.rows })
-    } else if (at >= 0) {
-      this.undone.push({ from: this.savepoints[at]?.rows ?? 0, to: this.rows })
-      this.savepoints = this.savepoints.slice(0, at + 1)
-    }
+    const from = this.savepoints.get(name.toLowerCase())
+    if (/^savepoint$/i.test(statement)) this.savepoints.set(name.toLowerCase(), this.rows)
+    else if (from !== undefined) this.undone.push({ from, to: this.rows })
   }
 }
