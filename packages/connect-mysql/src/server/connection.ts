@@ -65,7 +65,9 @@ export class Database implements AsyncDisposable {
   }
 
   static async connect(config: MySqlConfig, properties: Readonly<Record<string, string>>): Promise<Database> {
-    const connection = await connected(config, properties)
+    const connection = await connected(config, properties).catch((error: unknown) => {
+      throw asLostConnection(error)
+    })
     // An error without a listener would end the process. Queries and streams get the error of their connection themselves.
     ;(connection as unknown as NodeJS.EventEmitter).on('error', () => undefined)
     try {
@@ -195,7 +197,7 @@ async function connected(config: MySqlConfig, properties: Readonly<Record<string
   } catch (error) {
     const isWithout = (error as { readonly code?: string }).code === 'HANDSHAKE_NO_SSL_SUPPORT'
     if (isWithout && config['database.ssl.mode'] === 'preferred') return createConnection(options)
-    throw asLostConnection(error)
+    throw error
   }
 }
 

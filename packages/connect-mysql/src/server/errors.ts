@@ -12,12 +12,18 @@ const LOST = new Set([
   'ETIMEDOUT',
   'ERR_STREAM_PREMATURE_CLOSE',
   'ER_CON_COUNT_ERROR',
+  'ER_TOO_MANY_USER_CONNECTIONS',
+  'ER_USER_LIMIT_REACHED',
   'ER_SERVER_SHUTDOWN',
-  'ER_CONNECTION_KILLED',
+  'ER_SESSION_WAS_KILLED',
   'ER_QUERY_INTERRUPTED',
   'ER_NET_READ_ERROR',
   'ER_NET_WRITE_INTERRUPTED',
 ])
+/** The driver has no name for this error of MariaDB. */
+const CONNECTION_KILLED = 1927
+/** The driver gives all errors of a TLS handshake one code, those of certificates, too. */
+const BROKEN_HANDSHAKE = /socket disconnected|ECONNRESET|EPIPE|ETIMEDOUT/
 
 /** The name that the server gives an error; empty for others. */
 export function codeOf(error: unknown): string {
@@ -26,8 +32,9 @@ export function codeOf(error: unknown): string {
 
 /** Whether the connection has failed, and not what it was used for. */
 function isLost(error: unknown): boolean {
-  const { code = '', message = '' } = (error ?? {}) as { readonly code?: string; readonly message?: string }
-  return LOST.has(code) || message.includes('closed state')
+  const { errno, message = '' } = (error ?? {}) as { readonly errno?: number; readonly message?: string }
+  if (codeOf(error) === 'HANDSHAKE_SSL_ERROR') return BROKEN_HANDSHAKE.test(message)
+  return LOST.has(codeOf(error)) || errno === CONNECTION_KILLED || message.includes('closed state')
 }
 
 /** The server is away for now. The task tries again. */
