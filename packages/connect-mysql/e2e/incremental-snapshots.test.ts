@@ -209,6 +209,22 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     },
   )
 
+  it('lets the changes go on while the table of a signal is locked', async () => {
+    await database.empty('locked')
+    const tables = [SIGNALS, 't (id int PRIMARY KEY)', 'u (id int PRIMARY KEY)']
+    await database.run('USE locked', ...tables.map((table) => `CREATE TABLE ${table}`), 'INSERT INTO t VALUES (1)')
+    await using run = await start('locked')
+    const other = await database.connect()
+    using _ = { [Symbol.dispose]: () => other.destroy() }
+    await other.query('LOCK TABLES locked.t WRITE')
+    await order('locked', ['locked.t'])
+    await run.take(1)
+    await database.run('INSERT INTO locked.u VALUES (2)')
+    expect(idsOf(await take(run, 1))).toEqual([2])
+    await other.query('UNLOCK TABLES')
+    expect(idsOf(await take(run, 1))).toEqual([1])
+  })
+
   it('runs a statement with each heartbeat', async () => {
     await database.empty('beating')
     await database.run('CREATE TABLE beating.beats (id int AUTO_INCREMENT PRIMARY KEY)')

@@ -215,7 +215,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     const { isMariaDb } = database
     const binlog = dump(await this.connect(), { file: start.file, position: start.pos, gtids }, options)
     const batches = committed(binlog, { isMariaDb, file: start.file, readAgain })
-    for await (const batch of withTicks(batches, () => rereads.waitMs)) {
+    for await (const batch of withTicks(batches, () => rereads.waitMs ?? (chunks && chunkWaitMs(reader)))) {
       const { heartbeats } = reader
       for await (const items of reader.read(batch)) {
         this.position = reader.reached.position
@@ -263,6 +263,11 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
       start,
     )
   }
+}
+
+/** How long the next chunk that a signal has ordered must wait, as for a locked table; null if none is due. */
+function chunkWaitMs({ snapshot }: ChangeReader): number | null {
+  return snapshot.request === null ? null : Math.max(0, snapshot.notBefore - performance.now())
 }
 
 /** The position at the beginning of the transaction that was read in part. */

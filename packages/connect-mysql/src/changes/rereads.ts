@@ -5,7 +5,7 @@ import { isReached } from '../binlog/position.ts'
 import type { Database } from '../server/connection.ts'
 import { loggedEnd } from '../server/server-state.ts'
 import { seesAllLogged } from '../server/visibility.ts'
-import { MySqlChunks } from '../snapshot/chunk-source.ts'
+import { LOCK_SECONDS, MySqlChunks } from '../snapshot/chunk-source.ts'
 import type { RowsParts } from '../snapshot/table-rows.ts'
 import type { Path } from '../statements/statement.ts'
 import { holdTable } from '../tables/catalog.ts'
@@ -21,8 +21,6 @@ const FIELD = 'replaced_tables'
 const SETTLE_MS = 500
 const RETRY_MS = 3_000
 const STATUS_MS = 1_000
-/** All changes wait while a chunk waits for its table. */
-const LOCK_SECONDS = 1
 
 /** The fields of an offset that `Rereads` has written. */
 export function rereadsIn(offset: SourceMap): SourceMap {

@@ -9,10 +9,12 @@ import {
   overriddenRows,
   type RowKey,
   type Signal,
+  TableLocked,
 } from '@millrace/change-events'
 import type { SourceContext } from '@millrace/connect'
 import type { MySqlConfig } from '../config.ts'
 import type { Cell, Database } from '../server/connection.ts'
+import { codeOf } from '../server/errors.ts'
 import { awaitEarlierCommits } from '../server/visibility.ts'
 import { type CapturedTable, capturedTable, rowOf } from '../tables/captured-table.ts'
 import { holdTable, orderOf, quotedName, readTables } from '../tables/catalog.ts'
@@ -26,6 +28,9 @@ export interface ChunkParts {
   /** Whether `snapshot.select.statement.overrides` applies. */
   readonly withOverrides?: boolean
 }
+
+/** All changes wait while a chunk waits for its table. */
+export const LOCK_SECONDS = 1
 
 /** Writes the signals of incremental snapshots, and reads their rows. */
 export class MySqlChunks implements ChunkSource {
@@ -57,12 +62,16 @@ export class MySqlChunks implements ChunkSource {
   /** The table cannot be altered or swapped between the look at its columns and that at its rows. */
   async readChunk(request: ChunkRequest): Promise<Chunk | null> {
     const { database } = this.parts
+    await database.run(`SET @millrace_wait = @@lock_wait_timeout, lock_wait_timeout = ${LOCK_SECONDS}`)
     await database.run('START TRANSACTION')
     try {
       await holdTable(database, pathIn(request.table.name))
       return await this.heldChunk(request)
+    } catch (error) {
+      throw codeOf(error) === 'ER_LOCK_WAIT_TIMEOUT' ? new TableLocked((error as Error).message) : error
     } finally {
       await database.run('COMMIT')
+      await database.run('SET lock_wait_timeout = @millrace_wait')
     }
   }
 
