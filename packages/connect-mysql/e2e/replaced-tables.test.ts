@@ -308,6 +308,26 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
     expect([...stateOf(records).values()]).toEqual(await sql('SELECT * FROM t'))
   })
 
+  it('fails if a table is swapped in during a snapshot of initial_only, and has its rows after a restart', async () => {
+    const many = Array.from({ length: 4_000 }, (_, id) => `(${id}, repeat('x', 100))`).join()
+    await create(
+      'CREATE TABLE u (id int PRIMARY KEY, note text)',
+      `INSERT INTO u VALUES ${many}`,
+      'CREATE TABLE copy LIKE t',
+    )
+    const settings = { 'table.include.list': 'shop.u,shop.t', 'snapshot.mode': 'initial_only' }
+    const first = await source([], settings)
+    await first.take(1)
+    await sql('INSERT INTO copy SELECT * FROM t', ...SWAP)
+    await expect(first.take(4_001)).rejects.toThrow('replaced while it ran: shop.t.')
+    await first.commit()
+    await using run = await source(first.offsets, settings)
+    await run.take(1)
+    await sql('INSERT INTO marks VALUES (0)')
+    expect(words((await run.take(4_000)).slice(-1))).toBe('r1')
+    await expect.poll(() => run.told.statuses[0]).toBe('the snapshot is done')
+  })
+
   it(`gives the table after any migrations and restarts (seed ${SEED})`, async () => {
     const draw = drawOf(SEED)
     await create()

@@ -3,7 +3,7 @@ import { ChangeEvents, progressIn, readNextChunk, runHeartbeatQuery, type Source
 import { pause, type SourceContext, type SourceMap, type SourceRemoval, type SourceTask } from '@millrace/connect'
 import type { Charsets } from './binlog/charsets.ts'
 import { committed, type ReadAgain } from './binlog/committed.ts'
-import { dump } from './binlog/dump.ts'
+import { dump, type DumpOptions } from './binlog/dump.ts'
 import type { BinlogEvent } from './binlog/events.ts'
 import { type BinlogPosition, gtidSet, isWithinSnapshot, positionOf, startOf } from './binlog/position.ts'
 import { withTicks } from './binlog/ticks.ts'
@@ -32,7 +32,6 @@ type Context = SourceContext<MySqlConfig>
 interface Reading {
   readonly charsets: Charsets
   readonly start: BinlogPosition
-  readonly readAgain: ReadAgain
   readonly rereads: Rereads
   readonly tell: (activity: string | null) => Promise<void>
 }
@@ -60,6 +59,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
   private progress: SourceMap = {}
   private items: Items | null = null
   private readonly open = new Set<Database>()
+  private readonly readAgain: ReadAgain = (file, position) => this.dumpFrom(file, position)
 
   constructor(connector: ConnectorName) {
     this.connector = connector
@@ -107,6 +107,10 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     this.open.add(database)
     if (this.context.signal.aborted) this.close()
     return database
+  }
+
+  private async *dumpFrom(file: string, position: number): AsyncGenerator<readonly BinlogEvent[]> {
+    yield* dump(await this.connect(), { file, position, gtids: null }, dumpOptions(this.context.config, null))
   }
 
   private async *read(): Items {
@@ -167,9 +171,9 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     const versions = this.versions as TableVersions
     await pause(context.config['snapshot.delay.ms'], { signal: context.signal })
     context.signal.throwIfAborted()
-    const { since } = this
+    const { since, readAgain } = this
     const schemaChanges = this.schemaChanges()
-    const parts = { ...this.rowsParts(), source, schemaChanges, versions, partition, includes, since }
+    const parts = { ...this.rowsParts(), source, schemaChanges, versions, partition, includes, since, readAgain }
     const snapshot = new Snapshot(parts)
     try {
       yield* snapshot.read(options)
@@ -188,12 +192,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     const { config } = context
     const start = this.position as BinlogPosition
     const gtids = start.gtids && (await usesGtids(database)) ? gtidSet(start.gtids, database.isMariaDb) : null
-    const randomId = (): number => randomInt(FIRST_RANDOM_ID, 2 ** 32 - 1)
-    const options = {
-      serverId: config['database.server.id'] ?? randomId(),
-      heartbeatMs: Math.min(config['connect.keep.alive.interval.ms'], config['heartbeat.interval.ms'] || Infinity),
-      withStatements: config['include.query'],
-    }
+    const options = dumpOptions(config, config['database.server.id'])
     const missing = missingTables(config)
     const reading = `reading changes since position ${start.pos} of ${start.file}`
     const rereads = new Rereads({ ...this.rowsParts(), includes: this.includes }, this.progress)
@@ -201,11 +200,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
       const notes = `${rereads.takeStatus()}${await missing.status(namesIn(database))}${this.warnings.status}`
       context.status(`${activity ?? reading}${notes}`)
     }
-    const connect = (): Promise<Database> => this.connect()
-    async function* readAgain(file: string, position: number): AsyncGenerator<readonly BinlogEvent[]> {
-      yield* dump(await connect(), { file, position, gtids: null }, { ...options, serverId: randomId() })
-    }
-    const reader = this.changeReader(database, { charsets, start, readAgain, rereads, tell })
+    const reader = this.changeReader(database, { charsets, start, rereads, tell })
     const chunks = events.signals.path === null ? null : new MySqlChunks({ context, events, database })
     const readRows = async (): Promise<void> => {
       if (chunks !== null) await readNextChunk(reader.snapshot, chunks, context)
@@ -214,7 +209,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     await readRows()
     const { isMariaDb } = database
     const binlog = dump(await this.connect(), { file: start.file, position: start.pos, gtids }, options)
-    const batches = committed(binlog, { isMariaDb, file: start.file, readAgain })
+    const batches = committed(binlog, { isMariaDb, file: start.file, readAgain: this.readAgain })
     for await (const batch of withTicks(batches, () => rereads.waitMs ?? (chunks && chunkWaitMs(reader)))) {
       const { heartbeats } = reader
       for await (const items of reader.read(batch)) {
@@ -253,6 +248,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
       ...this.rowsParts(),
       ...dialect,
       ...reading,
+      readAgain: this.readAgain,
       versions,
       warnings,
       isMissedBySnapshot,
@@ -262,6 +258,14 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
       { ...tables, ...dialect, source, partition, isMariaDb, replaced, rereads, progress, log },
       start,
     )
+  }
+}
+
+function dumpOptions(config: MySqlConfig, serverId: number | null): DumpOptions {
+  return {
+    serverId: serverId ?? randomInt(FIRST_RANDOM_ID, 2 ** 32 - 1),
+    heartbeatMs: Math.min(config['connect.keep.alive.interval.ms'], config['heartbeat.interval.ms'] || Infinity),
+    withStatements: config['include.query'],
   }
 }
 

@@ -74,6 +74,7 @@ it('does not hold a transaction of very many small statements', async () => {
     reads++
     yield events
   }
-  const batches = await Array.fromAsync(committed(all(), { isMariaDb: true, file: 'binlog.1', readAgain: all }))
-  expect({ reads, count: batches.flat().length }).toEqual({ reads: 2, count: events.length })
+  let count = 0
+  for await (const some of committed(all(), { isMariaDb: true, file: 'binlog.1', readAgain: all })) count += some.length
+  expect({ reads, count }).toEqual({ reads: 2, count: events.length })
 })

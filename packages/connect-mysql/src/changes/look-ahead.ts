@@ -13,26 +13,49 @@ export interface Outlook {
   readonly hasNamelessRows: boolean
 }
 
-/** Reads the binlog between two positions of this server on a connection of its own. */
-export async function lookAhead(
-  path: Path,
-  { from, to }: { readonly from: Place; readonly to: Place },
-  { readAgain, ...dialect }: Dialect & { readonly readAgain: ReadAgain },
-): Promise<Outlook> {
+interface Range {
+  readonly from: Place
+  readonly to: Place
+}
+
+export interface LookAheadParts extends Dialect {
+  readonly readAgain: ReadAgain
+}
+
+export async function lookAhead(path: Path, range: Range, parts: LookAheadParts): Promise<Outlook> {
   const outlook = { isChanged: false, hasNamelessRows: false }
-  const here = { file: from.file, pos: from.pos, gtids: null }
-  if (isReached(to, here)) return outlook
-  for await (const events of readAgain(from.file, from.pos)) {
-    for (const { header, data } of events) {
-      if (data.kind === 'rotate') [here.file, here.pos] = [data.file, data.position]
-      else if (header.end > 0) here.pos = header.end
-      if (!isReached(here, to)) return outlook
-      outlook.isChanged ||= changes(data, path, dialect)
-      outlook.hasNamelessRows ||= isNameless(data, path)
-    }
-    if (isReached(to, here)) break
+  for await (const { data } of eventsIn(range, parts)) {
+    outlook.isChanged ||= changes(data, path, parts)
+    outlook.hasNamelessRows ||= isNameless(data, path)
   }
   return outlook
+}
+
+/** The names that get rows of another table in a part of the binlog, each with the position behind its statement. */
+export async function* swapsIn(range: Range, parts: LookAheadParts): AsyncGenerator<readonly [Path, Place]> {
+  for await (const { data, end } of eventsIn(range, parts)) {
+    const statement = data.kind === 'query' ? statementIn(data, parts) : null
+    for (const { kind, path } of statement === null ? [] : effectsOf(statement, () => []))
+      if (kind === 'moved' || kind === 'refilled') yield [path, end]
+  }
+}
+
+/** Reads the binlog between two positions of this server on a connection of its own. */
+async function* eventsIn(
+  { from, to }: Range,
+  { readAgain }: LookAheadParts,
+): AsyncGenerator<{ readonly data: EventData; readonly end: Place }> {
+  let end: Place = { file: from.file, pos: from.pos, gtids: null }
+  if (isReached(to, end)) return
+  for await (const events of readAgain(from.file, from.pos)) {
+    for (const { header, data } of events) {
+      if (data.kind === 'rotate') end = { ...end, file: data.file, pos: data.position }
+      else if (header.end > 0) end = { ...end, pos: header.end }
+      if (!isReached(end, to)) return
+      yield { data, end }
+    }
+    if (isReached(to, end)) return
+  }
 }
 
 function changes(data: EventData, path: Path, dialect: Dialect): boolean {

@@ -1,3 +1,4 @@
+import { isRetriable } from '@millrace/base'
 import {
   asTransaction,
   inSnapshotOrder,
@@ -7,8 +8,10 @@ import {
   type SourceItem,
 } from '@millrace/change-events'
 import type { SourceMap, SourceRecord } from '@millrace/connect'
+import type { ReadAgain } from '../binlog/committed.ts'
 import { type BinlogPosition, isReached, offsetOf } from '../binlog/position.ts'
 import type { Items } from '../changes/change-reader.ts'
+import { swapsIn } from '../changes/look-ahead.ts'
 import type { SchemaChanges } from '../changes/schema-changes.ts'
 import type { Moment, SourceInfo } from '../changes/source-info.ts'
 import type { Database } from '../server/connection.ts'
@@ -28,6 +31,7 @@ export interface SnapshotParts extends RowsParts {
   readonly schemaChanges: SchemaChanges | null
   readonly versions: TableVersions
   readonly partition: SourceMap
+  readonly readAgain: ReadAgain
   readonly includes: (path: Path) => boolean
   /** Where the binlog goes on after a snapshot that was interrupted; null if there was none. */
   readonly since: BinlogPosition | null
@@ -74,6 +78,7 @@ export class Snapshot {
     if (this.parts.schemaChanges !== null)
       yield asTransaction(await this.statements(database, tables, this.parts.schemaChanges))
     if (withRows) yield* this.tables(database, tables.filter(snapshotFilter(context.config, events)))
+    if (context.config['snapshot.mode'] === 'initial_only') await this.refuseMissed()
     yield [{ sourcePartition: partition, sourceOffset, endsTransaction: true }]
     context.log.info({ tables: tables.length, rows: this.marked.count, position: sourceOffset }, 'snapshot done')
   }
@@ -82,6 +87,29 @@ export class Snapshot {
   hasMissed(path: Path, statement: Place): boolean {
     const end = this.ends.get(path.join('.'))
     return end !== undefined && isReached(statement, end) && !isReached(statement, this.seen)
+  }
+
+  /** Where no changes follow, nothing else would notice that rows are missing. */
+  private async refuseMissed(): Promise<void> {
+    const { catalog, context, readAgain } = this.parts
+    const { runsComment, hasSmallNames } = catalog
+    const range = { from: this.seen, to: await loggedEnd(catalog) }
+    const missed = new Set<string>()
+    try {
+      for await (const [path, place] of swapsIn(range, { readAgain, runsComment, hasSmallNames }))
+        if (this.hasMissed(path, place)) missed.add(path.join('.'))
+    } catch (error) {
+      if (isRetriable(error)) throw error
+      const reason = (error as Error).message
+      context.log.warn(
+        { reason },
+        'the binlog cannot be read: a table that was replaced during the snapshot may lack rows',
+      )
+    }
+    if (missed.size === 0) return
+    throw new Error(
+      `The snapshot may lack rows of tables that were replaced while it ran: ${[...missed].join(', ')}. Restart the task, so that it takes the snapshot again.`,
+    )
   }
 
   private async statements(
