@@ -116,6 +116,47 @@ describe.skipIf(!HAS_SERVERS)('the verification of a sink', () => {
     database.exec('UPDATE amounts SET amount = amount - 1')
     expect(await findings(begin(sink))).toEqual([0, 1, 2].map((id) => `changed {"id":${id}} amount`))
   })
+
+  describe('beside a repair of its topic', () => {
+    /** A user has left and registered again, and the connector has heard of neither. */
+    async function staleCopy(table: string): Promise<{ readonly source: string; readonly sink: string }> {
+      const publish = (what: string): string => `ALTER PUBLICATION ${table} SET (publish = '${what}')`
+      for (const name of [table, `${table}_copy`])
+        await scene.sql.query(`CREATE TABLE ${name} (id int PRIMARY KEY, mail text UNIQUE)`)
+      await scene.sql.query(`INSERT INTO ${table} VALUES (1, 'a')`)
+      const [source, sink] = [await scene.capture(table), await scene.copy(table, { 'batch.size': '1' })]
+      expect(await findings(begin(sink))).toEqual([])
+      for (const sql of [
+        publish('truncate'),
+        `UPDATE ${table} SET id = 2`,
+        publish('insert, update, delete, truncate'),
+      ])
+        await scene.sql.query(sql)
+      return { source, sink }
+    }
+
+    it('finds the surplus row removed before its successor comes, although the source restarts', async () => {
+      const { source, sink } = await staleCopy('members')
+      await scene.sql.query(`
+        CREATE FUNCTION held() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_advisory_xact_lock(1); RETURN NEW; END';
+        CREATE TRIGGER held BEFORE INSERT ON signals FOR EACH ROW WHEN (NEW.type = 'remove-keys') EXECUTE FUNCTION held()`)
+      await scene.sql.query('SELECT pg_advisory_lock(1)')
+      const repair = await begin(source, 'repair=true')
+      const waiting = "SELECT 1 FROM pg_locks WHERE locktype = 'advisory' AND NOT granted"
+      await expect.poll(() => scene.sql.query(waiting), { timeout: 60_000 }).toHaveLength(1)
+      await worker.ask('POST', `/connectors/${source}/tasks/0/restart`)
+      await scene.sql.query('SELECT pg_advisory_unlock(1)')
+      expect(await findings(repair)).toEqual([])
+      expect(await findings(begin(sink, 'timeout=10'))).toEqual([])
+    })
+
+    it('gets the same rows from two repairs at once', async () => {
+      const { source, sink } = await staleCopy('guests')
+      const repairs = [1, 2].map(() => findings(begin(source, 'repair=true')))
+      expect(await Promise.all(repairs)).toEqual([[], []])
+      expect(await findings(begin(sink, 'timeout=10'))).toEqual([])
+    })
+  })
 })
 
 describe.skipIf(!HAS_SERVERS)('the verification of a source', () => {
@@ -132,6 +173,26 @@ describe.skipIf(!HAS_SERVERS)('the verification of a source', () => {
     expect(await findings(begin(items))).toEqual([])
     const topics = await scene.client.admin.listTopics()
     expect(topics.map(({ name }) => name)).not.toContain(`${items}.${scene.schema}.orders`)
+  })
+
+  it('leaves out no record behind an open transaction, and none of it counts after an abort', async () => {
+    await scene.sql.query('CREATE TABLE carts (id int PRIMARY KEY); INSERT INTO carts VALUES (1)')
+    const [source, topic] = [await scene.capture('carts', { 'database.server.id': '79' }), scene.topicOf('carts')]
+    const [written, ended] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+    const transaction = scene.client.producer({ transactionalId: 'lost' }).transaction(async (tx) => {
+      await tx.send({ topic, key: '{"id":1}', value: null })
+      written.resolve()
+      await ended.promise
+    })
+    await written.promise
+    await scene.sql.query('INSERT INTO carts VALUES (2)')
+    await expect.poll(() => scene.client.admin.offsets(topic, 0), { timeout: 60_000 }).toMatchObject({ latest: 3 })
+    const meanwhile = await findings(begin(source, 'timeout=1'))
+    const waiting = await begin(source)
+    ended.reject(new Error('lost'))
+    await expect(transaction).rejects.toThrow('lost')
+    expect(meanwhile).toEqual([expect.stringContaining('A transaction may be open')])
+    expect(await findings(waiting)).toEqual([])
   })
 
   it('ends when its connector gets other settings', async () => {

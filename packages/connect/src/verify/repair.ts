@@ -15,6 +15,8 @@ interface Work {
   places: string[] | null
   bytes: number
   readonly surplus: Set<string>
+  /** Further surplus keys wait for the next attempt. */
+  hasMore: boolean
 }
 
 /** Lets the task of a source correct its topics. Only the task writes, in the order of the database's log, so that no newer change is undone. */
@@ -34,11 +36,12 @@ export class Repair {
   async attempt(): Promise<boolean> {
     const works = await this.collect()
     if (works.size === 0 || !(await this.isDelivered())) return false
-    for (const [name, { places, surplus }] of works) {
+    for (const [name, { places, surplus, hasMore }] of works) {
       const table = this.sides.followed.get(name) as FollowedTable
       this.session.step(`repairing ${name}`)
       if (surplus.size > 0) await this.remove(table, works)
-      if (places?.length !== 0) await table.open.reread(places)
+      // A surplus row may have a unique value of a row that is read again, which a sink would refuse for good.
+      if (surplus.size === 0 && !hasMore && places?.length !== 0) await table.open.reread(places)
       if (!(await this.isDelivered())) break
     }
     return true
@@ -49,10 +52,11 @@ export class Repair {
     let removals = 0
     for await (const suspects of this.comparison.suspects())
       for (const { table, key, place, isOnlyInTopic } of suspects) {
-        if (place === null && !(isOnlyInTopic && removals++ < MOST_REMOVALS)) continue
-        const work = works.get(table) ?? { places: [], bytes: 0, surplus: new Set() }
+        if (place === null && !isOnlyInTopic) continue
+        const work = works.get(table) ?? { places: [], bytes: 0, surplus: new Set(), hasMore: false }
         works.set(table, work)
-        if (place === null) work.surplus.add(key)
+        if (place === null && removals++ >= MOST_REMOVALS) work.hasMore = true
+        else if (place === null) work.surplus.add(key)
         else if (work.places !== null) {
           work.bytes += Buffer.byteLength(place)
           if (work.places.push(place) > MOST_PLACES || work.bytes > MOST_PLACE_BYTES) work.places = null
@@ -63,27 +67,36 @@ export class Repair {
 
   /**
    * A surplus key may have been inserted since it was judged. If that was before the task began to watch, the topic has the record by the time the task has passed
-   * the order. If it was later, the task knows.
+   * the order. If it was later, the task knows. Keys whose removal was lost, as by a restart of the task, stay in `surplus`.
    */
   private async remove({ name, open, format }: FollowedTable, works: ReadonlyMap<string, Work>): Promise<void> {
     const watch: KeyWatch = await open.watch()
     try {
-      if (!(await this.isDelivered())) return
-      await this.comparison.follow((table, key) => {
-        if (key === null) works.get(table)?.surplus.clear()
-        else works.get(table)?.surplus.delete(key)
-      })
+      if (!(await this.dropChanged(works))) return
       const keys: Data[] = []
       for (const key of works.get(name)?.surplus ?? []) {
         const found = await format.sourceKeyOf(key, open)
-        if (found === null)
+        if (found !== null) keys.push(found)
+        else {
+          works.get(name)?.surplus.delete(key)
           this.advice.add(`Some keys of ${name} do not fit its present key. Write tombstones for them.`)
-        else keys.push(found)
+        }
       }
       await watch.remove(keys)
     } finally {
       if (!this.session.signal.aborted) await watch.end()
     }
+    await this.dropChanged(works)
+  }
+
+  /** Waits for the task, and drops the surplus keys that have got a record. Resolves with false if the task has not got there. */
+  private async dropChanged(works: ReadonlyMap<string, Work>): Promise<boolean> {
+    if (!(await this.isDelivered())) return false
+    await this.comparison.follow((table, key) => {
+      if (key === null) works.get(table)?.surplus.clear()
+      else works.get(table)?.surplus.delete(key)
+    })
+    return true
   }
 
   private async isDelivered(): Promise<boolean> {

@@ -39,7 +39,8 @@ export class Topics {
     const late = new AbortController()
     const timer = setTimeout(() => late.abort(), 2 * session.timeoutMs)
     const signal = AbortSignal.any([session.signal, late.signal])
-    const consumer = this.client.consumer({ assign, until: 'end', prefetchBytes: PREFETCH_BYTES, signal })
+    // `until: 'end'` would stop before an open transaction, and the next call begins behind it.
+    const consumer = this.client.consumer({ assign, prefetchBytes: PREFETCH_BYTES, signal })
     try {
       for await (const records of consumer.batches()) {
         session.counts.records += records.length
