@@ -1,3 +1,4 @@
+import type { SourcePosition } from '@millrace/connect'
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { type Flavour, rowsOf, useDatabase } from './databases.ts'
@@ -62,6 +63,44 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
       expect(rowsOf(await second.take(1))).toEqual([{ id: 2, a: 10 }])
     },
   )
+
+  it
+    .runIf(flavour === 'mariadb')
+    .each([
+      ['ALTER TABLE named.t MODIFY a varchar(9) COLLATE uca1400_ai_ci'],
+      ['CREATE OR REPLACE TABLE named.t (a varchar(9)) COLLATE uca1400_ai_ci'],
+      ['SET NAMES latin1', "ALTER TABLE named.t MODIFY a enum('Zoë')"],
+    ])('reads text after %s', async (...statements) => {
+    await database.empty('named')
+    await database.run('CREATE TABLE named.t (a varchar(9))')
+    await using run = await database.source('named', { 'snapshot.mode': 'no_data' })
+    await expect.poll(() => run.told.statuses[0]).toMatch(/^reading changes/)
+    await database.run(...statements, "INSERT INTO named.t VALUES ('Zoë')")
+    expect(rowsOf(await run.take(1))).toEqual([{ a: 'Zoë' }])
+  })
+
+  it.runIf(flavour === 'mariadb')('does not return to the columns of a former binlog', async () => {
+    await database.empty('reset')
+    await database.run(
+      "CREATE TABLE reset.t (id int PRIMARY KEY, a enum('new', 'paid'))",
+      "INSERT INTO reset.t VALUES (1, 'new')",
+    )
+    const session = async (offsets: readonly SourcePosition[], ...statements: readonly string[]) => {
+      await using run = await database.source('reset', { 'snapshot.mode': 'when_needed' }, { offsets })
+      const rows = rowsOf(await run.take(1))
+      await database.run(...statements)
+      await run.take(1)
+      await run.commit()
+      return { rows, offsets: run.offsets }
+    }
+    const first = await session([], 'DELETE FROM reset.t')
+    await database.run("INSERT INTO reset.t VALUES (1, 'new')", 'RESET MASTER', 'CREATE TABLE reset.other (id int)')
+    const labels = "ALTER TABLE reset.t MODIFY a enum('open', 'new', 'paid')"
+    const second = await session(first.offsets, labels, "INSERT INTO reset.t VALUES (2, 'new')")
+    await database.run('SET gtid_seq_no = 100000', "INSERT INTO reset.t VALUES (3, 'new')")
+    const third = await session(second.offsets, "INSERT INTO reset.t VALUES (4, 'new')")
+    expect(third.rows).toEqual([{ id: 3, a: 'new' }])
+  })
 
   // Servers on Windows are set to this by default.
   it('knows a table whose name a statement writes in capitals, with lower_case_table_names=1', async (context) => {

@@ -39,6 +39,9 @@ interface Reading {
 /** Random ids below are those of replicas that people have numbered. */
 const FIRST_RANDOM_ID = 2 ** 30
 
+const WITHOUT_GTIDS =
+  'the server has GTIDs but the offset has none, so the connector cannot follow a failover: reset its offsets to take a new snapshot'
+
 /** Reads all rows once, then the binlog. After an error it goes on where it was. */
 export class MySqlTask implements SourceTask<MySqlConfig> {
   private readonly connector: ConnectorName
@@ -48,6 +51,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
   private source!: SourceInfo
   private includes!: (path: Path) => boolean
   private warnings!: TableWarnings
+  private charsets!: Charsets
   private queries: Database | null = null
   private versions: TableVersions | null = null
   /** Where to go on; null for a snapshot. */
@@ -110,13 +114,18 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
   }
 
   private async *dumpFrom(file: string, position: number): AsyncGenerator<readonly BinlogEvent[]> {
-    yield* dump(await this.connect(), { file, position, gtids: null }, dumpOptions(this.context.config, null))
+    yield* dump(
+      await this.connect(),
+      { file, position, gtids: null },
+      dumpOptions(this.context.config, this.charsets, null),
+    )
   }
 
   private async *read(): Items {
     const { config, log } = this.context
     const database = await this.connect()
     const charsets = await readCharsets(database)
+    this.charsets = charsets
     this.versions ??= new TableVersions({
       charsets,
       includes: this.includes,
@@ -191,8 +200,10 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     const { context, events } = this
     const { config } = context
     const start = this.position as BinlogPosition
-    const gtids = start.gtids && (await usesGtids(database)) ? gtidSet(start.gtids, database.isMariaDb) : null
-    const options = dumpOptions(config, config['database.server.id'])
+    const hasGtids = await usesGtids(database)
+    if (hasGtids && start.gtids === null) context.log.warn({ file: start.file }, WITHOUT_GTIDS)
+    const gtids = start.gtids && hasGtids ? gtidSet(start.gtids, database.isMariaDb) : null
+    const options = dumpOptions(config, charsets, config['database.server.id'])
     const missing = missingTables(config)
     const reading = `reading changes since position ${start.pos} of ${start.file}`
     const rereads = new Rereads({ ...this.rowsParts(), includes: this.includes }, this.progress)
@@ -261,11 +272,12 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
   }
 }
 
-function dumpOptions(config: MySqlConfig, serverId: number | null): DumpOptions {
+function dumpOptions(config: MySqlConfig, charsets: Charsets, serverId: number | null): DumpOptions {
   return {
     serverId: serverId ?? randomInt(FIRST_RANDOM_ID, 2 ** 32 - 1),
     heartbeatMs: Math.min(config['connect.keep.alive.interval.ms'], config['heartbeat.interval.ms'] || Infinity),
     withStatements: config['include.query'],
+    charsets,
   }
 }
 

@@ -144,6 +144,15 @@ describe('a table that is altered', () => {
     expect(after?.key).toEqual(key)
   })
 
+  it.each([
+    ['uuid()', null],
+    ['CURRENT_USER', null],
+    ["_utf8mb4'x'", 'x'],
+  ])('takes no word for the value of DEFAULT %s', (written, value) => {
+    const after = altered(before, `ALTER TABLE t ADD c varchar(40) DEFAULT ${written}`)
+    expect(after?.columns.at(-1)?.default).toBe(value)
+  })
+
   it('has new defaults', () => {
     const after = altered(before, "ALTER TABLE t ALTER b SET DEFAULT 5, ALTER COLUMN a SET DEFAULT 'x'")
     expect(after?.columns.map((one) => one.default)).toEqual([null, 'x', '5'])

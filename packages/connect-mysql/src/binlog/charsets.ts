@@ -69,6 +69,10 @@ export class Charsets {
     return this.server.sizes.get(charset) ?? 1
   }
 
+  has(charset: string): boolean {
+    return this.decodings.has(charset)
+  }
+
   decoding(charset: string): TextDecoding {
     const decoding = this.decodings.get(charset)
     if (decoding === undefined) throw new Error(`Text in the character set ${charset} cannot be read.`)

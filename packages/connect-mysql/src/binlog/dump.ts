@@ -1,5 +1,6 @@
 import type { Database } from '../server/connection.ts'
 import { LostConnection, MissingChanges } from '../server/errors.ts'
+import type { Charsets } from './charsets.ts'
 import { payloadEvents } from './compression.ts'
 import { type BinlogEvent, EventDecoder } from './events.ts'
 import { type GtidSet, MySqlGtidSet } from './gtid-set.ts'
@@ -19,6 +20,7 @@ export interface DumpOptions {
   readonly heartbeatMs: number
   /** MariaDB sends the statements of the rows only to those who ask. */
   readonly withStatements: boolean
+  readonly charsets: Charsets
 }
 
 const DUMP = 0x12
@@ -43,7 +45,7 @@ export async function* dump(
   options: DumpOptions,
 ): AsyncGenerator<readonly BinlogEvent[], void, void> {
   try {
-    const decoder = new EventDecoder(await prepare(database, start, options))
+    const decoder = new EventDecoder(await prepare(database, start, options), options.charsets)
     const socket = database.takeSocket()
     socket.write(commandPacket(commandOf(database, start, options)))
     for await (const batch of packets(socket, 3 * options.heartbeatMs)) yield* unpacked(batch, decoder)

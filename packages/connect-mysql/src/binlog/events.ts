@@ -1,7 +1,9 @@
 import { crc32 } from 'node:zlib'
 import { ByteReader } from './byte-reader.ts'
+import type { Charsets } from './charsets.ts'
 import { inflated } from './compression.ts'
 import { type RowsEvent, readRowsEvent } from './rows.ts'
+import { statementText } from './statement-text.ts'
 import { readTableMap, type TableMap } from './table-map.ts'
 
 /** What every event begins with. */
@@ -64,8 +66,10 @@ const OTHER: EventData = { kind: 'other' }
 export class EventDecoder {
   private hasChecksums: boolean
   private isMariaDb = false
+  private readonly charsets: Charsets | null
 
-  constructor(hasChecksums: boolean) {
+  constructor(hasChecksums: boolean, charsets: Charsets | null = null) {
+    this.charsets = charsets
     this.hasChecksums = hasChecksums
   }
 
@@ -98,12 +102,12 @@ export class EventDecoder {
     const { type } = header
     switch (type) {
       case 2:
-        return readQuery(reader, (rest) => rest.text(rest.left))
+        return readQuery(reader, this.charsets)
       case 165:
-        return readQuery(reader, (rest) => inflated(rest).toString())
+        return readQuery(reader, this.charsets, { isCompressed: true })
       case 18:
         // `LOAD DATA` of a session that logs statements.
-        return readQuery(reader, (rest) => rest.text(rest.left), LOAD_FIELDS_BYTES)
+        return readQuery(reader, this.charsets, { moreBytes: LOAD_FIELDS_BYTES })
       case 4: {
         const position = Number(reader.u64())
         return { kind: 'rotate', position, file: reader.text(reader.left) }
@@ -162,16 +166,21 @@ function readHeader(reader: ByteReader): EventHeader {
   return header
 }
 
-function readQuery(reader: ByteReader, text: (rest: ByteReader) => string, moreBytes = 0): EventData {
+function readQuery(
+  reader: ByteReader,
+  charsets: Charsets | null,
+  { isCompressed = false, moreBytes = 0 } = {},
+): EventData {
   const thread = reader.u32()
   reader.skip(4)
   const nameBytes = reader.u8()
   reader.skip(2)
   const statusBytes = reader.u16()
-  reader.skip(moreBytes + statusBytes)
+  reader.skip(moreBytes)
+  const status = reader.slice(statusBytes)
   const database = reader.text(nameBytes)
   reader.skip(1)
-  const sql = text(reader)
+  const sql = statementText(isCompressed ? inflated(reader) : reader.slice(reader.left), status, charsets)
   if (sql === 'BEGIN') return { kind: 'begin', thread }
   if (sql === 'COMMIT') return { kind: 'commit' }
   return { kind: 'query', thread, database, sql }

@@ -70,6 +70,7 @@ export class Snapshot {
     const position = await this.start(this.parts.catalog)
     this.position = position
     if (position === this.seen) versions.skipStatements()
+    versions.endAt(this.seen)
     const sourceOffset = offsetOf(position, { serverId: 0, seconds: Math.floor(this.moment.micros / SECOND) })
     this.offset = { ...sourceOffset, snapshot: 'INITIAL' }
     for (const { path, shape } of tables) versions.add(path, shape, this.seen)

@@ -134,6 +134,8 @@ export function readDefault(from: Tokens): string | null {
   if (token === null) return null
   const isBits = token.kind === 'word' && /^[bx]$/i.test(token.text) && from.next?.kind === 'text'
   if (isBits) return bytesOf(token.text, from.take()?.text ?? '').toString('latin1')
+  // Before a text, a word is its character set. Otherwise it is a function or column, which MariaDB allows without parentheses.
+  if (token.kind !== 'text' && !/^[\d.]/.test(token.text)) return from.next?.kind === 'text' ? readDefault(from) : null
   return `${isNegative ? '-' : ''}${token.text}`
 }
 

@@ -89,6 +89,18 @@ export class History {
     if (this.tables.delete(name)) this.unsaved.add(name)
   }
 
+  /** Forgets the versions that are not from a position or before it. */
+  forgetAfter(place: Place): void {
+    for (const [name, versions] of this.tables) {
+      const kept = this.until(pathIn(name), place)
+      if (kept.length === 0) this.forget(pathIn(name))
+      else if (kept.length < versions.length) {
+        this.tables.set(name, kept)
+        this.unsaved.add(name)
+      }
+    }
+  }
+
   /** Forgets all but so many of the tables that are not read. */
   keepOthers(most: number): void {
     for (const name of this.others) if (this.others.size > most) this.forget(pathIn(name))

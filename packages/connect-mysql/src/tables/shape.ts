@@ -96,8 +96,10 @@ export function withCharsets(
     // MariaDB keeps JSON as text.
     const isJsonText = mapped?.type === TYPE.blob && parseType(written.type).name === 'json'
     const column = isJsonText ? { ...written, type: 'longtext', charset: 'utf8mb4' } : written
+    // Collations of MariaDB such as `uca1400_ai_ci` do not begin with a character set.
+    const named = [column.charset, shape.charset].find((one) => typeof one === 'string' && charsets.has(one))
     const isKnown = mapped !== undefined && mapped.collation !== null
-    const name = isKnown ? textCharset(mapped, charsets) : (column.charset ?? shape.charset ?? standard)
+    const name = isKnown ? textCharset(mapped, charsets) : (named ?? standard)
     return { ...column, charset: TEXT.test(parseType(column.type).name) ? name : null }
   })
   return { ...shape, columns }

@@ -66,6 +66,11 @@ export class TableVersions {
     this.history.keepOthers(0)
   }
 
+  /** The binlog ends at a position. Versions beyond it are from another server or from before a reset, and would count again when the binlog gets that far. */
+  endAt(place: Place): void {
+    this.history.forgetAfter(place)
+  }
+
   /** Notes that the rows of a table, which were read at `to`, stand for its changes after `from`. */
   cover(path: Path, shape: TableShape | null, { from, to }: { readonly from: Place; readonly to: Place }): void {
     if (isReached(to, from)) return

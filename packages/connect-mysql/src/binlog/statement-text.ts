@@ -1,0 +1,26 @@
+import { isUtf8 } from 'node:buffer'
+import { ByteReader } from './byte-reader.ts'
+import type { Charsets } from './charsets.ts'
+
+const CLIENT_CHARSET = 4
+const CATALOG = 6
+/** The sizes of the other status variables that stand before the character set: flags, SQL mode and auto-increment. */
+const SIZES: Readonly<Record<number, number>> = { 0: 4, 1: 8, 3: 4 }
+
+/** A statement is in the character set of its client, which the status of its event names. Those that the server has written itself are in UTF-8 nevertheless. */
+export function statementText(bytes: Buffer, status: Buffer, charsets: Charsets | null): string {
+  const collation = isUtf8(bytes) ? null : clientCollation(new ByteReader(status))
+  if (collation === null || charsets === null) return bytes.toString('utf8')
+  return charsets.decoding(charsets.nameOf(collation))(bytes)
+}
+
+function clientCollation(status: ByteReader): number | null {
+  while (status.left > 0) {
+    const code = status.u8()
+    if (code === CLIENT_CHARSET) return status.u16()
+    const size = code === CATALOG ? status.u8() : SIZES[code]
+    if (size === undefined) break
+    status.skip(size)
+  }
+  return null
+}
