@@ -2,9 +2,13 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { DatabaseSync, type SQLOutputValue } from 'node:sqlite'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { runSink } from '@millrace/connect'
+import { expect, it } from 'vitest'
+import { jdbcSink } from '../src/index.ts'
 import { describeMigrations } from './suites/migration-suite.ts'
 import { describeOrder } from './suites/order-suite.ts'
 import type { Place } from './suites/place.ts'
+import { describeRepeats } from './suites/repeat-suite.ts'
 import { describeSink } from './suites/sink-suite.ts'
 import { describeSource } from './suites/source-suite.ts'
 
@@ -33,5 +37,21 @@ async function openFile(): Promise<Place> {
 
 describeSink(openFile)
 describeOrder(openFile, 12)
+describeRepeats(openFile)
 describeMigrations(openFile)
 describeSource(openFile)
+
+it('stores the other records once when a trigger undoes the whole transaction', async () => {
+  await using place = await openFile()
+  await place.ask('CREATE TABLE undone (n INTEGER)')
+  await place.ask(
+    "CREATE TRIGGER positive BEFORE INSERT ON undone WHEN new.n < 0 BEGIN SELECT RAISE(ROLLBACK, 'negative'); END",
+  )
+  await using run = await runSink(jdbcSink, { 'connection.url': place.url })
+  await run.put([1, -2, 3, 4, -5, 6].map((n) => ({ topic: 'undone', value: { schema: null, value: { n } } })))
+  expect(run.rejected.map(({ record, error }) => `${record.offset} ${error.message}`)).toEqual([
+    '1 negative',
+    '4 negative',
+  ])
+  expect((await place.ask('SELECT n FROM undone')).map(({ n }) => n)).toEqual(['1', '3', '4', '6'])
+})

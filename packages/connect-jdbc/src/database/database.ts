@@ -220,15 +220,19 @@ export async function inTransaction<T>(database: Database, work: () => Promise<T
   }
 }
 
-/** Runs a part of a transaction, and undoes only this part if it fails. */
+/** The failure of a part, which is the cause, has ended the whole transaction, as `RAISE(ROLLBACK)` does in SQLite. */
+export class UndoneError extends Error {}
+
+/** Runs a part of a transaction, and undoes only this part if it fails. Throws `UndoneError` if that is impossible. */
 export async function inSavepoint(database: Database, work: () => Promise<void>): Promise<void> {
   await database.execute('SAVEPOINT part')
   try {
     await work()
     await database.execute('RELEASE SAVEPOINT part')
   } catch (error) {
-    // Where the whole transaction is undone already, the first error counts.
-    await database.execute('ROLLBACK TO SAVEPOINT part; RELEASE SAVEPOINT part').catch(() => undefined)
+    await database.execute('ROLLBACK TO SAVEPOINT part; RELEASE SAVEPOINT part').catch(() => {
+      throw new UndoneError('The transaction was undone.', { cause: error })
+    })
     throw error
   }
 }

@@ -1,5 +1,12 @@
 import type { SinkRecord } from '@millrace/connect'
-import { type Database, inSavepoint, RefusedError, type SqlValue, type TableName } from '../database/database.ts'
+import {
+  type Database,
+  inSavepoint,
+  RefusedError,
+  type SqlValue,
+  type TableName,
+  UndoneError,
+} from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
 import type { SinkSettings } from './sink-config.ts'
 import { isPartial, keyOf, merged, type Row, TableBatch } from './table-batch.ts'
@@ -14,12 +21,26 @@ export interface Change {
   readonly formers: readonly Row[]
   /** The row had another key, also if that is not known. */
   readonly hasMoved: boolean
+  /** The source may have written it before. */
+  readonly mayRepeat?: boolean
+}
+
+/** The database has refused one of these changes by undoing the whole transaction. */
+export class UndoneByRefusal extends RefusedError {
+  readonly changes: readonly Change[]
+
+  constructor(changes: readonly Change[], cause: Error) {
+    super(cause.message, { cause })
+    this.changes = changes
+  }
 }
 
 export interface WriteRules {
   readonly mode: SinkSettings['mode']
   /** One of the tables notices the order of changes to different rows. */
   readonly isOrdered: boolean
+  /** Refusals undo the whole transaction, so only a change that is tried alone shows who is to blame. */
+  readonly triesSingly: boolean
   readonly isRefusal: (error: unknown) => boolean
   readonly reject: (record: SinkRecord, error: Error) => Promise<void>
 }
@@ -64,7 +85,8 @@ export class ChangeWriter {
    * makes room for it, as when the source has checked a constraint only at the end of a statement.
    */
   async sift(changes: readonly Change[]): Promise<void> {
-    await this.halve(changes)
+    if (this.rules.triesSingly) for (const change of changes) await this.single(change)
+    else await this.halve(changes)
     for (let before = Infinity, isBackwards = true; this.waiting.size < before; isBackwards = !isBackwards) {
       before = this.waiting.size
       const entries = [...this.waiting]
@@ -87,9 +109,14 @@ export class ChangeWriter {
   private async single(given: Change): Promise<void> {
     const change = await this.withWaiting(given)
     const error = await this.tried([change])
-    if (error === null) return
+    if (error === null || (await this.wasInserted(change))) return
     if (this.canWait(change, error)) this.waiting.set(rowName(change, change.row), { change, error })
     else await this.rules.reject(change.record, error)
+  }
+
+  private async wasInserted({ table, operation, row, mayRepeat }: Change): Promise<boolean> {
+    if (mayRepeat !== true || this.rules.mode !== 'insert' || operation !== 'write' || row.keyLength === 0) return false
+    return this.database.has(keyIn(table, row))
   }
 
   /** A value that the table does not take stays wrong, whatever comes later. */
@@ -128,8 +155,10 @@ export class ChangeWriter {
     try {
       await inSavepoint(this.database, () => this.write(changes))
       return null
-    } catch (error) {
+    } catch (failure) {
+      const error = failure instanceof UndoneError ? failure.cause : failure
       if (!this.rules.isRefusal(error)) throw error
+      if (failure instanceof UndoneError) throw new UndoneByRefusal(changes, error as Error)
       return error as Error
     }
   }
@@ -137,17 +166,11 @@ export class ChangeWriter {
   /** Gives the row its new key, as the source did. If there is a row with that key, this has happened before. */
   private async move({ table, operation, row, formers }: Change): Promise<void> {
     const { database } = this
-    const keyed = ({ columns, values, keyLength }: Row) => ({
-      table,
-      keyLength,
-      columns: columns.slice(0, keyLength),
-      rows: [values.slice(0, keyLength) as SqlValue[]] as const,
-    })
-    const key = keyed(row)
+    const key = keyIn(table, row)
     let isRenamed = false
     let isThere = await database.has(key)
     const canRename = operation === 'write' && key.columns.every((one) => !(one.isFixed ?? one.isComputed))
-    for (const former of formers.map(keyed))
+    for (const former of formers.map((one) => keyIn(table, one)))
       if (!isThere && canRename && (await database.has(former))) {
         const rows = [[...former.rows[0], ...key.rows[0]]]
         await database.write({ ...key, action: 'update', columns: [...former.columns, ...key.columns], rows })
@@ -161,6 +184,11 @@ export class ChangeWriter {
 }
 
 export const NO_ROW: Row = { columns: [], values: [], keyLength: 0 }
+
+function keyIn(table: TableName, { columns, values, keyLength }: Row) {
+  const rows = [values.slice(0, keyLength) as SqlValue[]] as const
+  return { table, keyLength, columns: columns.slice(0, keyLength), rows }
+}
 
 function rowName({ table }: Change, row: Row): string {
   return `${plainName(table)}\0${row.keyLength}\0${keyOf(row)}`

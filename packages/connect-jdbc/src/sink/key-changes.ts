@@ -11,6 +11,8 @@ export interface Step {
   readonly event: ChangeEvent
   /** The deletion under the former key. */
   readonly left?: SinkRecord | undefined
+  /** It creates a row, at the same position in the source's log as the change before it. */
+  readonly mayRepeat?: boolean
 }
 
 /** Whether the record deletes a row because it gets another key. */
@@ -23,7 +25,7 @@ export function takesKey({ headers }: SinkRecord): boolean {
   return headers.some(({ key }) => key === '__debezium.oldkey')
 }
 
-/** Joins the records of each key change. `whole` has the partitions that have all records of their topics. */
+/** Joins the records of each key change within a partition. `whole` has the partitions that have all records of their topics. */
 export function joinKeyChanges(steps: readonly Step[], whole: ReadonlySet<TopicPartition>): readonly Step[] {
   const open = new Map<TopicPartition, Step[]>()
   const joined: Step[] = []
@@ -42,15 +44,16 @@ export function joinKeyChanges(steps: readonly Step[], whole: ReadonlySet<TopicP
     else open.set(record.source, leavesKey(record) ? [step] : [])
     joined.push(isPair ? { ...step, left: first.record } : step)
   }
-  return joinAcross(joined.filter((step) => !needless.has(step)))
+  return joined.filter((step) => !needless.has(step))
 }
 
-/** Joins halves from different partitions, unless a record between them concerns one of the two keys. */
-function joinAcross(steps: readonly Step[]): readonly Step[] {
+/** Joins halves from different partitions, unless a record between them concerns one of the two keys. Neither may have been applied before. */
+export function joinAcross(steps: readonly Step[]): readonly Step[] {
   const deletions = Map.groupBy(
     steps.filter(({ record }) => leavesKey(record)),
     ({ event }) => changeName(event),
   )
+  if (deletions.size === 0) return steps
   const needless = new Set<Step>()
   const joined = steps.map((step, at) => {
     const { record, event, left } = step

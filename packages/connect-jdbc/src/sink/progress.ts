@@ -1,11 +1,11 @@
 // Records come again after a crash of the sink or of the source. On a table that is further than they are, some do harm that later records do not repair: a
 // deletion cascades to newer rows, a large value is gone, a constraint refuses. So the transaction that writes such a table also notes how far it has come.
-import { type Schema, type SinkContext, STRING, type TopicPartition } from '@millrace/connect'
+import { type Schema, type SinkContext, type SinkRecord, STRING, type TopicPartition } from '@millrace/connect'
 import { type Column, type Database, type TableName, tableSql } from '../database/database.ts'
 import type { Session } from '../database/session.ts'
 import { plainName } from '../database/table-name.ts'
 import type { Step } from './key-changes.ts'
-import { advanced, isBefore, type LogPosition, positionOf } from './source-position.ts'
+import { advanced, isBefore, isSamePosition, type LogPosition, positionOf } from './source-position.ts'
 
 /** What is stored of a partition. */
 interface Applied {
@@ -27,7 +27,8 @@ interface Noted {
   readonly committed: number
 }
 
-export type Notes = ReadonlyMap<TopicPartition, Noted>
+/** What a transaction notes, with the offset of its last record in each partition. */
+export type Notes = ReadonlyMap<TopicPartition, Noted & { readonly offset: number }>
 
 const INT64: Schema = { type: 'int64' }
 const COLUMNS = { connector: STRING, topic: STRING, topic_partition: INT64, committed_offset: INT64, applied: STRING }
@@ -45,6 +46,8 @@ export class Progress {
   private readonly topicIds = new WeakMap<TopicPartition, string>()
   private readonly noted = new Map<string, TopicPartition>()
   private readonly unsaved = new Map<TopicPartition, number>()
+  /** The last offsets that this task has stored itself. They go back only when the partition is truncated. */
+  private readonly reached = new WeakMap<TopicPartition, number>()
 
   constructor(table: TableName, session: Session, context: SinkContext<unknown>) {
     this.table = table
@@ -96,18 +99,17 @@ export class Progress {
 
   /** Leaves out the steps that were applied before, and notes the others in the open transaction. */
   async advance(database: Database, steps: readonly Step[]): Promise<{ fresh: readonly Step[]; notes: Notes }> {
-    const notes = new Map<TopicPartition, Noted>()
+    const notes = new Map<TopicPartition, Noted & { readonly offset: number }>()
     if (this.columns === null) return { fresh: steps, notes }
-    const fresh = steps.filter((step) => {
+    const fresh: Step[] = []
+    for (const step of steps) {
       const { source, offset } = step.record
-      const last = notes.get(source) ?? this.known.get(source) ?? NOTHING_NOTED
-      const committed = this.unsaved.get(source) ?? last.committed
-      const isRewound = offset < committed
-      const former = isRewound ? null : last.applied
+      const { applied: former, committed } = this.noteBefore(step.record, notes)
       const { applied, isRepeat } = after(former ?? { ...BEGINNING, topicId: this.topicIds.get(source) ?? '' }, step)
-      notes.set(source, { applied, committed: isRewound ? 0 : committed })
-      return !isRepeat
-    })
+      notes.set(source, { applied, committed, offset })
+      const mayRepeat = step.event.before === null && isSamePosition(applied.position, former?.position ?? null)
+      if (!isRepeat) fresh.push(mayRepeat ? { ...step, mayRepeat } : step)
+    }
     const rows = Array.from(notes, ([source, one]) => [
       ...this.keyOf(source),
       one.committed,
@@ -121,6 +123,7 @@ export class Progress {
   confirm(notes: Notes): void {
     for (const [source, note] of notes) {
       this.known.set(source, note)
+      this.reached.set(source, note.offset)
       this.noted.set(`${source.topic} ${source.partition}`, source)
       this.hurry(source)
     }
@@ -153,6 +156,31 @@ export class Progress {
     }
   }
 
+  /** What is still true of a note when a record comes: offsets may have gone back by a truncation of the partition, or by a reset. */
+  private noteBefore({ source, offset }: SinkRecord, notes: Notes): Noted {
+    const { applied, committed: saved } = notes.get(source) ?? this.known.get(source) ?? NOTHING_NOTED
+    if (offset <= (notes.get(source)?.offset ?? this.reached.get(source) ?? -1)) {
+      this.unsaved.delete(source)
+      return { applied: applied && { ...applied, next: 0 }, committed: 0 }
+    }
+    const committed = this.unsaved.get(source) ?? saved
+    return offset < committed ? NOTHING_NOTED : { applied, committed }
+  }
+
+  /**
+   * A commit may still be under way: that of a task that has stood still, or one whose connection was lost. Its transaction has locked the note, so a write
+   * waits for it. A query would not, and cannot lock a row that is being inserted.
+   */
+  private async awaitWriters(database: Database, columns: readonly Column[], source: TopicPartition): Promise<void> {
+    const rows = [[...this.keyOf(source), 0, '']]
+    await database.execute(database.begin)
+    try {
+      await database.write({ action: 'upsert', table: this.table, columns, keyLength: KEY_LENGTH, rows })
+    } finally {
+      await database.execute('ROLLBACK').catch(() => undefined)
+    }
+  }
+
   private keyOf({ topic, partition }: TopicPartition): readonly (string | number)[] {
     return [this.context.connector, topic, partition]
   }
@@ -160,6 +188,7 @@ export class Progress {
   private async read(database: Database, source: TopicPartition): Promise<Noted> {
     const { columns } = this
     if (columns === null) return NOTHING_NOTED
+    await this.awaitWriters(database, columns, source)
     const isOwn = this.keyOf(source).map((value, at) => {
       const column = columns[at] as Column
       return `${column.name} = ${database.defaultSql(value, column)}`

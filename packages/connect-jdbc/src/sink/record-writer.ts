@@ -3,8 +3,8 @@ import { type Database, inTransaction, RefusedError, SetupError, type TableName 
 import type { Session } from '../database/session.ts'
 import { plainName } from '../database/table-name.ts'
 import { type ChangeEvent, changeEvent } from './change-event.ts'
-import { type Change, ChangeWriter } from './change-writer.ts'
-import { joinKeyChanges, leavesKey, type Step } from './key-changes.ts'
+import { type Change, ChangeWriter, UndoneByRefusal } from './change-writer.ts'
+import { joinAcross, joinKeyChanges, leavesKey, type Step } from './key-changes.ts'
 import { type Layout, Layouts } from './layout.ts'
 import type { Notes, Progress } from './progress.ts'
 import { RoundedColumns } from './rounded-columns.ts'
@@ -28,6 +28,8 @@ interface Batch {
   readonly tried: Map<string, Error | null>
   /** The database has refused a record. */
   isSuspect: boolean
+  /** A refusal has undone the whole transaction. */
+  triesSingly: boolean
 }
 
 export interface WriterParts {
@@ -86,7 +88,7 @@ export class RecordWriter {
       if (!steps.some(isPlaced)) return
       const sources = [...new Set(steps.map(({ record }) => record.source))]
       await this.progress?.identify(sources)
-      const batch = { steps, sources, tried: new Map(), isSuspect: false }
+      const batch = { steps, sources, tried: new Map(), isSuspect: false, triesSingly: false }
       await this.retried((database) => this.attempt(database, batch))
     } catch (error) {
       throw error instanceof Interruption ? error.cause : error
@@ -144,9 +146,15 @@ export class RecordWriter {
       } catch (error) {
         this.progress?.forget()
         if (error instanceof Detour) await error.step()
+        else if (error instanceof UndoneByRefusal) await this.blame(batch, error)
         else if (this.session.faultOf(error) === 'refused' && !batch.isSuspect) batch.isSuspect = true
         else throw error
       }
+  }
+
+  private async blame(batch: Batch, { changes: [first, other], cause }: UndoneByRefusal): Promise<void> {
+    batch.triesSingly = true
+    if (first !== undefined && other === undefined) await this.reject(first.record, cause as Error)
   }
 
   private async write(database: Database, batch: Batch, isNoted: boolean): Promise<Notes> {
@@ -155,7 +163,7 @@ export class RecordWriter {
     if (progress?.isMissing === true) throw new Detour(() => progress.create(database))
     const { fresh = batch.steps, notes = new Map() } = (await progress?.advance(database, batch.steps)) ?? {}
     const changes: Change[] = []
-    for (const step of fresh)
+    for (const step of this.settings.deletes ? joinAcross(fresh) : fresh)
       try {
         if (!isPlaced(step) || this.rejected.has(step.record)) continue
         const change = targets.get(step.table)?.changeOf(step, step.layout) ?? null
@@ -166,6 +174,7 @@ export class RecordWriter {
     const writer = new ChangeWriter(database, {
       mode: this.settings.mode,
       isOrdered,
+      triesSingly: batch.triesSingly,
       isRefusal: (error) => this.session.faultOf(error) === 'refused',
       reject: (record, error) => this.reject(record, error),
     })

@@ -45,9 +45,19 @@ function inBinlog({ file, pos, gtid, server_id: server }: Fields): Omit<LogPosit
   }
 }
 
-/** Where a partition stands after a change that is no repetition. It keeps the greatest time so far. */
+/** How far a clock may be ahead before its times are taken for wrong. */
+const SKEW_MS = 60_000
+
+/** Where a partition stands after a change that is no repetition. It keeps the greatest time so far, but none from a clock that was ahead and has been set back. */
 export function advanced(found: LogPosition | null, last: LogPosition | null): LogPosition | null {
-  return found === null ? null : { ...found, ms: Math.max(found.ms, last?.ms ?? 0) }
+  if (found === null || last === null || last.ms > Math.max(found.ms, Date.now()) + SKEW_MS) return found
+  return { ...found, ms: Math.max(found.ms, last.ms) }
+}
+
+/** The rows of one statement may share a position, so it does not tell whether a change comes again. */
+export function isSamePosition(one: LogPosition | null, other: LogPosition | null): boolean {
+  if (one === null || other === null) return false
+  return one.origin === other.origin && one.transaction === other.transaction && one.inner === other.inner
 }
 
 /** Whether a change certainly came before another one. */

@@ -72,7 +72,8 @@ export class Target {
     const row = { columns, values, keyLength: layout.keyLength }
     if (layout.isDeletion) return { record, table, operation: 'delete', row, formers: NONE, hasMoved: false }
     const formers = this.settings.deletes ? this.formerKeys(step, fields, row) : NONE
-    return { record, table, operation: 'write', row, formers, hasMoved: formers.length > 0 || takesKey(record) }
+    const hasMoved = formers.length > 0 || takesKey(record)
+    return { record, table, operation: 'write', row, formers, hasMoved, mayRepeat: step.mayRepeat === true }
   }
 
   private bind(columns: readonly Column[], layout: Layout): Binding {

@@ -1,0 +1,121 @@
+import { type RecordToPut, runSink } from '@millrace/connect'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { jdbcSink } from '../../src/index.ts'
+import { Folders, foldersSql } from './folders.ts'
+import { type Place, sinkWith } from './place.ts'
+
+/** The records from an offset on, all with the same timestamp. */
+function from(first: number, records: readonly RecordToPut[]): readonly RecordToPut[] {
+  return records.map((record, at) => ({ ...record, offset: first + at, timestamp: 1_000 }))
+}
+
+/** The change with another time or position in its `source`. */
+function withSource(record: RecordToPut | undefined, fields: object): RecordToPut {
+  const { value } = record as RecordToPut
+  const event = value.value as { readonly source: object }
+  return {
+    ...(record as RecordToPut),
+    value: { ...value, value: { ...event, source: { ...event.source, ...fields } } },
+  }
+}
+
+/** How the sink tells records that come again from new ones. */
+export function describeRepeats(open: () => Promise<Place>): void {
+  let place: Place
+  beforeAll(async () => {
+    place = await open()
+  })
+  afterAll(async () => {
+    await place?.[Symbol.asyncDispose]()
+  })
+
+  const config = (mode = 'upsert') => ({
+    'connection.url': place.url,
+    'insert.mode': mode,
+    'pk.mode': 'record_key',
+    'delete.enabled': 'true',
+  })
+  const create = async (table: string, ids: readonly number[]): Promise<Folders> => {
+    // A constraint that refuses a repetition would hide it.
+    await place.ask(foldersSql(table).replaceAll(/ NOT NULL( UNIQUE)?/g, ''))
+    const folders = new Folders(table)
+    for (const id of ids) folders.insert(id, null)
+    return folders
+  }
+  const rowsOf = (table: string) => place.ask(`SELECT * FROM ${table} ORDER BY id`)
+
+  describe('the progress of the sink', () => {
+    it('includes a transaction that the former task commits late', async () => {
+      const folders = await create('late_commit', [1, 2])
+      const [checked, resumed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+      let certainty = async (): Promise<void> => undefined
+      await using former = await runSink(sinkWith({ certainty: () => certainty() }), config())
+      await former.put(from(0, folders.records.splice(0)))
+      folders.delete(1)
+      folders.insert(1, null)
+      folders.update(2, { parent: 1 })
+      certainty = () => (checked.resolve(), resumed.promise)
+      const late = former.put(from(2, folders.records))
+      await checked.promise
+      await using next = await runSink(jdbcSink, config())
+      const again = next.put(from(2, folders.records))
+      const locks = place.url.startsWith('jdbc:postgresql')
+        ? 'SELECT 1 FROM pg_locks WHERE NOT granted'
+        : "SELECT 1 FROM information_schema.processlist WHERE info LIKE 'INSERT%millrace_sink_progress%'"
+      const waits = async () => (place.url.startsWith('jdbc:sqlite') ? next.told.statuses : await place.ask(locks))
+      await expect.poll(waits).not.toEqual([])
+      resumed.resolve()
+      await Promise.all([late, again])
+      expect(await rowsOf('late_commit')).toEqual(folders.expected)
+    })
+
+    it('goes back with a partition that is truncated, whatever timestamps the new records have', async () => {
+      const folders = await create('cut_off', [1, 2, 3, 4, 5])
+      await using run = await runSink(jdbcSink, config())
+      await run.put(from(0, folders.records.slice(0, 3)))
+      await run.put(from(1, folders.records.slice(3)))
+      expect(await rowsOf('cut_off')).toEqual(folders.expected)
+    })
+
+    it('forgets a time of the future, so that a restored source can use its positions again', async () => {
+      const { records, expected } = await create('clock_ahead', [1, 2, 3])
+      await using run = await runSink(jdbcSink, config())
+      await run.put([
+        withSource(records[0], { pos: 10, ts_ms: Date.now() + 3_600_000 }),
+        withSource(records[1], { pos: 20, ts_ms: 2_000 }),
+        withSource(records[2], { pos: 5, ts_ms: 3_000 }),
+      ])
+      expect(await rowsOf('clock_ahead')).toEqual(expected)
+    })
+
+    it('inserts the rows of the last change once when the source repeats it', async () => {
+      const { records, expected } = await create('last_again', [1, 2, 3, 4])
+      const all = records.map((record, at) => withSource(record, { pos: Math.min(at, 1) }))
+      await using run = await runSink(jdbcSink, config('insert'))
+      await run.put(all.slice(0, 3))
+      await run.put(all)
+      expect(run.rejected).toEqual([])
+      expect(await rowsOf('last_again')).toEqual(expected)
+    })
+
+    it.each(['creation', 'deletion'])('completes a key change whose %s was stored before a crash', async (half) => {
+      const table = `only_${half}`
+      const folders = await create(table, [1])
+      folders.move(1, 2)
+      folders.insert(1, null)
+      const [first, deletion, tombstone, moved, reused] = from(0, folders.records) as RecordToPut[]
+      const event = { ...(moved?.value.value as object), after: folders.rows.get(2) }
+      const creation = { ...moved, partition: 1, value: { ...moved?.value, value: event } }
+      const others = half === 'creation' ? [deletion, tombstone] : [deletion, tombstone, reused]
+      if (half === 'creation') folders.rows.delete(1)
+      for (const records of [
+        [first, ...(half === 'creation' ? [creation] : others)],
+        half === 'creation' ? [...others, creation] : [creation, ...others],
+      ]) {
+        await using run = await runSink(jdbcSink, config(), { topics: { [table]: { id: 'a', partitions: 2 } } })
+        await run.put(records as RecordToPut[])
+      }
+      expect(await rowsOf(table)).toEqual(folders.expected)
+    })
+  })
+}
