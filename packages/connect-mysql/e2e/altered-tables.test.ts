@@ -102,6 +102,33 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect(third.rows).toEqual([{ id: 3, a: 'new' }])
   })
 
+  it.each([
+    ['PRIMARY KEY (a, b)', 'ADD c int', 'DROP PRIMARY KEY, ADD PRIMARY KEY (a)', { a: 1, b: 2 }],
+    ['PRIMARY KEY (a, b), UNIQUE (b)', 'DROP INDEX `PRIMARY`', 'COMMENT "x"', { b: 2 }],
+    ['UNIQUE one (a), UNIQUE two (b)', 'DROP INDEX one', 'COMMENT "x"', { b: 2 }],
+    ['PRIMARY KEY (a, b)', 'DROP PRIMARY KEY, ADD PRIMARY KEY (b)', 'DROP PRIMARY KEY', { b: 2 }],
+  ])('gives a row the key of its time, with %s and %s', async (keys, earlier, later, key) => {
+    await database.empty('keyed')
+    await database.run(
+      `CREATE TABLE keyed.t (a int NOT NULL, b int NOT NULL, ${keys})`,
+      'INSERT INTO keyed.t VALUES (1, 1)',
+    )
+    const first = await database.source('keyed')
+    await first.take(1)
+    await database.run('INSERT INTO keyed.t VALUES (2, 3)')
+    await first.take(1)
+    await first.commit()
+    await first.stop()
+    await database.run(
+      `ALTER TABLE keyed.t ${earlier}`,
+      'INSERT INTO keyed.t (a, b) VALUES (1, 2)',
+      'DELETE FROM keyed.t WHERE b = 2',
+      `ALTER TABLE keyed.t ${later}`,
+    )
+    await using second = await database.source('keyed', {}, { offsets: first.offsets })
+    expect((await second.take(3)).map((record) => record.key?.value)).toEqual([key, key, key])
+  })
+
   // Servers on Windows are set to this by default.
   it('knows a table whose name a statement writes in capitals, with lower_case_table_names=1', async (context) => {
     const [server] = await database.run('SELECT @@lower_case_table_names AS mode')

@@ -2,7 +2,7 @@
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { describe, expect, it } from 'vitest'
 import { idsOf, valueOf } from '../../change-events/test/records.ts'
-import { type Flavour, stateOf, useDatabase } from './databases.ts'
+import { type Flavour, rowsOf, stateOf, useDatabase } from './databases.ts'
 
 describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour) => {
   const database = useDatabase(flavour)
@@ -35,6 +35,22 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     })
     await using second = await database.source('moved', {}, { offsets })
     expect(idsOf(await second.take(1))).toEqual([3])
+  })
+
+  it('gains GTIDs with the next binlog file, and then goes on where the files have other names', async () => {
+    await database.empty('gained')
+    const status = flavour === 'mysql' ? 'SHOW BINARY LOG STATUS' : 'SHOW MASTER STATUS'
+    const [log] = await database.run('CREATE TABLE gained.t (id int PRIMARY KEY)', status)
+    await database.run('INSERT INTO gained.t VALUES (1)', 'FLUSH BINARY LOGS', 'INSERT INTO gained.t VALUES (2)')
+    const start = { sourcePartition: { server: 'shop' }, sourceOffset: { file: log?.['File'], pos: log?.['Position'] } }
+    const first = await database.source('gained', {}, { offsets: [start] })
+    expect((await first.take(2)).map(({ sourceOffset }) => 'gtids' in sourceOffset)).toEqual([false, true])
+    await first.commit()
+    await first.stop()
+    await database.run('INSERT INTO gained.t VALUES (3)', 'ALTER TABLE gained.t ADD note text')
+    const moved = JSON.stringify(first.offsets).replaceAll(/\.0000(\d\d)/g, '.0099$1')
+    await using second = await database.source('gained', {}, { offsets: JSON.parse(moved) as typeof first.offsets })
+    expect(rowsOf(await second.take(1))).toEqual([{ id: 3 }])
   })
 
   it('says that changes are missing, or takes a new snapshot', async () => {

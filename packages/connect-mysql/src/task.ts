@@ -5,9 +5,17 @@ import type { Charsets } from './binlog/charsets.ts'
 import { committed, type ReadAgain } from './binlog/committed.ts'
 import { dump, type DumpOptions } from './binlog/dump.ts'
 import type { BinlogEvent } from './binlog/events.ts'
-import { type BinlogPosition, gtidSet, isWithinSnapshot, positionOf, startOf } from './binlog/position.ts'
+import {
+  type BinlogPosition,
+  FIRST_POSITION,
+  gtidSet,
+  isWithinSnapshot,
+  positionOf,
+  startOf,
+} from './binlog/position.ts'
 import { withTicks } from './binlog/ticks.ts'
 import { ChangeReader, type Items } from './changes/change-reader.ts'
+import type { LogCursor } from './changes/cursor.ts'
 import { ReplacedTables } from './changes/replaced-tables.ts'
 import { Rereads, rereadsIn } from './changes/rereads.ts'
 import { SchemaChanges } from './changes/schema-changes.ts'
@@ -16,7 +24,7 @@ import { TableWarnings } from './changes/table-warnings.ts'
 import type { MySqlConfig } from './config.ts'
 import { Database } from './server/connection.ts'
 import { MissingChanges, UnreadableChanges } from './server/errors.ts'
-import { firstPosition, readCharsets, usesGtids } from './server/server-state.ts'
+import { firstPosition, gtidsBefore, readCharsets, usesGtids } from './server/server-state.ts'
 import { MySqlChunks } from './snapshot/chunk-source.ts'
 import { Snapshot } from './snapshot/snapshot.ts'
 import type { RowsParts } from './snapshot/table-rows.ts'
@@ -40,7 +48,7 @@ interface Reading {
 const FIRST_RANDOM_ID = 2 ** 30
 
 const WITHOUT_GTIDS =
-  'the server has GTIDs but the offset has none, so the connector cannot follow a failover: reset its offsets to take a new snapshot'
+  'the server has GTIDs but the offset has none, so the connector cannot follow a failover until it reaches a new binlog file: run FLUSH BINARY LOGS when it has caught up'
 
 /** Reads all rows once, then the binlog. After an error it goes on where it was. */
 export class MySqlTask implements SourceTask<MySqlConfig> {
@@ -234,6 +242,13 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     }
   }
 
+  private async gainGtids(cursor: LogCursor): Promise<void> {
+    const gtids = await gtidsBefore(this.queries as Database, cursor.file)
+    if (gtids === null) return
+    cursor.count(gtids)
+    this.versions?.beginGtids({ file: cursor.file, pos: FIRST_POSITION, gtids: null })
+  }
+
   private schemaChanges(): SchemaChanges | null {
     const { connector, includes } = this
     const { config } = this.context
@@ -266,7 +281,18 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     })
     const { rereads } = reading
     return new ChangeReader(
-      { ...tables, ...dialect, source, partition, isMariaDb, replaced, rereads, progress, log },
+      {
+        ...tables,
+        ...dialect,
+        source,
+        partition,
+        isMariaDb,
+        replaced,
+        rereads,
+        progress,
+        log,
+        gainGtids: (cursor) => this.gainGtids(cursor),
+      },
       start,
     )
   }

@@ -99,6 +99,7 @@ it('knows the columns that a statement creates', () => {
       column('late', 'INT'),
     ],
     key: ['id'],
+    hasPrimaryKey: true,
   })
 })
 

@@ -5,6 +5,7 @@ import { payloadEvents } from './compression.ts'
 import { type BinlogEvent, EventDecoder } from './events.ts'
 import { type GtidSet, MySqlGtidSet } from './gtid-set.ts'
 import { commandPacket, packets } from './packets.ts'
+import { FIRST_POSITION } from './position.ts'
 
 /** Where to begin: with a set of transactions all others follow, else those from the position in the file. */
 export interface DumpStart {
@@ -27,7 +28,6 @@ const DUMP = 0x12
 const DUMP_GTID = 0x1e
 const WITH_STATEMENTS = 2
 const BY_GTID = 4
-const FIRST_POSITION = 4
 const OK = 0
 const ERROR = 0xff
 /** The server shuts down, or somebody has ended the connection. */

@@ -20,6 +20,9 @@ export interface BinlogPosition {
   readonly rows?: number
 }
 
+/** That of the first event in a file. */
+export const FIRST_POSITION = 4
+
 export function startOf(file: string, pos: number, gtids: string | null): BinlogPosition {
   return { file, pos, gtids, gtid: null, event: 0, row: 0 }
 }

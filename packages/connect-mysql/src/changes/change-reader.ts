@@ -11,7 +11,7 @@ import {
 } from '@millrace/change-events'
 import type { Logger, SourceMap, SourceRecord, SourceRemoval } from '@millrace/connect'
 import type { BinlogEvent, EventData, EventHeader } from '../binlog/events.ts'
-import { type BinlogPosition, offsetOf, type Origin } from '../binlog/position.ts'
+import { type BinlogPosition, FIRST_POSITION, offsetOf, type Origin } from '../binlog/position.ts'
 import { readRows, type RowsEvent } from '../binlog/rows.ts'
 import { UnreadableChanges } from '../server/errors.ts'
 import { type Dialect, type Path, statementIn } from '../statements/statement.ts'
@@ -38,6 +38,8 @@ export interface ReaderParts extends LoggedTablesParts, Dialect {
   readonly progress: SourceMap
   /** The names of the tables whose changes are read. */
   readonly tableNames: () => Promise<readonly string[]>
+  /** Gives GTIDs to a cursor without them that is at the beginning of a file. */
+  readonly gainGtids: (cursor: LogCursor) => Promise<void>
   readonly log: Logger
 }
 
@@ -175,7 +177,8 @@ export class ChangeReader {
     const { cursor, parts } = this
     switch (data.kind) {
       case 'rotate':
-        return cursor.rotate(data.file, data.position)
+        cursor.rotate(data.file, data.position)
+        return cursor.gtids === null && data.position === FIRST_POSITION ? parts.gainGtids(cursor) : undefined
       case 'heartbeat':
         return
       case 'gtid':

@@ -76,6 +76,12 @@ export class LogCursor {
     this.base = startOf(file, pos, this.base.gtids)
   }
 
+  /** Begins to count transactions, after these. */
+  count(gtids: string): void {
+    this.done = gtidSet(gtids, this.isMariaDb)
+    this.base = { ...this.base, gtids: this.done.toString() }
+  }
+
   /** The next transaction or statement has this name. */
   name(gtid: string | null): void {
     this.gtid = gtid

@@ -30,6 +30,18 @@ export async function gtidsAt(
   return gtids
 }
 
+/** The transactions before a file. Null if some of the later ones may have no GTID: MySQL begins a new file when `gtid_mode` changes, so only its last one is certain. */
+export async function gtidsBefore(database: Database, file: string): Promise<string | null> {
+  if (database.isMariaDb) return gtidsAt(database, { file, position: 4, executed: '' })
+  if (!(await usesGtids(database)) || (await logStatus(database)).File !== file) return null
+  const events = await database.rows<{ Event_type: string; Info: string }>('SHOW BINLOG EVENTS IN ? LIMIT 2', [file])
+  const previous = events.find((event) => event.Event_type === 'Previous_gtids')
+  if (previous === undefined) return null
+  // The event lacks the transactions of a backup that the server was restored from.
+  const { purged } = await database.one<{ purged: string }>('SELECT @@GLOBAL.gtid_purged AS purged')
+  return `${previous.Info},${purged}`
+}
+
 /** Whether all transactions have a GTID. */
 export async function usesGtids(database: Database): Promise<boolean> {
   if (database.isMariaDb) return true

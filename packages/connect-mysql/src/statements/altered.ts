@@ -15,6 +15,7 @@ interface DraftColumn {
 interface Draft {
   columns: DraftColumn[]
   key: readonly DraftColumn[]
+  hasPrimaryKey: boolean
   /** That of columns without their own; null if it is unknown. */
   charset: string | null
   /** New places and, after them, keys name columns as they are afterwards, so these steps come when all columns have their new names. */
@@ -26,8 +27,8 @@ interface Draft {
 export function createdShape(parts: readonly (readonly Token[])[], charset: string | null): TableShape | null {
   if (parts.length === 0) return null
   const added = parts.map((part) => [{ kind: 'word', text: 'ADD' } as const, ...part])
-  const { columns, key } = alteredShape({ columns: [], key: [] }, added)
-  return { columns: columns.map((column) => ({ ...column, charset: column.charset ?? charset })), key }
+  const { columns, ...keys } = alteredShape({ columns: [], key: [] }, added)
+  return { columns: columns.map((column) => ({ ...column, charset: column.charset ?? charset })), ...keys }
 }
 
 /** What a table looks like after `ALTER TABLE` with these clauses. The character set of a column is null where the statement leaves it to a table whose own is unknown. */
@@ -35,12 +36,16 @@ export function alteredShape(shape: TableShape, clauses: readonly (readonly Toke
   const columns = shape.columns.map((column): DraftColumn => ({ old: column.name, now: column }))
   const key = columns.filter(({ old }) => shape.key.includes(old ?? ''))
   key.sort((one, other) => shape.key.indexOf(one.old ?? '') - shape.key.indexOf(other.old ?? ''))
-  const draft: Draft = { columns, key, charset: shape.charset ?? null, places: [], keys: [] }
+  const hasPrimaryKey = shape.hasPrimaryKey === true
+  const draft: Draft = { columns, key, hasPrimaryKey, charset: shape.charset ?? null, places: [], keys: [] }
   for (const clause of clauses) alter(draft, new Tokens(clause))
   for (const step of [...draft.places, ...draft.keys]) step()
+  // MariaDB adds columns of a period to the key by itself.
+  const hasPeriod = clauses.some((clause) => new Tokens(clause).skip('ADD', 'PERIOD', 'FOR'))
   return {
     columns: draft.columns.map(({ now }) => now),
     key: draft.key.map(({ now }) => now.name),
+    ...(draft.hasPrimaryKey && !hasPeriod && { hasPrimaryKey: true }),
     ...(draft.charset !== null && { charset: draft.charset }),
   }
 }
@@ -59,7 +64,7 @@ export function newPath(table: Path, clauses: readonly (readonly Token[])[]): Pa
 
 function alter(draft: Draft, from: Tokens): void {
   if (from.skip('ADD')) add(draft, from)
-  else if (from.skip('DROP', 'PRIMARY', 'KEY')) draft.key = []
+  else if (from.skip('DROP', 'PRIMARY', 'KEY')) keepKey(draft, [])
   else if (from.skip('DROP')) drop(draft, from)
   else if (from.skip('MODIFY')) {
     skipColumn(from)
@@ -99,10 +104,10 @@ function add(draft: Draft, from: Tokens): void {
   if (isForNew && columnAt(draft, from.next?.text ?? '') !== null) return
   const group = from.group()
   for (const part of group === null ? [from] : listed(group).map((one) => new Tokens(one))) {
-    const { column, isKey, after } = readColumn(part)
+    const { column, isKey, isPrimary, after } = readColumn(part)
     const added: DraftColumn = { old: null, now: column }
     draft.places.push(() => place(draft, added, after))
-    if (isKey) draft.keys.push(() => void (draft.key = [added]))
+    if (isKey) draft.keys.push(() => addKey(draft, [added], isPrimary))
   }
 }
 
@@ -119,8 +124,21 @@ function keyColumns({ columns }: Draft, from: Tokens): readonly DraftColumn[] {
   return listed(from.group() ?? []).flatMap(([name]) => columns[placeOf(columns, name?.text ?? '')] ?? [])
 }
 
+/** A primary key stays until it is dropped. */
+function addKey(draft: Draft, columns: readonly DraftColumn[], isPrimary: boolean): void {
+  if (draft.hasPrimaryKey) return
+  draft.key = columns
+  draft.hasPrimaryKey = isPrimary
+}
+
+/** Leaves only these columns in the key. */
+function keepKey(draft: Draft, columns: readonly DraftColumn[]): void {
+  draft.key = columns
+  draft.hasPrimaryKey &&= columns.length > 0
+}
+
 function setKey(draft: Draft, from: Tokens): void {
-  draft.key = keyColumns(draft, from)
+  addKey(draft, keyColumns(draft, from), true)
   for (const column of draft.key) column.now = { ...column.now, isOptional: false }
 }
 
@@ -142,7 +160,7 @@ function columnAt({ columns }: Draft, name: string): DraftColumn | null {
 
 function replace(draft: Draft, old: string, from: Tokens): void {
   const changed = columnAt(draft, old)
-  const { column, isKey, after } = readColumn(from)
+  const { column, isKey, isPrimary, after } = readColumn(from)
   if (changed === null) return
   changed.now = column
   if (after !== null)
@@ -151,7 +169,7 @@ function replace(draft: Draft, old: string, from: Tokens): void {
       place(draft, changed, after)
     })
   draft.keys.push(() => {
-    if (isKey) draft.key = [changed]
+    if (isKey) addKey(draft, [changed], isPrimary)
     const isOptional = column.isOptional && !draft.key.includes(changed)
     // A column without a character set gets that of its table, whatever it had before.
     changed.now = { ...changed.now, isOptional, charset: changed.now.charset ?? draft.charset }
@@ -160,11 +178,18 @@ function replace(draft: Draft, old: string, from: Tokens): void {
 
 function drop(draft: Draft, from: Tokens): void {
   const isOther = ['INDEX', 'KEY', 'FOREIGN', 'CONSTRAINT', 'CHECK', 'PARTITION'].some((word) => from.skip(word))
-  if (isOther) return
+  if (isOther) {
+    from.skip('IF', 'EXISTS')
+    if (from.name()?.toUpperCase() === 'PRIMARY') keepKey(draft, [])
+    return
+  }
   skipColumn(from)
   const gone = columnAt(draft, from.name() ?? '')
   draft.columns = draft.columns.filter((column) => column !== gone)
-  draft.key = draft.key.filter((column) => column !== gone)
+  keepKey(
+    draft,
+    draft.key.filter((column) => column !== gone),
+  )
 }
 
 function changeDefault(draft: Draft, from: Tokens): void {

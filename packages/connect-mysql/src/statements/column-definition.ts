@@ -6,6 +6,7 @@ export interface ColumnDefinition {
   readonly column: ColumnShape
   /** The column is the primary key, or a unique one that is never null. */
   readonly isKey: boolean
+  readonly isPrimary: boolean
   /** The column before it; empty for the first place, and null if the statement does not say. */
   readonly after: string | null
 }
@@ -33,6 +34,7 @@ export function readColumn(from: Tokens): ColumnDefinition {
       ...((found.isNumbered || isSerial) && { isNumbered: true as const }),
     },
     isKey: found.isPrimary || isSerial,
+    isPrimary: found.isPrimary,
     after: found.after,
   }
 }

@@ -113,8 +113,10 @@ function createIndex(from: Tokens, table: () => Path): Statement | null {
 
 function drop(from: Tokens, table: () => Path): Statement | null {
   if (from.skip('INDEX')) {
+    from.skip('IF', 'EXISTS')
+    const clause = ['DROP', 'INDEX', from.name() ?? ''].map((text): Token => ({ kind: 'word', text }))
     while (from.next !== null && !from.skip('ON')) from.take()
-    return altered(table(), [])
+    return altered(table(), [clause])
   }
   if (from.skip('DATABASE') || from.skip('SCHEMA')) {
     from.skip('IF', 'EXISTS')

@@ -71,6 +71,7 @@ export async function readTables(database: Database, one?: Path): Promise<readon
     const shape = {
       columns: rows.map((row) => columnOf(row, database.isMariaDb)),
       key: keyOf(keysByTable.get(name) ?? []),
+      ...(keysByTable.get(name)?.some((row) => row.key_name === 'PRIMARY') && { hasPrimaryKey: true as const }),
       ...(table.collation && { charset: charsetOf(table.collation) }),
     }
     return { path: [table.db, table.tab] as const, shape }

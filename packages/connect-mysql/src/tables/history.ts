@@ -101,6 +101,17 @@ export class History {
     }
   }
 
+  /** The versions up to a position without GTIDs get an empty set of them, so that they are also in the past on a server whose files have other numbers. */
+  beginGtids(place: Place): void {
+    const isEarlier = ({ since }: Version): boolean => since.gtids === null && isReached(since, place)
+    const counted = (one: Version): Version => (isEarlier(one) ? { ...one, since: { ...one.since, gtids: '' } } : one)
+    for (const [name, versions] of this.tables) {
+      if (!versions.some(isEarlier)) continue
+      this.tables.set(name, versions.map(counted))
+      this.unsaved.add(name)
+    }
+  }
+
   /** Forgets all but so many of the tables that are not read. */
   keepOthers(most: number): void {
     for (const name of this.others) if (this.others.size > most) this.forget(pathIn(name))

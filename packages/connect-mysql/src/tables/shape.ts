@@ -21,6 +21,8 @@ export interface TableShape {
   readonly columns: readonly ColumnShape[]
   /** The columns of the primary key, or else of the first unique key whose columns are never null. */
   readonly key: readonly string[]
+  /** The key is known to be the primary key. Then the statements alone tell what becomes of it. */
+  readonly hasPrimaryKey?: true
   /** The character set of new columns; not there if it is unknown. */
   readonly charset?: string
 }

@@ -71,6 +71,11 @@ export class TableVersions {
     this.history.forgetAfter(place)
   }
 
+  /** Positions have GTIDs from this one on. */
+  beginGtids(place: Place): void {
+    this.history.beginGtids(place)
+  }
+
   /** Notes that the rows of a table, which were read at `to`, stand for its changes after `from`. */
   cover(path: Path, shape: TableShape | null, { from, to }: { readonly from: Place; readonly to: Place }): void {
     if (isReached(to, from)) return
@@ -169,8 +174,8 @@ function withColumns(version: Version | undefined): Version | null {
 }
 
 /** A version without what is not part of its shape. */
-function plain({ columns, key, charset }: TableShape): TableShape {
-  return { columns, key, ...(charset !== undefined && { charset }) }
+function plain({ columns, key, hasPrimaryKey, charset }: TableShape): TableShape {
+  return { columns, key, ...(hasPrimaryKey && { hasPrimaryKey }), ...(charset !== undefined && { charset }) }
 }
 
 function placeIn({ file, pos, gtids }: Place): Place {
@@ -188,8 +193,9 @@ function candidates(
   map: TableMap,
 ): readonly (TableShape | null)[] {
   if (current === null || expected === null) return [current, expected]
-  // Columns stay as the statement has them: the server may add a length to `int`. Only the server knows the key after an index is dropped.
-  if (hasSameColumns(current, expected)) return [{ ...plain(expected), key: current.key }, current]
+  // Columns stay as the statement has them: the server may add a length to `int`. Only the server knows which unique index stands in for a primary key.
+  if (hasSameColumns(current, expected))
+    return [expected.hasPrimaryKey ? expected : { ...plain(expected), key: current.key }, current]
   // Without names in the binlog, the table of today may be a later version that is stored in the same way.
   return map.key === null ? [expected, current] : [current, expected]
 }
