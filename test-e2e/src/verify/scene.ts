@@ -82,6 +82,7 @@ export class Scene implements AsyncDisposable {
   async capture(table: string, more: Settings = {}): Promise<string> {
     const { name, server, schema } = this
     const connector = this.sourceOf(table)
+    if (name === 'postgres') await this.dropLeftSlots()
     const own = { 'database.dbname': server.settings['DATABASE'], 'slot.name': table, 'publication.name': table }
     await this.worker.ask('PUT', `/connectors/${connector}/config`, {
       'connector.class': name,
@@ -97,6 +98,16 @@ export class Scene implements AsyncDisposable {
       return (/"(lsn_commit|pos)"/.test(answer) && !/"snapshot_completed":false/.test(answer)) || null
     })
     return connector
+  }
+
+  /** The slot of a deleted connector stays, and the server has only a few. */
+  private async dropLeftSlots(): Promise<void> {
+    const connectors = (await this.worker.ask('GET', '/connectors')) as readonly string[]
+    const idle = await this.sql.query<{ slot_name: string }>(
+      'SELECT slot_name FROM pg_replication_slots WHERE NOT active',
+    )
+    for (const { slot_name: slot } of idle)
+      if (!connectors.includes(this.sourceOf(slot))) await this.sql.query(`SELECT pg_drop_replication_slot('${slot}')`)
   }
 
   /** Creates a sink that stores the topic of a table in `TABLE_copy`. */
