@@ -236,9 +236,15 @@ export class ChangeReader {
   /** A statement outside of a transaction commits by itself. */
   private async *query(header: EventHeader, data: Extract<EventData, { readonly kind: 'query' }>): Items {
     const { cursor, parts } = this
-    if (cursor.isWithinTransaction && /^rollback$/i.test(data.sql)) return this.commit(header)
+    if (cursor.isWithinTransaction && /^rollback$/i.test(data.sql)) {
+      this.commit(header)
+      return
+    }
     // The rows of an XA transaction follow, as after `BEGIN`.
-    if (!cursor.isWithinTransaction && /^xa start\b/i.test(data.sql)) return this.begin(header)
+    if (!cursor.isWithinTransaction && /^xa start\b/i.test(data.sql)) {
+      this.begin(header)
+      return
+    }
     this.sessions.checkStatement(data, placeOf(cursor.file, header))
     const statement = this.isWithoutEffect ? null : statementIn(data, parts)
     const place = { file: cursor.file, pos: header.end, gtids: cursor.gtidsAfter() }

@@ -44,7 +44,8 @@ function textMaker(schema: Schema | null): (value: unknown) => string {
     }
   if (schema !== null && isDecimal(schema)) return (value) => withoutLastZeros(String(value))
   return (value) => {
-    if (typeof value !== 'object') return String(value as string | number | bigint | boolean)
+    if (typeof value === 'string') return value
+    if (typeof value === 'number' || typeof value === 'bigint' || typeof value === 'boolean') return String(value)
     return value instanceof Uint8Array ? Buffer.from(value).toString('base64') : anyJson(value)
   }
 }
