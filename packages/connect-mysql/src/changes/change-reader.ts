@@ -113,8 +113,11 @@ export class ChangeReader {
       if (data.kind === 'rows') this.checkRows(data.rows, header)
       if (data.kind === 'rows' && this.signals(data.rows) !== null) await this.followSignals(data.rows, header)
       else if (data.kind === 'rows') yield* this.rows(data.rows, header)
-      else if (data.kind === 'query') yield* this.query(header, data)
-      else await this.other(header, data)
+      else if (data.kind !== 'query') await this.other(header, data)
+      else if (this.cursor.isWithinTransaction && /^rollback$/i.test(data.sql)) this.commit(header)
+      // The rows of an XA transaction follow, as after `BEGIN`.
+      else if (!this.cursor.isWithinTransaction && /^xa start\b/i.test(data.sql)) this.begin(header)
+      else yield* this.query(header, data)
     }
     const last = events.at(-1)
     if (last !== undefined) this.reach(last.header)
@@ -236,15 +239,6 @@ export class ChangeReader {
   /** A statement outside of a transaction commits by itself. */
   private async *query(header: EventHeader, data: Extract<EventData, { readonly kind: 'query' }>): Items {
     const { cursor, parts } = this
-    if (cursor.isWithinTransaction && /^rollback$/i.test(data.sql)) {
-      this.commit(header)
-      return
-    }
-    // The rows of an XA transaction follow, as after `BEGIN`.
-    if (!cursor.isWithinTransaction && /^xa start\b/i.test(data.sql)) {
-      this.begin(header)
-      return
-    }
     this.sessions.checkStatement(data, placeOf(cursor.file, header))
     const statement = this.isWithoutEffect ? null : statementIn(data, parts)
     const place = { file: cursor.file, pos: header.end, gtids: cursor.gtidsAfter() }
