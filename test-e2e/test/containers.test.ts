@@ -34,6 +34,8 @@ beforeAll(async () => {
   const variables = Object.fromEntries([
     ...ports.map((port, at) => [`MILLRACE_PORT_${at + 1}`, String(port)]),
     ...httpPorts.map((port, at) => [`MILLRACE_HTTP_${at + 1}`, String(port)]),
+    // The engine may choose a port of the default range that a program of another test has.
+    ['MILLRACE_CONSOLE_PORT', String((await freePorts(1))[0])],
   ])
   environment = await new DockerComposeEnvironment(deploy, 'compose.yaml')
     .withProjectName(`millrace-e2e-${process.pid}`)
