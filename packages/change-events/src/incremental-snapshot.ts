@@ -141,7 +141,7 @@ export class IncrementalSnapshot {
     this.notBefore = performance.now() + NO_WATERMARKS_MS
     this.log.warn(
       { table: this.table },
-      'the incremental snapshot waits, because the log lacks its watermarks; the table for signals has to be published, and needs a key with insert_delete',
+      'the incremental snapshot waits, because the log lacks its watermarks; the signal table has to be published, and needs a key with insert_delete',
     )
   }
 

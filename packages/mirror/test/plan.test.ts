@@ -55,7 +55,7 @@ test('a plan names the settings of brokers that let programs in, or that they no
   ])
   const text = textOf((await planMove(source.client, target.client, { topics: [] })).notes)
   expect(text).toContain(`The source has ${EVERYONE}=true`)
-  expect(text).toContain('super users of the source are none here: User:ops.')
+  expect(text).toContain('super users of the source are not super users here: User:ops.')
   expect(text).toContain('not copied: auto.create.topics.enable is false at the source and true here.')
   expect(text).toContain('The settings of these groups are not copied: billing.')
 })

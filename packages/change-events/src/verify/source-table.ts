@@ -39,7 +39,7 @@ const NO_PLACE = { sourcePartition: {}, sourceOffset: {}, previousOffset: {} } a
 /** Why a source cannot repair its topics; null if it can. */
 export function repairProblemOf({ signals }: ChangeEvents): string | null {
   if (signals.path !== null) return null
-  return 'Nothing was repaired: the connector has no table for signals. Create one, and name it in signal.data.collection.'
+  return 'Nothing was repaired: the connector has no signal table. Create one, and name it in signal.data.collection.'
 }
 
 /** A table that is read and repaired as the incremental snapshot does it. */

@@ -44,7 +44,7 @@ export function addConnector(program: Command): void {
   withWorker(connector.command('verify <name>'))
     .description('compare topics and tables; exit code 1 if keys differ, 3 if something could not be verified')
     .option('--repair', 'let a source correct the keys that differ in its topics')
-    .option('--timeout <seconds>', 'how long to wait for a connector that stands still; default 60')
+    .option('--timeout <seconds>', 'how long to wait for a connector that makes no progress; default 60')
     .action(async (name, options) => (await import('../commands/connector-verify.ts')).verifyConnector(name, options))
   const actions = {
     pause: 'let a connector rest; its tasks keep their place',

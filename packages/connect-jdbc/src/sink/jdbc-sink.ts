@@ -119,7 +119,7 @@ class JdbcSinkTask implements SinkTask<SinkConfig> {
 
   private async saveCommitted(): Promise<void> {
     await this.progress?.saveCommitted().catch((error: unknown) => {
-      this.context.log.warn({ error }, 'committed offsets cannot be noted in the progress table now')
+      this.context.log.warn({ error }, 'committed offsets cannot be recorded in the progress table now')
       return this.session?.close()
     })
   }

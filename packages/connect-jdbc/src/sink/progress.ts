@@ -214,7 +214,7 @@ export class Progress {
       const table = plainName(this.table)
       this.context.log.warn({ table, error }, 'progress table cannot be used')
       this.context.status(
-        `storing records, but those that come again after a crash are not recognized, because the table ${table} cannot be used: ${(error as Error).message}. Grant the right to it, or set progress.table`,
+        `storing records, but duplicates after a crash are not detected, because the table ${table} cannot be used: ${(error as Error).message}. Grant privileges on it, or set progress.table`,
       )
     }
   }

@@ -38,7 +38,7 @@ export const SINK_KEYS = {
     type: 'STRING',
     default: PROGRESS_TABLE,
     group: 'Writes',
-    doc: 'Where the sink notes how far it has come, if records that come again after a crash could do harm. It creates the table when it needs it. Empty: nowhere.',
+    doc: 'The table in which the sink records its progress, if records that are redelivered after a crash could do harm. The sink creates it when needed. An empty value disables it.',
   },
   'rounding.enabled': {
     type: 'BOOLEAN',

@@ -85,7 +85,7 @@ async function ofSink(connector: SinkConnector, parts: VerificationParts): Promi
 }
 
 function sinkAdvice(name: string): string {
-  return `A repair changes nothing in the tables of a sink. Delete surplus rows with SQL. For missing and changed rows, use insert.mode=upsert and order an incremental snapshot at the source. Or, if the topics still have all rows: stop the connector, empty all its tables, send DELETE /connectors/${encodeURIComponent(name)}/offsets to a worker, and resume it.`
+  return `A repair changes nothing in the tables of a sink. Delete surplus rows with SQL. For missing and changed rows, use insert.mode=upsert and trigger an incremental snapshot at the source. Or, if the topics still have all rows: stop the connector, empty all its tables, send DELETE /connectors/${encodeURIComponent(name)}/offsets to a worker, and resume it.`
 }
 
 /** What waits for a database ends with the connection, so that is closed as soon as the caller has gone. */

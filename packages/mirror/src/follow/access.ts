@@ -3,11 +3,11 @@ import { type Acl, type Client, type ClientQuotas, KafkaError } from '@millrace/
 
 /** What the last look has found. A part is missing until it could be read once. */
 export interface SeenAccess {
-  readonly rules?: SeenRules | undefined
+  readonly acls?: SeenAcls | undefined
   readonly quotas?: SeenQuotas | undefined
 }
 
-interface SeenRules {
+interface SeenAcls {
   /** Those of the source, and those that it has revoked but that could not be removed here yet. */
   readonly theirs: readonly Acl[]
   /** Those that this cluster had, and those that were revoked here earlier but that the source still had. */
@@ -35,9 +35,9 @@ export interface CopiedAccess extends SeenAccess {
 }
 
 /**
- * Copies rules and quotas. Those that only this cluster has stay, unless they were there at the last look (`before`) and were removed at the source since.
+ * Copies ACLs and quotas. Those that only this cluster has stay, unless they were there at the last look (`before`) and were removed at the source since.
  * What was revoked or changed here since then stays so: where two sites copy each other, the source has only a copy of it, which will follow.
- * The first look copies everything. Later a rule or a value comes only when two looks in a row have seen it: by then the site where it was set has seen it,
+ * The first look copies everything. Later an ACL or a value comes only when two looks in a row have seen it: by then the site where it was set has seen it,
  * too, and does not take its copy for news. Removals do not wait. What is refused does not hold up the rest. Returns `before` for the next look.
  */
 export async function copyAccess(source: Client, target: Client, before: SeenAccess = {}): Promise<CopiedAccess> {
@@ -49,12 +49,12 @@ export async function copyAccess(source: Client, target: Client, before: SeenAcc
       (error: Error) => failed(error) ?? false,
     )
   const look = { source, target, succeeds }
-  const rules = (await followAcls(look, before.rules).catch(failed)) ?? before.rules
+  const acls = (await followAcls(look, before.acls).catch(failed)) ?? before.acls
   const quotas = (await followQuotas(look, before.quotas).catch(failed)) ?? before.quotas
-  return { rules, quotas, problems }
+  return { acls, quotas, problems }
 }
 
-/** The same for a promotion, which goes on without rules and quotas. Returns why these could not be copied, or null. */
+/** The same for a promotion, which goes on without ACLs and quotas. Returns why these could not be copied, or null. */
 export async function tryCopyAccess(source: Client, target: Client): Promise<string | null> {
   const { problems } = await copyAccess(source, target)
   return problems.length === 0 ? null : `Rules and quotas were not copied: ${problems.join('; ')}`
@@ -74,9 +74,9 @@ interface Look {
   readonly succeeds: (call: Promise<unknown>) => Promise<boolean>
 }
 
-async function followAcls({ source, target, succeeds }: Look, before: SeenRules | undefined): Promise<SeenRules> {
+async function followAcls({ source, target, succeeds }: Look, before: SeenAcls | undefined): Promise<SeenAcls> {
   const [wanted, own] = [await aclsOf(source), await aclsOf(target)]
-  // A cluster without access control has no rules to follow, or cannot have any.
+  // A cluster without access control has no ACLs to follow, or cannot have any.
   if (wanted === null || own === null) return { theirs: [], held: [] }
   const { theirs, held } = before ?? { theirs: wanted, held: [] }
   const missing = without(wanted, [...own, ...held])

@@ -107,7 +107,7 @@ function aboutSuperUsers(settings: readonly ConfigEntry[], here: Properties): re
   const own = usersIn(here.get('super.users'))
   return about(
     usersIn(value).filter((user) => !own.includes(user)),
-    (list) => attend(`These super users of the source are none here: ${list}.`, fix),
+    (list) => attend(`These super users of the source are not super users here: ${list}.`, fix),
   )
 }
 

@@ -102,7 +102,7 @@ export function aboutSettings(
       having((values) => losesDeletions(values, seconds)),
       (list) =>
         attend(
-          `The copy may take longer than these compacted topics keep deletions, so deleted keys could stay: ${list}.`,
+          `The copy may take longer than these compacted topics keep tombstones, so deleted keys could stay: ${list}.`,
           'Raise their delete.retention.ms at the source until the copy is in step.',
         ),
     ),
