@@ -1,10 +1,11 @@
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, it } from 'vitest'
 import { programOf, runProgram } from './run-program.ts'
 
-const here = fileURLToPath(new URL('.', import.meta.url))
+/** Imports resolve in this folder, but the type check, the linter and the test runner do not look into it. */
+const CACHE = fileURLToPath(new URL('../.cache', import.meta.url))
 
 /** Node loads the packages itself, as it does when they are installed in node_modules. */
 const CONFIG = String.raw`export default {
@@ -26,7 +27,8 @@ it.each([
 ])('the examples in %s run as they are', async (page, names) => {
   const files = await filesOf(page)
   expect(files.map(({ name }) => name)).toEqual(names)
-  const folder = await mkdtemp(join(here, 'snippets-'))
+  await mkdir(CACHE, { recursive: true })
+  const folder = await mkdtemp(join(CACHE, 'snippets-'))
   try {
     // Only the limits differ, because the machine may be busy.
     for (const { name, source } of files)

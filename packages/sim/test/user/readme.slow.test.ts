@@ -1,14 +1,17 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { expect, it } from 'vitest'
 
 const folder = fileURLToPath(new URL('.', import.meta.url))
+/** Imports resolve in this folder, but the type check, the linter and the test runner do not look into it. */
+const CACHE = join(folder, '../../.cache')
 
 it('the program of the README runs, within faults, and loses nothing', async () => {
   const readme = readFileSync(join(folder, '../../README.md'), 'utf8')
   const program = /```ts\n([\s\S]*?)```/.exec(readme)?.[1] as string
-  const scratch = mkdtempSync(join(folder, 'readme-'))
+  mkdirSync(CACHE, { recursive: true })
+  const scratch = mkdtempSync(join(CACHE, 'readme-'))
   try {
     const file = join(scratch, 'program.ts')
     writeFileSync(file, `${program}\nexport default report\n`)
