@@ -88,189 +88,99 @@ importers:
         specifier: 5.1.1
         version: 5.1.1(@opentelemetry/api@1.10.0)(@types/node@24.19.2)(@vitest/coverage-v8@5.1.1)(vite@8.3.8(@types/node@24.19.2)(yaml@2.9.1))
 
-  packages/balance:
-    dependencies:
-      '@millrace/base':
-        specifier: workspace:*
-        version: link:../base
-      '@millrace/client':
-        specifier: workspace:*
-        version: link:../client
-    devDependencies:
-      '@millrace/host':
-        specifier: workspace:*
-        version: link:../host
-
-  packages/base: {}
-
-  packages/broker:
-    dependencies:
-      '@millrace/base':
-        specifier: workspace:*
-        version: link:../base
-      '@millrace/groups':
-        specifier: workspace:*
-        version: link:../groups
-      '@millrace/metadata':
-        specifier: workspace:*
-        version: link:../metadata
-      '@millrace/protocol':
-        specifier: workspace:*
-        version: link:../protocol
-      '@millrace/records':
-        specifier: workspace:*
-        version: link:../records
-      '@millrace/replication':
-        specifier: workspace:*
-        version: link:../replication
-      '@millrace/rpc':
-        specifier: workspace:*
-        version: link:../rpc
-      '@millrace/schema':
-        specifier: workspace:*
-        version: link:../schema
-      '@millrace/settings':
-        specifier: workspace:*
-        version: link:../settings
-      '@millrace/storage':
-        specifier: workspace:*
-        version: link:../storage
-      '@millrace/transactions':
-        specifier: workspace:*
-        version: link:../transactions
-    devDependencies:
-      '@millrace/host':
-        specifier: workspace:*
-        version: link:../host
-      '@millrace/virtual-world':
-        specifier: workspace:*
-        version: link:../virtual-world
-      kafkajs:
-        specifier: 2.2.4
-        version: 2.2.4
-
-  packages/certificates: {}
-
-  packages/change-events:
-    dependencies:
-      '@millrace/base':
-        specifier: workspace:*
-        version: link:../base
-      '@millrace/connect':
-        specifier: workspace:*
-        version: link:../connect
-
-  packages/chaos:
-    dependencies:
-      '@millrace/base':
-        specifier: workspace:*
-        version: link:../base
-      '@millrace/client':
-        specifier: workspace:*
-        version: link:../client
-      '@millrace/history':
-        specifier: workspace:*
-        version: link:../history
-      '@millrace/host':
-        specifier: workspace:*
-        version: link:../host
-      '@millrace/testing':
-        specifier: workspace:*
-        version: link:../testing
-
   packages/cli:
     dependencies:
-      '@millrace/balance':
-        specifier: workspace:*
-        version: link:../balance
       '@millrace/base':
         specifier: workspace:*
-        version: link:../base
+        version: link:../core/base
       '@millrace/certificates':
         specifier: workspace:*
-        version: link:../certificates
+        version: link:../core/certificates
       '@millrace/chaos':
         specifier: workspace:*
-        version: link:../chaos
+        version: link:../verify/chaos
       '@millrace/client':
         specifier: workspace:*
-        version: link:../client
+        version: link:../sdk/client
+      '@millrace/codec':
+        specifier: workspace:*
+        version: link:../core/codec
       '@millrace/connect':
         specifier: workspace:*
-        version: link:../connect
+        version: link:../connect/connect
       '@millrace/console':
         specifier: workspace:*
-        version: link:../console
+        version: link:../services/console
       '@millrace/demo':
         specifier: workspace:*
-        version: link:../demo
-      '@millrace/findings':
+        version: link:../sdk/demo
+      '@millrace/diagnostics':
         specifier: workspace:*
-        version: link:../findings
-      '@millrace/host':
+        version: link:../services/diagnostics
+      '@millrace/http-auth':
         specifier: workspace:*
-        version: link:../host
-      '@millrace/mirror':
+        version: link:../services/http-auth
+      '@millrace/migration':
         specifier: workspace:*
-        version: link:../mirror
+        version: link:../services/migration
+      '@millrace/operations':
+        specifier: workspace:*
+        version: link:../services/operations
       '@millrace/protocol':
         specifier: workspace:*
-        version: link:../protocol
+        version: link:../core/protocol
       '@millrace/query':
         specifier: workspace:*
-        version: link:../query
+        version: link:../services/query
       '@millrace/records':
         specifier: workspace:*
-        version: link:../records
+        version: link:../core/records
       '@millrace/registry':
         specifier: workspace:*
-        version: link:../registry
+        version: link:../sdk/registry
       '@millrace/registry-server':
         specifier: workspace:*
-        version: link:../registry-server
-      '@millrace/schema':
+        version: link:../services/registry-server
+      '@millrace/runtime':
         specifier: workspace:*
-        version: link:../schema
+        version: link:../cluster/runtime
       '@millrace/security':
         specifier: workspace:*
-        version: link:../security
+        version: link:../core/security
       '@millrace/server':
         specifier: workspace:*
-        version: link:../server
+        version: link:../node/server
       '@millrace/settings':
         specifier: workspace:*
-        version: link:../settings
+        version: link:../core/settings
       '@millrace/streams':
         specifier: workspace:*
-        version: link:../streams
+        version: link:../sdk/streams
       '@millrace/testing':
         specifier: workspace:*
-        version: link:../testing
-      '@millrace/web':
-        specifier: workspace:*
-        version: link:../web
+        version: link:../node/testing
       commander:
         specifier: ^15.1.0
         version: 15.1.0
     devDependencies:
       '@millrace/connect-elasticsearch':
         specifier: workspace:*
-        version: link:../connect-elasticsearch
+        version: link:../connect/connect-elasticsearch
       '@millrace/connect-jdbc':
         specifier: workspace:*
-        version: link:../connect-jdbc
+        version: link:../connect/connect-jdbc
       '@millrace/connect-mysql':
         specifier: workspace:*
-        version: link:../connect-mysql
+        version: link:../connect/connect-mysql
       '@millrace/connect-postgres':
         specifier: workspace:*
-        version: link:../connect-postgres
+        version: link:../connect/connect-postgres
       '@millrace/connect-s3':
         specifier: workspace:*
-        version: link:../connect-s3
+        version: link:../connect/connect-s3
       '@millrace/test-servers':
         specifier: workspace:*
-        version: link:../test-servers
+        version: link:../verify/test-servers
       '@types/pg':
         specifier: ^8.23.1
         version: 8.23.1
@@ -281,45 +191,275 @@ importers:
         specifier: ^8.23.1
         version: 8.23.1
 
-  packages/client:
+  packages/cluster/broker:
     dependencies:
       '@millrace/base':
         specifier: workspace:*
-        version: link:../base
-      '@millrace/certificates':
+        version: link:../../core/base
+      '@millrace/codec':
         specifier: workspace:*
-        version: link:../certificates
+        version: link:../../core/codec
+      '@millrace/groups':
+        specifier: workspace:*
+        version: link:../groups
+      '@millrace/metadata':
+        specifier: workspace:*
+        version: link:../metadata
       '@millrace/protocol':
         specifier: workspace:*
-        version: link:../protocol
+        version: link:../../core/protocol
       '@millrace/records':
         specifier: workspace:*
-        version: link:../records
-      '@millrace/schema':
+        version: link:../../core/records
+      '@millrace/replication':
         specifier: workspace:*
-        version: link:../schema
-      '@millrace/security':
+        version: link:../replication
+      '@millrace/rpc':
         specifier: workspace:*
-        version: link:../security
+        version: link:../rpc
+      '@millrace/settings':
+        specifier: workspace:*
+        version: link:../../core/settings
+      '@millrace/storage':
+        specifier: workspace:*
+        version: link:../storage
+      '@millrace/transactions':
+        specifier: workspace:*
+        version: link:../transactions
     devDependencies:
+      '@millrace/runtime':
+        specifier: workspace:*
+        version: link:../runtime
+      '@millrace/sim-world':
+        specifier: workspace:*
+        version: link:../../verify/sim-world
       kafkajs:
-        specifier: ^2.2.4
+        specifier: 2.2.4
         version: 2.2.4
 
-  packages/connect:
+  packages/cluster/controller:
     dependencies:
       '@millrace/base':
         specifier: workspace:*
-        version: link:../base
+        version: link:../../core/base
+      '@millrace/codec':
+        specifier: workspace:*
+        version: link:../../core/codec
+      '@millrace/metadata':
+        specifier: workspace:*
+        version: link:../metadata
+      '@millrace/protocol':
+        specifier: workspace:*
+        version: link:../../core/protocol
+      '@millrace/raft':
+        specifier: workspace:*
+        version: link:../raft
+      '@millrace/rpc':
+        specifier: workspace:*
+        version: link:../rpc
+      '@millrace/security':
+        specifier: workspace:*
+        version: link:../../core/security
+      '@millrace/settings':
+        specifier: workspace:*
+        version: link:../../core/settings
+    devDependencies:
+      '@millrace/runtime':
+        specifier: workspace:*
+        version: link:../runtime
+      '@millrace/sim-world':
+        specifier: workspace:*
+        version: link:../../verify/sim-world
+
+  packages/cluster/groups:
+    dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../../core/base
+      '@millrace/codec':
+        specifier: workspace:*
+        version: link:../../core/codec
+      re2js:
+        specifier: ^2.9.1
+        version: 2.10.0
+
+  packages/cluster/kafka-api:
+    dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../../core/base
+      '@millrace/broker':
+        specifier: workspace:*
+        version: link:../broker
+      '@millrace/codec':
+        specifier: workspace:*
+        version: link:../../core/codec
+      '@millrace/groups':
+        specifier: workspace:*
+        version: link:../groups
+      '@millrace/metadata':
+        specifier: workspace:*
+        version: link:../metadata
+      '@millrace/protocol':
+        specifier: workspace:*
+        version: link:../../core/protocol
+      '@millrace/records':
+        specifier: workspace:*
+        version: link:../../core/records
+      '@millrace/security':
+        specifier: workspace:*
+        version: link:../../core/security
+      '@millrace/settings':
+        specifier: workspace:*
+        version: link:../../core/settings
+      '@millrace/storage':
+        specifier: workspace:*
+        version: link:../storage
+      '@millrace/transactions':
+        specifier: workspace:*
+        version: link:../transactions
+    devDependencies:
+      '@millrace/runtime':
+        specifier: workspace:*
+        version: link:../runtime
+      '@millrace/sim-world':
+        specifier: workspace:*
+        version: link:../../verify/sim-world
+      kafkajs:
+        specifier: 2.2.4
+        version: 2.2.4
+
+  packages/cluster/metadata:
+    dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../../core/base
+      '@millrace/codec':
+        specifier: workspace:*
+        version: link:../../core/codec
+      '@millrace/security':
+        specifier: workspace:*
+        version: link:../../core/security
+      '@millrace/settings':
+        specifier: workspace:*
+        version: link:../../core/settings
+
+  packages/cluster/raft:
+    dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../../core/base
+      '@millrace/codec':
+        specifier: workspace:*
+        version: link:../../core/codec
+
+  packages/cluster/replication:
+    dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../../core/base
+      '@millrace/codec':
+        specifier: workspace:*
+        version: link:../../core/codec
+
+  packages/cluster/rpc:
+    dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../../core/base
+      '@millrace/codec':
+        specifier: workspace:*
+        version: link:../../core/codec
+      protobufjs:
+        specifier: ^8.8.1
+        version: 8.8.1
+
+  packages/cluster/runtime:
+    dependencies:
+      '@grpc/grpc-js':
+        specifier: ^1.14.7
+        version: 1.14.7
+      '@grpc/proto-loader':
+        specifier: ^0.8.1
+        version: 0.8.1
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../../core/base
+      '@millrace/certificates':
+        specifier: workspace:*
+        version: link:../../core/certificates
+      '@millrace/records':
+        specifier: workspace:*
+        version: link:../../core/records
+      '@millrace/rpc':
+        specifier: workspace:*
+        version: link:../rpc
+      level:
+        specifier: ^10.0.0
+        version: 10.0.0
+      pino:
+        specifier: ^10.4.0
+        version: 10.4.0
+    devDependencies:
+      '@millrace/test-servers':
+        specifier: workspace:*
+        version: link:../../verify/test-servers
+
+  packages/cluster/storage:
+    dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../../core/base
+      '@millrace/records':
+        specifier: workspace:*
+        version: link:../../core/records
+    devDependencies:
+      '@millrace/runtime':
+        specifier: workspace:*
+        version: link:../runtime
+      '@millrace/sim-world':
+        specifier: workspace:*
+        version: link:../../verify/sim-world
+
+  packages/cluster/transactions:
+    dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../../core/base
+      '@millrace/codec':
+        specifier: workspace:*
+        version: link:../../core/codec
+    devDependencies:
+      '@millrace/protocol':
+        specifier: workspace:*
+        version: link:../../core/protocol
+      '@millrace/records':
+        specifier: workspace:*
+        version: link:../../core/records
+
+  packages/connect/cdc:
+    dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../../core/base
+      '@millrace/connect':
+        specifier: workspace:*
+        version: link:../connect
+
+  packages/connect/connect:
+    dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../../core/base
       '@millrace/client':
         specifier: workspace:*
-        version: link:../client
+        version: link:../../sdk/client
+      '@millrace/http-auth':
+        specifier: workspace:*
+        version: link:../../services/http-auth
       '@millrace/registry':
         specifier: workspace:*
-        version: link:../registry
-      '@millrace/web':
-        specifier: workspace:*
-        version: link:../web
+        version: link:../../sdk/registry
       fastify:
         specifier: ^5.12.10
         version: 5.12.10
@@ -329,35 +469,35 @@ importers:
     devDependencies:
       '@millrace/registry-server':
         specifier: workspace:*
-        version: link:../registry-server
+        version: link:../../services/registry-server
       '@millrace/testing':
         specifier: workspace:*
-        version: link:../testing
+        version: link:../../node/testing
 
-  packages/connect-elasticsearch:
+  packages/connect/connect-elasticsearch:
     dependencies:
       '@millrace/base':
         specifier: workspace:*
-        version: link:../base
+        version: link:../../core/base
       '@millrace/connect':
         specifier: workspace:*
         version: link:../connect
     devDependencies:
       '@millrace/client':
         specifier: workspace:*
-        version: link:../client
+        version: link:../../sdk/client
       '@millrace/test-servers':
         specifier: workspace:*
-        version: link:../test-servers
+        version: link:../../verify/test-servers
       '@millrace/testing':
         specifier: workspace:*
-        version: link:../testing
+        version: link:../../node/testing
 
-  packages/connect-jdbc:
+  packages/connect/connect-jdbc:
     dependencies:
       '@millrace/base':
         specifier: workspace:*
-        version: link:../base
+        version: link:../../core/base
       '@millrace/connect':
         specifier: workspace:*
         version: link:../connect
@@ -370,25 +510,25 @@ importers:
     devDependencies:
       '@millrace/client':
         specifier: workspace:*
-        version: link:../client
+        version: link:../../sdk/client
       '@millrace/test-servers':
         specifier: workspace:*
-        version: link:../test-servers
+        version: link:../../verify/test-servers
       '@millrace/testing':
         specifier: workspace:*
-        version: link:../testing
+        version: link:../../node/testing
       '@types/pg':
         specifier: ^8.23.1
         version: 8.23.1
 
-  packages/connect-mysql:
+  packages/connect/connect-mysql:
     dependencies:
       '@millrace/base':
         specifier: workspace:*
-        version: link:../base
-      '@millrace/change-events':
+        version: link:../../core/base
+      '@millrace/cdc':
         specifier: workspace:*
-        version: link:../change-events
+        version: link:../cdc
       '@millrace/connect':
         specifier: workspace:*
         version: link:../connect
@@ -398,22 +538,22 @@ importers:
     devDependencies:
       '@millrace/client':
         specifier: workspace:*
-        version: link:../client
+        version: link:../../sdk/client
       '@millrace/test-servers':
         specifier: workspace:*
-        version: link:../test-servers
+        version: link:../../verify/test-servers
       '@millrace/testing':
         specifier: workspace:*
-        version: link:../testing
+        version: link:../../node/testing
 
-  packages/connect-postgres:
+  packages/connect/connect-postgres:
     dependencies:
       '@millrace/base':
         specifier: workspace:*
-        version: link:../base
-      '@millrace/change-events':
+        version: link:../../core/base
+      '@millrace/cdc':
         specifier: workspace:*
-        version: link:../change-events
+        version: link:../cdc
       '@millrace/connect':
         specifier: workspace:*
         version: link:../connect
@@ -423,18 +563,18 @@ importers:
     devDependencies:
       '@millrace/client':
         specifier: workspace:*
-        version: link:../client
+        version: link:../../sdk/client
       '@millrace/test-servers':
         specifier: workspace:*
-        version: link:../test-servers
+        version: link:../../verify/test-servers
       '@millrace/testing':
         specifier: workspace:*
-        version: link:../testing
+        version: link:../../node/testing
       '@types/pg':
         specifier: ^8.23.1
         version: 8.23.1
 
-  packages/connect-s3:
+  packages/connect/connect-s3:
     dependencies:
       '@aws-sdk/client-s3':
         specifier: ^3.1194.0
@@ -444,13 +584,13 @@ importers:
         version: 3.1194.0
       '@millrace/base':
         specifier: workspace:*
-        version: link:../base
+        version: link:../../core/base
       '@millrace/connect':
         specifier: workspace:*
         version: link:../connect
       '@millrace/registry':
         specifier: workspace:*
-        version: link:../registry
+        version: link:../../sdk/registry
       avsc:
         specifier: ^5.7.9
         version: 5.7.9
@@ -466,303 +606,34 @@ importers:
     devDependencies:
       '@millrace/client':
         specifier: workspace:*
-        version: link:../client
+        version: link:../../sdk/client
       '@millrace/test-servers':
         specifier: workspace:*
-        version: link:../test-servers
+        version: link:../../verify/test-servers
       '@millrace/testing':
         specifier: workspace:*
-        version: link:../testing
+        version: link:../../node/testing
 
-  packages/console:
-    dependencies:
-      '@millrace/balance':
-        specifier: workspace:*
-        version: link:../balance
-      '@millrace/base':
-        specifier: workspace:*
-        version: link:../base
-      '@millrace/client':
-        specifier: workspace:*
-        version: link:../client
-      '@millrace/findings':
-        specifier: workspace:*
-        version: link:../findings
-      '@millrace/query':
-        specifier: workspace:*
-        version: link:../query
-      '@millrace/registry':
-        specifier: workspace:*
-        version: link:../registry
-      '@millrace/web':
-        specifier: workspace:*
-        version: link:../web
-      fastify:
-        specifier: ^5.12.10
-        version: 5.12.10
-    devDependencies:
-      '@millrace/connect':
-        specifier: workspace:*
-        version: link:../connect
-      '@millrace/host':
-        specifier: workspace:*
-        version: link:../host
-      '@millrace/streams':
-        specifier: workspace:*
-        version: link:../streams
-      '@millrace/testing':
-        specifier: workspace:*
-        version: link:../testing
-      idiomorph:
-        specifier: ^0.8.0
-        version: 0.8.0
-      playwright-core:
-        specifier: ^1.66.1
-        version: 1.66.1
+  packages/core/base: {}
 
-  packages/controller:
+  packages/core/certificates: {}
+
+  packages/core/codec:
     dependencies:
       '@millrace/base':
         specifier: workspace:*
         version: link:../base
-      '@millrace/metadata':
-        specifier: workspace:*
-        version: link:../metadata
-      '@millrace/protocol':
-        specifier: workspace:*
-        version: link:../protocol
-      '@millrace/raft':
-        specifier: workspace:*
-        version: link:../raft
-      '@millrace/rpc':
-        specifier: workspace:*
-        version: link:../rpc
-      '@millrace/schema':
-        specifier: workspace:*
-        version: link:../schema
-      '@millrace/security':
-        specifier: workspace:*
-        version: link:../security
-      '@millrace/settings':
-        specifier: workspace:*
-        version: link:../settings
-    devDependencies:
-      '@millrace/host':
-        specifier: workspace:*
-        version: link:../host
-      '@millrace/virtual-world':
-        specifier: workspace:*
-        version: link:../virtual-world
 
-  packages/demo:
-    dependencies:
-      '@millrace/client':
-        specifier: workspace:*
-        version: link:../client
-      '@millrace/streams':
-        specifier: workspace:*
-        version: link:../streams
-    devDependencies:
-      '@millrace/testing':
-        specifier: workspace:*
-        version: link:../testing
-
-  packages/findings:
+  packages/core/protocol:
     dependencies:
       '@millrace/base':
         specifier: workspace:*
         version: link:../base
-      '@millrace/client':
+      '@millrace/codec':
         specifier: workspace:*
-        version: link:../client
-    devDependencies:
-      '@millrace/certificates':
-        specifier: workspace:*
-        version: link:../certificates
-      '@millrace/host':
-        specifier: workspace:*
-        version: link:../host
-      '@millrace/protocol':
-        specifier: workspace:*
-        version: link:../protocol
-      '@millrace/testing':
-        specifier: workspace:*
-        version: link:../testing
+        version: link:../codec
 
-  packages/groups:
-    dependencies:
-      '@millrace/base':
-        specifier: workspace:*
-        version: link:../base
-      '@millrace/schema':
-        specifier: workspace:*
-        version: link:../schema
-      re2js:
-        specifier: ^2.9.1
-        version: 2.10.0
-
-  packages/history:
-    dependencies:
-      '@millrace/base':
-        specifier: workspace:*
-        version: link:../base
-    devDependencies:
-      '@millrace/host':
-        specifier: workspace:*
-        version: link:../host
-
-  packages/host:
-    dependencies:
-      '@grpc/grpc-js':
-        specifier: ^1.14.7
-        version: 1.14.7
-      '@grpc/proto-loader':
-        specifier: ^0.8.1
-        version: 0.8.1
-      '@millrace/base':
-        specifier: workspace:*
-        version: link:../base
-      '@millrace/certificates':
-        specifier: workspace:*
-        version: link:../certificates
-      '@millrace/records':
-        specifier: workspace:*
-        version: link:../records
-      '@millrace/rpc':
-        specifier: workspace:*
-        version: link:../rpc
-      level:
-        specifier: ^10.0.0
-        version: 10.0.0
-      pino:
-        specifier: ^10.4.0
-        version: 10.4.0
-    devDependencies:
-      '@millrace/test-servers':
-        specifier: workspace:*
-        version: link:../test-servers
-
-  packages/listener:
-    dependencies:
-      '@millrace/base':
-        specifier: workspace:*
-        version: link:../base
-      '@millrace/broker':
-        specifier: workspace:*
-        version: link:../broker
-      '@millrace/groups':
-        specifier: workspace:*
-        version: link:../groups
-      '@millrace/metadata':
-        specifier: workspace:*
-        version: link:../metadata
-      '@millrace/protocol':
-        specifier: workspace:*
-        version: link:../protocol
-      '@millrace/records':
-        specifier: workspace:*
-        version: link:../records
-      '@millrace/schema':
-        specifier: workspace:*
-        version: link:../schema
-      '@millrace/security':
-        specifier: workspace:*
-        version: link:../security
-      '@millrace/settings':
-        specifier: workspace:*
-        version: link:../settings
-      '@millrace/storage':
-        specifier: workspace:*
-        version: link:../storage
-      '@millrace/transactions':
-        specifier: workspace:*
-        version: link:../transactions
-    devDependencies:
-      '@millrace/host':
-        specifier: workspace:*
-        version: link:../host
-      '@millrace/virtual-world':
-        specifier: workspace:*
-        version: link:../virtual-world
-      kafkajs:
-        specifier: 2.2.4
-        version: 2.2.4
-
-  packages/metadata:
-    dependencies:
-      '@millrace/base':
-        specifier: workspace:*
-        version: link:../base
-      '@millrace/schema':
-        specifier: workspace:*
-        version: link:../schema
-      '@millrace/security':
-        specifier: workspace:*
-        version: link:../security
-      '@millrace/settings':
-        specifier: workspace:*
-        version: link:../settings
-
-  packages/mirror:
-    dependencies:
-      '@millrace/base':
-        specifier: workspace:*
-        version: link:../base
-      '@millrace/client':
-        specifier: workspace:*
-        version: link:../client
-      '@millrace/records':
-        specifier: workspace:*
-        version: link:../records
-      '@millrace/settings':
-        specifier: workspace:*
-        version: link:../settings
-    devDependencies:
-      '@millrace/host':
-        specifier: workspace:*
-        version: link:../host
-      '@millrace/testing':
-        specifier: workspace:*
-        version: link:../testing
-
-  packages/protocol:
-    dependencies:
-      '@millrace/base':
-        specifier: workspace:*
-        version: link:../base
-      '@millrace/schema':
-        specifier: workspace:*
-        version: link:../schema
-
-  packages/query:
-    dependencies:
-      '@millrace/base':
-        specifier: workspace:*
-        version: link:../base
-      '@millrace/client':
-        specifier: workspace:*
-        version: link:../client
-      '@millrace/registry':
-        specifier: workspace:*
-        version: link:../registry
-    devDependencies:
-      '@millrace/host':
-        specifier: workspace:*
-        version: link:../host
-      '@millrace/testing':
-        specifier: workspace:*
-        version: link:../testing
-
-  packages/raft:
-    dependencies:
-      '@millrace/base':
-        specifier: workspace:*
-        version: link:../base
-      '@millrace/schema':
-        specifier: workspace:*
-        version: link:../schema
-
-  packages/records:
+  packages/core/records:
     dependencies:
       '@millrace/base':
         specifier: workspace:*
@@ -777,117 +648,7 @@ importers:
         specifier: ^0.7.0
         version: 0.7.0
 
-  packages/registry:
-    dependencies:
-      '@millrace/base':
-        specifier: workspace:*
-        version: link:../base
-      '@millrace/client':
-        specifier: workspace:*
-        version: link:../client
-      '@millrace/schema-model':
-        specifier: workspace:*
-        version: link:../schema-model
-      ajv:
-        specifier: ^8.20.0
-        version: 8.20.0
-      ajv-formats:
-        specifier: ^3.0.1
-        version: 3.0.1(ajv@8.20.0)
-      avsc:
-        specifier: ^5.7.9
-        version: 5.7.9
-      protobufjs:
-        specifier: ^8.8.1
-        version: 8.8.1
-    devDependencies:
-      '@millrace/testing':
-        specifier: workspace:*
-        version: link:../testing
-
-  packages/registry-server:
-    dependencies:
-      '@millrace/base':
-        specifier: workspace:*
-        version: link:../base
-      '@millrace/client':
-        specifier: workspace:*
-        version: link:../client
-      '@millrace/schema-model':
-        specifier: workspace:*
-        version: link:../schema-model
-      '@millrace/security':
-        specifier: workspace:*
-        version: link:../security
-      '@millrace/web':
-        specifier: workspace:*
-        version: link:../web
-      fastify:
-        specifier: ^5.12.10
-        version: 5.12.10
-      protobufjs:
-        specifier: ^8.8.1
-        version: 8.8.1
-      re2js:
-        specifier: ^2.9.1
-        version: 2.10.0
-    devDependencies:
-      '@millrace/host':
-        specifier: workspace:*
-        version: link:../host
-      '@millrace/registry':
-        specifier: workspace:*
-        version: link:../registry
-      '@millrace/sim':
-        specifier: workspace:*
-        version: link:../sim
-      '@millrace/testing':
-        specifier: workspace:*
-        version: link:../testing
-      ajv:
-        specifier: ^8.20.0
-        version: 8.20.0
-      ajv-formats:
-        specifier: ^3.0.1
-        version: 3.0.1(ajv@8.20.0)
-      avsc:
-        specifier: ^5.7.9
-        version: 5.7.9
-
-  packages/replication:
-    dependencies:
-      '@millrace/base':
-        specifier: workspace:*
-        version: link:../base
-      '@millrace/schema':
-        specifier: workspace:*
-        version: link:../schema
-
-  packages/rpc:
-    dependencies:
-      '@millrace/base':
-        specifier: workspace:*
-        version: link:../base
-      '@millrace/schema':
-        specifier: workspace:*
-        version: link:../schema
-      protobufjs:
-        specifier: ^8.8.1
-        version: 8.8.1
-
-  packages/schema:
-    dependencies:
-      '@millrace/base':
-        specifier: workspace:*
-        version: link:../base
-
-  packages/schema-model:
-    dependencies:
-      protobufjs:
-        specifier: ^8.8.1
-        version: 8.8.1
-
-  packages/security:
+  packages/core/security:
     dependencies:
       '@millrace/base':
         specifier: workspace:*
@@ -896,254 +657,141 @@ importers:
         specifier: workspace:*
         version: link:../settings
 
-  packages/server:
+  packages/core/settings:
     dependencies:
       '@millrace/base':
         specifier: workspace:*
         version: link:../base
+
+  packages/node/server:
+    dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../../core/base
       '@millrace/broker':
         specifier: workspace:*
-        version: link:../broker
+        version: link:../../cluster/broker
       '@millrace/client':
         specifier: workspace:*
-        version: link:../client
+        version: link:../../sdk/client
+      '@millrace/codec':
+        specifier: workspace:*
+        version: link:../../core/codec
       '@millrace/console':
         specifier: workspace:*
-        version: link:../console
+        version: link:../../services/console
       '@millrace/controller':
         specifier: workspace:*
-        version: link:../controller
-      '@millrace/findings':
+        version: link:../../cluster/controller
+      '@millrace/diagnostics':
         specifier: workspace:*
-        version: link:../findings
+        version: link:../../services/diagnostics
       '@millrace/groups':
         specifier: workspace:*
-        version: link:../groups
-      '@millrace/host':
+        version: link:../../cluster/groups
+      '@millrace/kafka-api':
         specifier: workspace:*
-        version: link:../host
-      '@millrace/listener':
-        specifier: workspace:*
-        version: link:../listener
+        version: link:../../cluster/kafka-api
       '@millrace/metadata':
         specifier: workspace:*
-        version: link:../metadata
-      '@millrace/mirror':
+        version: link:../../cluster/metadata
+      '@millrace/migration':
         specifier: workspace:*
-        version: link:../mirror
+        version: link:../../services/migration
       '@millrace/protocol':
         specifier: workspace:*
-        version: link:../protocol
+        version: link:../../core/protocol
       '@millrace/raft':
         specifier: workspace:*
-        version: link:../raft
+        version: link:../../cluster/raft
       '@millrace/records':
         specifier: workspace:*
-        version: link:../records
+        version: link:../../core/records
       '@millrace/registry':
         specifier: workspace:*
-        version: link:../registry
+        version: link:../../sdk/registry
       '@millrace/registry-server':
         specifier: workspace:*
-        version: link:../registry-server
+        version: link:../../services/registry-server
       '@millrace/replication':
         specifier: workspace:*
-        version: link:../replication
+        version: link:../../cluster/replication
       '@millrace/rpc':
         specifier: workspace:*
-        version: link:../rpc
-      '@millrace/schema':
+        version: link:../../cluster/rpc
+      '@millrace/runtime':
         specifier: workspace:*
-        version: link:../schema
+        version: link:../../cluster/runtime
       '@millrace/security':
         specifier: workspace:*
-        version: link:../security
+        version: link:../../core/security
       '@millrace/settings':
         specifier: workspace:*
-        version: link:../settings
+        version: link:../../core/settings
       '@millrace/storage':
         specifier: workspace:*
-        version: link:../storage
+        version: link:../../cluster/storage
       jose:
         specifier: ^6.3.1
         version: 6.3.1
     devDependencies:
+      '@millrace/sim-world':
+        specifier: workspace:*
+        version: link:../../verify/sim-world
       '@millrace/test-servers':
         specifier: workspace:*
-        version: link:../test-servers
-      '@millrace/virtual-world':
-        specifier: workspace:*
-        version: link:../virtual-world
+        version: link:../../verify/test-servers
       kafkajs:
         specifier: 2.2.4
         version: 2.2.4
 
-  packages/settings:
+  packages/node/testing:
     dependencies:
       '@millrace/base':
         specifier: workspace:*
-        version: link:../base
-
-  packages/sim:
-    dependencies:
-      '@millrace/base':
-        specifier: workspace:*
-        version: link:../base
+        version: link:../../core/base
       '@millrace/broker':
         specifier: workspace:*
-        version: link:../broker
-      '@millrace/client':
-        specifier: workspace:*
-        version: link:../client
-      '@millrace/controller':
-        specifier: workspace:*
-        version: link:../controller
-      '@millrace/history':
-        specifier: workspace:*
-        version: link:../history
-      '@millrace/host':
-        specifier: workspace:*
-        version: link:../host
-      '@millrace/metadata':
-        specifier: workspace:*
-        version: link:../metadata
-      '@millrace/mirror':
-        specifier: workspace:*
-        version: link:../mirror
-      '@millrace/protocol':
-        specifier: workspace:*
-        version: link:../protocol
-      '@millrace/raft':
-        specifier: workspace:*
-        version: link:../raft
-      '@millrace/records':
-        specifier: workspace:*
-        version: link:../records
-      '@millrace/replication':
-        specifier: workspace:*
-        version: link:../replication
-      '@millrace/rpc':
-        specifier: workspace:*
-        version: link:../rpc
-      '@millrace/schema':
-        specifier: workspace:*
-        version: link:../schema
-      '@millrace/server':
-        specifier: workspace:*
-        version: link:../server
-      '@millrace/storage':
-        specifier: workspace:*
-        version: link:../storage
-      '@millrace/transactions':
-        specifier: workspace:*
-        version: link:../transactions
-      '@millrace/virtual-world':
-        specifier: workspace:*
-        version: link:../virtual-world
-
-  packages/storage:
-    dependencies:
-      '@millrace/base':
-        specifier: workspace:*
-        version: link:../base
-      '@millrace/records':
-        specifier: workspace:*
-        version: link:../records
-    devDependencies:
-      '@millrace/host':
-        specifier: workspace:*
-        version: link:../host
-      '@millrace/virtual-world':
-        specifier: workspace:*
-        version: link:../virtual-world
-
-  packages/streams:
-    dependencies:
-      '@millrace/base':
-        specifier: workspace:*
-        version: link:../base
-      '@millrace/client':
-        specifier: workspace:*
-        version: link:../client
-      classic-level:
-        specifier: ^3.0.0
-        version: 3.0.0
-    devDependencies:
-      '@millrace/registry':
-        specifier: workspace:*
-        version: link:../registry
-      '@millrace/registry-server':
-        specifier: workspace:*
-        version: link:../registry-server
-      '@millrace/testing':
-        specifier: workspace:*
-        version: link:../testing
-
-  packages/streams-s3:
-    dependencies:
-      '@aws-sdk/client-s3':
-        specifier: ^3.1194.0
-        version: 3.1194.0
-      '@millrace/streams':
-        specifier: workspace:*
-        version: link:../streams
-
-  packages/test-servers:
-    dependencies:
-      '@millrace/testing':
-        specifier: workspace:*
-        version: link:../testing
-      testcontainers:
-        specifier: ^12.2.0
-        version: 12.2.0(bare-buffer@3.7.1)(supports-color@8.1.1)
-
-  packages/testing:
-    dependencies:
-      '@millrace/base':
-        specifier: workspace:*
-        version: link:../base
-      '@millrace/broker':
-        specifier: workspace:*
-        version: link:../broker
+        version: link:../../cluster/broker
       '@millrace/certificates':
         specifier: workspace:*
-        version: link:../certificates
+        version: link:../../core/certificates
       '@millrace/client':
         specifier: workspace:*
-        version: link:../client
+        version: link:../../sdk/client
       '@millrace/console':
         specifier: workspace:*
-        version: link:../console
+        version: link:../../services/console
       '@millrace/controller':
         specifier: workspace:*
-        version: link:../controller
-      '@millrace/findings':
+        version: link:../../cluster/controller
+      '@millrace/diagnostics':
         specifier: workspace:*
-        version: link:../findings
-      '@millrace/host':
-        specifier: workspace:*
-        version: link:../host
+        version: link:../../services/diagnostics
       '@millrace/metadata':
         specifier: workspace:*
-        version: link:../metadata
+        version: link:../../cluster/metadata
       '@millrace/protocol':
         specifier: workspace:*
-        version: link:../protocol
+        version: link:../../core/protocol
       '@millrace/records':
         specifier: workspace:*
-        version: link:../records
+        version: link:../../core/records
       '@millrace/registry':
         specifier: workspace:*
-        version: link:../registry
+        version: link:../../sdk/registry
       '@millrace/registry-server':
         specifier: workspace:*
-        version: link:../registry-server
+        version: link:../../services/registry-server
+      '@millrace/runtime':
+        specifier: workspace:*
+        version: link:../../cluster/runtime
       '@millrace/server':
         specifier: workspace:*
         version: link:../server
       '@millrace/storage':
         specifier: workspace:*
-        version: link:../storage
+        version: link:../../cluster/storage
     devDependencies:
       '@lezer/highlight':
         specifier: ^1.2.5
@@ -1153,7 +801,7 @@ importers:
         version: 1.4.12
       '@millrace/security':
         specifier: workspace:*
-        version: link:../security
+        version: link:../../core/security
       '@opentelemetry/api':
         specifier: ^1.10.0
         version: 1.10.0
@@ -1179,52 +827,404 @@ importers:
         specifier: ^2.9.1
         version: 2.9.1
 
-  packages/transactions:
+  packages/sdk/client:
     dependencies:
       '@millrace/base':
         specifier: workspace:*
-        version: link:../base
-      '@millrace/schema':
+        version: link:../../core/base
+      '@millrace/certificates':
         specifier: workspace:*
-        version: link:../schema
-    devDependencies:
+        version: link:../../core/certificates
+      '@millrace/codec':
+        specifier: workspace:*
+        version: link:../../core/codec
       '@millrace/protocol':
         specifier: workspace:*
-        version: link:../protocol
+        version: link:../../core/protocol
       '@millrace/records':
         specifier: workspace:*
-        version: link:../records
+        version: link:../../core/records
+      '@millrace/security':
+        specifier: workspace:*
+        version: link:../../core/security
+    devDependencies:
+      kafkajs:
+        specifier: ^2.2.4
+        version: 2.2.4
 
-  packages/virtual-world:
+  packages/sdk/demo:
     dependencies:
-      '@millrace/base':
-        specifier: workspace:*
-        version: link:../base
-      '@millrace/history':
-        specifier: workspace:*
-        version: link:../history
-      '@millrace/host':
-        specifier: workspace:*
-        version: link:../host
-      '@millrace/records':
-        specifier: workspace:*
-        version: link:../records
-
-  packages/web:
-    dependencies:
-      '@millrace/base':
-        specifier: workspace:*
-        version: link:../base
       '@millrace/client':
         specifier: workspace:*
         version: link:../client
+      '@millrace/streams':
+        specifier: workspace:*
+        version: link:../streams
+    devDependencies:
+      '@millrace/testing':
+        specifier: workspace:*
+        version: link:../../node/testing
+
+  packages/sdk/registry:
+    dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../../core/base
+      '@millrace/client':
+        specifier: workspace:*
+        version: link:../client
+      '@millrace/schema-model':
+        specifier: workspace:*
+        version: link:../schema-model
+      ajv:
+        specifier: ^8.20.0
+        version: 8.20.0
+      ajv-formats:
+        specifier: ^3.0.1
+        version: 3.0.1(ajv@8.20.0)
+      avsc:
+        specifier: ^5.7.9
+        version: 5.7.9
+      protobufjs:
+        specifier: ^8.8.1
+        version: 8.8.1
+    devDependencies:
+      '@millrace/testing':
+        specifier: workspace:*
+        version: link:../../node/testing
+
+  packages/sdk/schema-model:
+    dependencies:
+      protobufjs:
+        specifier: ^8.8.1
+        version: 8.8.1
+
+  packages/sdk/streams:
+    dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../../core/base
+      '@millrace/client':
+        specifier: workspace:*
+        version: link:../client
+      classic-level:
+        specifier: ^3.0.0
+        version: 3.0.0
+    devDependencies:
+      '@millrace/registry':
+        specifier: workspace:*
+        version: link:../registry
+      '@millrace/registry-server':
+        specifier: workspace:*
+        version: link:../../services/registry-server
+      '@millrace/testing':
+        specifier: workspace:*
+        version: link:../../node/testing
+
+  packages/sdk/streams-s3:
+    dependencies:
+      '@aws-sdk/client-s3':
+        specifier: ^3.1194.0
+        version: 3.1194.0
+      '@millrace/streams':
+        specifier: workspace:*
+        version: link:../streams
+
+  packages/services/console:
+    dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../../core/base
+      '@millrace/client':
+        specifier: workspace:*
+        version: link:../../sdk/client
+      '@millrace/diagnostics':
+        specifier: workspace:*
+        version: link:../diagnostics
+      '@millrace/http-auth':
+        specifier: workspace:*
+        version: link:../http-auth
+      '@millrace/operations':
+        specifier: workspace:*
+        version: link:../operations
+      '@millrace/query':
+        specifier: workspace:*
+        version: link:../query
+      '@millrace/registry':
+        specifier: workspace:*
+        version: link:../../sdk/registry
+      fastify:
+        specifier: ^5.12.10
+        version: 5.12.10
+    devDependencies:
+      '@millrace/connect':
+        specifier: workspace:*
+        version: link:../../connect/connect
+      '@millrace/runtime':
+        specifier: workspace:*
+        version: link:../../cluster/runtime
+      '@millrace/streams':
+        specifier: workspace:*
+        version: link:../../sdk/streams
+      '@millrace/testing':
+        specifier: workspace:*
+        version: link:../../node/testing
+      idiomorph:
+        specifier: ^0.8.0
+        version: 0.8.0
+      playwright-core:
+        specifier: ^1.66.1
+        version: 1.66.1
+
+  packages/services/diagnostics:
+    dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../../core/base
+      '@millrace/client':
+        specifier: workspace:*
+        version: link:../../sdk/client
+    devDependencies:
+      '@millrace/certificates':
+        specifier: workspace:*
+        version: link:../../core/certificates
+      '@millrace/protocol':
+        specifier: workspace:*
+        version: link:../../core/protocol
+      '@millrace/runtime':
+        specifier: workspace:*
+        version: link:../../cluster/runtime
+      '@millrace/testing':
+        specifier: workspace:*
+        version: link:../../node/testing
+
+  packages/services/http-auth:
+    dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../../core/base
+      '@millrace/client':
+        specifier: workspace:*
+        version: link:../../sdk/client
       fastify:
         specifier: ^5.12.10
         version: 5.12.10
     devDependencies:
       '@millrace/testing':
         specifier: workspace:*
-        version: link:../testing
+        version: link:../../node/testing
+
+  packages/services/migration:
+    dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../../core/base
+      '@millrace/client':
+        specifier: workspace:*
+        version: link:../../sdk/client
+      '@millrace/records':
+        specifier: workspace:*
+        version: link:../../core/records
+      '@millrace/settings':
+        specifier: workspace:*
+        version: link:../../core/settings
+    devDependencies:
+      '@millrace/runtime':
+        specifier: workspace:*
+        version: link:../../cluster/runtime
+      '@millrace/testing':
+        specifier: workspace:*
+        version: link:../../node/testing
+
+  packages/services/operations:
+    dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../../core/base
+      '@millrace/client':
+        specifier: workspace:*
+        version: link:../../sdk/client
+    devDependencies:
+      '@millrace/runtime':
+        specifier: workspace:*
+        version: link:../../cluster/runtime
+
+  packages/services/query:
+    dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../../core/base
+      '@millrace/client':
+        specifier: workspace:*
+        version: link:../../sdk/client
+      '@millrace/registry':
+        specifier: workspace:*
+        version: link:../../sdk/registry
+    devDependencies:
+      '@millrace/runtime':
+        specifier: workspace:*
+        version: link:../../cluster/runtime
+      '@millrace/testing':
+        specifier: workspace:*
+        version: link:../../node/testing
+
+  packages/services/registry-server:
+    dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../../core/base
+      '@millrace/client':
+        specifier: workspace:*
+        version: link:../../sdk/client
+      '@millrace/http-auth':
+        specifier: workspace:*
+        version: link:../http-auth
+      '@millrace/schema-model':
+        specifier: workspace:*
+        version: link:../../sdk/schema-model
+      '@millrace/security':
+        specifier: workspace:*
+        version: link:../../core/security
+      fastify:
+        specifier: ^5.12.10
+        version: 5.12.10
+      protobufjs:
+        specifier: ^8.8.1
+        version: 8.8.1
+      re2js:
+        specifier: ^2.9.1
+        version: 2.10.0
+    devDependencies:
+      '@millrace/registry':
+        specifier: workspace:*
+        version: link:../../sdk/registry
+      '@millrace/runtime':
+        specifier: workspace:*
+        version: link:../../cluster/runtime
+      '@millrace/sim':
+        specifier: workspace:*
+        version: link:../../verify/sim
+      '@millrace/testing':
+        specifier: workspace:*
+        version: link:../../node/testing
+      ajv:
+        specifier: ^8.20.0
+        version: 8.20.0
+      ajv-formats:
+        specifier: ^3.0.1
+        version: 3.0.1(ajv@8.20.0)
+      avsc:
+        specifier: ^5.7.9
+        version: 5.7.9
+
+  packages/verify/chaos:
+    dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../../core/base
+      '@millrace/client':
+        specifier: workspace:*
+        version: link:../../sdk/client
+      '@millrace/history-checker':
+        specifier: workspace:*
+        version: link:../history-checker
+      '@millrace/runtime':
+        specifier: workspace:*
+        version: link:../../cluster/runtime
+      '@millrace/testing':
+        specifier: workspace:*
+        version: link:../../node/testing
+
+  packages/verify/history-checker:
+    dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../../core/base
+    devDependencies:
+      '@millrace/runtime':
+        specifier: workspace:*
+        version: link:../../cluster/runtime
+
+  packages/verify/sim:
+    dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../../core/base
+      '@millrace/broker':
+        specifier: workspace:*
+        version: link:../../cluster/broker
+      '@millrace/client':
+        specifier: workspace:*
+        version: link:../../sdk/client
+      '@millrace/codec':
+        specifier: workspace:*
+        version: link:../../core/codec
+      '@millrace/controller':
+        specifier: workspace:*
+        version: link:../../cluster/controller
+      '@millrace/history-checker':
+        specifier: workspace:*
+        version: link:../history-checker
+      '@millrace/metadata':
+        specifier: workspace:*
+        version: link:../../cluster/metadata
+      '@millrace/migration':
+        specifier: workspace:*
+        version: link:../../services/migration
+      '@millrace/protocol':
+        specifier: workspace:*
+        version: link:../../core/protocol
+      '@millrace/raft':
+        specifier: workspace:*
+        version: link:../../cluster/raft
+      '@millrace/records':
+        specifier: workspace:*
+        version: link:../../core/records
+      '@millrace/replication':
+        specifier: workspace:*
+        version: link:../../cluster/replication
+      '@millrace/rpc':
+        specifier: workspace:*
+        version: link:../../cluster/rpc
+      '@millrace/runtime':
+        specifier: workspace:*
+        version: link:../../cluster/runtime
+      '@millrace/server':
+        specifier: workspace:*
+        version: link:../../node/server
+      '@millrace/sim-world':
+        specifier: workspace:*
+        version: link:../sim-world
+      '@millrace/storage':
+        specifier: workspace:*
+        version: link:../../cluster/storage
+      '@millrace/transactions':
+        specifier: workspace:*
+        version: link:../../cluster/transactions
+
+  packages/verify/sim-world:
+    dependencies:
+      '@millrace/base':
+        specifier: workspace:*
+        version: link:../../core/base
+      '@millrace/history-checker':
+        specifier: workspace:*
+        version: link:../history-checker
+      '@millrace/records':
+        specifier: workspace:*
+        version: link:../../core/records
+      '@millrace/runtime':
+        specifier: workspace:*
+        version: link:../../cluster/runtime
+
+  packages/verify/test-servers:
+    dependencies:
+      '@millrace/testing':
+        specifier: workspace:*
+        version: link:../../node/testing
+      testcontainers:
+        specifier: ^12.2.0
+        version: 12.2.0(bare-buffer@3.7.1)(supports-color@8.1.1)
 
   test-e2e:
     dependencies:
@@ -1233,43 +1233,52 @@ importers:
         version: 3.1194.0
       '@millrace/base':
         specifier: workspace:*
-        version: link:../packages/base
+        version: link:../packages/core/base
       '@millrace/certificates':
         specifier: workspace:*
-        version: link:../packages/certificates
+        version: link:../packages/core/certificates
       '@millrace/chaos':
         specifier: workspace:*
-        version: link:../packages/chaos
+        version: link:../packages/verify/chaos
       '@millrace/client':
         specifier: workspace:*
-        version: link:../packages/client
-      '@millrace/history':
+        version: link:../packages/sdk/client
+      '@millrace/codec':
         specifier: workspace:*
-        version: link:../packages/history
+        version: link:../packages/core/codec
+      '@millrace/history-checker':
+        specifier: workspace:*
+        version: link:../packages/verify/history-checker
+      '@millrace/metadata':
+        specifier: workspace:*
+        version: link:../packages/cluster/metadata
       '@millrace/protocol':
         specifier: workspace:*
-        version: link:../packages/protocol
+        version: link:../packages/core/protocol
       '@millrace/records':
         specifier: workspace:*
-        version: link:../packages/records
+        version: link:../packages/core/records
       '@millrace/registry':
         specifier: workspace:*
-        version: link:../packages/registry
+        version: link:../packages/sdk/registry
       '@millrace/rpc':
         specifier: workspace:*
-        version: link:../packages/rpc
-      '@millrace/schema':
+        version: link:../packages/cluster/rpc
+      '@millrace/runtime':
         specifier: workspace:*
-        version: link:../packages/schema
+        version: link:../packages/cluster/runtime
+      '@millrace/sim-world':
+        specifier: workspace:*
+        version: link:../packages/verify/sim-world
       '@millrace/streams':
         specifier: workspace:*
-        version: link:../packages/streams
+        version: link:../packages/sdk/streams
       '@millrace/test-servers':
         specifier: workspace:*
-        version: link:../packages/test-servers
+        version: link:../packages/verify/test-servers
       '@millrace/testing':
         specifier: workspace:*
-        version: link:../packages/testing
+        version: link:../packages/node/testing
       kafkajs:
         specifier: ^2.2.4
         version: 2.2.4

@@ -1,5 +1,6 @@
 packages:
-  - packages/*
+  - packages/cli
+  - packages/*/*
   - test-e2e
 linkWorkspacePackages: true
 # No dependency may run an install script: nothing is compiled or downloaded besides the registry's packages.

@@ -11,8 +11,9 @@ declare module 'vitest' {
 
 type Settings = NonNullable<TestProjectInlineConfiguration['test']>
 
-const SLOW = 'packages/*/test/**/*.slow.test.ts'
-const PLANTED = 'packages/*/test/**/*.planted.test.ts'
+const PACKAGES = 'packages/{cli,*/*}'
+const SLOW = `${PACKAGES}/test/**/*.slow.test.ts`
+const PLANTED = `${PACKAGES}/test/**/*.planted.test.ts`
 const SMOKE = 'test-e2e/test/smoke.test.ts'
 const CONNECTORS = 'test-e2e/test/connectors/**/*.test.ts'
 const CONTAINERS = 'test-e2e/test/containers*.test.ts'
@@ -47,7 +48,7 @@ const IN_PACKAGES: Settings = {
 export const SUITES: Readonly<Record<string, Settings>> = {
   fast: {
     ...IN_PACKAGES,
-    include: ['packages/*/test/**/*.test.ts', SMOKE],
+    include: [`${PACKAGES}/test/**/*.test.ts`, SMOKE],
     exclude: ['**/node_modules/**', SLOW, PLANTED],
   },
   slow: { ...IN_PACKAGES, include: [SLOW] },
@@ -56,7 +57,7 @@ export const SUITES: Readonly<Record<string, Settings>> = {
     include: ['test-e2e/test/**/*.test.ts'],
     exclude: ['**/node_modules/**', SMOKE, CONNECTORS, CONTAINERS],
   },
-  connectors: { include: ['packages/*/e2e/**/*.test.ts', CONNECTORS], expect: { poll: { timeout: 60_000 } } },
+  connectors: { include: [`${PACKAGES}/e2e/**/*.test.ts`, CONNECTORS], expect: { poll: { timeout: 60_000 } } },
   containers: { include: [CONTAINERS] },
 }
 
@@ -65,6 +66,6 @@ export default defineConfig({
     projects: Object.entries(SUITES).map(([name, settings]) => ({ test: { name, ...EVERY_SUITE, ...settings } })),
     // Many tests wait for processes, sockets and timeouts; one worker for each core would leave the cores idle.
     maxWorkers: 2 * availableParallelism(),
-    coverage: { include: ['packages/*/src/**/*.ts'], reporter: ['json'], reportOnFailure: true },
+    coverage: { include: [`${PACKAGES}/src/**/*.ts`], reporter: ['json'], reportOnFailure: true },
   },
 })

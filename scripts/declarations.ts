@@ -3,7 +3,7 @@
 // They are written as CommonJS, which both kinds of modules can import, so that a project with both has each type once.
 import { readFileSync } from 'node:fs'
 import { dirname, join, posix } from 'node:path'
-import { publicEntry, workspaceFolder } from './workspace.ts'
+import { publicEntry, workspaceName } from './workspace.ts'
 
 // The compiler writes every import and export in one line, in these forms.
 const NAMES = /^(import|export)( type)? \{ (.*?),? \} from '(@millrace\/[^']+)';$/gm
@@ -23,15 +23,15 @@ export class Declarations {
   readonly files = new Map<string, string>()
   /** The specifiers of other packages, which npm installs. */
   readonly imports = new Set<string>()
-  private readonly compiled: string
+  private readonly compiled: (name: string) => string
   private readonly provided: ReadonlyMap<string, string>
   private readonly homes = new Map<string, ReadonlyMap<string, Home>>()
   /** The compiler's files for the entry points, by their paths in `dist`. */
   private readonly entries: ReadonlyMap<string, string>
   private readonly open: string[]
 
-  /** `compiled` has the compiler's files. `provided` has the specifiers of workspace packages that come from a dependency. */
-  constructor(compiled: string, entries: readonly string[], provided: ReadonlyMap<string, string>) {
+  /** `compiled` returns the folder with the compiler's files for a package. `provided` has the specifiers of workspace packages that come from a dependency. */
+  constructor(compiled: (name: string) => string, entries: readonly string[], provided: ReadonlyMap<string, string>) {
     this.compiled = compiled
     this.provided = provided
     this.entries = new Map(entries.map((folder) => [`${folder}/index.d.ts`, `${folder}/${publicEntry(folder)}.d.ts`]))
@@ -63,7 +63,7 @@ export class Declarations {
   }
 
   private isInside(specifier: string): boolean {
-    const folder = workspaceFolder(specifier)
+    const folder = workspaceName(specifier)
     return folder !== null && !this.provided.has(folder)
   }
 
@@ -76,7 +76,7 @@ export class Declarations {
   }
 
   private homeOf(specifier: string, name: string): Home {
-    const folder = workspaceFolder(specifier) as string
+    const folder = workspaceName(specifier) as string
     let homes = this.homes.get(folder)
     if (homes === undefined) this.homes.set(folder, (homes = this.homesOf(folder)))
     return homes.get(name) ?? { path: `${folder}/index.ts`, name }
@@ -100,13 +100,13 @@ export class Declarations {
       this.open.push(posix.join(dirname(from), specifier).replace(/\.ts$/, '.d.ts'))
       return specifier.replace(/\.ts$/, '.cjs')
     }
-    const external = this.provided.get(workspaceFolder(specifier) ?? '') ?? specifier
+    const external = this.provided.get(workspaceName(specifier) ?? '') ?? specifier
     this.imports.add(external)
     return external
   }
 
   private read(path: string): string {
     const [folder, ...rest] = path.split('/')
-    return readFileSync(join(this.compiled, folder as string, 'src', ...rest), 'utf8')
+    return readFileSync(join(this.compiled(folder as string), 'src', ...rest), 'utf8')
   }
 }

@@ -1,15 +1,15 @@
 // The documentation check: every file that a page names, and every link between pages, must exist. A code block that names a file after its
-// language, as in ```ts packages/client/src/index.ts, must be that file; `--write` copies it there. ```ts part of FILE must be lines of it.
+// language, as in ```ts packages/sdk/client/src/index.ts, must be that file; `--write` copies it there. ```ts part of FILE must be lines of it.
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { ROOT } from './workspace.ts'
+import { ROOT, workspacePackages } from './workspace.ts'
 
 const pages = [
   ...readdirSync(ROOT).filter((name) => name.endsWith('.md')),
-  ...readdirSync(join(ROOT, 'docs'))
+  ...readdirSync(join(ROOT, 'docs'), { recursive: true, encoding: 'utf8' })
     .filter((name) => name.endsWith('.md'))
     .map((name) => join('docs', name)),
-  ...readdirSync(join(ROOT, 'packages')).map((name) => join('packages', name, 'README.md')),
+  ...Array.from(workspacePackages(ROOT).values(), ({ folder }) => join(folder, 'README.md')),
 ]
 
 /** A path with a placeholder, as in `apis/NN-name.ts`, names no file. */

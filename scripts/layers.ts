@@ -1,74 +1,84 @@
 // Checks the dependencies between packages, in every package.json and every import. Also checks that packages
 // which receive time, randomness and input/output as parameters do not use them directly.
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
-import { dirname, join, relative } from 'node:path'
+import { dirname, join, relative, sep } from 'node:path'
 import {
-  exportedFolders,
+  exportedPackages,
   libraryExport,
   libraryTypes,
-  type Manifest,
+  type Package,
   readManifest,
   ROOT,
-  workspaceFolder,
-  workspaceManifests,
+  workspaceName,
+  workspacePackages,
 } from './workspace.ts'
 
-const CORE = ['base', 'settings', 'schema', 'records', 'protocol', 'rpc', 'security']
+/** The folders of `packages/`. A group imports only from itself and from the groups before it. */
+const GROUPS = ['core', 'cluster', 'sdk', 'services', 'connect', 'node', 'verify', 'cli']
+/** These import only from themselves and from `core`, so that the SDK never contains a broker. */
+const ONLY_CORE = ['cluster', 'sdk']
+/** The folders of `test-e2e/src`, under the same rule. */
+const E2E_GROUPS = ['harness', 'faults', 'compat', 'bench', 'features']
+/** What end-to-end programs may import although its package does not export it: test tools, and the hooks into a process. */
+const E2E_INTERNALS =
+  /\/(?:sim\/src\/.*|testing\/src\/ports|client\/src\/(?:process-)?world|base\/src\/(?:\w+\/)?limits)\.ts$/
+
+const CORE = ['base', 'settings', 'codec', 'records', 'protocol', 'rpc', 'security']
 const MACHINES = ['raft', 'metadata', 'replication', 'groups', 'transactions']
-const NODE = [...CORE, ...MACHINES, 'storage', 'host', 'controller', 'broker', 'listener']
+const NODE = [...CORE, ...MACHINES, 'storage', 'runtime', 'controller', 'broker', 'kafka-api']
 
 const MAY_IMPORT: Record<string, readonly string[]> = {
   base: [],
   settings: ['base'],
-  schema: ['base'],
-  records: ['base', 'schema'],
-  protocol: ['base', 'schema'],
-  rpc: ['base', 'schema'],
+  codec: ['base'],
+  records: ['base', 'codec'],
+  protocol: ['base', 'codec'],
+  rpc: ['base', 'codec'],
   security: ['base', 'settings'],
-  raft: ['base', 'schema'],
-  metadata: ['base', 'settings', 'schema', 'security'],
-  replication: ['base', 'schema'],
-  groups: ['base', 'schema'],
-  transactions: ['base', 'schema'],
+  raft: ['base', 'codec'],
+  metadata: ['base', 'settings', 'codec', 'security'],
+  replication: ['base', 'codec'],
+  groups: ['base', 'codec'],
+  transactions: ['base', 'codec'],
   storage: ['base', 'records', 'rpc'],
-  host: ['base', 'records', 'rpc', 'certificates'],
-  controller: ['base', 'settings', 'schema', 'protocol', 'rpc', 'security', 'raft', 'metadata'],
+  runtime: ['base', 'records', 'rpc', 'certificates'],
+  controller: ['base', 'settings', 'codec', 'protocol', 'rpc', 'security', 'raft', 'metadata'],
   broker: [...CORE, 'metadata', 'replication', 'groups', 'transactions', 'storage'],
-  listener: [...CORE, 'metadata', 'groups', 'storage', 'transactions', 'broker'],
-  server: [...NODE, 'client', 'registry', 'registry-server', 'findings', 'console', 'mirror'],
+  'kafka-api': [...CORE, 'metadata', 'groups', 'storage', 'transactions', 'broker'],
+  server: [...NODE, 'client', 'registry', 'registry-server', 'diagnostics', 'console', 'migration'],
   certificates: [],
-  client: ['base', 'schema', 'records', 'protocol', 'security', 'certificates'],
+  client: ['base', 'codec', 'records', 'protocol', 'security', 'certificates'],
   streams: ['client', 'base'],
   'streams-s3': ['streams'],
   demo: ['client', 'streams'],
-  web: ['client', 'base'],
-  connect: ['client', 'registry', 'web', 'base'],
-  'change-events': ['connect', 'base'],
-  'connect-postgres': ['change-events', 'connect', 'base'],
-  'connect-mysql': ['change-events', 'connect', 'base'],
+  'http-auth': ['client', 'base'],
+  connect: ['client', 'registry', 'http-auth', 'base'],
+  cdc: ['connect', 'base'],
+  'connect-postgres': ['cdc', 'connect', 'base'],
+  'connect-mysql': ['cdc', 'connect', 'base'],
   'connect-jdbc': ['connect', 'base'],
   'connect-s3': ['connect', 'registry', 'base'],
   'connect-elasticsearch': ['connect', 'base'],
   'test-servers': ['testing'],
   'schema-model': [],
   registry: ['client', 'schema-model', 'base'],
-  'registry-server': ['base', 'client', 'registry', 'schema-model', 'security', 'web'],
-  balance: ['client', 'base'],
-  findings: ['client', 'base'],
-  mirror: ['client', 'records', 'settings', 'base'],
-  console: ['client', 'balance', 'registry', 'findings', 'query', 'web', 'base'],
+  'registry-server': ['base', 'client', 'registry', 'schema-model', 'security', 'http-auth'],
+  operations: ['client', 'base'],
+  diagnostics: ['client', 'base'],
+  migration: ['client', 'records', 'settings', 'base'],
+  console: ['client', 'operations', 'registry', 'diagnostics', 'query', 'http-auth', 'base'],
   query: ['client', 'registry', 'base'],
-  history: ['base'],
-  'virtual-world': ['base', 'records', 'host', 'history'],
-  chaos: ['base', 'host', 'client', 'history', 'testing'],
-  testing: [...NODE, 'server', 'client', 'certificates', 'registry', 'registry-server', 'findings', 'console'],
-  sim: [...NODE, 'server', 'client', 'mirror', 'testing', 'history', 'virtual-world'],
+  'history-checker': ['base'],
+  'sim-world': ['base', 'records', 'runtime', 'history-checker'],
+  chaos: ['base', 'runtime', 'client', 'history-checker', 'testing'],
+  testing: [...NODE, 'server', 'client', 'certificates', 'registry', 'registry-server', 'diagnostics', 'console'],
+  sim: [...NODE, 'server', 'client', 'migration', 'testing', 'history-checker', 'sim-world'],
   cli: [
     ...NODE,
     'server',
     'client',
-    'balance',
-    'findings',
+    'operations',
+    'diagnostics',
     'testing',
     'chaos',
     'connect',
@@ -76,10 +86,10 @@ const MAY_IMPORT: Record<string, readonly string[]> = {
     'console',
     'demo',
     'streams',
-    'mirror',
+    'migration',
     'registry',
     'registry-server',
-    'web',
+    'http-auth',
     'certificates',
   ],
 }
@@ -88,24 +98,25 @@ const MAY_IMPORT: Record<string, readonly string[]> = {
 const PURE = [
   'base',
   'settings',
-  'schema',
+  'codec',
   'security',
   'raft',
   'metadata',
   'replication',
   'groups',
   'transactions',
-  'history',
+  'history-checker',
 ]
 /** Packages that receive time and randomness only as parameters. */
-const TIMELESS = [...PURE, 'records', 'protocol', 'rpc', 'storage', 'controller', 'broker', 'listener']
+const TIMELESS = [...PURE, 'records', 'protocol', 'rpc', 'storage', 'controller', 'broker', 'kafka-api']
 const FORBIDDEN =
   /\bDate\.now\(|\bnew Date\(\)|\bMath\.random\(|\bsetTimeout\(|\bsetInterval\(|\bsetImmediate\(|\bprocess\.nextTick\(|\bqueueMicrotask\(|\bperformance\.now\(|\bprocess\.hrtime/
 
-const MOST_LINES = 400
-/** A smaller file that only one other file imports belongs into that file. */
-const FEWEST_LINES = 25
+const MAX_LINES = 400
+/** Source files that may be longer, each with the reason why splitting it would make it harder to read. */
+const LONG_FILES: Readonly<Record<string, string>> = {}
 
+const packages = workspacePackages(ROOT)
 const problems: string[] = []
 
 function filesUnder(folder: string): string[] {
@@ -118,40 +129,39 @@ function filesUnder(folder: string): string[] {
   })
 }
 
-function checkManifest(name: string, manifest: Manifest, allowed: readonly string[]): void {
-  if (manifest.name !== `@millrace/${name}`)
-    problems.push(`packages/${name}/package.json: the name must be @millrace/${name}`)
+function checkManifest(name: string, { folder, manifest }: Package, allowed: readonly string[]): void {
+  if (manifest.name !== `@millrace/${name}`) problems.push(`${folder}/package.json: the name must be @millrace/${name}`)
   for (const dependency of Object.keys(manifest.dependencies ?? {})) {
-    const local = workspaceFolder(dependency)
+    const local = workspaceName(dependency)
     if (local !== null && !allowed.includes(local))
-      problems.push(`packages/${name}/package.json: ${name} may not depend on ${local}`)
+      problems.push(`${folder}/package.json: ${name} may not depend on ${local}`)
   }
 }
 
 /** The root's package.json describes the package `millrace`. It must have what the packages inside of it have. Packages that need large libraries are installed on their own: connectors, and S3 for streams. */
-function checkRoot(manifests: ReadonlyMap<string, Manifest>): void {
+function checkRoot(): void {
   const root = readManifest(ROOT)
   const { version, engines, exports = {}, typesVersions, dependencies = {} } = root
   const check = (what: string, found: unknown, expected: unknown): void => {
     if (JSON.stringify(found) !== JSON.stringify(expected)) problems.push(`${what} must be ${JSON.stringify(expected)}`)
   }
-  for (const [name, manifest] of manifests) {
+  for (const [name, { folder, manifest }] of packages) {
     if (manifest.private === true) continue
-    check(`packages/${name}/package.json: version`, manifest.version, version)
-    check(`packages/${name}/package.json: engines`, manifest.engines, engines)
+    check(`${folder}/package.json: version`, manifest.version, version)
+    check(`${folder}/package.json: engines`, manifest.engines, engines)
     if (/^(connect|streams)-/.test(name)) continue
     check(`package.json: "./${name}" in exports`, exports[`./${name}`], libraryExport(name))
     check(`package.json: "${name}" in typesVersions`, typesVersions?.['*'][name], libraryTypes(name))
   }
   const needed = new Set<string>()
-  const inside = new Set(exportedFolders(root))
+  const inside = new Set(exportedPackages(root))
   for (const name of inside)
-    for (const [dependency, range] of Object.entries(manifests.get(name)?.dependencies ?? {})) {
-      const local = workspaceFolder(dependency)
+    for (const [dependency, range] of Object.entries(packages.get(name)?.manifest.dependencies ?? {})) {
+      const local = workspaceName(dependency)
       if (local !== null) inside.add(local)
       else needed.add(dependency)
       if (local === null && dependencies[dependency] !== range)
-        problems.push(`package.json: dependencies must have "${dependency}": "${range}", as packages/${name} has`)
+        problems.push(`package.json: dependencies must have "${dependency}": "${range}", as ${name} has`)
     }
   for (const name of Object.keys(dependencies))
     if (!needed.has(name)) problems.push(`package.json: no package needs the dependency ${name}`)
@@ -161,20 +171,17 @@ function checkImports(name: string, allowed: readonly string[], path: string): v
   const text = readFileSync(path, 'utf8')
   const where = relative(ROOT, path)
   for (const [, specifier = ''] of text.matchAll(/(?:from|import)\s*\(?\s*['"]([^'"]+)['"]/g)) {
-    const local = workspaceFolder(specifier)
+    const local = workspaceName(specifier)
     if (local !== null && local !== name && !allowed.includes(local))
       problems.push(`${where}: ${name} may not import ${local}`)
     const isModel = /^@millrace\/[^/]+\/model$/.test(specifier) && name === 'sim'
     // Without the libraries of a node, which a worker for connectors, a console or a registry does not need.
-    const isLight = ['@millrace/host/logger', '@millrace/host/cgroup'].includes(specifier)
+    const isLight = ['@millrace/runtime/logger', '@millrace/runtime/cgroup'].includes(specifier)
     if (/^@millrace\/[^/]+\/./.test(specifier) && !isModel && !isLight)
       problems.push(`${where}: import the package itself, not its file ${specifier}`)
     if (specifier.startsWith('node:') && PURE.includes(name))
       problems.push(`${where}: ${name} is pure and may not import ${specifier}`)
-    if (
-      specifier.startsWith('.') &&
-      relative(join(ROOT, 'packages', name, 'src'), join(dirname(path), specifier)).startsWith('..')
-    )
+    if (specifier.startsWith('.') && relative(sourceOf(name), join(dirname(path), specifier)).startsWith('..'))
       problems.push(`${where}: ${specifier} is outside of the package`)
   }
   if (!TIMELESS.includes(name)) return
@@ -184,35 +191,76 @@ function checkImports(name: string, allowed: readonly string[], path: string): v
   })
 }
 
-function checkFiles(folder: string): void {
-  const imports = new Map<string, readonly string[]>()
-  const importers = new Map<string, number>()
-  const index = join(folder, 'index.ts')
-  for (const path of filesUnder(folder)) {
-    const text = readFileSync(path, 'utf8')
-    const files = Array.from(text.matchAll(/from\s*'(\.[^']+)'/g), ([, file = '']) => join(dirname(path), file))
-    imports.set(path, [...new Set(files)])
-    // What the package exports has its users in other packages.
-    const users = path === index ? Infinity : 1
-    for (const file of new Set(files)) importers.set(file, (importers.get(file) ?? 0) + users)
-  }
-  for (const path of imports.keys()) {
-    const where = relative(ROOT, path)
-    const lines = readFileSync(path, 'utf8').split('\n').length - 1
-    if (lines > MOST_LINES) problems.push(`${where}: ${lines} lines, at most ${MOST_LINES} are allowed`)
-    if (lines < FEWEST_LINES && importers.get(path) === 1 && path !== index)
-      problems.push(`${where}: only one file imports these ${lines} lines, so move them there`)
-  }
-  checkCircles(imports)
+function sourceOf(name: string): string {
+  return join(ROOT, packages.get(name)?.folder ?? '', 'src')
 }
 
-/** Files of one folder may import each other in a circle, files of different folders may not. */
-function checkCircles(imports: ReadonlyMap<string, readonly string[]>): void {
+function groupOf(name: string): string {
+  return packages.get(name)?.folder.split('/')[1] ?? ''
+}
+
+function checkGroup(name: string, allowed: readonly string[]): void {
+  const group = groupOf(name)
+  if (!GROUPS.includes(group)) problems.push(`packages/${group}: missing in GROUPS of scripts/layers.ts`)
+  const below = ONLY_CORE.includes(group) ? ['core'] : GROUPS.slice(0, GROUPS.indexOf(group))
+  for (const other of allowed)
+    if (!packages.has(other)) problems.push(`scripts/layers.ts: ${name} may import ${other}, which does not exist`)
+    else if (![group, ...below].includes(groupOf(other)))
+      problems.push(`scripts/layers.ts: ${name} in ${group} may not import ${other} in ${groupOf(other)}`)
+}
+
+/** The files that each file under a folder imports by a relative path. */
+function importsUnder(folder: string): ReadonlyMap<string, readonly string[]> {
+  const importsOf = (path: string): string[] =>
+    Array.from(readFileSync(path, 'utf8').matchAll(/from\s*'(\.[^']+)'/g), ([, file = '']) => join(dirname(path), file))
+  return new Map(filesUnder(folder).map((path) => [path, importsOf(path)]))
+}
+
+function pathFromRoot(path: string): string {
+  return relative(ROOT, path).replaceAll(sep, '/')
+}
+
+function checkLength(path: string): void {
+  const where = pathFromRoot(path)
+  const lines = readFileSync(path, 'utf8').split('\n').length - 1
+  if (lines > MAX_LINES && !(where in LONG_FILES))
+    problems.push(
+      `${where}: ${lines} lines. Split it by concept to at most ${MAX_LINES}, or add it with a reason to LONG_FILES of scripts/layers.ts`,
+    )
+  if (lines <= MAX_LINES && where in LONG_FILES)
+    problems.push(`${where}: remove it from LONG_FILES of scripts/layers.ts`)
+}
+
+function checkFiles(folder: string): void {
+  const imports = importsUnder(folder)
+  for (const path of imports.keys()) checkLength(path)
+  checkCycles(imports)
+}
+
+/** End-to-end programs use a package through its exports, or the fixtures of its tests. */
+function checkEndToEnd(): void {
+  const folder = join(ROOT, 'test-e2e', 'src')
+  const rankOf = (path: string): number => E2E_GROUPS.indexOf(relative(folder, path).split(sep)[0] ?? '')
+  for (const [path, files] of importsUnder(folder)) {
+    const where = pathFromRoot(path)
+    if (rankOf(path) < 0 && path !== join(folder, 'main.ts'))
+      problems.push(`${where}: move it into one of ${E2E_GROUPS.join(', ')}`)
+    for (const file of files)
+      if (rankOf(file) > rankOf(path))
+        problems.push(`${where}: may not import ${pathFromRoot(file)}, which is in a later group`)
+      else if (/^packages\/.*\/src\//.test(pathFromRoot(file)) && !E2E_INTERNALS.test(pathFromRoot(file)))
+        problems.push(`${where}: import the package itself, not its file ${pathFromRoot(file)}`)
+  }
+  checkFiles(folder)
+}
+
+/** Files of one folder may import each other in a cycle, files of different folders may not. */
+function checkCycles(imports: ReadonlyMap<string, readonly string[]>): void {
   const reachable = new Map(Array.from(imports.keys(), (path) => [path, reachableFrom(path, imports)]))
   for (const [path, files] of reachable)
     for (const file of files)
       if (path < file && dirname(path) !== dirname(file) && reachable.get(file)?.has(path))
-        problems.push(`${relative(ROOT, path)}: in a circle of imports with ${relative(ROOT, file)}`)
+        problems.push(`${relative(ROOT, path)}: in an import cycle with ${relative(ROOT, file)}`)
 }
 
 function reachableFrom(start: string, imports: ReadonlyMap<string, readonly string[]>): ReadonlySet<string> {
@@ -227,18 +275,19 @@ function reachableFrom(start: string, imports: ReadonlyMap<string, readonly stri
   return found
 }
 
-const manifests = workspaceManifests(ROOT)
-for (const [name, manifest] of manifests) {
+for (const [name, one] of packages) {
   const allowed = MAY_IMPORT[name]
   if (allowed === undefined) {
-    problems.push(`packages/${name}: missing in MAY_IMPORT of scripts/layers.ts`)
+    problems.push(`${one.folder}: missing in MAY_IMPORT of scripts/layers.ts`)
     continue
   }
-  checkManifest(name, manifest, allowed)
-  for (const path of filesUnder(join(ROOT, 'packages', name, 'src'))) checkImports(name, allowed, path)
-  checkFiles(join(ROOT, 'packages', name, 'src'))
+  checkGroup(name, allowed)
+  checkManifest(name, one, allowed)
+  for (const path of filesUnder(sourceOf(name))) checkImports(name, allowed, path)
+  checkFiles(sourceOf(name))
 }
-checkRoot(manifests)
+checkEndToEnd()
+checkRoot()
 
 for (const problem of problems) process.stdout.write(`${problem}\n`)
 process.stdout.write(

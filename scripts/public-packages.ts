@@ -11,14 +11,15 @@ import { BUNDLED_REQUIRE, lazyPackages, lazyPackagesIn, moduleUrl, readableImpor
 import { Declarations } from './declarations.ts'
 import { launcher, nodeCheck } from './node-check.ts'
 import {
-  exportedFolders,
+  exportedPackages,
   libraryExport,
   libraryTypes,
   type Manifest,
+  type Package,
   publicEntry,
   readManifest,
-  workspaceFolder,
-  workspaceManifests,
+  workspaceName,
+  workspacePackages,
 } from './workspace.ts'
 
 /** Has the classes of errors, which users compare with `instanceof`. They must exist once, so a package imports them from the one that it depends on. */
@@ -38,14 +39,14 @@ type Input = Readonly<Record<string, string>>
 export class PackageBuilder {
   private readonly root: string
   private readonly engines: string
-  private readonly manifests: ReadonlyMap<string, Manifest>
+  private readonly packages: ReadonlyMap<string, Package>
   private readonly declarations = mkdtempSync(join(tmpdir(), 'millrace-declarations-'))
 
   /** Compiles the declarations of the workspace into a temporary folder, which `close` removes. */
   constructor(root: string) {
     this.root = root
     this.engines = readManifest(root).engines?.['node'] ?? ''
-    this.manifests = workspaceManifests(root)
+    this.packages = workspacePackages(root)
     const compiler = join(root, 'node_modules', 'typescript', 'bin', 'tsc')
     const args = [compiler, '-p', join(root, 'tsconfig.build.json'), '--outDir', this.declarations]
     execFileSync(process.execPath, args, { stdio: ['ignore', 2, 2] })
@@ -57,7 +58,7 @@ export class PackageBuilder {
 
   /** Writes the files of `millrace`. It contains everything and depends on no other package of the workspace, so that git is enough to install it. */
   async millrace(target: string): Promise<void> {
-    const entries = exportedFolders(readManifest(this.root))
+    const entries = exportedPackages(readManifest(this.root))
     // The command line starts processes with these files, in the folder above its code.
     const programs = { main: this.source(COMMAND_LINE, 'main.js'), ...this.queryEngine }
     await this.write(target, entries, new Map(), programs)
@@ -70,14 +71,14 @@ export class PackageBuilder {
     await this.millrace(millrace)
     this.describe(this.root, millrace, {})
     const folders = [millrace]
-    for (const [name, manifest] of this.manifests) {
+    for (const [name, { manifest }] of this.packages) {
       if (manifest.private === true) continue
       const folder = join(target, name)
       const provided = this.providedTo(manifest)
       const entries = provided.has(SHARED) ? [name] : [name, SHARED]
       const programs = this.contains(name, 'query', provided) ? this.queryEngine : {}
       const imports = await this.write(folder, entries, provided, programs)
-      this.describe(join(this.root, 'packages', name), folder, this.installed(name, provided, imports))
+      this.describe(this.folderOf(name), folder, this.installed(name, provided, imports))
       folders.push(folder)
     }
     return folders
@@ -90,7 +91,7 @@ export class PackageBuilder {
 
   /** Whether the code of a package is bundled into another one. */
   private contains(name: string, wanted: string, provided: Provided): boolean {
-    const folders = Object.keys(this.manifests.get(name)?.dependencies ?? {}).map(workspaceFolder)
+    const folders = Object.keys(this.packages.get(name)?.manifest.dependencies ?? {}).map(workspaceName)
     return folders.some(
       (folder) =>
         folder !== null && !provided.has(folder) && (folder === wanted || this.contains(folder, wanted, provided)),
@@ -99,10 +100,10 @@ export class PackageBuilder {
 
   private providedTo(manifest: Manifest): Provided {
     const provided = new Map<string, string>()
-    if (workspaceFolder(manifest.name) === SELF_CONTAINED) return provided
+    if (workspaceName(manifest.name) === SELF_CONTAINED) return provided
     for (const name of Object.keys(manifest.dependencies ?? {})) {
-      const folder = workspaceFolder(name)
-      const dependency = folder === null ? undefined : this.manifests.get(folder)
+      const folder = workspaceName(name)
+      const dependency = folder === null ? undefined : this.packages.get(folder)?.manifest
       if (folder === null || dependency === undefined || dependency.private === true || folder === SELF_CONTAINED)
         continue
       provided.set(folder, name)
@@ -124,7 +125,7 @@ export class PackageBuilder {
       Object.fromEntries(names.map((name) => [`${name}/index`, this.source(name, `${publicEntry(name)}.ts`)]))
     const chunks = await this.writeModules(dist, { ...inputOf(entries), ...programs }, provided)
     await this.writeCommonJs(dist, inputOf(entries.filter((name) => name !== COMMAND_LINE)), provided)
-    const { files, imports } = new Declarations(this.declarations, entries, provided)
+    const { files, imports } = new Declarations((name) => this.folderOf(name, this.declarations), entries, provided)
     for (const [path, text] of files) {
       mkdirSync(dirname(join(dist, path)), { recursive: true })
       writeFileSync(join(dist, path), text)
@@ -198,7 +199,7 @@ export class PackageBuilder {
 
   /** Writes what browsers load from the console: the style sheet, and all scripts as one file. */
   private async writeAssets(folder: string): Promise<void> {
-    const source = join(this.root, 'packages', 'console')
+    const source = this.folderOf('console')
     const bundle = await rolldown({ input: join(source, 'browser', 'main.ts'), platform: 'browser' })
     await bundle.write({ file: join(folder, 'console.js'), format: 'iife', minify: true })
     await bundle.close()
@@ -208,17 +209,23 @@ export class PackageBuilder {
   /** Null leaves files and Node's own modules to the bundler. */
   private resolve(specifier: string, provided: Provided): string | { id: string; external: true } | null {
     if (/^(?:[./]|node:|[A-Za-z]:|\0|@oxc-project\/)/.test(specifier)) return null
-    const folder = workspaceFolder(specifier)
+    const folder = workspaceName(specifier)
     const external = folder === null ? specifier : provided.get(folder)
     if (external !== undefined) return { id: external, external: true }
     const entry = `.${specifier.slice(`@millrace/${folder}`.length)}`
-    const path = this.manifests.get(folder as string)?.exports?.[entry]
+    const path = this.packages.get(folder as string)?.manifest.exports?.[entry]
     if (typeof path !== 'string') throw new Error(`${specifier} is not among the exports of its package`)
-    return join(this.root, 'packages', folder as string, path)
+    return join(this.folderOf(folder as string), path)
   }
 
-  private source(folder: string, file: string): string {
-    return join(this.root, 'packages', folder, 'src', file)
+  private folderOf(name: string, root = this.root): string {
+    const folder = this.packages.get(name)?.folder
+    if (folder === undefined) throw new Error(`the workspace has no package ${name}`)
+    return join(root, folder)
+  }
+
+  private source(name: string, file: string): string {
+    return join(this.folderOf(name), 'src', file)
   }
 
   /** The fields that differ between the workspace, which runs sources, and the installed package. */
@@ -242,9 +249,9 @@ export class PackageBuilder {
 
   /** The range in which a package needs another one. What is bundled from other packages is in the manifest of the root, except what only this one has. */
   private version(name: string, of: string): string {
-    const folder = workspaceFolder(name)
-    const range = readManifest(this.root).dependencies?.[name] ?? this.manifests.get(of)?.dependencies?.[name]
-    const found = folder === null ? range : this.manifests.get(folder)?.version
+    const folder = workspaceName(name)
+    const range = readManifest(this.root).dependencies?.[name] ?? this.packages.get(of)?.manifest.dependencies?.[name]
+    const found = folder === null ? range : this.packages.get(folder)?.manifest.version
     if (found === undefined) throw new Error(`package.json: ${name} is missing in dependencies`)
     return found
   }

@@ -2,7 +2,7 @@
 // Has no dependencies, because it runs before anything is installed.
 import { spawn } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { constants, homedir } from 'node:os'
 import { dirname, join, delimiter } from 'node:path'
 import { isatty } from 'node:tty'
@@ -24,22 +24,22 @@ const COMMANDS = {
   check: ['scripts/tests/main.ts'],
   lint: ['scripts/tests/main.ts', '--type-aware'],
   setup: ['scripts/setup/main.ts'],
-  'example:revenue': ['packages/streams/test/example/revenue.ts'],
-  'example:word-count': ['packages/streams/test/example/word-count.ts'],
-  'example:fraud': ['packages/streams/test/example/fraud.ts'],
-  'example:schemas': ['packages/registry/test/example/invoices.ts'],
+  'example:revenue': ['packages/sdk/streams/test/example/revenue.ts'],
+  'example:word-count': ['packages/sdk/streams/test/example/word-count.ts'],
+  'example:fraud': ['packages/sdk/streams/test/example/fraud.ts'],
+  'example:schemas': ['packages/sdk/registry/test/example/invoices.ts'],
   e2e: ['test-e2e/src/main.ts'],
   conformance: ['test-e2e/conformance/main.ts'],
-  sim: ['packages/sim/src/cli.ts'],
-  'sim:planted': ['packages/sim/src/planted/cli.ts'],
-  'chaos:planted': ['test-e2e/src/chaos-planted/main.ts'],
+  sim: ['packages/verify/sim/src/cli.ts'],
+  'sim:planted': ['packages/verify/sim/src/planted/cli.ts'],
+  'chaos:planted': ['test-e2e/src/faults/chaos-planted/main.ts'],
   hunt: ['scripts/tests/hunt.ts'],
-  bench: ['packages/client/bench/sdk.ts'],
-  'bench:connect': ['test-e2e/src/debezium/bench.ts'],
-  'bench:versus': ['test-e2e/src/versus/main.ts'],
-  'bench:partitions': ['test-e2e/src/partitions/main.ts'],
-  'bench:streams': ['test-e2e/src/nexmark/main.ts'],
-  'bench:tls': ['test-e2e/src/tls/main.ts'],
+  bench: ['packages/sdk/client/bench/sdk.ts'],
+  'bench:connect': ['test-e2e/src/compat/debezium/bench.ts'],
+  'bench:versus': ['test-e2e/src/bench/versus/main.ts'],
+  'bench:partitions': ['test-e2e/src/bench/partitions/main.ts'],
+  'bench:streams': ['test-e2e/src/bench/nexmark/main.ts'],
+  'bench:tls': ['test-e2e/src/bench/tls/main.ts'],
   'pack:packages': ['scripts/pack.ts'],
   format: ['node_modules/oxfmt/bin/oxfmt', '--write', '.'],
 }
@@ -162,9 +162,11 @@ function environment(node) {
 function commandOf(name, args) {
   if (name === 'e2e') {
     const [what, ...options] = args
-    const program = `test-e2e/src/${what}/main.ts`
+    const program = readdirSync(join(root, 'test-e2e/src'))
+      .map((group) => `test-e2e/src/${group}/${what}/main.ts`)
+      .find((path) => existsSync(join(root, path)))
     if (E2E_SUITES.includes(what)) return ['node_modules/vitest/vitest.mjs', 'run', '--project', what, ...options]
-    if (existsSync(join(root, program))) return [program, ...options]
+    if (program !== undefined) return [program, ...options]
   }
   if (name === 'start' && !args.some((arg) => /^(-n|--nodes(=|$))/.test(arg)))
     return [...COMMANDS.start, '-n', '3', ...args]

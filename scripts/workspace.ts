@@ -1,6 +1,6 @@
 // The packages of this repository, as their manifests describe them.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 
 /** The folder of the checkout. */
 export const ROOT = dirname(import.meta.dirname)
@@ -41,12 +41,12 @@ export function libraryTypes(name: string): readonly string[] {
 }
 
 /** The name, without its extension, of the source file with what users import from a package. The `index.ts` of `connect` also has the worker. */
-export function publicEntry(folder: string): string {
-  return folder === 'connect' ? 'public' : 'index'
+export function publicEntry(name: string): string {
+  return name === 'connect' ? 'public' : 'index'
 }
 
-/** The folders in `packages/` whose code the package `millrace` exports. */
-export function exportedFolders({ exports = {} }: Manifest): readonly string[] {
+/** The packages whose code the package `millrace` exports. */
+export function exportedPackages({ exports = {} }: Manifest): readonly string[] {
   const files = Object.values(exports).map((entry) => (typeof entry === 'string' ? entry : entry['default']))
   return files.flatMap((file = '') => /^\.\/dist\/([^/]+)\/index\.js$/.exec(file)?.[1] ?? [])
 }
@@ -55,15 +55,32 @@ export function readManifest(folder: string): Manifest {
   return JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as Manifest
 }
 
-/** The manifests of `packages/`, by the name of the folder. */
-export function workspaceManifests(root: string): ReadonlyMap<string, Manifest> {
-  const folders = readdirSync(join(root, 'packages')).filter((name) =>
-    existsSync(join(root, 'packages', name, 'package.json')),
-  )
-  return new Map(folders.map((name) => [name, readManifest(join(root, 'packages', name))]))
+/** A package of the workspace. */
+export interface Package {
+  /** Its path from the root, such as `packages/sdk/client`. */
+  readonly folder: string
+  readonly manifest: Manifest
 }
 
-/** The folder in `packages/` of an imported package, or null for a package of the registry. */
-export function workspaceFolder(specifier: string): string | null {
+/** The packages, by their names without the scope. Each folder of `packages/` is a package or a group of them. */
+export function workspacePackages(root: string): ReadonlyMap<string, Package> {
+  const isPackage = (folder: string): boolean => existsSync(join(root, folder, 'package.json'))
+  const foldersIn = (folder: string): string[] =>
+    readdirSync(join(root, folder), { withFileTypes: true })
+      .filter((entry) => entry.isDirectory())
+      .map(({ name }) => `${folder}/${name}`)
+  const folders = foldersIn('packages').flatMap((one) => (isPackage(one) ? [one] : foldersIn(one).filter(isPackage)))
+  return new Map(folders.map((folder) => [basename(folder), { folder, manifest: readManifest(join(root, folder)) }]))
+}
+
+/** The name without the scope of the package that a specifier imports, or null for a package of the npm registry. */
+export function workspaceName(specifier: string): string | null {
   return /^@millrace\/([^/]+)/.exec(specifier)?.[1] ?? null
+}
+
+/** The name of the package that contains a path from the root, or the path's first folder if there is none. */
+export function partOf(path: string): string {
+  const [first = '', second = '', third = ''] = path.split(/[/\\]/)
+  if (first !== 'packages') return first
+  return second === 'cli' ? second : third
 }

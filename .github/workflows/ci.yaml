@@ -38,5 +38,5 @@ jobs:
           path: |
             ~/.cache/millrace-tests
             ~/.m2/repository
-          key: millrace-tests-${{ runner.os }}-${{ hashFiles('scripts/setup/*', 'packages/test-servers/servers/*') }}
+          key: millrace-tests-${{ runner.os }}-${{ hashFiles('scripts/setup/*', 'packages/verify/test-servers/servers/*') }}
       - run: .ci/run

@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { ROOT, workspaceManifests } from '../workspace.ts'
+import { ROOT, workspacePackages } from '../workspace.ts'
 
 export interface Check {
   readonly name: string
@@ -36,7 +36,7 @@ function tsc(project: string): readonly string[] {
 }
 
 /** Pure packages have a configuration of their own, without Node's types, and so has the console's code for browsers. */
-const OWN_PROJECTS = Array.from(workspaceManifests(ROOT).keys(), (name) => `packages/${name}/tsconfig.json`).filter(
+const OWN_PROJECTS = Array.from(workspacePackages(ROOT).values(), ({ folder }) => `${folder}/tsconfig.json`).filter(
   (path) => existsSync(join(ROOT, path)),
 )
 
@@ -52,7 +52,7 @@ export const QUICK_CHECKS: readonly Check[] = [
 /** The seeds are fixed, so that the check fails only because of a change. */
 export const SIMULATION: Check = {
   name: 'simulation',
-  commands: [['packages/sim/src/cli.ts', '--first', '17', '--seeds', '3', '--jobs', '1']],
+  commands: [['packages/verify/sim/src/cli.ts', '--first', '17', '--seeds', '3', '--jobs', '1']],
 }
 
 /** `npm run lint`. Each of them infers the types of all files, tests included, which takes as long as all fast tests. */

@@ -2,7 +2,7 @@
 import { appendFileSync, existsSync } from 'node:fs'
 import { join, relative, resolve } from 'node:path'
 import { SUITES } from '../../vitest.config.ts'
-import { ROOT, workspaceManifests } from '../workspace.ts'
+import { ROOT, workspacePackages } from '../workspace.ts'
 import { parseOptions, positive, refuse } from './options.ts'
 import { type Check, type CheckResult, QUICK_CHECKS, runCheck, SIMULATION, TYPE_AWARE_CHECKS } from './checks.ts'
 import { StatusLine } from './status-line.ts'
@@ -60,11 +60,12 @@ function suiteOf(name: string): string {
 }
 
 function filterOf(name: string): string {
-  const packages = Array.from(workspaceManifests(ROOT).keys())
-  const folder = name.replace(/^@millrace\//, '')
-  if (packages.includes(folder)) return join('packages', folder, '/')
-  if (!existsSync(name)) refuse(`"${name}" is no package, file or folder. The packages are: ${packages.join(', ')}.`)
-  // The slash keeps packages/connect from selecting packages/connect-s3.
+  const packages = workspacePackages(ROOT)
+  const folder = packages.get(name.replace(/^@millrace\//, ''))?.folder
+  if (folder !== undefined) return join(folder, '/')
+  if (!existsSync(name))
+    refuse(`"${name}" is no package, file or folder. The packages are: ${[...packages.keys()].join(', ')}.`)
+  // The slash keeps packages/connect/connect from selecting packages/connect/connect-s3.
   return join(relative(ROOT, resolve(name)), name.endsWith('.ts') ? '' : '/')
 }
 

@@ -2,8 +2,8 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
-import { HAS_SERVERS } from '../../packages/test-servers/src/index.ts'
-import { HAS_WINE } from '../../test-e2e/src/windows/wine.ts'
+import { HAS_SERVERS } from '../../packages/verify/test-servers/src/index.ts'
+import { HAS_WINE } from '../../test-e2e/src/compat/windows/wine.ts'
 
 interface Requirement {
   readonly name: string

@@ -1,9 +1,9 @@
 // What `npm run hunt` can run.
 import { existsSync, globSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { SCENARIO_NAMES } from '../../packages/sim/src/run/scenarios.ts'
-import { HAS_SERVERS, WITHOUT_SERVERS } from '../../packages/test-servers/src/index.ts'
-import { ROOT } from '../workspace.ts'
+import { SCENARIO_NAMES } from '../../packages/verify/sim/src/run/scenarios.ts'
+import { HAS_SERVERS, WITHOUT_SERVERS } from '../../packages/verify/test-servers/src/index.ts'
+import { partOf, ROOT } from '../workspace.ts'
 
 /** Random tests run so many times as many cases as in CI. */
 const DEPTH = process.env['MILLRACE_DEPTH'] ?? '6'
@@ -23,16 +23,10 @@ export interface Search {
   readonly unavailable?: string | undefined
 }
 
-const SIMULATOR = 'packages/sim/src/cli.ts'
+const SIMULATOR = 'packages/verify/sim/src/cli.ts'
 const VITEST = ['node_modules/vitest/vitest.mjs', 'run', '--reporter', 'dot', '--bail', '1']
-const SIMULATED = 'sim raft metadata replication groups transactions storage controller broker listener'.split(' ')
+const SIMULATED = 'sim raft metadata replication groups transactions storage controller broker kafka-api'.split(' ')
 const DRAWS_CASES = /inject\('depth'\)|MILLRACE_SEED|MILLRACE_DEPTH|from 'fast-check'/
-
-/** The package of a test file, or test-e2e. */
-function partOf(path: string): string {
-  const [first = '', second = ''] = path.split(/[/\\]/)
-  return first === 'packages' ? second : first
-}
 
 /** Whether a test file, or a fixture that it imports, follows the depth or the seed. */
 function isRandom(path: string): boolean {
@@ -43,7 +37,7 @@ function isRandom(path: string): boolean {
   )
 }
 
-const TEST_FILES = globSync(['packages/*/{test,e2e}/**/*.test.ts', 'test-e2e/test/**/*.test.ts'], { cwd: ROOT })
+const TEST_FILES = globSync(['packages/{cli,*/*}/{test,e2e}/**/*.test.ts', 'test-e2e/test/**/*.test.ts'], { cwd: ROOT })
 const PLANTED_FILES = TEST_FILES.filter((path) => path.endsWith('.planted.test.ts'))
 const RANDOM_FILES = TEST_FILES.filter((path) => !PLANTED_FILES.includes(path) && isRandom(path))
 
@@ -80,25 +74,30 @@ function simulations(seed: number): readonly Search[] {
     scenario(SCENARIO_NAMES[seed % SCENARIO_NAMES.length] as string, SIMULATED, 60),
     scenario('real-clients', ['sim', 'client'], 60),
     scenario('consumers', ['sim', 'client'], 60),
-    scenario('migration', ['sim', 'mirror'], 30),
+    scenario('migration', ['sim', 'migration'], 30),
     {
       name: 'single state machines',
       parts: ['sim', 'raft', 'replication'],
       seconds: 30,
       args: timed(SIMULATOR, '--cores'),
     },
-    { name: 'random lives of a log', parts: ['storage'], seconds: 60, args: timed('packages/storage/test/lives.ts') },
+    {
+      name: 'random lives of a log',
+      parts: ['storage'],
+      seconds: 60,
+      args: timed('packages/cluster/storage/test/lives.ts'),
+    },
     {
       name: 'random programs of streams',
       parts: ['streams'],
       seconds: 60,
-      args: timed('packages/streams/test/model/search.ts'),
+      args: timed('packages/sdk/streams/test/model/search.ts'),
     },
     {
       name: 'random changes of stream programs',
       parts: ['streams'],
       seconds: 60,
-      args: timed('packages/streams/test/model/changes/search.ts'),
+      args: timed('packages/sdk/streams/test/model/changes/search.ts'),
     },
   ]
 }
@@ -119,7 +118,7 @@ function realServers(seed: number): readonly Search[] {
     name: `random applications on ${database}, seed ${seed}`,
     parts: [part],
     seconds: 60,
-    args: timed('test-e2e/src/random-applications/main.ts', '--database', database),
+    args: timed('test-e2e/src/faults/random-applications/main.ts', '--database', database),
     unavailable: HAS_SERVERS ? undefined : WITHOUT_SERVERS,
   })
   return [
@@ -129,10 +128,16 @@ function realServers(seed: number): readonly Search[] {
     applications('mysql', 'connect-mysql'),
     {
       name: `requests compared with Apache Kafka, seed ${seed}`,
-      parts: ['listener'],
+      parts: ['kafka-api'],
       seconds: 100,
       // A sequence takes about a second.
-      args: (seconds) => ['test-e2e/src/compare/main.ts', '--sequences', String(seconds), '--seed', String(seed)],
+      args: (seconds) => [
+        'test-e2e/src/compat/compare/main.ts',
+        '--sequences',
+        String(seconds),
+        '--seed',
+        String(seed),
+      ],
       unavailable: process.env['KAFKA_LIBS']
         ? undefined
         : 'Apache Kafka is not installed. Run `npm run setup -- kafka`.',
@@ -149,7 +154,7 @@ function plantedBugs(files: readonly string[]): readonly Search[] {
   })
   return [
     search('state machines and logs', files.map(partOf), [...VITEST, ...files]),
-    search('simulated clusters', ['sim'], ['packages/sim/src/planted/cli.ts', '--bail']),
-    search('real nodes', ['chaos'], ['test-e2e/src/chaos-planted/main.ts', '--bail']),
+    search('simulated clusters', ['sim'], ['packages/verify/sim/src/planted/cli.ts', '--bail']),
+    search('real nodes', ['chaos'], ['test-e2e/src/faults/chaos-planted/main.ts', '--bail']),
   ]
 }

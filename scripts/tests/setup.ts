@@ -1,6 +1,6 @@
 // Loaded before each test file.
 import { configureGlobal, readConfigureGlobal } from 'fast-check'
-import { DEFAULTS } from '../../packages/testing/src/arguments.ts'
+import { DEFAULTS } from '../../packages/node/testing/src/arguments.ts'
 
 // Property-based tests use the same random cases in every run, unless MILLRACE_SEED is set.
 configureGlobal({ ...readConfigureGlobal(), seed: Number(process.env['MILLRACE_SEED'] ?? 1) })

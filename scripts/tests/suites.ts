@@ -10,7 +10,7 @@ import {
   type TestState,
   type Vitest,
 } from 'vitest/node'
-import { ROOT } from '../workspace.ts'
+import { partOf, ROOT } from '../workspace.ts'
 
 export interface FileResult {
   readonly path: string
@@ -106,7 +106,7 @@ function resultOf(module: TestModule): FileResult {
 }
 
 function byPackage(map: CoverageMap): readonly LineCoverage[] {
-  const packages = Map.groupBy(map.files(), (path) => relative(ROOT, path).split(sep)[1] ?? '')
+  const packages = Map.groupBy(map.files(), (path) => partOf(relative(ROOT, path)))
   return Array.from(packages, ([name, paths]) => {
     const hits = paths.flatMap((path) => Object.values(map.fileCoverageFor(path).getLineCoverage()))
     return { package: name, covered: hits.filter((count) => count > 0).length, lines: hits.length }

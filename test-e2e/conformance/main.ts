@@ -1,6 +1,6 @@
 // Runs the conformance tests. See README.md in this folder.
 import { parseArgs } from 'node:util'
-import { ProcessCluster } from '../src/cluster/process-cluster.ts'
+import { ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
 import { CLIENTS } from './clients/clients.ts'
 import { platformatic } from './clients/node-clients.ts'
 import type { ClientSpec } from './core/client.ts'

@@ -2,12 +2,12 @@
 import { spawnSync } from 'node:child_process'
 import { Kafka, logLevel } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ClusterView, waitFor, withWire } from '../src/cluster/cluster-view.ts'
-import { badLines } from '../src/cluster/log-lines.ts'
-import { ProcessCluster } from '../src/cluster/process-cluster.ts'
-import { readBack } from '../src/cluster/clients/read-back.ts'
-import type { FetchAnswer } from '../src/cluster/clients/wire.ts'
-import { hasKcat } from '../src/cluster/clients/writers.ts'
+import { ClusterView, waitFor, withWire } from '../src/harness/cluster/cluster-view.ts'
+import { badLines } from '../src/harness/cluster/log-lines.ts'
+import { ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
+import { readBack } from '../src/harness/cluster/clients/read-back.ts'
+import type { FetchAnswer } from '../src/harness/cluster/clients/wire.ts'
+import { hasKcat } from '../src/harness/cluster/clients/writers.ts'
 
 const TOPIC = 'acks'
 const REQUEST_TIMED_OUT = 7

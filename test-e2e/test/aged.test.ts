@@ -1,9 +1,9 @@
 import { beforeAll, describe, expect, it } from 'vitest'
-import { HISTORY, MIB, sizesAt } from '../src/aged/contents.ts'
-import type { Usage } from '../src/aged/probed-node.ts'
-import { bytesRead, bytesReadOfWritten, tables } from '../src/aged/report.ts'
-import { type AgedRun, type Life, runAged } from '../src/aged/run.ts'
-import { CLI } from '../src/cluster/node-program.ts'
+import { HISTORY, MIB, sizesAt } from '../src/bench/aged/contents.ts'
+import type { Usage } from '../src/bench/aged/probed-node.ts'
+import { bytesRead, bytesReadOfWritten, tables } from '../src/bench/aged/report.ts'
+import { type AgedRun, type Life, runAged } from '../src/bench/aged/run.ts'
+import { CLI } from '../src/harness/cluster/node-program.ts'
 
 /** The last segments are larger than what a start may read of them. */
 const SIZES = { ...sizesAt(0.002), lastSegmentBytes: 20 * MIB, appendedBytes: MIB / 2 }

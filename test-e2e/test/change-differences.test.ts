@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { type Difference, differencesOf } from '../src/debezium/differences.ts'
-import type { ChangeRecord, Recording } from '../src/debezium/reader.ts'
+import { type Difference, differencesOf } from '../src/compat/debezium/differences.ts'
+import type { ChangeRecord, Recording } from '../src/compat/debezium/reader.ts'
 
 interface Change {
   readonly id: number

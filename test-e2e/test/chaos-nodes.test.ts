@@ -9,8 +9,8 @@ import { fileURLToPath } from 'node:url'
 import { type ChaosNode, createEnvironment, type Environment, whyNoNamespaces } from '@millrace/chaos'
 import { type Client, createClient } from '@millrace/client'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { CLI } from '../src/cluster/node-program.ts'
-import { readBack } from '../src/cluster/clients/read-back.ts'
+import { CLI } from '../src/harness/cluster/node-program.ts'
+import { readBack } from '../src/harness/cluster/clients/read-back.ts'
 
 const PROBE = fileURLToPath(new URL('./programs/probe-program.ts', import.meta.url))
 const missing = whyNoNamespaces()

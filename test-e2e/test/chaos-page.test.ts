@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { type ChaosReport, renderPage } from '@millrace/chaos'
-import { checkHistory, type Operation } from '@millrace/history'
+import { checkHistory, type Operation } from '@millrace/history-checker'
 import { afterAll, describe, expect, it } from 'vitest'
-import { CHROMIUM, startBrowser } from '../src/browser/chromium.ts'
+import { CHROMIUM, startBrowser } from '../src/harness/browser/chromium.ts'
 
 const S = 1_000_000
 /** One write a second for a minute. The one at `lost` was acknowledged and is not in the log, where the next one has its offset. */

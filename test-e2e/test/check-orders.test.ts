@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { checkOrders, type History } from '../src/orders/check-orders.ts'
-import type { Handling } from '../src/orders/handlings.ts'
+import { checkOrders, type History } from '../src/faults/orders/check-orders.ts'
+import type { Handling } from '../src/faults/orders/handlings.ts'
 
 const GOOD = { lost: [], committedEarly: [], outOfOrder: [], handledTooLate: [] }
 

@@ -3,8 +3,8 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { describe, expect, it } from 'vitest'
-import { hasKafka, kafkaTool, type KafkaTool } from '../src/cluster/clients/kafka-tools.ts'
-import { CLI } from '../src/cluster/node-program.ts'
+import { hasKafka, kafkaTool, type KafkaTool } from '../src/harness/cluster/clients/kafka-tools.ts'
+import { CLI } from '../src/harness/cluster/node-program.ts'
 
 async function millrace(cluster: TestCluster, ...args: readonly string[]): Promise<string> {
   const child = spawn(process.execPath, [CLI, ...args, '-b', cluster.bootstrap.join(',')])

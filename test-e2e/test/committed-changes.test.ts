@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { judge, type SeenChange } from '../src/connector-kills/judge.ts'
-import { changeIn } from '../src/connector-kills/seen-changes.ts'
+import { judge, type SeenChange } from '../src/faults/connector-kills/judge.ts'
+import { changeIn } from '../src/faults/connector-kills/seen-changes.ts'
 
 const GOOD = { lost: [], outOfOrder: [], invented: [], repeated: 0 }
 const committed = [1, 2, 3, 4].map((version) => ({ id: 7, version, isDeletion: false }))

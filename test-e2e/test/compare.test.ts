@@ -2,13 +2,13 @@
 import { readFileSync } from 'node:fs'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { coordinatorsReady } from '../src/compare/coordinators.ts'
-import { judge } from '../src/compare/difference.ts'
-import { play } from '../src/compare/play.ts'
-import { Prefixes } from '../src/compare/prefixes.ts'
-import { parseRecordings, type Recording } from '../src/compare/recording.ts'
-import { stepText } from '../src/compare/sequence.ts'
-import { PROPERTIES } from '../src/compare/settings.ts'
+import { coordinatorsReady } from '../src/compat/compare/coordinators.ts'
+import { judge } from '../src/compat/compare/difference.ts'
+import { play } from '../src/compat/compare/play.ts'
+import { Prefixes } from '../src/compat/compare/prefixes.ts'
+import { parseRecordings, type Recording } from '../src/compat/compare/recording.ts'
+import { stepText } from '../src/compat/compare/sequence.ts'
+import { PROPERTIES } from '../src/compat/compare/settings.ts'
 
 const recordings = parseRecordings(readFileSync(new URL('kafka-answers.txt', import.meta.url), 'utf8'))
 /** How long a request must have no answer to count as one that waits. A busy machine needs more than the first. */

@@ -6,7 +6,7 @@ import { createTestCluster, type TestCluster } from '@millrace/testing'
 import type { AxeResults } from 'axe-core'
 import type { Browser, Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { CHROMIUM, startBrowser } from '../src/browser/chromium.ts'
+import { CHROMIUM, startBrowser } from '../src/harness/browser/chromium.ts'
 
 const MARKUP = `<img src=x onerror="window.ran=1">'&amp;`
 const GROUP = encodeURIComponent(MARKUP)

@@ -2,12 +2,12 @@
 import { appendFileSync } from 'node:fs'
 import { type Client, createClient } from '@millrace/client'
 import { TestAuthority } from '@millrace/test-servers'
-import { freePorts } from '../../packages/testing/src/ports.ts'
+import { freePorts } from '../../packages/node/testing/src/ports.ts'
 import type { Browser, Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { CHROMIUM, startBrowser } from '../src/browser/chromium.ts'
-import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../src/cluster/process-cluster.ts'
-import { addLoginListener, type LoginListener } from '../src/cluster/secure-listeners.ts'
+import { CHROMIUM, startBrowser } from '../src/harness/browser/chromium.ts'
+import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
+import { addLoginListener, type LoginListener } from '../src/harness/cluster/secure-listeners.ts'
 
 const USERS = { mara: 'mara-secret', ann: 'ann-secret', tracker: 'tracker-secret' }
 const MINUTE_MS = 60_000

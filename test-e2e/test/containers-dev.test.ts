@@ -8,7 +8,7 @@ import { GenericContainer, Network, Wait } from 'testcontainers'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { createClient } from '@millrace/client'
 import { freePorts } from '@millrace/testing'
-import { readBack } from '../src/cluster/clients/read-back.ts'
+import { readBack } from '../src/harness/cluster/clients/read-back.ts'
 
 const RECIPES = join(import.meta.dirname, '../recipes')
 const IMAGE = process.env['MILLRACE_IMAGE'] ?? 'millrace:local'

@@ -8,8 +8,8 @@ import {
   type LimitedNode,
   MEMORY_BYTES,
   startLimitedContainers,
-} from '../src/cluster/limited-containers.ts'
-import { Person } from '../src/console/person.ts'
+} from '../src/harness/cluster/limited-containers.ts'
+import { Person } from '../src/features/console/person.ts'
 
 /** Detects a hang. Three nodes that start on a busy machine need minutes. */
 const WAIT = { timeout: 240_000, interval: 250 }

@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { type ChaosNode, createEnvironment } from '@millrace/chaos'
 import { createClient } from '@millrace/client'
 import { freePorts } from '@millrace/testing'
-import { readBack } from '../src/cluster/clients/read-back.ts'
+import { readBack } from '../src/harness/cluster/clients/read-back.ts'
 
 const deploy = join(dirname(dirname(dirname(fileURLToPath(import.meta.url)))), 'deploy')
 const TOPIC = 'containers'

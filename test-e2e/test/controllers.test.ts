@@ -1,9 +1,9 @@
 // Adds and removes the controllers of running processes with Kafka's own tool.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ClusterView } from '../src/cluster/cluster-view.ts'
-import { hasKafka, kafkaTool } from '../src/cluster/clients/kafka-tools.ts'
-import { ProcessCluster } from '../src/cluster/process-cluster.ts'
+import { ClusterView } from '../src/harness/cluster/cluster-view.ts'
+import { hasKafka, kafkaTool } from '../src/harness/cluster/clients/kafka-tools.ts'
+import { ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
 
 const VOTERS = /^controller\.quorum\.voters=.*$/m
 

@@ -12,12 +12,12 @@ import {
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ClusterView, waitFor, withWire } from '../src/cluster/cluster-view.ts'
-import { hasKafka, kafkaTool } from '../src/cluster/clients/kafka-tools.ts'
-import { batchesOnDisk, flip, segmentFiles } from '../src/cluster/disk/log-files.ts'
-import { badLines } from '../src/cluster/log-lines.ts'
-import { type LogLine, type NodeProcess, ProcessCluster } from '../src/cluster/process-cluster.ts'
-import { mountSmall, unmountSmall } from '../src/cluster/disk/small-disk.ts'
+import { ClusterView, waitFor, withWire } from '../src/harness/cluster/cluster-view.ts'
+import { hasKafka, kafkaTool } from '../src/harness/cluster/clients/kafka-tools.ts'
+import { batchesOnDisk, flip, segmentFiles } from '../src/harness/cluster/disk/log-files.ts'
+import { badLines } from '../src/harness/cluster/log-lines.ts'
+import { type LogLine, type NodeProcess, ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
+import { mountSmall, unmountSmall } from '../src/harness/cluster/disk/small-disk.ts'
 
 const TOPIC = 'damaged'
 const RECORDS = 300

@@ -2,9 +2,9 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ClusterView, waitFor, withWire } from '../src/cluster/cluster-view.ts'
-import { MountedDisk, whyNoDisk } from '../src/cluster/disk/mounted-disk.ts'
-import { type NodeProcess, ProcessCluster } from '../src/cluster/process-cluster.ts'
+import { ClusterView, waitFor, withWire } from '../src/harness/cluster/cluster-view.ts'
+import { MountedDisk, whyNoDisk } from '../src/harness/cluster/disk/mounted-disk.ts'
+import { type NodeProcess, ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
 
 const missing = whyNoDisk()
 const why = missing === null ? '' : ` (skipped: ${missing})`

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { expect, it } from 'vitest'
 import { freePort } from '../../packages/cli/test/dev-ports.ts'
-import { CLI } from '../src/cluster/node-program.ts'
+import { CLI } from '../src/harness/cluster/node-program.ts'
 
 /** What `millrace demo --json` prints. */
 interface Line {

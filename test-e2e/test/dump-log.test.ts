@@ -4,11 +4,11 @@ import { join } from 'node:path'
 import { createClient } from '@millrace/client'
 import { Kafka, logLevel } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ClusterView, waitFor } from '../src/cluster/cluster-view.ts'
-import { dumpDirectories } from '../src/cluster/disk/dump-log.ts'
-import { hasKafka } from '../src/cluster/clients/kafka-tools.ts'
-import { type NodeProcess, ProcessCluster } from '../src/cluster/process-cluster.ts'
-import { mountSmall, unmountSmall } from '../src/cluster/disk/small-disk.ts'
+import { ClusterView, waitFor } from '../src/harness/cluster/cluster-view.ts'
+import { dumpDirectories } from '../src/harness/cluster/disk/dump-log.ts'
+import { hasKafka } from '../src/harness/cluster/clients/kafka-tools.ts'
+import { type NodeProcess, ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
+import { mountSmall, unmountSmall } from '../src/harness/cluster/disk/small-disk.ts'
 
 const SETTINGS = [
   'offsets.topic.num.partitions=2',

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { measureFailedLogins } from '../src/logins/main.ts'
+import { measureFailedLogins } from '../src/bench/logins/main.ts'
 
 it.each([true, false])('a client that fails to log in all the time hurts no other, with TLS: %s', async (tls) => {
   const rate = 200

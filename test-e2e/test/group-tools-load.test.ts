@@ -5,8 +5,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { hasKafka, kafkaTool } from '../src/cluster/clients/kafka-tools.ts'
-import { CLI } from '../src/cluster/node-program.ts'
+import { hasKafka, kafkaTool } from '../src/harness/cluster/clients/kafka-tools.ts'
+import { CLI } from '../src/harness/cluster/node-program.ts'
 
 const GROUPS = Array.from({ length: 20 }, (_, at) => `group-${at}`)
 /** These groups commit continuously; the offsets of the others do not change. */

@@ -4,8 +4,8 @@ import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { type Consumer, Kafka, logLevel } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { hasKafka, kafkaTool } from '../src/cluster/clients/kafka-tools.ts'
-import { CLI } from '../src/cluster/node-program.ts'
+import { hasKafka, kafkaTool } from '../src/harness/cluster/clients/kafka-tools.ts'
+import { CLI } from '../src/harness/cluster/node-program.ts'
 
 const EMPTY_GROUPS = 20
 const execute = promisify(execFile)

@@ -14,11 +14,11 @@ import {
 import { computeCrc, encodeBatch } from '@millrace/records'
 import { Hello } from '@millrace/rpc'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ClusterView, waitFor } from '../src/cluster/cluster-view.ts'
-import { badLines } from '../src/cluster/log-lines.ts'
-import { hasProc, residentBytes } from '../src/cluster/proc.ts'
-import { type NodeProcess, ProcessCluster } from '../src/cluster/process-cluster.ts'
-import { Wire } from '../src/cluster/clients/wire.ts'
+import { ClusterView, waitFor } from '../src/harness/cluster/cluster-view.ts'
+import { badLines } from '../src/harness/cluster/log-lines.ts'
+import { hasProc, residentBytes } from '../src/harness/cluster/proc.ts'
+import { type NodeProcess, ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
+import { Wire } from '../src/harness/cluster/clients/wire.ts'
 
 const FRAME_CAP = 100 * 1024 * 1024
 const TOPIC = 'honest'

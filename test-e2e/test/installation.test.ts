@@ -7,13 +7,13 @@ import { delimiter, dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { freePorts } from '../../packages/testing/src/ports.ts'
+import { freePorts } from '../../packages/node/testing/src/ports.ts'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { freePort } from '../../packages/cli/test/dev-ports.ts'
-import { FIRST_RELEASE, releasedFile, releases } from '../src/cluster/released-program.ts'
+import { FIRST_RELEASE, releasedFile, releases } from '../src/harness/cluster/released-program.ts'
 import { testOwnConnector } from './own-connector.ts'
 import { testProjectKinds, TOOLS } from './project-kinds.ts'
-import { HAS_WINE, runOnWindows } from '../src/windows/wine.ts'
+import { HAS_WINE, runOnWindows } from '../src/compat/windows/wine.ts'
 
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))))
 /** Detects a hang. Two builds and six installations run side by side, and on a busy machine they take a quarter of an hour. */
@@ -100,7 +100,7 @@ interface Examples {
 
 /** Copies an example into the project, and returns the first line that it prints. */
 async function runExample({ project, scope, source }: Examples, name: string, bootstrap: string): Promise<string> {
-  const program = source(`packages/streams/test/example/${name}.ts`)
+  const program = source(`packages/sdk/streams/test/example/${name}.ts`)
   writeFileSync(join(project, `${name}.ts`), program.replaceAll('@millrace/', `${scope}/`))
   const example = spawn('node', [`${name}.ts`, bootstrap], {
     cwd: project,

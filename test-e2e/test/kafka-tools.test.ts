@@ -4,11 +4,11 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ClusterView, waitFor } from '../src/cluster/cluster-view.ts'
-import { hasKafka, kafkaTool, type KafkaTool } from '../src/cluster/clients/kafka-tools.ts'
-import { badLines } from '../src/cluster/log-lines.ts'
-import { CLI } from '../src/cluster/node-program.ts'
-import { ProcessCluster } from '../src/cluster/process-cluster.ts'
+import { ClusterView, waitFor } from '../src/harness/cluster/cluster-view.ts'
+import { hasKafka, kafkaTool, type KafkaTool } from '../src/harness/cluster/clients/kafka-tools.ts'
+import { badLines } from '../src/harness/cluster/log-lines.ts'
+import { CLI } from '../src/harness/cluster/node-program.ts'
+import { ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
 
 /** The remaining lines of a typical server.properties of Kafka. */
 const KAFKA_LINES = [

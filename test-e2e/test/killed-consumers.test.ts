@@ -3,8 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { createClient } from '@millrace/client'
 import { Kafka, logLevel, type Producer } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { waitFor } from '../src/cluster/cluster-view.ts'
-import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../src/cluster/process-cluster.ts'
+import { waitFor } from '../src/harness/cluster/cluster-view.ts'
+import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
 import { type Place, Reader } from './programs/reader.ts'
 
 const PARTITIONS = 6

@@ -1,9 +1,9 @@
 // Kills the leader, a follower and the controller while other clients write with acks=all.
 import { afterAll, beforeAll, describe, expect, inject, it } from 'vitest'
-import { ClusterView } from '../src/cluster/cluster-view.ts'
-import { badLines } from '../src/cluster/log-lines.ts'
-import { ProcessCluster } from '../src/cluster/process-cluster.ts'
-import { readBack } from '../src/cluster/clients/read-back.ts'
+import { ClusterView } from '../src/harness/cluster/cluster-view.ts'
+import { badLines } from '../src/harness/cluster/log-lines.ts'
+import { ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
+import { readBack } from '../src/harness/cluster/clients/read-back.ts'
 import {
   compare,
   hasKcat,
@@ -12,7 +12,7 @@ import {
   longestGap,
   type NumberedWriter,
   progress,
-} from '../src/cluster/clients/writers.ts'
+} from '../src/harness/cluster/clients/writers.ts'
 
 const ROUNDS = inject('depth')
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { measureLargestRequests } from '../src/largest-requests/measure.ts'
+import { measureLargestRequests } from '../src/bench/largest-requests/measure.ts'
 
 /** Those whose answers can be much larger than the request, and those that were the slowest. `npm run e2e -- largest-requests` tries all. */
 const APIS = ['Fetch', 'Metadata', 'OffsetFetch', 'DescribeGroups', 'CreateTopics', 'AlterUserScramCredentials']

@@ -1,10 +1,10 @@
 // Tests and measures the start, file descriptors and idle cost of a thousand partitions on one node, and of three hundred on three.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ClusterView, waitFor, withWire } from '../src/cluster/cluster-view.ts'
-import { badLines } from '../src/cluster/log-lines.ts'
-import { cpuMs, descriptors, hasProc, residentBytes } from '../src/cluster/proc.ts'
-import { type NodeProcess, ProcessCluster } from '../src/cluster/process-cluster.ts'
+import { ClusterView, waitFor, withWire } from '../src/harness/cluster/cluster-view.ts'
+import { badLines } from '../src/harness/cluster/log-lines.ts'
+import { cpuMs, descriptors, hasProc, residentBytes } from '../src/harness/cluster/proc.ts'
+import { type NodeProcess, ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
 
 const MANY = 1_000
 const TOPIC = 'many'

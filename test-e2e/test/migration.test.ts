@@ -6,9 +6,9 @@ import { promisify } from 'node:util'
 import { type Client, createClient, text } from '@millrace/client'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { hasKafka } from '../src/cluster/clients/kafka-tools.ts'
-import { apacheKafka, CLI, pathWithMillrace } from '../src/cluster/node-program.ts'
-import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../src/cluster/process-cluster.ts'
+import { hasKafka } from '../src/harness/cluster/clients/kafka-tools.ts'
+import { apacheKafka, CLI, pathWithMillrace } from '../src/harness/cluster/node-program.ts'
+import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
 
 const SOURCE = [
   ...FEW_INTERNAL_PARTITIONS,

@@ -9,8 +9,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { freePort } from '../../packages/cli/test/dev-ports.ts'
-import { freePorts } from '../../packages/testing/src/ports.ts'
-import { outerEnvironment } from '../../packages/testing/test/run-program.ts'
+import { freePorts } from '../../packages/node/testing/src/ports.ts'
+import { outerEnvironment } from '../../packages/node/testing/test/run-program.ts'
 
 const root = join(import.meta.dirname, '../..')
 const SECTION = /^## Write a connector$(.*?)^## /ms.exec(readFileSync(join(root, 'docs/connect.md'), 'utf8'))?.[1] ?? ''
@@ -76,7 +76,7 @@ export function testOwnConnector(folder: string, tarballs: () => Promise<string>
   async function addOwnCopy(): Promise<void> {
     const own = join(connector, 'own-copy')
     mkdirSync(own)
-    cpSync(join(root, 'packages/connect/test/programs/own-copy.ts'), join(own, 'index.ts'))
+    cpSync(join(root, 'packages/connect/connect/test/programs/own-copy.ts'), join(own, 'index.ts'))
     writeFileSync(join(own, 'package.json'), JSON.stringify({ type: 'module' }))
     await shell(connector, COMPILE.replace('events.ts', 'own-copy/index.ts'))
     symlinkSync(own, join(worker, 'node_modules', 'millrace-connect-own-copy'))

@@ -1,7 +1,7 @@
 // A worker that stands still for longer than its session may not go on with orders that others have handled meanwhile.
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { OrderRun } from '../src/orders/order-run.ts'
-import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../src/cluster/process-cluster.ts'
+import { OrderRun } from '../src/faults/orders/order-run.ts'
+import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
 
 const SESSION_MS = 6_000
 const ORDERS = 4_000

@@ -1,12 +1,12 @@
 // Pauses a node for longer than its session while clients write. When it continues, it must not act as leader.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ClusterView, waitFor, withWire } from '../src/cluster/cluster-view.ts'
-import { badLines } from '../src/cluster/log-lines.ts'
-import { ProcessCluster } from '../src/cluster/process-cluster.ts'
-import { readBack } from '../src/cluster/clients/read-back.ts'
-import { compare, KafkaJsWriter, longestGap, progress } from '../src/cluster/clients/writers.ts'
-import { Wire } from '../src/cluster/clients/wire.ts'
+import { ClusterView, waitFor, withWire } from '../src/harness/cluster/cluster-view.ts'
+import { badLines } from '../src/harness/cluster/log-lines.ts'
+import { ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
+import { readBack } from '../src/harness/cluster/clients/read-back.ts'
+import { compare, KafkaJsWriter, longestGap, progress } from '../src/harness/cluster/clients/writers.ts'
+import { Wire } from '../src/harness/cluster/clients/wire.ts'
 
 /** Longer than the session of a broker, which is 9 s. */
 const PAUSE_MS = 12_000

@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { beforeAll, expect, it } from 'vitest'
-import { outerEnvironment, programOf } from '../../packages/testing/test/run-program.ts'
+import { outerEnvironment, programOf } from '../../packages/node/testing/test/run-program.ts'
 
 /** What the tests use. All are paths. */
 export interface Installed {

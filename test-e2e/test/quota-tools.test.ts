@@ -3,9 +3,9 @@ import { createTestCluster } from '@millrace/testing'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
-import { hasKafka, kafkaTool } from '../src/cluster/clients/kafka-tools.ts'
-import { apacheKafka } from '../src/cluster/node-program.ts'
-import { ProcessCluster } from '../src/cluster/process-cluster.ts'
+import { hasKafka, kafkaTool } from '../src/harness/cluster/clients/kafka-tools.ts'
+import { apacheKafka } from '../src/harness/cluster/node-program.ts'
+import { ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
 
 const RECORDED = fileURLToPath(new URL('quota-tools.txt', import.meta.url))
 const ALICE = '--entity-type users --entity-name alice'

@@ -1,12 +1,12 @@
 // Changes the members of a group and restarts its coordinator while records are written. Longer tests are `npm run e2e -- rebalance` and `rolling`.
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { badLines } from '../src/cluster/log-lines.ts'
-import { unloggedRebalances } from '../src/cluster/members/rebalance-lines.ts'
-import { pausesOf } from '../src/cluster/members/pauses.ts'
-import { GroupScenario } from '../src/cluster/members/group-scenario.ts'
-import { CLASSIC_TIMES } from '../src/cluster/members/member.ts'
-import { measuredRebalances } from '../src/cluster/members/measured-rebalances.ts'
-import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../src/cluster/process-cluster.ts'
+import { badLines } from '../src/harness/cluster/log-lines.ts'
+import { unloggedRebalances } from '../src/harness/cluster/members/rebalance-lines.ts'
+import { pausesOf } from '../src/harness/cluster/members/pauses.ts'
+import { GroupScenario } from '../src/harness/cluster/members/group-scenario.ts'
+import { CLASSIC_TIMES } from '../src/harness/cluster/members/member.ts'
+import { measuredRebalances } from '../src/harness/cluster/members/measured-rebalances.ts'
+import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
 
 let cluster: ProcessCluster
 

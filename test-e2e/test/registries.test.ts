@@ -1,7 +1,7 @@
 // A few kills of `npm run e2e -- registries`.
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../src/cluster/process-cluster.ts'
-import { RegistryRun, SETTINGS } from '../src/registries/registry-run.ts'
+import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
+import { RegistryRun, SETTINGS } from '../src/faults/registries/registry-run.ts'
 
 const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 

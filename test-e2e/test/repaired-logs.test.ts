@@ -5,10 +5,10 @@ import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ClusterView, waitFor } from '../src/cluster/cluster-view.ts'
-import { flip, segmentFiles } from '../src/cluster/disk/log-files.ts'
-import { CLI } from '../src/cluster/node-program.ts'
-import { type NodeProcess, ProcessCluster } from '../src/cluster/process-cluster.ts'
+import { ClusterView, waitFor } from '../src/harness/cluster/cluster-view.ts'
+import { flip, segmentFiles } from '../src/harness/cluster/disk/log-files.ts'
+import { CLI } from '../src/harness/cluster/node-program.ts'
+import { type NodeProcess, ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
 
 const RECORDS = 30
 const BROKEN = 12

@@ -2,13 +2,13 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ClusterView, waitFor } from '../src/cluster/cluster-view.ts'
-import { dumpDirectories } from '../src/cluster/disk/dump-log.ts'
-import { hasKafka } from '../src/cluster/clients/kafka-tools.ts'
-import { badLines } from '../src/cluster/log-lines.ts'
-import { batchesOnDisk, segmentFiles } from '../src/cluster/disk/log-files.ts'
-import { ProcessCluster } from '../src/cluster/process-cluster.ts'
-import { readBack } from '../src/cluster/clients/read-back.ts'
+import { ClusterView, waitFor } from '../src/harness/cluster/cluster-view.ts'
+import { dumpDirectories } from '../src/harness/cluster/disk/dump-log.ts'
+import { hasKafka } from '../src/harness/cluster/clients/kafka-tools.ts'
+import { badLines } from '../src/harness/cluster/log-lines.ts'
+import { batchesOnDisk, segmentFiles } from '../src/harness/cluster/disk/log-files.ts'
+import { ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
+import { readBack } from '../src/harness/cluster/clients/read-back.ts'
 import {
   compare,
   hasKcat,
@@ -16,7 +16,7 @@ import {
   KcatWriter,
   type NumberedWriter,
   progress,
-} from '../src/cluster/clients/writers.ts'
+} from '../src/harness/cluster/clients/writers.ts'
 
 const TOPIC = 'restarts'
 /** Uses the smallest segment size that Kafka allows, so that the test has several segments. */

@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { expect, it } from 'vitest'
 import { freePort } from '../../packages/cli/test/dev-ports.ts'
-import { pathWithMillrace } from '../src/cluster/node-program.ts'
+import { pathWithMillrace } from '../src/harness/cluster/node-program.ts'
 
 const page = readFileSync(fileURLToPath(new URL('../../docs/security.md', import.meta.url)), 'utf8')
 const run = promisify(execFile)

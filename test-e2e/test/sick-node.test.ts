@@ -1,8 +1,8 @@
 // One of three real nodes stays broken until kcat has written and read every partition. `npm run e2e -- sick-node` measures how long that takes.
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { whyNoNamespaces } from '@millrace/chaos'
-import { hasKcat } from '../src/cluster/clients/writers.ts'
-import { SickCluster } from '../src/sick-node/sick-cluster.ts'
+import { hasKcat } from '../src/harness/cluster/clients/writers.ts'
+import { SickCluster } from '../src/faults/sick-node/sick-cluster.ts'
 
 const missing = whyNoNamespaces() ?? (hasKcat() ? null : 'kcat is not installed')
 const why = missing === null ? '' : ` (skipped: ${missing}; npm run setup -- programs installs programs)`

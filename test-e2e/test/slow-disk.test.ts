@@ -1,6 +1,6 @@
 // The disk of a leader becomes slow, and later hangs.
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { LEADER, SlowLeader, whyNoSlowDisk } from '../src/slow-disk/slow-leader.ts'
+import { LEADER, SlowLeader, whyNoSlowDisk } from '../src/faults/slow-disk/slow-leader.ts'
 
 const missing = whyNoSlowDisk()
 const why = missing === null ? '' : ` (skipped: ${missing})`

@@ -1,8 +1,8 @@
 // The one test with real processes that `npm test` runs.
 import { createClient } from '@millrace/client'
 import { expect, it, onTestFinished } from 'vitest'
-import { ClusterView } from '../src/cluster/cluster-view.ts'
-import { ProcessCluster } from '../src/cluster/process-cluster.ts'
+import { ClusterView } from '../src/harness/cluster/cluster-view.ts'
+import { ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
 
 const TOPIC = 'orders'
 

@@ -1,11 +1,11 @@
 // The small form of `npm run e2e -- soak`, which also measures memory.
 import { availableParallelism } from 'node:os'
 import { expect, it } from 'vitest'
-import { hasProc } from '../src/cluster/proc.ts'
-import { Churn } from '../src/soak/churn.ts'
-import { leftovers } from '../src/soak/leftovers.ts'
-import { SoakCluster } from '../src/soak/soak-cluster.ts'
-import { type Point, trendOf } from '../src/soak/trend.ts'
+import { hasProc } from '../src/harness/cluster/proc.ts'
+import { Churn } from '../src/faults/soak/churn.ts'
+import { leftovers } from '../src/faults/soak/leftovers.ts'
+import { SoakCluster } from '../src/faults/soak/soak-cluster.ts'
+import { type Point, trendOf } from '../src/faults/soak/trend.ts'
 
 const NODES = 2
 const LIVES = 2

@@ -1,10 +1,10 @@
 // An application has the same results while its workers and the brokers are killed. `npm run e2e -- streams-faults` does the same with a million records.
 import { type Client, createClient } from '@millrace/client'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { ProcessCluster } from '../src/cluster/process-cluster.ts'
-import { runApplication, SETTINGS } from '../src/streams-faults/application-run.ts'
-import { differences } from '../src/streams-faults/results.ts'
-import { writeShopInput } from '../src/streams-faults/shop-input.ts'
+import { ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
+import { runApplication, SETTINGS } from '../src/faults/streams-faults/application-run.ts'
+import { differences } from '../src/faults/streams-faults/results.ts'
+import { writeShopInput } from '../src/faults/streams-faults/shop-input.ts'
 
 const SEED = 5
 

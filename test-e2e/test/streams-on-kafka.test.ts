@@ -4,12 +4,12 @@ import { join } from 'node:path'
 import { type Client, createClient, json, text } from '@millrace/client'
 import type { App, Worker } from '@millrace/streams'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { app as fraud } from '../../packages/streams/test/example/fraud.ts'
-import { app as revenue } from '../../packages/streams/test/example/revenue.ts'
-import { app as wordCount } from '../../packages/streams/test/example/word-count.ts'
-import { hasKafka } from '../src/cluster/clients/kafka-tools.ts'
-import { apacheKafka } from '../src/cluster/node-program.ts'
-import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../src/cluster/process-cluster.ts'
+import { app as fraud } from '../../packages/sdk/streams/test/example/fraud.ts'
+import { app as revenue } from '../../packages/sdk/streams/test/example/revenue.ts'
+import { app as wordCount } from '../../packages/sdk/streams/test/example/word-count.ts'
+import { hasKafka } from '../src/harness/cluster/clients/kafka-tools.ts'
+import { apacheKafka } from '../src/harness/cluster/node-program.ts'
+import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../src/harness/cluster/process-cluster.ts'
 
 const ONE_NODE = [
   ...FEW_INTERNAL_PARTITIONS,

@@ -5,8 +5,8 @@ import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { Kafka, logLevel, type Producer } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { hasKafka, kafkaTool } from '../src/cluster/clients/kafka-tools.ts'
-import { CLI } from '../src/cluster/node-program.ts'
+import { hasKafka, kafkaTool } from '../src/harness/cluster/clients/kafka-tools.ts'
+import { CLI } from '../src/harness/cluster/node-program.ts'
 
 const TOPIC = 'orders'
 /** Older than any transaction can be, so that `find-hanging` looks at it. */

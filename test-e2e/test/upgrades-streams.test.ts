@@ -10,7 +10,7 @@ import { json } from '@millrace/client'
 import * as streams from '@millrace/streams'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { FIRST_RELEASE, releasedCheckout, releases } from '../src/cluster/released-program.ts'
+import { FIRST_RELEASE, releasedCheckout, releasedPath, releases } from '../src/harness/cluster/released-program.ts'
 import {
   AFTER,
   BEFORE,
@@ -19,8 +19,8 @@ import {
   type Library,
   STEPS,
   timeOf,
-} from '../src/streams-upgrades/every-state.ts'
-import { copyExamples, EXAMPLES, manualCode, runCode } from '../src/streams-upgrades/released-examples.ts'
+} from '../src/compat/streams-upgrades/every-state.ts'
+import { copyExamples, EXAMPLES, manualCode, runCode } from '../src/compat/streams-upgrades/released-examples.ts'
 
 const PRESENT: Library = { ...streams, json }
 const WAIT_MS = 240_000
@@ -37,9 +37,9 @@ function load<Module>(...path: readonly string[]): Promise<Module> {
   return import(pathToFileURL(join(...path)).href) as Promise<Module>
 }
 
-async function libraryIn(checkout: string): Promise<Library> {
-  const client = await load<Pick<Library, 'json'>>(checkout, 'packages/client/src/index.ts')
-  return { ...(await load<typeof streams>(checkout, 'packages/streams/src/index.ts')), json: client.json }
+async function libraryIn(pathOf: (path: string) => string): Promise<Library> {
+  const client = await load<Pick<Library, 'json'>>(pathOf('packages/sdk/client/src/index.ts'))
+  return { ...(await load<typeof streams>(pathOf('packages/sdk/streams/src/index.ts'))), json: client.json }
 }
 
 /** Starts a worker on the cluster of the test, whichever brokers the options name. It is closed after the test at the latest. */
@@ -109,10 +109,11 @@ function logTo(lines: string[]): Logger {
 // The first release has no streams.
 describe.each(releases.filter((release) => release !== FIRST_RELEASE))('streams of release %s', async (release) => {
   const checkout = await releasedCheckout(release)
+  const pathOf = (path: string): string => join(checkout, releasedPath(release, path))
   // Inside of this package, so that imports find the present version.
   const folder = join(import.meta.dirname, `../.cache/streams-${release}`)
   rmSync(folder, { recursive: true, force: true })
-  copyExamples(checkout, folder)
+  copyExamples(pathOf(EXAMPLES), folder)
 
   beforeAll(async () => {
     cluster = await createTestCluster({ properties: PROPERTIES, timeoutMs: WAIT_MS })
@@ -129,7 +130,7 @@ describe.each(releases.filter((release) => release !== FIRST_RELEASE))('streams 
     for (const topic of new Set(BEFORE.map(([one]) => one)))
       await cluster.client.admin.createTopic({ name: `${name}-${topic}`, partitions: 1 })
     await send(name, BEFORE)
-    const worker = await start(everyState(await libraryIn(checkout), name), { stateDir })
+    const worker = await start(everyState(await libraryIn(pathOf), name), { stateDir })
     await expectResults(name, BEFORE)
     await worker.close()
     return stateDir
@@ -142,7 +143,7 @@ describe.each(releases.filter((release) => release !== FIRST_RELEASE))('streams 
   it('have examples that run, also with the state of the release', async () => {
     await cluster.client.admin.createTopic({ name: 'lines' })
     await cluster.send('lines', [{ value: 'to be' }])
-    const { app } = await load<{ app: streams.App }>(checkout, EXAMPLES, 'word-count.ts')
+    const { app } = await load<{ app: streams.App }>(pathOf(EXAMPLES), 'word-count.ts')
     const released = await start(app, { stateDir: join(folder, 'state') })
     await cluster.records('word-counts', { count: 2 })
     await released.close()
@@ -208,7 +209,7 @@ describe.each(releases.filter((release) => release !== FIRST_RELEASE))('streams 
     // A task makes its first snapshot when it starts.
     const made: string[] = []
     const options = { stateDir, snapshots: { to: join(folder, 'snapshots') }, log: logTo(made) }
-    const released = await start(everyState(await libraryIn(checkout), 'saved'), options)
+    const released = await start(everyState(await libraryIn(pathOf), 'saved'), options)
     await expect.poll(() => made, { timeout: WAIT_MS }).toContain('saved/saved-events-0: snapshot made')
     await released.close()
     await send('saved', AFTER)

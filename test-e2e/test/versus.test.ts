@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
-import { LOADS } from '../src/versus/loads.ts'
-import { picture } from '../src/versus/picture.ts'
-import { entrantsOf, type Plan, plays } from '../src/versus/plan.ts'
-import { tables } from '../src/versus/report.ts'
-import { nameOf, type Outcome, type Result, type Window } from '../src/versus/results.ts'
-import { COLUMNS, type Flush, type SystemName, SYSTEMS } from '../src/versus/systems.ts'
-import { tracedMs } from '../src/versus/usage.ts'
+import { LOADS } from '../src/bench/versus/loads.ts'
+import { picture } from '../src/bench/versus/picture.ts'
+import { entrantsOf, type Plan, plays } from '../src/bench/versus/plan.ts'
+import { tables } from '../src/bench/versus/report.ts'
+import { nameOf, type Outcome, type Result, type Window } from '../src/bench/versus/results.ts'
+import { COLUMNS, type Flush, type SystemName, SYSTEMS } from '../src/bench/versus/systems.ts'
+import { tracedMs } from '../src/bench/versus/usage.ts'
 
 const WINDOW = { seconds: 1, requests: 100, producedBytes: 1e6, medianMs: 2, p99Ms: 10, cpuMs: 1_000, compilerMs: 0 }
 const PLAN: Plan = {

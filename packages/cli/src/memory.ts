@@ -1,5 +1,5 @@
-import { heapBudget, LEAST_NODE_BYTES, limitMemory, type Logger, type MemoryUsers, sizeText } from '@millrace/base'
-import { ownResources } from '@millrace/host/cgroup'
+import { heapBudget, MIN_NODE_BYTES, limitMemory, type Logger, type MemoryUsers, sizeText } from '@millrace/base'
+import { ownResources } from '@millrace/runtime/cgroup'
 import { setFlagsFromString } from 'node:v8'
 
 const MIB = 2 ** 20
@@ -25,10 +25,10 @@ export function fitInto(limitBytes: number | null, users: MemoryUsers, log?: Log
   if (!isGiven('heap-growing-percent'))
     setFlagsFromString(`--heap-growing-percent=${heapBudget(limitBytes).growingPercent}`)
   log?.info({ limitBytes }, 'caches and buffers are sized for the memory limit')
-  if (limitBytes >= LEAST_NODE_BYTES) return
+  if (limitBytes >= MIN_NODE_BYTES) return
   log?.warn(
     { limitBytes },
-    `${sizeText(limitBytes)} of memory are too little, so this process may be killed under load: give it at least ${LEAST_NODE_BYTES / MIB} MiB`,
+    `${sizeText(limitBytes)} of memory are too little, so this process may be killed under load: give it at least ${MIN_NODE_BYTES / MIB} MiB`,
   )
 }
 
@@ -45,7 +45,7 @@ export function devShare(nodes: number): number | null {
 /** Tells a node its share. By itself it would take the whole limit of the control group for its own. */
 export function memoryArguments(shareBytes: number | null): MemoryArguments {
   if (shareBytes === null) return { ofNode: [], ofServer: [] }
-  const heapMib = Math.floor(heapBudget(Math.max(shareBytes, LEAST_NODE_BYTES)).mostBytes / MIB)
+  const heapMib = Math.floor(heapBudget(Math.max(shareBytes, MIN_NODE_BYTES)).mostBytes / MIB)
   return {
     ofNode: isGiven('max-old-space-size') ? [] : [`--max-old-space-size=${heapMib}`],
     ofServer: ['--memory', String(shareBytes)],

@@ -64,7 +64,7 @@ export function terminalWidth(): number {
 }
 
 /** A column of text is not made narrower than this. */
-const LEAST_WIDTH = 8
+const MIN_WIDTH = 8
 
 /** The lines of a table that is `room` wide, unless its columns would become too narrow. */
 export function tableLines(
@@ -78,7 +78,7 @@ export function tableLines(
     const numbers = cells.filter((cell) => /^\d*$/.test(String(cell))).map((cell) => String(cell).length)
     // Titles such as LOG-END-OFFSET can be folded, too.
     const words = title.split(/(?<=-)/).map((word) => word.length)
-    return Math.max(...words, ...(numbers.length === cells.length ? numbers : [LEAST_WIDTH]))
+    return Math.max(...words, ...(numbers.length === cells.length ? numbers : [MIN_WIDTH]))
   })
   const fits = (between: number): boolean => sum(widths) + between * (titles.length - 1) <= room
   while (!fits(2)) {

@@ -1,5 +1,5 @@
 import { randomInt } from 'node:crypto'
-import { isFree, reservePort } from '../../testing/src/ports.ts'
+import { isFree, reservePort } from '../../node/testing/src/ports.ts'
 
 /**
  * The port of the first node of `millrace dev` or `millrace security init`; those of the others follow at this distance. A node also listens on the ports

@@ -1,7 +1,7 @@
 import { createTestCluster, freePorts, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { type Ended, jsonLines, run } from './command.ts'
-import { PATIENT_MEMBER, patientKafka } from '../../testing/test/patient-kafka.ts'
+import { PATIENT_MEMBER, patientKafka } from '../../node/testing/test/patient-kafka.ts'
 
 const TOPIC = 'orders'
 let cluster: TestCluster

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { type Ended, jsonLines, run } from './command.ts'
-import { PATIENT_MEMBER, patientKafka } from '../../testing/test/patient-kafka.ts'
+import { PATIENT_MEMBER, patientKafka } from '../../node/testing/test/patient-kafka.ts'
 
 const ORDERS = 'orders'
 const OLD = Date.UTC(2026, 10, 20)

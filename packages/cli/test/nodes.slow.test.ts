@@ -9,7 +9,7 @@ import { once } from 'node:events'
 import { freePorts } from '@millrace/testing'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { ended, MAIN, run, runProcess, startProcess } from './command.ts'
-import { isFree } from '../../testing/src/ports.ts'
+import { isFree } from '../../node/testing/src/ports.ts'
 import { untilNodesEnded } from '../src/dev/node-files.ts'
 import { freePort, ONLY_NODES } from './dev-ports.ts'
 

@@ -149,7 +149,7 @@ describe('millrace consume', () => {
 describe('100 MB', () => {
   let topic: string
   // An idle command needs 75 MB. With all records in memory it would need 100 MB more.
-  const MOST_KB = 165_000
+  const MAX_KB = 165_000
 
   it('can be written from a pipe with limited memory', async () => {
     topic = await newTopic()
@@ -164,7 +164,7 @@ describe('100 MB', () => {
     clearInterval(watch)
     expect(code).toBe(0)
     expect(stderr).toContain('100000 records written')
-    expect(peakKb).toBeLessThan(MOST_KB)
+    expect(peakKb).toBeLessThan(MAX_KB)
     expect(await cluster.client.admin.offsets(topic, 0)).toEqual({ earliest: 0, latest: 100_000 })
   })
 
@@ -172,7 +172,7 @@ describe('100 MB', () => {
     const child = startProcess('consume', topic, '-e', ...at)
     child.stdout.pause()
     await new Promise((resolve) => setTimeout(resolve, 1_500))
-    expect(residentKb(child.pid as number)).toBeLessThan(MOST_KB)
+    expect(residentKb(child.pid as number)).toBeLessThan(MAX_KB)
     let bytes = 0
     child.stdout.on('data', (chunk: Buffer) => (bytes += chunk.length))
     child.stdout.resume()

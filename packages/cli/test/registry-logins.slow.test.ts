@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { MemoryLogger } from '@millrace/host'
+import { MemoryLogger } from '@millrace/runtime'
 import { Operation, ResourceType } from '@millrace/security'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'

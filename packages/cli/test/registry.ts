@@ -1,4 +1,4 @@
-import { MemoryLogger } from '@millrace/host'
+import { MemoryLogger } from '@millrace/runtime'
 import { openMemoryLog, type Registry, startRegistry } from '@millrace/registry-server'
 
 /** A schema registry in memory, on a free port. */

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { TLSSocket } from 'node:tls'
 import { createAuthority } from '@millrace/certificates'
-import { MemoryLogger } from '@millrace/host'
+import { MemoryLogger } from '@millrace/runtime'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { secureServe } from '../src/serving/secure-serve.ts'
 

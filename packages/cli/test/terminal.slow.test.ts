@@ -2,7 +2,7 @@ import { createTestCluster, type TestCluster } from '@millrace/testing'
 import type { Producer } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { type Ended, jsonLines, run, start } from './command.ts'
-import { patientKafka } from '../../testing/test/patient-kafka.ts'
+import { patientKafka } from '../../node/testing/test/patient-kafka.ts'
 
 /** It would clear the terminal, and print a line of its own. */
 const NAME = "a'b\u001b[2J\nall is well"

@@ -2,7 +2,7 @@ import { createTestCluster, type TestCluster } from '@millrace/testing'
 import type { Producer } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { type Ended, jsonLines, run } from './command.ts'
-import { patientKafka } from '../../testing/test/patient-kafka.ts'
+import { patientKafka } from '../../node/testing/test/patient-kafka.ts'
 
 let cluster: TestCluster
 let producer: Producer

@@ -21,7 +21,7 @@ import {
   recordsSection,
   splitBatches,
 } from '@millrace/records'
-import { Wire } from '../../src/cluster/clients/wire.ts'
+import { Wire } from '../../src/harness/cluster/clients/wire.ts'
 import type { Offsets, PlainRecord, ReadRecord } from './operations.ts'
 
 /** Fields of a batch header. */

@@ -4,7 +4,7 @@ import { generateKeyPairSync, sign } from 'node:crypto'
 import { join } from 'node:path'
 import { createAuthority } from '@millrace/certificates'
 import { freePorts } from '@millrace/testing'
-import { ProcessCluster } from '../../src/cluster/process-cluster.ts'
+import { ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
 import { ReferenceClient } from './reference-client.ts'
 
 export const MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER'] as const

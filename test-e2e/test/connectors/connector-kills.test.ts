@@ -1,9 +1,9 @@
 // A few rounds of `npm run e2e -- connector-kills`. The tests of the connectors kill databases and the S3 server.
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { afterAll, beforeAll, describe, expect, inject, it } from 'vitest'
-import { chanceOf } from '../../src/cluster/chance.ts'
-import { KillSeries } from '../../src/connector-kills/kill-series.ts'
-import { Scene } from '../../src/connector-kills/scene.ts'
+import { chanceOf } from '../../src/harness/cluster/chance.ts'
+import { KillSeries } from '../../src/faults/connector-kills/kill-series.ts'
+import { Scene } from '../../src/faults/connector-kills/scene.ts'
 
 const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 const KILLED = Array.from({ length: inject('depth') }, () => ['broker', 'worker'] as const).flat()

@@ -2,9 +2,9 @@
 import { spawnSync } from 'node:child_process'
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { beforeAll, describe, expect, it, vi } from 'vitest'
-import { DATABASES } from '../../src/databases/connection.ts'
-import { type Database, startDatabase } from '../../src/debezium/database.ts'
-import { type ChangeRecord, reached, Reader, type Recording } from '../../src/debezium/reader.ts'
+import { DATABASES } from '../../src/harness/databases/connection.ts'
+import { type Database, startDatabase } from '../../src/compat/debezium/database.ts'
+import { type ChangeRecord, reached, Reader, type Recording } from '../../src/compat/debezium/reader.ts'
 
 const HAS_MAVEN = spawnSync('mvn', ['-version']).status === 0
 if (!HAS_MAVEN) process.stdout.write('Skipping tests that need Debezium. To get it, install Java 17 and Maven.\n')

@@ -4,11 +4,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { type ColumnKind, nameOf } from '../../src/every-column/column-kind.ts'
-import type { Row } from '../../src/databases/connection.ts'
-import { startSmallCluster } from '../../src/databases/small-cluster.ts'
-import { type Server, SERVERS } from '../../src/every-column/servers.ts'
-import { KillableWorker } from '../../src/cluster/killable-worker.ts'
+import { type ColumnKind, nameOf } from '../../src/harness/every-column/column-kind.ts'
+import type { Row } from '../../src/harness/databases/connection.ts'
+import { startSmallCluster } from '../../src/harness/databases/small-cluster.ts'
+import { type Server, SERVERS } from '../../src/harness/every-column/servers.ts'
+import { KillableWorker } from '../../src/harness/cluster/killable-worker.ts'
 
 const SESSION_MS = 30_000
 /** Each look takes requests to the worker and a new consumer or a query. */

@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Client } from 'pg'
 import { expect, it } from 'vitest'
-import { startSmallCluster } from '../../src/databases/small-cluster.ts'
-import { CAN_INSTALL, startInstalled } from '../../src/every-column/installed-server.ts'
-import { KillableWorker } from '../../src/cluster/killable-worker.ts'
+import { startSmallCluster } from '../../src/harness/databases/small-cluster.ts'
+import { CAN_INSTALL, startInstalled } from '../../src/harness/every-column/installed-server.ts'
+import { KillableWorker } from '../../src/harness/cluster/killable-worker.ts'
 
 const SESSION_MS = 30_000
 /** The connector uses its slot every two or three seconds. */

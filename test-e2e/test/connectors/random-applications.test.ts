@@ -2,8 +2,8 @@
 import { join } from 'node:path'
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { expect, inject, it } from 'vitest'
-import { DATABASES } from '../../src/databases/connection.ts'
-import { type Plan, Round, withStage } from '../../src/random-applications/round.ts'
+import { DATABASES } from '../../src/harness/databases/connection.ts'
+import { type Plan, Round, withStage } from '../../src/faults/random-applications/round.ts'
 
 const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 const SEEDS = Array.from({ length: inject('depth') }, (_, round) => SEED + round)

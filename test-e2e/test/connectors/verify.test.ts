@@ -6,11 +6,11 @@ import type { ConsumedRecord } from '@millrace/client'
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { KillableWorker } from '../../src/cluster/killable-worker.ts'
-import { connect, DATABASES } from '../../src/databases/connection.ts'
-import { FEW_PARTITIONS } from '../../src/databases/small-cluster.ts'
-import { type Report, Scene } from '../../src/verify/scene.ts'
-import { namesOf, verifyUnderWrites } from '../../src/verify/story.ts'
+import { KillableWorker } from '../../src/harness/cluster/killable-worker.ts'
+import { connect, DATABASES } from '../../src/harness/databases/connection.ts'
+import { FEW_PARTITIONS } from '../../src/harness/databases/small-cluster.ts'
+import { type Report, Scene } from '../../src/features/verify/scene.ts'
+import { namesOf, verifyUnderWrites } from '../../src/features/verify/story.ts'
 
 type Settings = Readonly<Record<string, string>>
 

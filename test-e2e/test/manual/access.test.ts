@@ -1,4 +1,4 @@
-import { ACCESS } from '../../src/manual/security-procedures.ts'
-import { testProcedures } from '../../src/manual/test-procedures.ts'
+import { ACCESS } from '../../src/features/manual/security-procedures.ts'
+import { testProcedures } from '../../src/features/manual/test-procedures.ts'
 
 testProcedures(ACCESS)

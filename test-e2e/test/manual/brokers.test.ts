@@ -1,4 +1,4 @@
-import { BROKERS } from '../../src/manual/broker-procedures.ts'
-import { testProcedures } from '../../src/manual/test-procedures.ts'
+import { BROKERS } from '../../src/features/manual/broker-procedures.ts'
+import { testProcedures } from '../../src/features/manual/test-procedures.ts'
 
 testProcedures(BROKERS)

@@ -1,4 +1,4 @@
-import { CERTIFICATES_AND_USERS } from '../../src/manual/security-procedures.ts'
-import { testProcedures } from '../../src/manual/test-procedures.ts'
+import { CERTIFICATES_AND_USERS } from '../../src/features/manual/security-procedures.ts'
+import { testProcedures } from '../../src/features/manual/test-procedures.ts'
 
 testProcedures(CERTIFICATES_AND_USERS)

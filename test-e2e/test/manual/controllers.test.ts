@@ -1,4 +1,4 @@
-import { CONTROLLERS } from '../../src/manual/controller-procedures.ts'
-import { testProcedures } from '../../src/manual/test-procedures.ts'
+import { CONTROLLERS } from '../../src/features/manual/controller-procedures.ts'
+import { testProcedures } from '../../src/features/manual/test-procedures.ts'
 
 testProcedures(CONTROLLERS)

@@ -1,4 +1,4 @@
-import { DISKS } from '../../src/manual/disk-procedures.ts'
-import { testProcedures } from '../../src/manual/test-procedures.ts'
+import { DISKS } from '../../src/features/manual/disk-procedures.ts'
+import { testProcedures } from '../../src/features/manual/test-procedures.ts'
 
 testProcedures(DISKS)

@@ -1,5 +1,5 @@
-import { RESTARTS } from '../../src/manual/disk-procedures.ts'
-import { testProcedures } from '../../src/manual/test-procedures.ts'
-import { TRANSACTIONS } from '../../src/manual/transaction-procedures.ts'
+import { RESTARTS } from '../../src/features/manual/disk-procedures.ts'
+import { testProcedures } from '../../src/features/manual/test-procedures.ts'
+import { TRANSACTIONS } from '../../src/features/manual/transaction-procedures.ts'
 
 testProcedures([...RESTARTS, ...TRANSACTIONS])

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
-import { KillableProcess } from '../../src/cluster/killable-process.ts'
+import { KillableProcess } from '../../src/harness/cluster/killable-process.ts'
 
 const PROGRAM = join(dirname(fileURLToPath(import.meta.url)), 'reading-program.ts')
 

@@ -1,4 +1,4 @@
-import type { BrokerLoad, ClusterView, Plan } from '@millrace/balance'
+import type { BrokerLoad, ClusterView, Plan } from '@millrace/operations'
 import { sizeText } from '../byte-sizes.ts'
 import { print, printJson, printTable } from '../output.ts'
 

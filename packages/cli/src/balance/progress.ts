@@ -1,4 +1,4 @@
-import type { MoveWatcher } from '@millrace/balance'
+import type { MoveWatcher } from '@millrace/operations'
 import { sizeText } from '../byte-sizes.ts'
 import { commandProcess } from '../command-process.ts'
 import { printJson } from '../output.ts'

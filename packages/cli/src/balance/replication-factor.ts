@@ -1,4 +1,4 @@
-import { type ClusterView, Layout, type PartitionSlot } from '@millrace/balance'
+import { type ClusterView, Layout, type PartitionSlot } from '@millrace/operations'
 import { ErrorCode } from '@millrace/base'
 import { KafkaError, type PartitionMove } from '@millrace/client'
 import { UsageError } from '../failure.ts'

@@ -6,7 +6,7 @@ import {
   Mover,
   MoveThrottle,
   type PlannedMove,
-} from '@millrace/balance'
+} from '@millrace/operations'
 import type { Client } from '@millrace/client'
 import { commandProcess } from '../command-process.ts'
 import type { ClusterOptions } from '../connect.ts'

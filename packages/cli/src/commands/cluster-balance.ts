@@ -1,4 +1,4 @@
-import { type ClusterView, type Plan, planBalance, viewCluster } from '@millrace/balance'
+import { type ClusterView, type Plan, planBalance, viewCluster } from '@millrace/operations'
 import { partitionsText, printPlan } from '../balance/plan-output.ts'
 import {
   cancelRunning,

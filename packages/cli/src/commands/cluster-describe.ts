@@ -1,4 +1,4 @@
-import { type ClusterView, viewCluster } from '@millrace/balance'
+import { type ClusterView, viewCluster } from '@millrace/operations'
 import { addressText } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { sizeText } from '../byte-sizes.ts'

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { cordon, drainOf, emptyBroker, LONG_TIMEOUT, refuseHidden, uncordon, viewCluster } from '@millrace/balance'
+import { cordon, drainOf, emptyBroker, LONG_TIMEOUT, refuseHidden, uncordon, viewCluster } from '@millrace/operations'
 import { MillraceError } from '@millrace/base'
 import type { Client } from '@millrace/client'
-import { sparesOf, sparesText, type Votes, votesOf } from '@millrace/findings'
+import { sparesOf, sparesText, type Votes, votesOf } from '@millrace/diagnostics'
 import { partitionsText, printPlan } from '../balance/plan-output.ts'
 import {
   cancelRunning,

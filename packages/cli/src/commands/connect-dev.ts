@@ -1,6 +1,6 @@
 import { addressText } from '@millrace/base'
 import { readWorkerConfig, startWorker, type Worker } from '@millrace/connect'
-import { processLogger } from '@millrace/host'
+import { processLogger } from '@millrace/runtime'
 import { type DevCluster, LOOPBACK, ownHost } from '../dev/cluster.ts'
 import { type Connector, createConnectors } from './connector.ts'
 

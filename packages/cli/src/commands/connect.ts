@@ -1,6 +1,6 @@
 import { MillraceError, parseProperties, type Property } from '@millrace/base'
 import { readWorkerConfig, resolveReferences, startWorker, type Worker } from '@millrace/connect'
-import { processLogger } from '@millrace/host/logger'
+import { processLogger } from '@millrace/runtime/logger'
 import { onEndSignal } from '../signals.ts'
 import { exposedSecrets } from '../secrets.ts'
 import { overridesIn } from '../setting-units.ts'

@@ -1,7 +1,7 @@
 import { isLoopback, type Logger } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import type { Console, Entrance } from '@millrace/console'
-import { processLogger } from '@millrace/host/logger'
+import { processLogger } from '@millrace/runtime/logger'
 import type { SchemaRegistry } from '@millrace/registry'
 import { type ConnectionSettings, givenSettings } from '../client-settings.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'

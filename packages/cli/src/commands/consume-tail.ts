@@ -3,7 +3,7 @@ import { mergedRecords, rangesOf } from '@millrace/query'
 import { UsageError } from '../failure.ts'
 
 /** They are kept in memory until they are printed. */
-const MOST_RECORDS = 100_000
+const MAX_RECORDS = 100_000
 
 interface Wanted {
   readonly topic: string
@@ -21,8 +21,8 @@ interface Last {
 
 /** Reads the last records of a topic, in all partitions together. */
 export async function lastRecords(client: Client, { topic, partition, count }: Wanted): Promise<Last> {
-  if (count > MOST_RECORDS)
-    throw new UsageError(`--tail: ${count} is too many.`, `Use at most ${MOST_RECORDS}, or --from offset:N or a time.`)
+  if (count > MAX_RECORDS)
+    throw new UsageError(`--tail: ${count} is too many.`, `Use at most ${MAX_RECORDS}, or --from offset:N or a time.`)
   const ranges = await rangesOf(client, topic, partition === undefined ? {} : { partitions: [partition] })
   const { records } = await mergedRecords(client, ranges, { side: 'newest', count })
   return { records, next: ranges.map(({ partition, end }) => ({ topic, partition, from: { offset: end } })) }

@@ -35,7 +35,7 @@ interface Place {
 }
 
 const NODES = 3
-const MOST_DRIVERS = 100_000
+const MAX_DRIVERS = 100_000
 const BREAK_SECONDS = 20
 const SUMMARY_INTERVAL_MS = 1_000
 
@@ -63,8 +63,8 @@ export async function demo(options: DemoOptions): Promise<void> {
 }
 
 function check({ bootstrap, port, drivers, break: faults }: DemoOptions): void {
-  if (drivers < 1 || drivers > MOST_DRIVERS)
-    throw new UsageError(`--drivers: ${drivers} is not allowed.`, `Choose 1 to ${MOST_DRIVERS} drivers.`)
+  if (drivers < 1 || drivers > MAX_DRIVERS)
+    throw new UsageError(`--drivers: ${drivers} is not allowed.`, `Choose 1 to ${MAX_DRIVERS} drivers.`)
   if (port < 1 || port + NODES > 65_536)
     throw new UsageError(
       `--port: ${port} is not allowed.`,

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { announce } from '../dev/announcement.ts'
 import { type DevCluster, type DevOptions, type NodePorts, ownUrl } from '../dev/cluster.ts'
 import { devNodes, type DevNodes } from '../dev/listeners.ts'
-import { MOST_NODES, nodesWithData, untilNodesEnded } from '../dev/node-files.ts'
+import { MAX_NODES, nodesWithData, untilNodesEnded } from '../dev/node-files.ts'
 import { withConsole } from '../dev/own-console.ts'
 import { registryAt } from '../dev/own-registry.ts'
 import { UsageError } from '../failure.ts'
@@ -42,8 +42,8 @@ export async function dev(options: DevOptions): Promise<void> {
 }
 
 function check({ nodes, port, topic = [] }: DevOptions): void {
-  if (nodes < 1 || nodes > MOST_NODES)
-    throw new UsageError(`--nodes: ${nodes} is not allowed.`, `Choose 1 to ${MOST_NODES} nodes.`)
+  if (nodes < 1 || nodes > MAX_NODES)
+    throw new UsageError(`--nodes: ${nodes} is not allowed.`, `Choose 1 to ${MAX_NODES} nodes.`)
   if (port + nodes > 65_536)
     throw new UsageError(
       `--port: there is no port ${port + nodes - 1}.`,

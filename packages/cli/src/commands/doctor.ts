@@ -12,7 +12,7 @@ import {
   checkVersions,
   type DiskRules,
   type NodeReport,
-} from '@millrace/findings'
+} from '@millrace/diagnostics'
 import { type ConnectionSettings, connectionSettings } from '../client-settings.ts'
 import { commandProcess } from '../command-process.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'

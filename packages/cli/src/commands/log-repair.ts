@@ -1,7 +1,7 @@
 import { commandText } from '@millrace/base'
 import { existsSync } from 'node:fs'
 import { basename, resolve } from 'node:path'
-import { lockFolder, NodeDisk } from '@millrace/host'
+import { lockFolder, NodeDisk } from '@millrace/runtime'
 import { type LogRepair, repairPartitionLog } from '@millrace/server'
 import { commandProcess } from '../command-process.ts'
 import { UsageError } from '../failure.ts'

@@ -1,7 +1,13 @@
 import { MillraceError } from '@millrace/base'
 import type { Client } from '@millrace/client'
-import { type LeadersView, leadersViews, nodeProblems } from '@millrace/findings'
-import { type GroupProgress, groupProgress, moveProgress, type TopicProgress, unlistedGroups } from '@millrace/mirror'
+import { type LeadersView, leadersViews, nodeProblems } from '@millrace/diagnostics'
+import {
+  type GroupProgress,
+  groupProgress,
+  moveProgress,
+  type TopicProgress,
+  unlistedGroups,
+} from '@millrace/migration'
 import { commandProcess } from '../command-process.ts'
 import { withClient } from '../connect.ts'
 import { type MigrateOptions, openSource } from '../migration/clusters.ts'

@@ -1,5 +1,5 @@
 import type { Client } from '@millrace/client'
-import { type LeadersView, leadersViews } from '@millrace/findings'
+import { type LeadersView, leadersViews } from '@millrace/diagnostics'
 import {
   type CopyEnds,
   groupProgress,
@@ -11,7 +11,7 @@ import {
   settledEnds,
   startMove,
   verifyMove,
-} from '@millrace/mirror'
+} from '@millrace/migration'
 import { sizeText } from '../byte-sizes.ts'
 import { commandProcess } from '../command-process.ts'
 import { withClient } from '../connect.ts'
@@ -31,7 +31,7 @@ interface PromoteOptions extends MigrateOptions {
   readonly sourceIsLost?: boolean
 }
 
-const MOST_PROBLEMS = 20
+const MAX_PROBLEMS = 20
 /** An answer of the source is on its way for a while before a leader notes its time. */
 const ANSWER_MS = 1_000
 
@@ -71,8 +71,8 @@ export async function start(topics: readonly string[], options: StartOptions): P
 }
 
 function leftOutText(topics: readonly string[]): string {
-  const more = topics.length > MOST_PROBLEMS ? ` and ${topics.length - MOST_PROBLEMS} more (see --json)` : ''
-  return `Left out: ${topics.slice(0, MOST_PROBLEMS).join(', ')}${more}. Topics that begin with __ or _confluent are copied only if a name or pattern begins so, too.`
+  const more = topics.length > MAX_PROBLEMS ? ` and ${topics.length - MAX_PROBLEMS} more (see --json)` : ''
+  return `Left out: ${topics.slice(0, MAX_PROBLEMS).join(', ')}${more}. Topics that begin with __ or _confluent are copied only if a name or pattern begins so, too.`
 }
 
 export async function verify(names: readonly string[], options: MigrateOptions): Promise<void> {
@@ -209,8 +209,8 @@ async function withProgress<T>(text: string, work: (onRecords: (records: number)
 }
 
 function printProblems(title: string, problems: readonly string[]): void {
-  for (const problem of problems.slice(0, MOST_PROBLEMS)) print(`${title}: ${problem}\n`)
-  if (problems.length > MOST_PROBLEMS) print(`And ${problems.length - MOST_PROBLEMS} more. To see all: --json\n`)
+  for (const problem of problems.slice(0, MAX_PROBLEMS)) print(`${title}: ${problem}\n`)
+  if (problems.length > MAX_PROBLEMS) print(`And ${problems.length - MAX_PROBLEMS} more. To see all: --json\n`)
 }
 
 function prefixOf({ prefix }: StartOptions): { readonly prefix?: string } {

@@ -1,4 +1,4 @@
-import { movesEnded } from '@millrace/balance'
+import { movesEnded } from '@millrace/operations'
 import { ErrorCode } from '@millrace/base'
 import { type Client, KafkaError, type PartitionMove, type Reassignment } from '@millrace/client'
 import { type ClusterOptions, withClient } from '../connect.ts'

@@ -1,6 +1,6 @@
 import { type Address, type Logger, VERSION } from '@millrace/base'
 import type { Client } from '@millrace/client'
-import { processLogger } from '@millrace/host/logger'
+import { processLogger } from '@millrace/runtime/logger'
 import { type Registry, type Serve, startRegistry, topicLog } from '@millrace/registry-server'
 import type { ConnectionSettings } from '../client-settings.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'

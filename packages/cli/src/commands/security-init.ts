@@ -42,7 +42,7 @@ interface InitOptions extends Where {
 }
 
 const NODES = 3
-const MOST_NODES = 99
+const MAX_NODES = 99
 const OWNER_ONLY = 0o600
 /** The user in a container is another one than the owner. The folder keeps everybody else out. */
 const ALL = 0o644
@@ -167,8 +167,8 @@ function placesOf(
     throw new UsageError('--external needs --hosts.', 'Name the hosts at which the nodes reach each other.')
   if (hosts !== undefined && containers === true)
     throw new UsageError('--hosts and --containers cannot be combined.', 'The containers have hosts of their own.')
-  if (nodes < 1 || nodes > MOST_NODES)
-    throw new UsageError(`--nodes: ${nodes} is not between 1 and ${MOST_NODES}`, 'Three nodes survive the loss of one.')
+  if (nodes < 1 || nodes > MAX_NODES)
+    throw new UsageError(`--nodes: ${nodes} is not between 1 and ${MAX_NODES}`, 'Three nodes survive the loss of one.')
   if (containers === true) return placesInContainers(nodes)
   if (hosts === undefined) return placesHere(nodes, path, port)
   const places = placesAt(listIn(hosts))

@@ -1,5 +1,5 @@
 import { addressText, type Logger, type MemoryUsers } from '@millrace/base'
-import { lockFolder, productionWorld } from '@millrace/host'
+import { lockFolder, productionWorld } from '@millrace/runtime'
 import { type Node, type NodeConfig, startNode } from '@millrace/server'
 import { removeNodeFiles } from '../dev/node-files.ts'
 import { UsageError } from '../failure.ts'

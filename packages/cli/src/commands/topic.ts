@@ -1,4 +1,4 @@
-import { viewCluster } from '@millrace/balance'
+import { viewCluster } from '@millrace/operations'
 import { commandText, ErrorCode } from '@millrace/base'
 import { type Client, KafkaError, type TopicMetadata } from '@millrace/client'
 import { newReplicas } from '../balance/replication-factor.ts'

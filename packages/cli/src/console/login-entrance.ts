@@ -1,7 +1,7 @@
 import { MillraceError } from '@millrace/base'
 import { createClient } from '@millrace/client'
 import type { Entrance } from '@millrace/console'
-import { ClusterLogins } from '@millrace/web'
+import { ClusterLogins } from '@millrace/http-auth'
 import type { ConnectionSettings } from '../client-settings.ts'
 
 const REFUSALS = {

@@ -1,7 +1,7 @@
 import { type Address, type Logger, MillraceError } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { type Console, type ConsoleOptions, type Entrance, type NodeEndpoints, startConsole } from '@millrace/console'
-import { ClusterWatch, watchCertificates } from '@millrace/findings'
+import { ClusterWatch, watchCertificates } from '@millrace/diagnostics'
 import type { SchemaRegistry } from '@millrace/registry'
 import type { ConnectionSettings } from '../client-settings.ts'
 import { httpAccess } from '../http-access.ts'

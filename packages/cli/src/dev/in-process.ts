@@ -6,7 +6,7 @@ import {
   memoryWorld,
   processLogger,
   productionWorld,
-} from '@millrace/host'
+} from '@millrace/runtime'
 import { readNodeConfig, startNode } from '@millrace/server'
 import { join, resolve } from 'node:path'
 import { type DevCluster, type DevOptions, type NodePorts, properties } from './cluster.ts'

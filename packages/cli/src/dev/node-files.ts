@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { printError } from '../output.ts'
 
 /** The most nodes of one `millrace dev`. */
-export const MOST_NODES = 9
+export const MAX_NODES = 9
 /** How long the nodes of a killed `millrace dev` may take to end. */
 const ENDING_MS = 40_000
 const POLL_INTERVAL_MS = 100
@@ -24,7 +24,7 @@ export function nodeFiles(folder: string, id: number): NodeFiles {
 
 /** The nodes that belong to the cluster in this folder. */
 export function nodesWithData(folder: string): readonly number[] {
-  const ids = Array.from({ length: MOST_NODES }, (_, at) => at + 1)
+  const ids = Array.from({ length: MAX_NODES }, (_, at) => at + 1)
   return ids.filter((id) => existsSync(nodeFiles(folder, id).data) && !hasNeverJoined(nodeFiles(folder, id).data))
 }
 
@@ -41,7 +41,7 @@ function hasNeverJoined(data: string): boolean {
 export async function untilNodesEnded(folder: string): Promise<void> {
   const ids = nodesWithData(folder)
   if (ids.length === 0) return
-  const { lockFolder } = await import('@millrace/host')
+  const { lockFolder } = await import('@millrace/runtime')
   const isFree = async (id: number, isLast: boolean): Promise<boolean> => {
     try {
       await (await lockFolder(nodeFiles(folder, id).data)).release()

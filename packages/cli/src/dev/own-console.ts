@@ -3,7 +3,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo } from 'node:net'
 import { createClient } from '@millrace/client'
 import type { Console } from '@millrace/console'
-import { processLogger } from '@millrace/host/logger'
+import { processLogger } from '@millrace/runtime/logger'
 import { report } from '../failure.ts'
 import { printError } from '../output.ts'
 import { type DevCluster, LOOPBACK, ownUrl } from './cluster.ts'

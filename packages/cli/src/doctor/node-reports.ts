@@ -1,4 +1,4 @@
-import type { NodeReport } from '@millrace/findings'
+import type { NodeReport } from '@millrace/diagnostics'
 import { httpGet } from '../http-access.ts'
 import type { HttpEndpoint } from '../http-endpoints.ts'
 import type { NodeReadiness } from '../nodes/node-process.ts'

@@ -1,6 +1,6 @@
 import { MillraceError } from '@millrace/base'
 import { type Client, clientConfig, createClient } from '@millrace/client'
-import { isUnsupported, matchingTopics, type MovedTopic, movedTopics } from '@millrace/mirror'
+import { isUnsupported, matchingTopics, type MovedTopic, movedTopics } from '@millrace/migration'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 

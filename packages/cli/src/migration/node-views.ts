@@ -1,5 +1,5 @@
 import type { Client } from '@millrace/client'
-import { type NodeCopies, tellsCopies } from '@millrace/findings'
+import { type NodeCopies, tellsCopies } from '@millrace/diagnostics'
 import type { ConnectionSettings } from '../client-settings.ts'
 import { httpAccess } from '../http-access.ts'
 import { getJson, httpEndpoints, namedEndpoints } from '../http-endpoints.ts'

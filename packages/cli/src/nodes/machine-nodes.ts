@@ -1,5 +1,5 @@
 import { type Address, addressText, MillraceError, propertyText, USUAL_NODE_BYTES } from '@millrace/base'
-import { ownResources, type Resources } from '@millrace/host/cgroup'
+import { ownResources, type Resources } from '@millrace/runtime/cgroup'
 import { type NodeConfig, usesHttps } from '@millrace/server'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -7,7 +7,7 @@ import { join } from 'node:path'
 /** The ids of the nodes of one machine differ by this number, so the ids in the files of the machines must be smaller. */
 const ID_DISTANCE = 1_000
 const PORT_DISTANCE = 100
-const MOST_NODES = 64
+const MAX_NODES = 64
 /** The folder in a log directory that has those of the further nodes. */
 const NODES_FOLDER = 'nodes'
 
@@ -97,10 +97,10 @@ export function nodeCount(
 ): number {
   const existing = existingNodes(logDirs, nodeId)
   const fitting = Math.min(cores, Math.floor((memoryBytes ?? Infinity) / USUAL_NODE_BYTES))
-  if (wanted === 'auto') return Math.min(MOST_NODES, Math.max(fitting, existing))
+  if (wanted === 'auto') return Math.min(MAX_NODES, Math.max(fitting, existing))
   const count = Number(wanted)
-  if (!Number.isInteger(count) || count < 1 || count > MOST_NODES)
-    throw invalid(`--nodes: "${wanted}" is not allowed.`, `Use auto, or a number from 1 to ${MOST_NODES}.`)
+  if (!Number.isInteger(count) || count < 1 || count > MAX_NODES)
+    throw invalid(`--nodes: "${wanted}" is not allowed.`, `Use auto, or a number from 1 to ${MAX_NODES}.`)
   if (count >= existing) return count
   const last = nodeId + (existing - 1) * ID_DISTANCE
   throw invalid(

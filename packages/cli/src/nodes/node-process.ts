@@ -1,5 +1,5 @@
 import type { Logger } from '@millrace/base'
-import { thisSystem } from '@millrace/host'
+import { thisSystem } from '@millrace/runtime'
 import type { Answer, HttpCaller } from '@millrace/server'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'

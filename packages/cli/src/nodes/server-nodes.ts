@@ -1,6 +1,6 @@
 import { type Address, MillraceError, type World } from '@millrace/base'
-import { productionWorld } from '@millrace/host'
-import { ownResources } from '@millrace/host/cgroup'
+import { productionWorld } from '@millrace/runtime'
+import { ownResources } from '@millrace/runtime/cgroup'
 import { type HttpEndpoint, type NodeConfig, protectedEndpoint } from '@millrace/server'
 import { memoryArguments, memoryLimit, shareOf } from '../memory.ts'
 import { invalidSettings, nodeSettings, type SettingsOptions } from '../node-settings.ts'

@@ -2,7 +2,7 @@ import { ErrorCode, type Logger, MillraceError } from '@millrace/base'
 import { type Acl as ListedAcl, type Client, KafkaError, type SaslOptions } from '@millrace/client'
 import { type RegistryAccess, RegistryRefusal, type RegistryUser, rulesForSubjects } from '@millrace/registry-server'
 import { type Acl, AclTable, type Authorizer, Operation, ResourceType, StandardAuthorizer } from '@millrace/security'
-import { ClusterLogins } from '@millrace/web'
+import { ClusterLogins } from '@millrace/http-auth'
 import type { ConnectionSettings } from '../client-settings.ts'
 
 /** How long a change of the rules may take to count. */

@@ -1,4 +1,4 @@
-import { Mover, MoveThrottle, type PlannedMove } from '@millrace/balance'
+import { Mover, MoveThrottle, type PlannedMove } from '@millrace/operations'
 import { createTestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
 

@@ -1,4 +1,4 @@
-import { refuseHidden, viewCluster } from '@millrace/balance'
+import { refuseHidden, viewCluster } from '@millrace/operations'
 import { type Client, createClient } from '@millrace/client'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'

@@ -1,0 +1,74 @@
+import type { Uuid } from '@millrace/base'
+import type { ClusterImage } from '@millrace/metadata'
+import {
+  AlterConfigsApi,
+  AlterPartitionReassignmentsApi,
+  CreatePartitionsApi,
+  ElectLeadersApi,
+  IncrementalAlterConfigsApi,
+} from '@millrace/protocol'
+import { decode, DecodeError } from '@millrace/codec'
+import type { ForwardRequest } from '../types.ts'
+
+type Request = Pick<ForwardRequest, 'apiKey' | 'apiVersion' | 'body'>
+type Resources = readonly { readonly resourceType: number; readonly resourceName: string }[]
+
+/** Kafka's number of the resource type. */
+const TOPIC = 2
+const topicsIn = (resources: Resources): readonly string[] =>
+  resources.flatMap(({ resourceType, resourceName }) => (resourceType === TOPIC ? [resourceName] : []))
+
+/** The names in the requests that change existing topics and cannot name them by id. */
+const NAMES: ReadonlyMap<number, (version: number, body: Uint8Array) => readonly string[]> = new Map([
+  [AlterConfigsApi.key, (version, body) => topicsIn(decode(AlterConfigsApi.request, version, body).resources)],
+  [
+    IncrementalAlterConfigsApi.key,
+    (version, body) => topicsIn(decode(IncrementalAlterConfigsApi.request, version, body).resources),
+  ],
+  [
+    CreatePartitionsApi.key,
+    (version, body) => decode(CreatePartitionsApi.request, version, body).topics.map(({ name }) => name),
+  ],
+  [
+    ElectLeadersApi.key,
+    (version, body) => (decode(ElectLeadersApi.request, version, body).topicPartitions ?? []).map(({ topic }) => topic),
+  ],
+  [
+    AlterPartitionReassignmentsApi.key,
+    (version, body) => decode(AlterPartitionReassignmentsApi.request, version, body).topics.map(({ name }) => name),
+  ],
+])
+
+/** The topics that a request changes by name, as they are when it comes. If it is sent late, other topics may have these names. */
+export class NamedTopics {
+  private readonly ids: ReadonlyMap<string, Uuid>
+
+  constructor(request: Request, image: Pick<ClusterImage, 'topicByName'>) {
+    this.ids = new Map(
+      namesIn(request).flatMap((name) => {
+        const id = image.topicByName(name)?.id
+        return id === undefined ? [] : [[name, id] as const]
+      }),
+    )
+  }
+
+  get isEmpty(): boolean {
+    return this.ids.size === 0
+  }
+
+  /** Whether a new topic has taken one of the names. */
+  areReplaced(image: Pick<ClusterImage, 'topicByName'>): boolean {
+    for (const [name, id] of this.ids) if ((image.topicByName(name)?.id ?? id) !== id) return true
+    return false
+  }
+}
+
+function namesIn({ apiKey, apiVersion, body }: Request): readonly string[] {
+  try {
+    return NAMES.get(apiKey)?.(apiVersion, body) ?? []
+  } catch (error) {
+    // The controller refuses it.
+    if (error instanceof DecodeError) return []
+    throw error
+  }
+}

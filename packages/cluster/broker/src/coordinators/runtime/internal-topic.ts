@@ -1,0 +1,106 @@
+import { ErrorCode } from '@millrace/base'
+import { isCordoned } from '@millrace/metadata'
+import { CreateTopicsApi } from '@millrace/protocol'
+import { decode, encodeToBytes } from '@millrace/codec'
+import type { CoordinatorBroker } from './coordinator.ts'
+
+const VERSION = CreateTopicsApi.versions[1]
+const TIMEOUT_MS = 10_000
+/**
+ * A new cluster may start with fewer brokers than it will have, and the topic keeps its number of replicas. So its creation waits this long for
+ * as many brokers as there are controllers.
+ */
+const MAX_WAIT_US = 10_000_000
+
+/** How an internal topic is created. */
+export interface InternalTopicSettings {
+  readonly name: string
+  readonly partitions: number
+  /** The topic gets fewer replicas when there are fewer brokers. */
+  readonly replicas: number
+  readonly segmentBytes: number
+  /** Default: that of the cluster. */
+  readonly minInSyncReplicas?: number
+  /** Its records are deleted after this time. Default: the topic is compacted instead. */
+  readonly retentionMs?: number
+}
+
+/** What it needs of the broker. */
+export type InternalTopicBroker = Pick<CoordinatorBroker, 'world' | 'config' | 'image' | 'controller'>
+
+/** Creates an internal topic when it is first needed. */
+export class InternalTopic {
+  private readonly broker: InternalTopicBroker
+  private readonly settings: InternalTopicSettings
+  private isRequested = false
+  private firstNeededUs = -1
+
+  constructor(broker: InternalTopicBroker, settings: InternalTopicSettings) {
+    this.broker = broker
+    this.settings = settings
+  }
+
+  /** Asks the controller to create the topic, which then appears in the metadata. Clients retry in the meantime. */
+  create(): void {
+    if (this.isRequested) return
+    const replicas = this.replicas()
+    if (replicas === 0) return
+    this.isRequested = true
+    const request = {
+      apiKey: CreateTopicsApi.key,
+      apiVersion: VERSION,
+      clientId: `broker-${this.broker.config.nodeId}`,
+      body: this.request(replicas),
+      timeoutMs: TIMEOUT_MS,
+    }
+    this.broker.controller.forward(request, (error, body) => {
+      this.isRequested = false
+      const outcome = body === null ? { errorCode: error, errorMessage: null } : outcomeOf(body)
+      if (outcome.errorCode === ErrorCode.NONE || outcome.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS) return
+      const { name } = this.settings
+      this.broker.world.log.warn(
+        { topic: name, replicas, ...outcome },
+        `cannot create ${name}; retrying when a client needs it`,
+      )
+    })
+  }
+
+  /**
+   * The number of replicas for the topic; 0 while more brokers are expected. Brokers that are down now count, because they will follow later. Those that
+   * take no new partitions do not, because the controller would refuse the topic, and clients would have no groups until somebody opens them again.
+   */
+  private replicas(): number {
+    const { image, config, world } = this.broker
+    const now = world.clock.monotonicUs()
+    if (this.firstNeededUs < 0) this.firstNeededUs = now
+    const expected = Math.min(this.settings.replicas, config.controllers.length)
+    if (image.brokers.size < expected && now - this.firstNeededUs < MAX_WAIT_US) return 0
+    const open = [...image.brokers.keys()].filter((id) => !isCordoned(image, id)).length
+    return Math.min(this.settings.replicas, Math.max(open, 1))
+  }
+
+  private request(replicationFactor: number): Uint8Array {
+    const { name, partitions, segmentBytes, minInSyncReplicas, retentionMs } = this.settings
+    const configs = [
+      { name: 'cleanup.policy', value: retentionMs === undefined ? 'compact' : 'delete' },
+      { name: 'compression.type', value: 'producer' },
+      { name: 'segment.bytes', value: String(segmentBytes) },
+    ]
+    if (retentionMs !== undefined) configs.push({ name: 'retention.ms', value: String(retentionMs) })
+    // With fewer brokers than replicas nothing could be written.
+    if (minInSyncReplicas !== undefined)
+      configs.push({ name: 'min.insync.replicas', value: String(Math.min(minInSyncReplicas, replicationFactor)) })
+    const topic = { name, numPartitions: partitions, replicationFactor, assignments: [], configs }
+    return encodeToBytes(CreateTopicsApi.request, VERSION, {
+      topics: [topic],
+      timeoutMs: TIMEOUT_MS,
+      validateOnly: false,
+    })
+  }
+}
+
+function outcomeOf(body: Uint8Array): { readonly errorCode: ErrorCode; readonly errorMessage: string | null } {
+  const [topic] = decode(CreateTopicsApi.response, VERSION, body).topics
+  if (topic === undefined) return { errorCode: ErrorCode.UNKNOWN_SERVER_ERROR, errorMessage: null }
+  return { errorCode: topic.errorCode as ErrorCode, errorMessage: topic.errorMessage }
+}

@@ -1,0 +1,90 @@
+import type { Logger } from '@millrace/base'
+import {
+  BROKER_KEYS,
+  brokerConfigProblem,
+  type Properties,
+  TOPIC_KEYS,
+  topicConfigProblem,
+  withoutListener,
+} from '@millrace/settings'
+import type { ClusterImage } from '@millrace/metadata'
+import type { CollectedChanges } from './controller-link/image-changes.ts'
+
+type Kind = 'topic' | 'broker'
+
+/** How many settings are logged at most. */
+const MAX_LOGGED = 1000
+
+const MIN_ISR = 'min.insync.replicas'
+
+/**
+ * Logs settings that have no effect: those in the metadata that only Kafka honours, or that are invalid, because earlier versions accepted them, and a
+ * `min.insync.replicas` in the node's own file that is not the one of the cluster. Each value is logged once.
+ */
+export class IgnoredSettings {
+  private readonly image: ClusterImage
+  private readonly log: Logger
+  private readonly file: Properties
+  private readonly logged = new Set<string>()
+
+  constructor(image: ClusterImage, log: Logger, file: Properties) {
+    this.image = image
+    this.log = log
+    this.file = file
+  }
+
+  imageChanged({ all, configs, topicConfigs }: CollectedChanges): void {
+    if (all) this.checkAll(this.image.configured('topic').keys())
+    else if (configs || topicConfigs.size > 0) this.checkAll(topicConfigs)
+  }
+
+  /** Checks the settings of these topics, and of all brokers. */
+  private checkAll(topics: Iterable<string>): void {
+    this.checkFile()
+    for (const [name, settings] of this.image.configured('broker')) this.check('broker', name, settings)
+    for (const name of topics) this.check('topic', name, this.image.configs({ kind: 'topic', name }))
+  }
+
+  /** The file gives this setting only to a new cluster, because all nodes must use the same number. */
+  private checkFile(): void {
+    const value = this.file.get(MIN_ISR)
+    const inUse = this.image.configs({ kind: 'broker', name: '' }).get(MIN_ISR)
+    const key = `${value}/${inUse}`
+    if (value === undefined || inUse === undefined || value.trim() === inUse || this.logged.has(key)) return
+    this.logged.add(key)
+    this.log.warn(
+      { setting: MIN_ISR, value, inUse },
+      `${MIN_ISR}=${value} of this node has no effect, because the cluster has ${inUse}; change it there with kafka-configs --entity-type brokers --entity-default, or correct it here`,
+    )
+  }
+
+  private check(kind: Kind, name: string, settings: Properties): void {
+    for (const [setting, value] of settings) {
+      if (isOnlyKafkas(kind, setting, value)) this.logOnlyKafkas(kind, setting)
+      const problem = kind === 'topic' ? topicConfigProblem(setting, value) : brokerConfigProblem(setting, value)
+      const key = `${kind}/${name}/${setting}=${value}`
+      if (problem === null || !this.isFirst(key)) continue
+      const resource = name === '' ? 'all brokers' : `${kind} ${name}`
+      this.log.warn({ resource, setting, value, problem }, 'a stored setting is ignored; set or remove it')
+    }
+  }
+
+  /** Once for all topics, because a tool may set it for each. */
+  private logOnlyKafkas(kind: Kind, setting: string): void {
+    if (this.isFirst(`${kind}/${setting}`))
+      this.log.warn({ kind, setting }, `the stored ${kind} setting ${setting} has no effect in Millrace`)
+  }
+
+  /** Whether nothing was logged under this key yet. Also false when enough was logged. */
+  private isFirst(key: string): boolean {
+    if (this.logged.has(key) || this.logged.size >= MAX_LOGGED) return false
+    this.logged.add(key)
+    return true
+  }
+}
+
+function isOnlyKafkas(kind: Kind, setting: string, value: string): boolean {
+  // This value alone has an effect, and the empty one asks for none.
+  if (setting === 'cordoned.log.dirs' && ['*', ''].includes(value.trim())) return false
+  return (kind === 'topic' ? TOPIC_KEYS : BROKER_KEYS).get(withoutListener(setting))?.effect === 'none'
+}

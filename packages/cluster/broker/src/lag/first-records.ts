@@ -1,0 +1,150 @@
+import { LIMITS, type World } from '@millrace/base'
+import {
+  baseOffset,
+  codec,
+  inflate,
+  InvalidBatch,
+  isControl,
+  isTransactional,
+  lastOffsetDelta,
+  nextOffset,
+  producerId,
+  recordCount,
+  RecordReader,
+  recordsSection,
+  wholeBatchBytes,
+} from '@millrace/records'
+import type { LogSlice } from '@millrace/storage'
+import type { BrokerReplica } from '../replicas/replica.ts'
+import { LogReads } from './log-reads.ts'
+
+/** Enough for a few markers. Most searches end at the first batch. */
+const FIRST_BYTES = 1024
+/** A batch that is larger when it is decompressed counts as full of records. */
+const MAX_INFLATED_BYTES = 4 * 1024 * 1024
+
+/** The search for the first record at or after a committed offset. */
+interface Search {
+  readonly replica: BrokerReplica
+  /** Of the log, which may have other records after a truncation. */
+  readonly generation: number
+  /** There is no record before this offset. */
+  next: number
+  /** When a record was seen at `next`; null if none was. */
+  foundUs: number | null
+  /** The survey in which the search began, or last asked for the disk. */
+  survey: number
+}
+
+/**
+ * Finds the first record that a group has not read. Markers of transactions, aborted records and what compaction has removed have offsets, but no consumer of
+ * committed records gets them, so most programs never commit an offset behind them. The tail cache answers at once. The disk is read only for an offset that stays
+ * for more than one survey, and the result is kept for as long as somebody asks for it, also after retention has deleted that part of the log.
+ */
+export class FirstRecords {
+  private readonly world: World
+  private readonly reads: LogReads
+  private readonly keptUs: number
+  /** Those that were asked for since `turnedUs`, and in the period before. */
+  private recent = new Map<string, Search>()
+  private older = new Map<string, Search>()
+  private turnedUs = Number.NEGATIVE_INFINITY
+  private survey = 0
+
+  /** A search that nobody asks for is kept for at least `keptMs`. */
+  constructor(world: World, keptMs: number) {
+    this.world = world
+    this.reads = new LogReads(world.log)
+    this.keptUs = keptMs * 1000
+  }
+
+  /** A new survey begins. */
+  begin(): void {
+    this.survey++
+    this.reads.begin(LIMITS.lagSearchReads)
+    const nowUs = this.world.clock.monotonicUs()
+    if (nowUs - this.turnedUs < this.keptUs) return
+    this.turnedUs = nowUs
+    this.older = this.recent
+    this.recent = new Map()
+  }
+
+  end(): void {
+    this.reads.end()
+  }
+
+  /** The offset of the first record at or after `offset`, or a lower one as long as it is not known. Records of an open transaction count. */
+  from(replica: BrokerReplica, offset: number): number {
+    if (offset >= replica.machine.highWatermark) return offset
+    const key = `${replica.topicId}/${replica.partition}/${offset}`
+    const { generation } = replica.log
+    const kept = this.recent.get(key) ?? this.older.get(key)
+    const isKnown = kept?.replica === replica && kept.generation === generation
+    const search = isKnown ? kept : { replica, generation, next: offset, foundUs: null, survey: this.survey }
+    if (search.foundUs !== null && this.world.clock.monotonicUs() - search.foundUs >= LIMITS.lagSearchAgainUs)
+      search.foundUs = null
+    this.goOn(search)
+    // That is the usual case of a group that is reading, and it costs nothing to find it again.
+    const isPlain = !isKnown && search.foundUs !== null && search.next === offset
+    if (isKnown || (!isPlain && this.recent.size < LIMITS.lagSearches)) this.recent.set(key, search)
+    return search.next
+  }
+
+  private goOn(search: Search): void {
+    if (!isOpen(search)) return
+    const { log, machine } = search.replica
+    const slice = log.peek(search.next, FIRST_BYTES, machine.highWatermark)
+    if (slice !== null) this.advance(search, slice)
+    if (search.survey === this.survey) return
+    search.survey = this.survey
+    this.read(search, FIRST_BYTES)
+  }
+
+  private read(search: Search, maxBytes: number): void {
+    if (!isOpen(search)) return
+    const { replica, next: offset } = search
+    const arrived = (slice: LogSlice): void => {
+      if (search.next !== offset || !isOpen(search)) return
+      this.advance(search, slice)
+      if (search.next > offset) this.read(search, LIMITS.lagSearchBytes)
+    }
+    this.reads.want({ replica, offset, maxBytes, arrived })
+  }
+
+  private advance(search: Search, { parts }: LogSlice): void {
+    const { replica } = search
+    for (const part of parts)
+      for (let at = 0, size = wholeBatchBytes(part, 0); size > 0; size = wholeBatchBytes(part, (at += size))) {
+        if (!isOpen(search)) return
+        const isAborted =
+          isTransactional(part, at) && replica.producers.isAborted(producerId(part, at), baseOffset(part, at))
+        const first = isControl(part, at) || isAborted ? null : firstRecordIn(part.subarray(at, at + size), search.next)
+        search.next = first ?? nextOffset(part, at)
+        if (first !== null) search.foundUs = this.world.clock.monotonicUs()
+      }
+  }
+}
+
+/** Whether there is more to look at. Nothing is decided from the last stable offset on. */
+function isOpen({ replica: { log, machine, producers }, generation, next, foundUs }: Search): boolean {
+  if (foundUs !== null || generation !== log.generation || next < log.logStart) return false
+  return next < Math.min(machine.highWatermark, producers.firstUnstableOffset(machine.highWatermark))
+}
+
+/** Null if compaction has removed all records of the batch from this offset on. */
+export function firstRecordIn(batch: Uint8Array, from: number): number | null {
+  const count = recordCount(batch, 0)
+  if (count === 0) return null
+  const first = Math.max(from, baseOffset(batch, 0))
+  const name = codec(batch, 0)
+  if (count > lastOffsetDelta(batch, 0) || name === null) return first
+  try {
+    const section = name === 'none' ? undefined : inflate(name, recordsSection(batch, 0), MAX_INFLATED_BYTES)
+    for (const reader = new RecordReader(batch, 0, section, { roundsTimes: true }); reader.next();)
+      if (reader.offset >= from) return reader.offset
+    return null
+  } catch (error) {
+    if (error instanceof InvalidBatch) return first
+    throw error
+  }
+}

@@ -1,0 +1,88 @@
+import type { Logger } from '@millrace/base'
+import {
+  baseOffset,
+  baseTimestamp,
+  BATCH_HEADER_BYTES,
+  isLogAppendTime,
+  lastOffsetDelta,
+  maxTimestamp,
+} from '@millrace/records'
+import type { LogSlice } from '@millrace/storage'
+import type { BrokerReplica } from '../replicas/replica.ts'
+
+/** Of one survey, so that it doesn't keep the disks busy. The next survey reads more. */
+const MAX_BYTES = 8 * 1024 * 1024
+
+interface Wanted {
+  readonly replica: BrokerReplica
+  readonly offset: number
+  readonly maxBytes: number
+  readonly arrived: (slice: LogSlice) => void
+}
+
+/** Reads from the logs of this broker for a survey, one read after another. */
+export class LogReads {
+  private readonly log: Logger
+  private queue: Wanted[] = []
+  private readsLeft = 0
+  private bytes = 0
+  private busy = false
+
+  constructor(log: Logger) {
+    this.log = log
+  }
+
+  /** A new survey begins, which may read so often. */
+  begin(reads: number): void {
+    this.queue = []
+    this.readsLeft = reads
+    this.bytes = 0
+  }
+
+  /** Calls `arrived` with committed batches, unless the limits are reached or the read fails. */
+  want(wanted: Wanted): void {
+    if (this.readsLeft === 0) return
+    this.readsLeft--
+    this.queue.push(wanted)
+    this.next()
+  }
+
+  end(): void {
+    this.begin(0)
+  }
+
+  private next(): void {
+    while (!this.busy && this.bytes < MAX_BYTES) {
+      const wanted = this.queue.shift()
+      if (wanted === undefined) return
+      this.busy = true
+      const { replica, offset, maxBytes } = wanted
+      const slice = replica.log.read(offset, maxBytes, replica.machine.highWatermark, (error, late) => {
+        if (error !== null)
+          this.log.debug({ topic: replica.topic, partition: replica.partition, error }, 'cannot read a log for its lag')
+        this.finish(wanted, error === null ? late : null)
+        this.next()
+      })
+      if (slice !== null) this.finish(wanted, slice)
+    }
+  }
+
+  private finish({ arrived }: Wanted, slice: LogSlice | null): void {
+    this.bytes += slice?.bytes ?? 0
+    if (slice !== null) arrived(slice)
+    this.busy = false
+  }
+}
+
+/**
+ * Estimates the time of a record from the first batch of a read, without decompressing it: records are assumed to be spread evenly between the first and the
+ * last one. Negative if it is unknown.
+ */
+export function timeWithin({ parts: [batch] }: LogSlice, offset: number): number {
+  if (batch === undefined || batch.length < BATCH_HEADER_BYTES) return -1
+  const first = baseTimestamp(batch, 0)
+  const last = maxTimestamp(batch, 0)
+  const delta = lastOffsetDelta(batch, 0)
+  if (isLogAppendTime(batch, 0) || first < 0 || delta <= 0 || last <= first) return last
+  return first + ((last - first) * Math.min(offset - baseOffset(batch, 0), delta)) / delta
+}

@@ -1,0 +1,83 @@
+import type { BrokerReplica } from '../replicas/replica.ts'
+import { boundsOfFollower, boundsOfLeader } from './log-bounds.ts'
+import {
+  type AskedPartition,
+  askLeader,
+  type BoundsFound,
+  type OffsetStreamsParts,
+  type PartitionId,
+} from './offset-streams.ts'
+
+/** How many partitions one question may have. */
+const MAX_PARTITIONS = 10_000
+/** And how many offsets for each. The highest are those of groups that may have read everything. */
+const MAX_OFFSETS = 100
+
+/** `offsets` is complete when the leaders are asked. */
+interface Surveyed extends PartitionId {
+  readonly offsets: ReadonlySet<number>
+}
+
+export interface SurveyParts extends OffsetStreamsParts {
+  readonly config: { readonly nodeId: number }
+}
+
+/**
+ * Finds out where logs begin and end. If this broker leads the partition or is in the ISR, its own replica has the answer. Else the
+ * leader is asked, with one question for all partitions that it leads.
+ */
+export class Survey {
+  private readonly parts: SurveyParts
+  private readonly found: BoundsFound
+  private readonly remote = new Map<number, Surveyed[]>()
+  private cancels: (() => void)[] = []
+
+  constructor(parts: SurveyParts, found: BoundsFound) {
+    this.parts = parts
+    this.found = found
+  }
+
+  /** Reports the bounds if this broker knows them, and returns its replica then. */
+  lookUpHere({ topicId, partition }: PartitionId): BrokerReplica | null {
+    const { nodeId } = this.parts.config
+    const replica = this.parts.replicas.local(topicId, partition)
+    const bounds = boundsOfLeader(replica) ?? boundsOfFollower(replica, nodeId)
+    if (bounds !== null) this.found({ topicId, partition }, bounds)
+    return bounds === null ? null : replica
+  }
+
+  /** Reports the bounds now, or after `ask` if only the leader knows them. */
+  lookUp(id: Surveyed): void {
+    const { parts, remote } = this
+    const leader = parts.membership.image.topics.get(id.topicId)?.partitions[id.partition]?.leader ?? -1
+    if (leader === -1 || this.lookUpHere(id) !== null || leader === parts.config.nodeId) return
+    const asked = remote.get(leader) ?? []
+    if (asked.length < MAX_PARTITIONS) asked.push(id)
+    remote.set(leader, asked)
+  }
+
+  /** Asks the leaders. Calls `done` when all have answered or timed out. */
+  ask(done: () => void): void {
+    let open = this.remote.size
+    if (open === 0) return done()
+    const { found } = this
+    const answered = (): void => {
+      if (--open > 0) return
+      this.cancels = []
+      done()
+    }
+    this.cancels = [...this.remote].map(([leader, partitions]) =>
+      askLeader(this.parts, leader, partitions.map(questionFor), { found, done: answered }),
+    )
+    this.remote.clear()
+  }
+
+  end(): void {
+    for (const cancel of this.cancels) cancel()
+    this.cancels = []
+  }
+}
+
+function questionFor({ topicId, partition, offsets }: Surveyed): AskedPartition {
+  return { topicId, partition, offsets: [...offsets].sort((a, b) => b - a).slice(0, MAX_OFFSETS) }
+}

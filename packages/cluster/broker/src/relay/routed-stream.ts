@@ -1,0 +1,166 @@
+import {
+  type Address,
+  addressText,
+  type Lane,
+  LIMITS,
+  type PeerHandler,
+  type PeerStream,
+  type Timer,
+} from '@millrace/base'
+import { Hello, RpcDecodeError } from '@millrace/rpc'
+import { peerAddressOf } from '../controller-link/listener-names.ts'
+import type { RelayParts } from './relay.ts'
+
+/** How many other brokers are asked at once. The next stream asks others. */
+const MAX_RELAYS = 3
+
+export interface Destination {
+  readonly to: Address
+  readonly lane: Lane
+  readonly hello: Hello
+}
+
+type Ending = Parameters<PeerHandler['closed']>
+
+/**
+ * A stream to another broker that also works while the link between the two is cut. The controller does not know of such a cut, so both keep their roles.
+ *
+ * If the direct stream does not open soon, other brokers are asked to pass one on (`relay.ts`). The first route that reaches the broker carries all frames
+ * until the stream ends, so they keep their order. If none does, the stream ends as the direct one did.
+ */
+export class RoutedStream implements PeerStream {
+  private readonly parts: RelayParts
+  private readonly destination: Destination
+  private readonly handler: PeerHandler
+  /** The routes that have not ended. */
+  private readonly routes = new Set<PeerStream>()
+  private chosen: PeerStream | null = null
+  private unsent: Uint8Array[] = []
+  /** Null when no more routes are tried. */
+  private relayTimer: Timer | null
+  private ending: Ending | null = null
+  private isClosed = false
+
+  constructor(parts: RelayParts, destination: Destination, handler: PeerHandler) {
+    this.parts = parts
+    this.destination = destination
+    this.handler = handler
+    this.relayTimer = parts.world.timers.after(LIMITS.relayAfterUs, () => this.askRelays())
+    this.openDirectly()
+  }
+
+  get queuedBytes(): number {
+    return this.chosen?.queuedBytes ?? this.unsent.reduce((sum, { length }) => sum + length, 0)
+  }
+
+  send(frame: Uint8Array): boolean {
+    if (this.chosen !== null) return this.chosen.send(frame)
+    if (!this.isClosed) this.unsent.push(frame)
+    return true
+  }
+
+  sendParts(parts: readonly Uint8Array[]): boolean {
+    return this.chosen?.sendParts(parts) ?? this.send(Buffer.concat(parts))
+  }
+
+  close(reason: string): void {
+    this.isClosed = true
+    this.closeOthers(null, reason)
+  }
+
+  private openDirectly(): void {
+    const { to, lane, hello } = this.destination
+    const route = this.parts.world.peers.open(to, lane, Hello.encode(hello), {
+      opened: (answer) => this.choose(route, answer),
+      frame: (bytes) => void (this.chosen === route && this.handler.frame(bytes)),
+      drained: () => void (this.chosen === route && this.handler.drained()),
+      closed: (why, detail) => {
+        this.ending = [why, detail]
+        // A refusal is the broker's own answer.
+        if (why === 'refused' && this.chosen === null) this.close('the broker has refused the stream')
+        else if (this.relayTimer !== null) this.askRelays()
+        this.ended(route, this.ending)
+      },
+    })
+    this.routes.add(route)
+  }
+
+  /** A fenced broker has no roles, so nothing is relayed to it or by it. */
+  private askRelays(): void {
+    this.stopTimer()
+    const { world, membership } = this.parts
+    const { to, hello } = this.destination
+    const others = [...membership.image.brokers.values()].flatMap(({ id, fenced }) => {
+      const address = fenced || id === hello.nodeId ? null : peerAddressOf(membership.image, id)
+      return address === null ? [] : [{ id, address }]
+    })
+    const target = others.find(({ address }) => addressText(address) === addressText(to))
+    if (target === undefined) return
+    const relays = others.filter((other) => other !== target)
+    while (relays.length > MAX_RELAYS) relays.splice(world.random.below(relays.length), 1)
+    for (const { id, address } of relays) this.openThrough(address, { broker: target.id, relay: id })
+  }
+
+  private openThrough(address: Address, ids: { readonly broker: number; readonly relay: number }): void {
+    const { peers, log } = this.parts.world
+    const { lane, hello } = this.destination
+    const request = Hello.encode({ ...hello, purpose: 'requests', user: null, relayTo: ids.broker })
+    const route = peers.open(address, lane, request, {
+      opened: (answer) => {
+        if (isRelay(answer)) route.send(Hello.encode(hello))
+        else route.close('this broker does not support relaying')
+      },
+      frame: (bytes) => {
+        if (this.chosen === route) return this.handler.frame(bytes)
+        // Only the stream for transactions lasts. The others would fill the log.
+        if (this.choose(route, bytes))
+          log[hello.purpose === 'requests' ? 'warn' : 'debug'](
+            ids,
+            `broker ${ids.broker} does not answer directly: calling it through broker ${ids.relay}; check the network between the two brokers`,
+          )
+      },
+      drained: () => void (this.chosen === route && this.handler.drained()),
+      closed: (...ending) => this.ended(route, ending),
+    })
+    this.routes.add(route)
+  }
+
+  /** The broker has answered on this route. Returns false if that comes too late. */
+  private choose(route: PeerStream, hello: Uint8Array): boolean {
+    if (this.chosen !== null || this.isClosed) return false
+    this.chosen = route
+    this.closeOthers(route, 'another route was faster')
+    for (const frame of this.unsent.splice(0)) route.send(frame)
+    this.handler.opened(hello)
+    return true
+  }
+
+  private closeOthers(kept: PeerStream | null, reason: string): void {
+    this.stopTimer()
+    for (const route of this.routes) if (route !== kept) route.close(reason)
+  }
+
+  private stopTimer(): void {
+    this.relayTimer?.cancel()
+    this.relayTimer = null
+  }
+
+  private ended(route: PeerStream, ending: Ending): void {
+    this.routes.delete(route)
+    if (this.chosen === route) return this.handler.closed(...ending)
+    if (this.chosen !== null || this.routes.size > 0) return
+    this.isClosed = true
+    this.unsent = []
+    this.handler.closed(...(this.ending ?? ending))
+  }
+}
+
+/** Earlier releases ignore `relayTo`, and take the stream for themselves. */
+function isRelay(hello: Uint8Array): boolean {
+  try {
+    return Hello.decode(hello).relayTo !== null
+  } catch (error) {
+    if (!(error instanceof RpcDecodeError)) throw error
+    return false
+  }
+}

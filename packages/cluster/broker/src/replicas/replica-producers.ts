@@ -1,0 +1,269 @@
+import { allSteps, assert, type ErrorCode, type Steps } from '@millrace/base'
+import {
+  baseOffset,
+  baseSequence,
+  baseTimestamp,
+  continueCrc32c,
+  coordinatorEpoch,
+  crc32c,
+  InvalidBatch,
+  isControl,
+  isTransactional,
+  lastOffsetDelta,
+  maxTimestamp,
+  producerEpoch,
+  producerId,
+  readControl,
+  recordCount,
+  wholeBatchBytes,
+} from '@millrace/records'
+import { DecodeError } from '@millrace/codec'
+import type { BatchObserver, LargeState, PartitionLog } from '@millrace/storage'
+import {
+  type AbortedTransaction,
+  type BatchOrigin,
+  FirstBatches,
+  type MarkerBatch,
+  type ProducerBatch,
+  type ProducerIdentity,
+  ProducerStates,
+  type ProducerVerdict,
+  type ProducerView,
+  type SnapshotSource,
+} from '@millrace/transactions'
+import { UndecidedTransactions } from './undecided-transactions.ts'
+
+/**
+ * The idempotent producers of one partition, and their sequence numbers. The log updates them with every change, truncations and restarts
+ * included. A leader checks each batch against them before it is staged.
+ */
+export class ReplicaProducers implements BatchObserver, LargeState {
+  readonly large: LargeState = this
+  private states = new ProducerStates()
+  private first = new FirstBatches()
+  private readonly undecided = new UndecidedTransactions()
+  /** Where the snapshot was taken that was loaded. It does not say which transactions ended shortly before. */
+  private loadedAt = -1
+  private expiry: Steps<number> | null = null
+  /** Reused for all batches, to save allocations. */
+  private readonly header = {
+    producerId: -1,
+    producerEpoch: -1,
+    baseSequence: -1,
+    lastOffsetDelta: 0,
+    transactional: false,
+    control: false,
+    baseOffset: 0,
+    maxTimestamp: -1,
+    coordinatorEpoch: -1,
+    aborts: false,
+  }
+
+  // Used by the leader.
+
+  check(batch: Uint8Array, origin: BatchOrigin): ProducerVerdict {
+    const header = this.read(batch, 0)
+    const verdict = this.states.check(header, origin, this.first)
+    this.arrived(header)
+    return verdict
+  }
+
+  /** A batch was refused without `check`. Later ones of its producer must not overtake it. */
+  refused(batch: Uint8Array): void {
+    this.arrived(this.read(batch, 0))
+  }
+
+  private arrived(header: ProducerBatch): void {
+    if (header.producerId >= 0 && !this.states.knows(header.producerId)) this.first.arrived(header)
+  }
+
+  /** Why a marker must not be written; NONE if it may. */
+  checkMarker(marker: MarkerBatch): ErrorCode {
+    return this.states.checkMarker(marker)
+  }
+
+  /** Whether the producer has an open transaction in its present epoch. */
+  isInTransaction(producer: ProducerIdentity): boolean {
+    return this.states.isInTransaction(producer)
+  }
+
+  /** Whether the log has an open transaction of the producer, in any epoch. */
+  hasOpenTransaction(producer: number): boolean {
+    return this.states.transactionStart(producer) >= 0
+  }
+
+  /** Batches that `check` accepted and that are not in the log will not be written. */
+  abandoned(): void {
+    this.states.dropStaged()
+  }
+
+  /** The watermark has reached `offset`, and the log begins at `logStart`. */
+  settled(offset: number, logStart: number): void {
+    this.states.committedUpTo(offset)
+    this.states.logStartMoved(logStart)
+    this.undecided.committedUpTo(offset)
+  }
+
+  /** The first offset of the oldest open transaction; Infinity when there is none. */
+  get firstOpenOffset(): number {
+    return this.states.firstOpenOffset
+  }
+
+  /**
+   * The first offset of the oldest transaction whose marker is missing or not committed; Infinity when there is none. Of those that ended shortly before a start nobody knows
+   * where they began. They don't count, as in Kafka: readers would else find nothing until the other replicas are back.
+   */
+  firstUnstableOffset(highWatermark: number): number {
+    this.undecided.committedUpTo(highWatermark)
+    return Math.min(this.undecided.firstOffset, this.firstOpenOffset)
+  }
+
+  firstUndecidedOffset(highWatermark: number): number {
+    return highWatermark < this.loadedAt ? 0 : this.firstUnstableOffset(highWatermark)
+  }
+
+  isAborted(producer: number, offset: number): boolean {
+    return this.abortedWithin(offset, offset + 1).some(({ producerId: id }) => id === producer)
+  }
+
+  abortedWithin(from: number, below: number): readonly AbortedTransaction[] {
+    return this.states.abortedWithin(from, below)
+  }
+
+  /** Forgets the producers that have written nothing for `expirationMs`, and returns their number. */
+  expire(nowMs: number, expirationMs: number): number {
+    return allSteps(this.expirySteps(nowMs, expirationMs))
+  }
+
+  /** Begins that, or goes on with it, for one step. Returns whether there are more. */
+  expireSome(nowMs: number, expirationMs: number): boolean {
+    this.expiry ??= this.expirySteps(nowMs, expirationMs)
+    if (this.expiry.next().done === true) this.expiry = null
+    return this.expiry !== null
+  }
+
+  private expirySteps(nowMs: number, expirationMs: number): Steps<number> {
+    this.first.clear()
+    return this.states.expireInSteps(nowMs, expirationMs, this.first)
+  }
+
+  /** The offset of a producer's last batch. Compaction keeps that batch, so that the producer's state can be restored from the log. */
+  lastBatchOf(producerId: number): number | null {
+    return this.states.lastOffset(producerId)
+  }
+
+  get size(): number {
+    return this.states.size
+  }
+
+  /** Those with an open transaction come first, the oldest one first. */
+  all(): Iterable<ProducerView> {
+    return this.states.producers()
+  }
+
+  // Called by the log.
+
+  load(snapshot: Uint8Array | null, endOffset: number): boolean {
+    if (snapshot !== null) return allSteps(this.loadInSteps({ bytes: snapshot, endOffset, isIncrement: false }))
+    this.reset(endOffset)
+    return true
+  }
+
+  *loadInSteps(source: SnapshotSource): Steps<boolean> {
+    if (!source.isIncrement) this.reset(source.endOffset)
+    this.loadedAt = source.endOffset
+    try {
+      yield* this.states.loadInSteps(source, continueCrc32c)
+      return true
+    } catch (error) {
+      if (error instanceof DecodeError) return false
+      throw error
+    }
+  }
+
+  private reset(endOffset: number): void {
+    this.states = new ProducerStates(endOffset)
+    this.first = new FirstBatches()
+    this.undecided.clear()
+    this.loadedAt = -1
+    this.expiry = null
+  }
+
+  replay(bytes: Uint8Array, at: number): void {
+    if (producerId(bytes, at) === -1) return
+    this.endsTransaction(bytes, at)
+    this.states.replay(this.read(bytes, at))
+  }
+
+  appended(bytes: Uint8Array, at: number): void {
+    if (producerId(bytes, at) === -1) return
+    this.endsTransaction(bytes, at)
+    this.states.appended(this.read(bytes, at))
+    this.first.written(producerId(bytes, at))
+  }
+
+  private endsTransaction(bytes: Uint8Array, at: number): void {
+    if (!isControl(bytes, at)) return
+    const firstOffset = this.states.transactionStart(producerId(bytes, at))
+    if (firstOffset >= 0) this.undecided.add(firstOffset, baseOffset(bytes, at))
+  }
+
+  truncated(endOffset: number): boolean {
+    this.undecided.truncated(endOffset)
+    return this.states.truncate(endOffset)
+  }
+
+  snapshot(): Uint8Array {
+    return this.states.snapshot(crc32c)
+  }
+
+  get leastSnapshotBytes(): number {
+    return this.states.leastSnapshotBytes
+  }
+
+  knowsChangesSince(offset: number): boolean {
+    return this.states.knowsChangesSince(offset)
+  }
+
+  snapshotInSteps(since: number | null): Steps<Uint8Array[]> {
+    return this.states.snapshotInSteps(since, continueCrc32c)
+  }
+
+  private read(bytes: Uint8Array, at: number): typeof this.header {
+    const { header } = this
+    header.producerId = producerId(bytes, at)
+    if (header.producerId === -1) return header
+    header.producerEpoch = producerEpoch(bytes, at)
+    header.baseSequence = baseSequence(bytes, at)
+    header.lastOffsetDelta = lastOffsetDelta(bytes, at)
+    header.transactional = isTransactional(bytes, at)
+    header.control = isControl(bytes, at)
+    header.baseOffset = baseOffset(bytes, at)
+    // Compaction keeps the time of a batch without records in the base timestamp.
+    header.maxTimestamp = recordCount(bytes, at) === 0 ? baseTimestamp(bytes, at) : maxTimestamp(bytes, at)
+    const marker = header.control ? markerOf(bytes, at) : NO_MARKER
+    header.coordinatorEpoch = marker.coordinatorEpoch
+    header.aborts = marker.aborts
+    return header
+  }
+}
+
+const NO_MARKER = { coordinatorEpoch: -1, aborts: false }
+
+/** The content of a transaction marker. */
+function markerOf(bytes: Uint8Array, at: number): typeof NO_MARKER {
+  if (wholeBatchBytes(bytes, at) <= 0) return NO_MARKER
+  try {
+    const { type, value } = readControl(bytes, at)
+    return { coordinatorEpoch: coordinatorEpoch(value), aborts: type === 'abort' }
+  } catch (error) {
+    if (error instanceof InvalidBatch) return NO_MARKER
+    throw error
+  }
+}
+
+/** The producers of a log. They are its observer, which every log gets when its directory is opened. */
+export function producersOf({ observer, topic, partition }: PartitionLog): ReplicaProducers {
+  assert(observer instanceof ReplicaProducers, `the log of ${topic}-${partition} has no producer states`)
+  return observer
+}

@@ -1,0 +1,70 @@
+import type { BrokerConfig } from '../types.ts'
+
+const LONGEST_INTERVAL_MS = 100
+const SHORTEST_INTERVAL_MS = 5
+/** An idle replica gets a tick at this interval, or more often if `replica.lag.time.max.ms` is short. */
+const IDLE_INTERVAL_MS = 5_000
+/** A follower may seem to lag by the time between two ticks of its idle leader. */
+const IDLE_PART_OF_LAG = 6
+const MIN_TURNS = 10
+
+/** What a replica needs to get ticks. */
+export interface Ticking {
+  /** While this is above 0 the replica gets every tick. It counts them down. */
+  readonly dueTicks: number
+  tick(nowUs: number): void
+}
+
+/**
+ * Gives replicas their ticks: each tick while something happens to them, and else one per interval. That interval is a time, not a number of ticks: on an
+ * overloaded machine ticks are late, and a leader whose ticks are too far apart takes them for pauses and removes no follower from the ISR.
+ */
+export class ReplicaTicks {
+  /** The time between two ticks. */
+  readonly intervalUs: number
+  private readonly busy = new Set<Ticking>()
+  /** All replicas. An idle one gets a tick when its set has its turn. */
+  private readonly turns: readonly Set<Ticking>[]
+  private added = 0
+  private lastTurn: number
+
+  constructor({ replicaLagTimeMaxMs, sessionTimeoutMs }: BrokerConfig, nowUs: number) {
+    const longestMs = Math.min(LONGEST_INTERVAL_MS, replicaLagTimeMaxMs / 50, sessionTimeoutMs / 20)
+    this.intervalUs = Math.max(SHORTEST_INTERVAL_MS, Math.floor(longestMs)) * 1000
+    const idleUs = Math.min(IDLE_INTERVAL_MS, replicaLagTimeMaxMs / IDLE_PART_OF_LAG) * 1000
+    const turns = Math.max(MIN_TURNS, Math.floor(idleUs / this.intervalUs))
+    this.turns = Array.from({ length: turns }, () => new Set())
+    this.lastTurn = this.turnAt(nowUs)
+  }
+
+  add(replica: Ticking): void {
+    this.turns[this.added++ % this.turns.length]?.add(replica)
+    this.busy.add(replica)
+  }
+
+  remove(replica: Ticking): void {
+    for (const turn of this.turns) turn.delete(replica)
+    this.busy.delete(replica)
+  }
+
+  /** To be called when `dueTicks` rises from 0. */
+  wake(replica: Ticking): void {
+    this.busy.add(replica)
+  }
+
+  tick(nowUs: number): void {
+    const now = this.turnAt(nowUs)
+    const first = Math.max(this.lastTurn, now - this.turns.length) + 1
+    this.lastTurn = now
+    for (let turn = first; turn <= now; turn++)
+      for (const replica of this.turns[turn % this.turns.length] ?? []) if (!this.busy.has(replica)) replica.tick(nowUs)
+    for (const replica of this.busy) {
+      replica.tick(nowUs)
+      if (replica.dueTicks === 0) this.busy.delete(replica)
+    }
+  }
+
+  private turnAt(nowUs: number): number {
+    return Math.floor(nowUs / this.intervalUs)
+  }
+}

@@ -1,0 +1,227 @@
+import { addressText, type Accepted, type PeerHandler, type PeerStream, type Refusal, type World } from '@millrace/base'
+import type { Api } from '@millrace/protocol'
+import { BrokerRequest, BrokerResponse, Hello, RpcDecodeError } from '@millrace/rpc'
+import { decode, DecodeError, encodeToBytes } from '@millrace/codec'
+import { peerAddressOf } from '../controller-link/listener-names.ts'
+import type { Membership } from '../controller-link/membership.ts'
+import { TimeoutQueue, WaitingIn } from '../coordinators/runtime/timeout-queue.ts'
+import { RoutedStream } from '../relay/routed-stream.ts'
+
+const TIMEOUT_MS = 10_000
+
+type Handler = (version: number, body: Uint8Array, respond: (body: Uint8Array) => void) => void
+
+interface OpenRequest {
+  /** Null: the request failed, and may have been carried out. */
+  readonly done: (body: Uint8Array | null) => void
+}
+
+interface Connection {
+  readonly stream: PeerStream
+  /** The epoch and address of the broker that it was opened to. */
+  readonly target: string
+  readonly open: Map<number, OpenRequest>
+}
+
+/**
+ * Requests of Kafka's protocol between brokers, over one connection from each broker to each other one that it needs. A request can get lost with its
+ * connection, so whoever sends one must be able to repeat it.
+ */
+export class BrokerRequests {
+  private readonly world: World
+  private readonly membership: Membership
+  private readonly brokerId: number
+  private readonly handlers = new Map<number, Handler>()
+  private readonly connections = new Map<number, Connection>()
+  /** Requests to this broker itself. */
+  private readonly own: Connection['open'] = new Map()
+  private readonly timeouts: TimeoutQueue
+  /** The newest request of each other broker. */
+  private readonly newest = new Map<number, { readonly incarnationId: string; readonly requestId: number }>()
+  private nextId = 1
+
+  constructor(world: World, membership: Membership, brokerId: number) {
+    this.brokerId = brokerId
+    this.world = world
+    this.membership = membership
+    this.timeouts = new TimeoutQueue(world, TIMEOUT_MS)
+  }
+
+  /** Serves an API for other brokers, and for this one. */
+  serve<Q, R>(api: Api<Q, R>, handler: (request: Q, respond: (response: R) => void) => void): void {
+    this.handlers.set(api.key, (version, body, respond) =>
+      handler(decode(api.request, version, body), (response) =>
+        respond(encodeToBytes(api.response, version, response)),
+      ),
+    )
+  }
+
+  /**
+   * Calls `done` once, in a later turn: with null if there is no response within ten seconds, or none is possible. `topics` are the names in the request:
+   * it is not served while the two brokers mean different topics by one of them.
+   */
+  // oxlint-disable-next-line max-params -- the receiver, the request with its API and topics, and the callback.
+  send<Q, R>(
+    brokerId: number,
+    api: Api<Q, R>,
+    request: Q,
+    done: (response: R | null) => void,
+    topics: readonly string[] = [],
+  ): void {
+    const [, version] = api.versions
+    const body = encodeToBytes(api.request, version, request)
+    const finish = (answer: Uint8Array | null): void =>
+      done(answer === null || answer.length === 0 ? null : this.decoded(api, version, answer))
+    const connection = brokerId === this.brokerId ? null : this.connect(brokerId)
+    if (connection === null && brokerId !== this.brokerId) return void this.world.timers.after(0, () => done(null))
+    const requestId = this.nextId++
+    const open = connection?.open ?? this.own
+    open.set(requestId, { done: finish })
+    this.timeouts.add(new WaitingIn(open, requestId, () => done(null)))
+    if (connection === null) this.serveOwn(api.key, version, body, (answer) => this.finish(open, requestId, answer))
+    else
+      connection.stream.send(
+        BrokerRequest.encode({ requestId, apiKey: api.key, apiVersion: version, body, topics: this.identify(topics) }),
+      )
+  }
+
+  private identify(names: readonly string[]): BrokerRequest['topics'] {
+    return [...new Set(names)].flatMap((name) => {
+      const id = this.idOf(name)
+      return id === null ? [] : [{ name, id }]
+    })
+  }
+
+  private idOf(topic: string): string | null {
+    return this.membership.image.topicByName(topic)?.id ?? null
+  }
+
+  private decoded<Q, R>(api: Api<Q, R>, version: number, body: Uint8Array): R | null {
+    try {
+      return decode(api.response, version, body)
+    } catch (error) {
+      if (!(error instanceof DecodeError)) throw error
+      this.world.log.error({ api: api.name, error }, 'cannot decode the response of another broker')
+      return null
+    }
+  }
+
+  accept(hello: Hello, stream: PeerStream): Accepted | Refusal {
+    const own = this.membership.replicationHello()
+    if (own === null) return { refused: 'this broker is not registered yet' }
+    if (hello.clusterId !== own.clusterId) return { refused: `another cluster: ${hello.clusterId}` }
+    let isOpen = true
+    const handler: PeerHandler = {
+      opened: () => {},
+      frame: (bytes) => {
+        try {
+          const { requestId, apiKey, apiVersion, body, topics } = BrokerRequest.decode(bytes)
+          const respond = (answer: Uint8Array): void => {
+            if (isOpen) stream.send(BrokerResponse.encode({ requestId, body: answer }))
+          }
+          const serve = this.handlers.get(apiKey)
+          const isOfOtherTopic = topics.some(({ name, id }) => (this.idOf(name) ?? id) !== id)
+          if (!this.admit(hello, requestId) || serve === undefined || isOfOtherTopic) respond(NOTHING)
+          else serve(apiVersion, body, respond)
+        } catch (error) {
+          if (!(error instanceof RpcDecodeError || error instanceof DecodeError)) throw error
+          this.world.log.error(
+            { broker: hello.nodeId, error },
+            'cannot decode a request of another broker: closing the connection',
+          )
+          stream.close('protocol violation')
+        }
+      },
+      drained: () => {},
+      closed: () => (isOpen = false),
+    }
+    return { hello: Hello.encode({ ...own, purpose: 'requests' }), handler }
+  }
+
+  /**
+   * False for a request that a later one has overtaken, as when its relay was paused. Its sender has given it up, and a late marker could end the next
+   * transaction of a producer that keeps its epoch.
+   */
+  private admit({ nodeId, incarnationId }: Hello, requestId: number): boolean {
+    const newest = this.newest.get(nodeId)
+    if (newest?.incarnationId === incarnationId && requestId < newest.requestId) return false
+    this.newest.set(nodeId, { incarnationId, requestId })
+    return true
+  }
+
+  /** All open requests fail. */
+  end(): void {
+    for (const [brokerId, connection] of this.connections) {
+      connection.stream.close('this broker stops')
+      this.lost(brokerId, connection)
+    }
+    this.failAll(this.own)
+    this.timeouts.clear()
+  }
+
+  private serveOwn(apiKey: number, version: number, body: Uint8Array, respond: (body: Uint8Array) => void): void {
+    this.world.timers.after(0, () => this.handlers.get(apiKey)?.(version, body, respond))
+  }
+
+  private connect(brokerId: number): Connection | null {
+    const { image } = this.membership
+    const address = peerAddressOf(image, brokerId)
+    const hello = this.membership.replicationHello()
+    if (address === null || hello === null) return null
+    const target = `${image.brokers.get(brokerId)?.epoch} ${addressText(address)}`
+    const known = this.connections.get(brokerId)
+    if (known?.target === target) return known
+    if (known !== undefined) {
+      known.stream.close('another incarnation is registered')
+      this.lost(brokerId, known)
+    }
+    const open = new Map<number, OpenRequest>()
+    const handler: PeerHandler = {
+      opened: () => {},
+      frame: (bytes) => {
+        try {
+          this.answered(open, bytes)
+        } catch (error) {
+          if (!(error instanceof RpcDecodeError)) throw error
+          const event = 'cannot decode a response of another broker: closing the connection'
+          this.world.log.error({ broker: brokerId, error }, event)
+          stream.close('protocol violation')
+          this.lost(brokerId, connection)
+        }
+      },
+      drained: () => {},
+      closed: () => this.lost(brokerId, connection),
+    }
+    const destination = { to: address, lane: 'control', hello: { ...hello, purpose: 'requests' } } as const
+    const stream = new RoutedStream({ world: this.world, membership: this.membership }, destination, handler)
+    const connection = { stream, target, open }
+    this.connections.set(brokerId, connection)
+    return connection
+  }
+
+  private answered(open: Connection['open'], bytes: Uint8Array): void {
+    const { requestId, body } = BrokerResponse.decode(bytes)
+    this.finish(open, requestId, body)
+  }
+
+  private finish(open: Connection['open'], requestId: number, body: Uint8Array): void {
+    const request = open.get(requestId)
+    open.delete(requestId)
+    request?.done(body)
+    this.timeouts.removeDone()
+  }
+
+  private lost(brokerId: number, connection: Connection): void {
+    if (this.connections.get(brokerId) === connection) this.connections.delete(brokerId)
+    this.failAll(connection.open)
+    this.timeouts.removeDone()
+  }
+
+  private failAll(open: Connection['open']): void {
+    const requests = [...open.values()]
+    open.clear()
+    for (const { done } of requests) this.world.timers.after(0, () => done(null))
+  }
+}
+
+const NOTHING = new Uint8Array(0)

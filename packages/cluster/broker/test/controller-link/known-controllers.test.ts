@@ -1,0 +1,66 @@
+import { MemoryDisk, MemoryLogger, SystemClock } from '@millrace/runtime'
+import { describe, expect, it } from 'vitest'
+import { KnownControllers } from '../../src/controller-link/known-controllers.ts'
+
+const disk = new MemoryDisk({ clock: new SystemClock() })
+const at = (host: string) => ({ host, port: 9093 })
+
+async function start(
+  controllers: readonly (readonly [id: number, host: string])[],
+  on = disk,
+): Promise<KnownControllers> {
+  const configured = controllers.map(([id, host]) => ({ id, address: at(host) }))
+  const config = { nodeId: 7, controllers: configured, logDirs: [{ path: '/a' }, { path: '/b' }] }
+  const known = new KnownControllers({ disk: on, log: new MemoryLogger() }, config)
+  await new Promise<void>((resolve) => known.load(resolve))
+  return known
+}
+
+const hosts = (known: KnownControllers): readonly string[] => known.all.map(({ address }) => address.host)
+
+describe('the controllers that a broker knows', () => {
+  it('are the configured ones, and those that a controller names', async () => {
+    const known = await start([
+      [1, 'one'],
+      [-1, 'two'],
+    ])
+    expect([known.take(), known.take(), known.take()].map(({ address }) => address.host)).toEqual(['two', 'one', 'two'])
+    known.suggest([
+      { id: 2, ...at('two') },
+      { id: 3, ...at('three') },
+    ])
+    expect(hosts(known)).toEqual(['one', 'two', 'three'])
+    expect([1, 2, 3, 4].map((id) => known.find(id)?.address.host)).toEqual(['one', 'two', 'three', undefined])
+  })
+
+  it('are first those of the active controller, also after a restart', async () => {
+    for (const folder of ['/a', '/b']) await new Promise<void>((resolve) => disk.mkdir(folder, () => resolve()))
+    const known = await start([[1, 'one']])
+    known.learn([])
+    known.learn([
+      { id: 1, ...at('moved') },
+      { id: 4, ...at('four') },
+    ])
+    expect(hosts(known)).toEqual(['moved', 'four', 'one'])
+    await expect.poll(async () => hosts(await start([[1, 'one']]))).toEqual(['moved', 'four', 'one'])
+    const later = await start([[1, 'one']])
+    expect(later.find(1)?.address.host).toBe('moved')
+  })
+
+  it('are found where another one sees them, because the configuration may be older', async () => {
+    const known = await start([
+      [1, 'one'],
+      [2, 'two'],
+    ])
+    known.suggest([{ id: 2, ...at('moved') }])
+    expect([1, 2].map((id) => known.find(id)?.address.host)).toEqual(['one', 'moved'])
+  })
+
+  it('are kept in the other log directories if one cannot be written', async () => {
+    const only = new MemoryDisk({ clock: new SystemClock() })
+    await new Promise<void>((resolve) => only.mkdir('/b', () => resolve()))
+    const known = await start([[1, 'one']], only)
+    known.learn([{ id: 4, ...at('four') }])
+    await expect.poll(async () => hosts(await start([[1, 'one']], only))).toEqual(['four', 'one'])
+  })
+})

@@ -1,0 +1,181 @@
+import {
+  type CoordinatorMachine,
+  type CoordinatorRecord,
+  type Decision,
+  DecisionBuilder,
+  type ErrorCode,
+  errorName,
+  type Reply,
+  type Uuid,
+} from '@millrace/base'
+import { Coordinator } from '../../../src/coordinators/runtime/coordinator.ts'
+import { FakeBroker } from '../../../../kafka-api/test/fake-broker.ts'
+import { type TestWorld, testWorld } from '@millrace/sim-world'
+import { logRecord, TestReplica } from './test-replica.ts'
+
+export const TOPIC = '__counters'
+/** A counter is removed when nothing was added to it for this time. */
+export const LIFETIME_MS = 10_000
+
+/** `add` returns the new value, `get` the present one, and `await` the next one. */
+export interface CounterRequest {
+  readonly kind: 'add' | 'get' | 'await' | 'crash'
+  readonly id: string
+  readonly by?: number
+  readonly reply: Reply<number>
+}
+
+interface Counter {
+  readonly id: string
+  readonly value: number | null
+}
+
+const text = new TextDecoder()
+
+/** The smallest useful state machine: counters with names. A counter that is 0 does not exist. */
+export class Counters implements CoordinatorMachine<CounterRequest> {
+  readonly values = new Map<string, number>()
+  private readonly dueMs = new Map<string, number>()
+  /** Called when the removal of an old counter is committed. */
+  private readonly expired: Reply<string>
+  private readonly waiting = new Map<string, Reply<number>[]>()
+
+  constructor(expired: Reply<string>) {
+    this.expired = expired
+  }
+
+  replay(key: Uint8Array, value: Uint8Array | null): void {
+    this.apply({ id: text.decode(key), value: value === null ? null : Number(text.decode(value)) })
+  }
+
+  loaded(nowMs: number): Decision {
+    for (const id of this.values.keys()) this.dueMs.set(id, nowMs + LIFETIME_MS)
+    return this.decision()
+  }
+
+  handle({ kind, id, by = 0, reply }: CounterRequest, nowMs: number): Decision {
+    if (kind === 'crash') throw new Error('a bug')
+    const decision = this.decision()
+    const waiting = this.waiting.get(id) ?? []
+    if (kind === 'await') {
+      this.waiting.set(id, [...waiting, reply])
+      return decision
+    }
+    if (kind === 'add') {
+      const sum = (this.values.get(id) ?? 0) + by
+      this.dueMs.set(id, nowMs + LIFETIME_MS)
+      decision.record({ id, value: sum === 0 ? null : sum })
+      for (const other of waiting) decision.answer(id, other, sum)
+      this.waiting.delete(id)
+    }
+    decision.answer(id, reply, this.values.get(id) ?? 0)
+    return decision
+  }
+
+  isReadOnly({ kind }: CounterRequest): boolean {
+    return kind === 'get'
+  }
+
+  tick(nowMs: number): Decision {
+    const decision = this.decision()
+    for (const [id, dueMs] of this.dueMs) {
+      if (dueMs > nowMs) continue
+      decision.record({ id, value: null })
+      decision.answer(id, this.expired, id)
+    }
+    return decision
+  }
+
+  get nextDueMs(): number {
+    return Math.min(...this.dueMs.values())
+  }
+
+  private decision(): DecisionBuilder<Counter> {
+    return new DecisionBuilder(encode, (record) => this.apply(record))
+  }
+
+  private apply({ id, value }: Counter): void {
+    if (value !== null) this.values.set(id, value)
+    else {
+      this.values.delete(id)
+      this.dueMs.delete(id)
+    }
+  }
+}
+
+function encode({ id, value }: Counter): CoordinatorRecord {
+  return logRecord(id, value === null ? null : String(value))
+}
+
+/** The outcomes of a request: a value or the name of an error. There must never be more than one. */
+export type Outcomes = (number | string)[]
+
+/** A coordinator of counters on a broker that can be leader of its only partition, in virtual time. */
+export class CounterFixture {
+  readonly world: TestWorld = testWorld()
+  readonly broker = new FakeBroker(this.world)
+  readonly coordinator: Coordinator<CounterRequest, Counters>
+  readonly replica: TestReplica
+  /** All state machines so far. */
+  readonly machines: Counters[] = []
+  /** Counters whose removal is committed. */
+  readonly expired: string[] = []
+  isServing = true
+
+  constructor() {
+    const { world, broker } = this
+    const { config, image, controller } = broker
+    this.replica = this.newReplica()
+    this.coordinator = new Coordinator(
+      { world, config, image, controller, serving: () => this.isServing },
+      {
+        topic: { name: TOPIC, partitions: 1, replicas: 1, segmentBytes: 1024 * 1024 },
+        commitTimeoutMs: 5000,
+        partitionOf: () => 0,
+        createMachine: () => {
+          const machine = new Counters((id) => this.expired.push(id))
+          this.machines.push(machine)
+          return machine
+        },
+      },
+    )
+  }
+
+  /** The replica of a new topic; an existing topic is replaced. */
+  newReplica(id?: Uuid): TestReplica {
+    if (id !== undefined) this.broker.image.topics.delete(id)
+    return new TestReplica(this.world, this.broker.image.addTopic(TOPIC, [{}]), 0)
+  }
+
+  /** The broker becomes leader and loads the partition. */
+  load(): this {
+    this.coordinator.replicaChanged(this.replica)
+    this.world.time.pass(10)
+    return this
+  }
+
+  /** Another broker becomes leader. */
+  loseLeadership(): void {
+    this.replica.role = 'follower'
+    const topic = this.broker.image.topicByName(TOPIC)
+    if (topic === null) throw new Error('the topic is missing')
+    const partitions = topic.partitions.map((partition) => ({ ...partition, leader: 2 }))
+    this.broker.image.topics.set(topic.id, { ...topic, partitions })
+    this.coordinator.replicaChanged(this.replica)
+  }
+
+  send(kind: CounterRequest['kind'], id: string, { by = 1, waitsForLoading = false } = {}): Outcomes {
+    const outcomes: Outcomes = []
+    const failed = (error: ErrorCode): void => void outcomes.push(errorName(error))
+    const shard = this.coordinator.shardOf(id)
+    if (typeof shard === 'number') failed(shard)
+    else
+      shard.ask<number>(id, {
+        waitsForLoading,
+        request: (reply) => ({ kind, id, by, reply }),
+        answered: (value) => void outcomes.push(value),
+        failed,
+      })
+    return outcomes
+  }
+}

@@ -1,0 +1,148 @@
+import { BrokenInvariant, ErrorCode } from '@millrace/base'
+import type { Clock, Logger } from '@millrace/base'
+import type { Properties } from '@millrace/settings'
+import type { ClusterImage } from '@millrace/metadata'
+import { apiByKey } from '@millrace/protocol'
+import type { Api } from '@millrace/protocol'
+import { decode, DecodeError, EncodeError, encodeToBytes } from '@millrace/codec'
+import { DecisionTooLarge, NOT_CARRIED_OUT } from '../proposals.ts'
+import type { Proposals } from '../proposals.ts'
+import type { Quorum } from '../quorum/types.ts'
+import { createAcls, deleteAcls } from './acls.ts'
+import { describeQuorum, unregisterBroker, updateFeatures } from './cluster.ts'
+import { alterConfigs, incrementalAlterConfigs } from './configs.ts'
+import { type MutationQuota, MutationQuotas } from './mutation-quota.ts'
+import { alterPartitionReassignments, electLeaders, listPartitionReassignments } from './partitions.ts'
+import { alterClientQuotas } from './quotas.ts'
+import { alterUserScramCredentials } from './scram-credentials.ts'
+import { createPartitions, createTopics, deleteTopics } from './topics.ts'
+import { addRaftVoter, removeRaftVoter } from './voters.ts'
+
+export interface AdminParts {
+  readonly proposals: Proposals
+  readonly quorum: Quorum
+  readonly image: ClusterImage
+  readonly properties: Properties
+  readonly log: Logger
+  readonly clock: Clock
+}
+
+/** What the handler of one request uses. */
+export interface RequestParts extends AdminParts {
+  readonly mutationQuota: MutationQuota
+}
+
+/** A client's request that a broker forwarded: the body without the header. */
+export interface Forwarded {
+  readonly apiKey: number
+  readonly apiVersion: number
+  readonly clientId: string
+  /** Such as `User:alice`. Empty for requests of the broker itself. */
+  readonly principal: string
+  readonly body: Uint8Array
+}
+
+/**
+ * If `error` is not 0, `body` is empty. REQUEST_TIMED_OUT: the next controller may still carry the request out. Any other error: nothing was
+ * decided. After NOT_CONTROLLER the broker sends the request to the next controller.
+ */
+export interface ForwardAnswer {
+  readonly error: ErrorCode
+  readonly index: number
+  readonly body: Uint8Array
+}
+
+/** Gets the response of a handler when it is committed; null if another controller takes over, with the index of `ResponseCallback`. */
+export type Reply<R> = (response: R | null, index: number) => void
+export type AdminHandler<Q, R> = (parts: RequestParts, request: Q, reply: Reply<R>, version: number) => void
+
+const HANDLERS: ReadonlyMap<number, AdminHandler<never, unknown>> = new Map<number, AdminHandler<never, unknown>>([
+  [19, createTopics],
+  [20, deleteTopics],
+  [30, createAcls],
+  [31, deleteAcls],
+  [33, alterConfigs],
+  [37, createPartitions],
+  [43, electLeaders],
+  [44, incrementalAlterConfigs],
+  [45, alterPartitionReassignments],
+  [46, listPartitionReassignments],
+  [49, alterClientQuotas],
+  [51, alterUserScramCredentials],
+  [55, describeQuorum],
+  [57, updateFeatures],
+  [64, unregisterBroker],
+  [80, addRaftVoter],
+  [81, removeRaftVoter],
+])
+
+/** These answer from the state of the quorum and not through `Proposals.submit`, so the leadership is confirmed first. */
+const ASK_QUORUM: ReadonlySet<unknown> = new Set([describeQuorum, addRaftVoter, removeRaftVoter])
+
+const NO_BODY = new Uint8Array(0)
+/** The largest response that fits into a message between nodes. */
+const MAX_BODY_BYTES = 15 * 1024 * 1024
+
+/** Handles the admin requests of Kafka clients. */
+export class Admin {
+  private readonly parts: AdminParts
+  private readonly mutationQuotas: MutationQuotas
+
+  constructor(parts: AdminParts) {
+    this.parts = parts
+    this.mutationQuotas = new MutationQuotas(parts)
+  }
+
+  handle(forwarded: Forwarded, answered: (answer: ForwardAnswer) => void): void {
+    const { apiKey, apiVersion, body } = forwarded
+    const api = apiByKey(apiKey)
+    const handler = HANDLERS.get(apiKey)
+    const refuse = (error: ErrorCode): void => answered({ error, index: -1, body: NO_BODY })
+    if (api === undefined || handler === undefined || apiVersion < api.versions[0] || apiVersion > api.versions[1])
+      return refuse(ErrorCode.UNSUPPORTED_VERSION)
+    const request = decoded(api, apiVersion, body)
+    if (request === null) return refuse(ErrorCode.INVALID_REQUEST)
+    const reply: Reply<unknown> = (response, index) => {
+      // Older releases answer NOT_CONTROLLER to undecided requests, too, always with the index -1.
+      if (response === null && index === NOT_CARRIED_OUT)
+        return answered({ error: ErrorCode.NOT_CONTROLLER, index: 0, body: NO_BODY })
+      if (response === null) return refuse(ErrorCode.REQUEST_TIMED_OUT)
+      const answer = this.encoded(api, apiVersion, response)
+      if (answer === null || answer.length > MAX_BODY_BYTES) refuse(ErrorCode.UNKNOWN_SERVER_ERROR)
+      else answered({ error: ErrorCode.NONE, index, body: answer })
+    }
+    const run = (): void => {
+      try {
+        const mutationQuota = this.mutationQuotas.of(forwarded)
+        handler({ ...this.parts, mutationQuota }, request as never, reply, apiVersion)
+      } catch (error) {
+        // Nothing was decided. The error must not stop this node, because the client would repeat the request at the next controller.
+        if (error instanceof BrokenInvariant) throw error
+        this.parts.log.error({ api: api.name, error }, 'the controller failed to handle a request')
+        refuse(error instanceof DecisionTooLarge ? ErrorCode.POLICY_VIOLATION : ErrorCode.UNKNOWN_SERVER_ERROR)
+      }
+    }
+    if (!ASK_QUORUM.has(handler)) return run()
+    this.parts.proposals.confirm((leads) => (leads ? run() : reply(null, NOT_CARRIED_OUT)))
+  }
+
+  /** Null if a value does not fit into the response. This must not stop the node either. */
+  private encoded(api: Api, version: number, response: unknown): Uint8Array | null {
+    try {
+      return encodeToBytes(api.response, version, response)
+    } catch (error) {
+      if (!(error instanceof EncodeError)) throw error
+      this.parts.log.error({ api: api.name, error }, 'the controller cannot encode the response to a request')
+      return null
+    }
+  }
+}
+
+function decoded(api: Api, version: number, body: Uint8Array): unknown {
+  try {
+    return decode(api.request, version, body)
+  } catch (error) {
+    if (error instanceof DecodeError) return null
+    throw error
+  }
+}

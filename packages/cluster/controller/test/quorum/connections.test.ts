@@ -1,0 +1,38 @@
+import type { PeerHandler, PeerStream, World } from '@millrace/base'
+import { memoryWorld } from '@millrace/runtime'
+import { Hello } from '@millrace/rpc'
+import { expect, test } from 'vitest'
+import { Connections } from '../../src/quorum/connections.ts'
+import type { QuorumConfig } from '../../src/quorum/types.ts'
+import { helloOf } from './cluster.ts'
+
+const [OWN_ID, OTHER_ID] = ['AAAAAAAAAAAAAAAAAAAAAQ', 'AAAAAAAAAAAAAAAAAAAAAg']
+
+test('a node that has stopped opens no connection when a controller answers that it had asked before', () => {
+  const opened: PeerHandler[] = []
+  const stream: PeerStream = { send: () => true, sendParts: () => true, queuedBytes: 0, close: () => undefined }
+  const world: World = {
+    ...memoryWorld({ name: 'n1' }),
+    peers: {
+      listen: () => undefined,
+      open: (_to, _lane, _hello, handler) => (opened.push(handler), stream),
+      probe: () => undefined,
+    },
+  }
+  const address = { host: 'n2', port: 9093 }
+  const config = { nodeId: 1, voters: [], bootstrap: [address] } as unknown as QuorumConfig
+  const connections = new Connections(world, config, {
+    controllers: () => [],
+    hello: () => helloOf(1, OWN_ID),
+    refusalReason: () => null,
+    voterDirectory: () => null,
+    up: () => undefined,
+    frame: () => undefined,
+    down: () => undefined,
+  })
+  connections.start()
+  expect(opened).toHaveLength(1)
+  connections.stop()
+  opened[0]?.opened(Hello.encode(helloOf(2, OTHER_ID)))
+  expect(opened).toHaveLength(1)
+})

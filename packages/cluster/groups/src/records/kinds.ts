@@ -1,0 +1,256 @@
+import { array, bytes, int32, int64, int8, nullableArray, nullableStruct } from '@millrace/codec'
+import {
+  between,
+  ignorable,
+  message,
+  nullableString,
+  record,
+  since,
+  string,
+  struct,
+  tagged,
+  uuid,
+} from '@millrace/codec'
+import { ZERO_UUID } from '@millrace/base'
+import type { Reader, RecordSchema, Schema, Type, TypeOf, Writer } from '@millrace/codec'
+
+const HIGH = 0x1_0000_0000
+
+/**
+ * An int64 that is only compared. Hashes of this project have at most 53 bits and are read exactly. A hash that Kafka
+ * wrote is rounded and matches none of them, so the group sees its topics as changed once.
+ */
+const hash64: Type<number> = Object.freeze({
+  kind: 'int64' as const,
+  nullableSince: null,
+  element: null,
+  fields: null,
+  bind: () => ({
+    minBytes: 8,
+    read(reader: Reader): number {
+      const high = reader.int32()
+      return high * HIGH + reader.uint32()
+    },
+    write: (writer: Writer, value: number): void => writer.int64(value),
+  }),
+})
+
+/**
+ * The keys and values of `__consumer_offsets`, in Kafka's format, because tools read this topic directly. A key is the
+ * record type and fields without flexible encoding; a value starts with its version. Types 10 to 15 and 17 to 23 belong
+ * to share and streams groups, which are not supported.
+ */
+interface Kind<N extends string, K, V> {
+  readonly name: N
+  readonly key: RecordSchema<K, N>
+  readonly value: Schema<V>
+  /** The version for writing a value. All versions in the schema can be read. */
+  readonly writes: (value: V) => number
+}
+
+function kind<const N extends string, K, V>(
+  key: RecordSchema<K, N>,
+  value: Schema<V>,
+  writes: (value: V) => number = () => 0,
+): Kind<N, K, V> {
+  return { name: key.name, key, value, writes }
+}
+
+const ofGroup = { groupId: string }
+const ofMember = { groupId: string, memberId: string }
+const ofPartition = { groupId: string, topic: string, partition: int32 }
+const topicPartitions = struct({ topicId: uuid, partitions: array(int32) })
+
+/** Tags from this one on belong to this project. Other readers skip them. */
+const OWN_TAGS = 10_000
+
+/** A committed offset. Version 4 names the topic by its id too, as in Kafka since 4.1. The coordinator only reads it: see `headers.ts`. */
+const OffsetCommitValue = message({
+  name: 'OffsetCommitValue',
+  versions: [0, 4],
+  flexible: 4,
+  fields: {
+    offset: int64,
+    leaderEpoch: ignorable(since(3, int32, -1)),
+    metadata: string,
+    commitMs: int64,
+    /** Set when the commit had its own retention time; else -1. */
+    expireMs: between(1, 1, int64, -1),
+    topicId: ignorable(tagged(0, 4, uuid, ZERO_UUID)),
+    /** `expireMs` in version 4, as an earlier release wrote it. */
+    ownExpireMs: tagged(OWN_TAGS, 4, int64, -1),
+  },
+})
+
+/** A classic group after its last rebalance, with all members. */
+const GroupMetadataValue = message({
+  name: 'GroupMetadataValue',
+  versions: [0, 4],
+  flexible: 4,
+  fields: {
+    protocolType: string,
+    generation: int32,
+    protocol: nullableString,
+    leader: nullableString,
+    stateMs: ignorable(since(2, int64, -1)),
+    members: array(
+      struct({
+        memberId: string,
+        groupInstanceId: ignorable(since(3, nullableString, null)),
+        clientId: string,
+        clientHost: string,
+        rebalanceTimeoutMs: ignorable(since(1, int32, -1)),
+        sessionTimeoutMs: int32,
+        subscription: bytes,
+        assignment: bytes,
+      }),
+    ),
+  },
+})
+
+const ConsumerGroupValue = message({
+  name: 'ConsumerGroupMetadataValue',
+  versions: [0, 0],
+  flexible: 0,
+  fields: {
+    epoch: int32,
+    metadataHash: tagged(0, 0, hash64, 0),
+    /** When the group lost its last member. Kafka does not write it, and lets offsets expire too early. */
+    emptyMs: tagged(OWN_TAGS, 0, int64, -1),
+  },
+})
+
+/** The topics of a group in Kafka before 4.1. It is read only to be removed. */
+const ConsumerPartitionsValue = message({
+  name: 'ConsumerGroupPartitionMetadataValue',
+  versions: [0, 0],
+  flexible: 0,
+  fields: {
+    topics: array(
+      struct({
+        topicId: uuid,
+        topicName: string,
+        partitions: int32,
+        partitionRacks: array(struct({ partition: int32, racks: array(string) })),
+      }),
+    ),
+  },
+})
+
+const ConsumerMemberValue = message({
+  name: 'ConsumerGroupMemberMetadataValue',
+  versions: [0, 0],
+  flexible: 0,
+  fields: {
+    instanceId: nullableString,
+    rackId: nullableString,
+    clientId: string,
+    clientHost: string,
+    topicNames: array(string),
+    topicRegex: nullableString,
+    rebalanceTimeoutMs: int32,
+    serverAssignor: nullableString,
+    /** Set for a classic member of a consumer group. */
+    classic: tagged(
+      0,
+      0,
+      nullableStruct({
+        sessionTimeoutMs: int32,
+        protocols: array(struct({ name: string, metadata: bytes })),
+      }),
+      null,
+    ),
+  },
+})
+
+const TargetMetadataValue = message({
+  name: 'ConsumerGroupTargetAssignmentMetadataValue',
+  versions: [0, 0],
+  flexible: 0,
+  fields: { epoch: int32, assignedMs: tagged(0, 0, int64, 0) },
+})
+
+const TargetMemberValue = message({
+  name: 'ConsumerGroupTargetAssignmentMemberValue',
+  versions: [0, 0],
+  flexible: 0,
+  fields: { topics: array(topicPartitions) },
+})
+
+const heldPartitions = struct({
+  topicId: uuid,
+  partitions: array(int32),
+  /**
+   * The member epoch in which each partition was assigned, in the order of `partitions`. Old versions of Kafka do not
+   * write it.
+   */
+  epochs: tagged(0, 0, nullableArray(int32), null),
+})
+
+const CurrentAssignmentValue = message({
+  name: 'ConsumerGroupCurrentMemberAssignmentValue',
+  versions: [0, 0],
+  flexible: 0,
+  fields: {
+    memberEpoch: int32,
+    previousEpoch: int32,
+    /** 0 stable, 1 revoking partitions, 2 waiting for partitions of other members. */
+    state: int8,
+    assigned: array(heldPartitions),
+    revoking: array(heldPartitions),
+  },
+})
+
+const RegularExpressionValue = message({
+  name: 'ConsumerGroupRegularExpressionValue',
+  versions: [0, 0],
+  flexible: 0,
+  fields: { topics: array(string), version: int64, resolvedMs: int64 },
+})
+
+function key<const N extends string, const F extends Parameters<typeof struct>[0]>(type: number, name: N, fields: F) {
+  return record({ type, name, versions: [0, 0], fields })
+}
+
+interface OffsetValue extends TypeOf<typeof OffsetCommitValue> {
+  /** When the group had members and was found not to read the topic. Absent if it has read the topic since. */
+  readonly unreadMs?: number
+}
+
+type StoredGroup = TypeOf<typeof GroupMetadataValue>
+
+interface GroupValue extends StoredGroup {
+  /** `protocols` has the names of all that a member supports, if there are several. */
+  readonly members: readonly (StoredGroup['members'][number] & { readonly protocols?: readonly string[] })[]
+}
+
+const OFFSET_COMMIT = kind(key(1, 'offsetCommit', ofPartition), OffsetCommitValue as Schema<OffsetValue>, (value) => {
+  if (value.topicId !== ZERO_UUID || value.ownExpireMs !== -1) return 4
+  return value.expireMs === -1 ? 3 : 1
+})
+
+/** All record types that the coordinator reads and writes. */
+export const KINDS = [
+  OFFSET_COMMIT,
+  kind(key(2, 'groupMetadata', ofGroup), GroupMetadataValue as Schema<GroupValue>, () => 3),
+  kind(key(3, 'consumerGroup', ofGroup), ConsumerGroupValue),
+  kind(key(4, 'consumerPartitions', ofGroup), ConsumerPartitionsValue),
+  kind(key(5, 'consumerMember', ofMember), ConsumerMemberValue),
+  kind(key(6, 'targetMetadata', ofGroup), TargetMetadataValue),
+  kind(key(7, 'targetMember', ofMember), TargetMemberValue),
+  kind(key(8, 'currentAssignment', ofMember), CurrentAssignmentValue),
+  kind(key(16, 'regularExpression', { groupId: string, regex: string }), RegularExpressionValue),
+] as const
+
+export type AnyKind = (typeof KINDS)[number]
+
+type RecordOf<T> =
+  T extends Kind<infer N, infer K, infer V> ? { readonly name: N; readonly key: K; readonly value: V | null } : never
+
+/** A record with its type name. A null value is a tombstone. */
+export type GroupRecord = RecordOf<AnyKind>
+export type GroupRecordName = GroupRecord['name']
+/** The record of one type. */
+export type RecordNamed<N extends GroupRecordName> = Extract<GroupRecord, { readonly name: N }>
+/** The value of one record type, without the tombstone. */
+export type ValueOf<N extends GroupRecordName> = NonNullable<RecordNamed<N>['value']>

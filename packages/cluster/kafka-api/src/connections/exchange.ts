@@ -1,0 +1,221 @@
+import { beginningOf, type ErrorCode } from '@millrace/base'
+import { encodeResponse } from '@millrace/protocol'
+import type { Api, DecodedRequest } from '@millrace/protocol'
+import { decode, encodeToBytes } from '@millrace/codec'
+import type { ClientUsage } from '../quotas/client-usage.ts'
+import type { Connection } from './connection.ts'
+
+const NO_BYTES = new Uint8Array(0)
+const PRODUCE = 0
+/** In characters. Members, quotas and logs keep the client id, and nobody needs a longer one. */
+const MAX_CLIENT_ID = 1000
+/** Requests up to this size are charged with their own size. */
+const SMALL_BYTES = 64 * 1024
+/**
+ * A decoded list of small elements takes about this many times its encoded size. The records of a produce request are
+ * not decoded.
+ */
+const DECODED_FACTOR = 8
+/** Length, correlation id, and the empty tag section of a flexible response header. */
+const FLEXIBLE_HEADER_BYTES = 9
+
+/** The error for a topic that the sender of a request may not use; NONE if it may. */
+export type TopicError = (topic: string) => ErrorCode
+
+/** What the check of the client's rights decided about an allowed request. The response type is the exchange's own. */
+interface Restriction {
+  readonly complete?: (response: never) => unknown
+  readonly topicError?: TopicError
+}
+
+/** Memory that holds the bytes of a response until they are written. */
+export interface ResponseMemory {
+  release(): void
+}
+
+export function releaseAll(memories: readonly ResponseMemory[]): () => void {
+  return () => {
+    for (const memory of memories) memory.release()
+  }
+}
+
+/**
+ * One request and its response. The handler finishes it exactly once: with a response, without one (acks=0), or by
+ * closing the connection. Later calls have no effect, nor have calls after the client has disconnected.
+ */
+export class Exchange<Response = unknown> {
+  readonly connection: Connection
+  readonly api: Api<unknown, Response>
+  readonly version: number
+  readonly correlationId: number
+  readonly clientId: string | null
+  /** What the request is charged with in the request budget when it starts. */
+  readonly chargedBytes: number
+  /** The memory that the request takes now. */
+  keptBytes: number
+  /**
+   * Set by a handler while the node itself works on the request. It then goes on if the client leaves, and makes other
+   * requests wait for its memory. Any other unfinished request waits for others, and ends with its client.
+   */
+  isWorking = false
+  /** Later requests of the connection do not start before this one is finished. */
+  isHolding = false
+  /** The encoded response; null until there is one, and for a request without a response. */
+  parts: readonly Uint8Array[] | null = null
+  responseBytes = 0
+  finished = false
+  /** Called when the client disconnects before the response, so that a waiting request can be dropped. */
+  onDisconnect: (() => void) | null = null
+  /** Called with the response to the allowed part of the request, also if the client has disconnected. */
+  onAnswer: ((response: never) => void) | null = null
+  /** The error for a topic that the client may not use; null if there is none. */
+  topicError: TopicError | null = null
+  private complete: ((response: never) => unknown) | null = null
+  /** The allowed part of the request, if only a part is allowed. */
+  private allowedRequest: unknown = null
+  /** Holds the bytes of the response. The connection releases it once they are written. */
+  memory: ResponseMemory | null = null
+  /** Who pays for this request; null while there are no client quotas. */
+  usage: ClientUsage | null = null
+  /** How long the client has to wait after the response. It starts no further request until then. */
+  throttleTimeMs = 0
+  /** When the request arrived, or when a fetch stopped waiting for records. */
+  startUs: number
+  private frame: Uint8Array
+  private readonly bodyStart: number
+  private readonly bodyEnd: number
+
+  constructor(connection: Connection, { header, bodyEnd }: DecodedRequest, frame: Uint8Array) {
+    this.connection = connection
+    this.startUs = connection.lastActiveUs
+    this.api = header.api as Api<unknown, Response>
+    this.version = header.apiVersion
+    this.correlationId = header.correlationId
+    this.clientId = header.clientId === null ? null : beginningOf(header.clientId, MAX_CLIENT_ID)
+    this.frame = frame
+    this.bodyStart = header.bodyAt
+    this.bodyEnd = bodyEnd
+    const keepsItsSize = header.apiKey === PRODUCE || frame.length <= SMALL_BYTES
+    this.chargedBytes = keepsItsSize ? frame.length : frame.length * DECODED_FACTOR
+    this.keptBytes = this.chargedBytes
+  }
+
+  /** The encoded request without its header, and without bytes that follow the request in its frame. */
+  get body(): Uint8Array {
+    if (this.allowedRequest !== null) return encodeToBytes(this.api.request, this.version, this.allowedRequest)
+    return this.frame.subarray(this.bodyStart, this.bodyEnd)
+  }
+
+  /** Applies what the check of the client's rights decided. `allowedRequest` is null if it is the whole request. */
+  restrict({ complete, topicError }: Restriction, allowedRequest: unknown): void {
+    this.complete = complete ?? null
+    this.topicError = topicError ?? null
+    this.allowedRequest = allowedRequest
+  }
+
+  /** Drops the bytes of the request. Call it before waiting long for something. */
+  releaseRequest(): void {
+    this.frame = NO_BYTES
+  }
+
+  /** Starts no later request of the connection until the returned function is called, or this request has ended. */
+  hold(): () => void {
+    this.isHolding = true
+    return () => {
+      this.isHolding = false
+      this.connection.advanceSoon()
+    }
+  }
+
+  /** The node has done its part. The request now waits for others, and keeps only so much memory. */
+  waitForOthers(keptBytes: number): void {
+    if (this.finished) return
+    this.isWorking = false
+    this.keptBytes = keptBytes
+    this.connection.advanceSoon()
+  }
+
+  /** So many bytes of the request are opaque, and take no more memory when they are decoded. */
+  hasOpaqueBytes(bytes: number): void {
+    if (this.chargedBytes > SMALL_BYTES && !this.finished) this.keptBytes -= bytes * (DECODED_FACTOR - 1)
+  }
+
+  respond(response: Response): void {
+    this.tell(response)
+    if (this.finished) return
+    this.throttle()
+    this.encode(response)
+  }
+
+  /** Responds with a body that is already encoded in the version of the request. */
+  respondBody(body: Uint8Array): void {
+    if (this.onAnswer !== null) this.tell(decode(this.api.response, this.version, body))
+    if (this.finished) return
+    this.throttle()
+    if (this.complete !== null || this.throttleTimeMs > 0)
+      return this.encode(decode(this.api.response, this.version, body))
+    const flexible = this.api.flexible !== null && this.version >= this.api.flexible
+    const header = Buffer.allocUnsafe(flexible ? FLEXIBLE_HEADER_BYTES : FLEXIBLE_HEADER_BYTES - 1)
+    header.writeInt32BE(header.length - 4 + body.length, 0)
+    header.writeInt32BE(this.correlationId, 4)
+    if (flexible) header[8] = 0
+    this.respondParts([header, body])
+  }
+
+  /** Responds with a whole frame, its length included. The parts must not change until they are written. */
+  respondParts(parts: readonly Uint8Array[]): void {
+    if (this.finished) return
+    this.parts = parts
+    for (const part of parts) this.responseBytes += part.length
+    this.finish()
+  }
+
+  /** A produce request with acks=0 has no response. */
+  finishWithoutResponse(): void {
+    if (!this.finished) this.finish()
+  }
+
+  /** The response was handed to the socket. */
+  written(): void {
+    this.parts = null
+  }
+
+  /** The client disconnected before the response was written. */
+  disconnected(): void {
+    this.parts = null
+    this.releaseRequest()
+    this.finished = true
+    const onDisconnect = this.onDisconnect
+    this.onDisconnect = null
+    onDisconnect?.()
+    this.memory?.release()
+  }
+
+  private tell(response: Response): void {
+    const { onAnswer } = this
+    this.onAnswer = null
+    onAnswer?.(response as never)
+  }
+
+  /** The time that the node has worked for the client also counts. */
+  private throttle(): void {
+    if (this.usage !== null) this.throttleTimeMs = Math.max(this.throttleTimeMs, this.usage.answered())
+  }
+
+  private encode(response: Response): void {
+    const { complete, throttleTimeMs } = this
+    const whole = complete === null ? response : (complete(response as never) as Response)
+    const told = throttleTimeMs === 0 ? whole : { ...whole, throttleTimeMs }
+    this.respondParts(encodeResponse(this.api, this.version, this.correlationId, told))
+  }
+
+  private finish(): void {
+    this.finished = true
+    this.onDisconnect = null
+    // The response may wait long for earlier ones, or for the client.
+    this.releaseRequest()
+    this.complete = this.allowedRequest = null
+    this.keptBytes = 0
+    this.connection.responseReady(this)
+  }
+}

@@ -1,0 +1,201 @@
+import { ErrorCode, type Timer, type World, detachedText } from '@millrace/base'
+import {
+  ApiVersionsApi,
+  SaslAuthenticateApi,
+  type SaslAuthenticateResponse,
+  SaslHandshakeApi,
+  type SaslHandshakeResponse,
+} from '@millrace/protocol'
+import type { Connection } from './connection.ts'
+import { Exchange } from './exchange.ts'
+import type { Authenticator } from '../authentication/authenticator.ts'
+import type { RefusedLogins } from '../authentication/refused-logins.ts'
+import { NO_ANSWER, type SaslExchange, type SaslStep } from '../authentication/sasl-exchange.ts'
+import type { Mechanism } from '../authentication/settings.ts'
+
+/** A client that has not logged in after so many checks is disconnected. They are seconds, except while the node stands still. */
+const MAX_CHECKS = 30
+
+const KERBEROS = 'Kerberos is not supported: clients can use SCRAM-SHA-512 or OAUTHBEARER instead'
+
+type Accepted = Extract<SaslStep, { kind: 'accepted' }>
+type Respond = (response: SaslAuthenticateResponse) => void
+
+/** What the logins of a listener share. */
+export interface LoginHost {
+  readonly world: World
+  readonly authenticator: Authenticator
+  readonly refusedLogins: RefusedLogins
+}
+
+/**
+ * The login of a connection with SASL. Before it only ApiVersions is served. The client can log in again on the same connection, and must do so before
+ * the login expires (KIP-368).
+ */
+export class Login {
+  private readonly connection: Connection
+  private readonly host: LoginHost
+  private checks = 0
+  /** Null before the handshake, and after the login. */
+  private exchange: SaslExchange | null = null
+  private mechanism = ''
+  /** After a handshake of version 0 the messages of the mechanism are frames without a header. */
+  private bareMessages = false
+  private isRefused = false
+  private isLoggedIn = false
+  private expiresUs = Infinity
+  private delay: Timer | null = null
+
+  constructor(connection: Connection, host: LoginHost) {
+    this.connection = connection
+    this.host = host
+    connection.maxRequestBytes = host.authenticator.settings.maxRequestBytes
+  }
+
+  /** Whether a request may be served now. Closes the connection of a client that must log in first. */
+  admits(frame: Uint8Array): boolean {
+    if (this.isRefused) return false
+    if (this.bareMessages && this.exchange !== null) {
+      this.takeBareMessage(frame)
+      return false
+    }
+    const apiKey = ((frame[0] as number) << 8) | (frame[1] as number)
+    if (apiKey === SaslHandshakeApi.key || apiKey === SaslAuthenticateApi.key) return true
+    if (!this.isLoggedIn && apiKey !== ApiVersionsApi.key) return this.close('login-missing', 'it did not log in')
+    // Requests that arrived in time are served, however long the node has held them back.
+    if (this.connection.arrivedUs <= this.expiresUs) return true
+    return this.close('login-expired', 'its login has expired, and it did not log in again')
+  }
+
+  /** Called every second. */
+  checkTimeout(): void {
+    if (this.isLoggedIn || this.isRefused || ++this.checks <= MAX_CHECKS) return
+    this.close('login-missing', `it did not log in within ${MAX_CHECKS} seconds`)
+  }
+
+  /** The connection is closed. */
+  stop(): void {
+    this.delay?.cancel()
+  }
+
+  handshake(exchange: Exchange<SaslHandshakeResponse>, name: string): void {
+    const { authenticator } = this.host
+    const mechanisms = [...authenticator.settings.mechanisms]
+    if (this.exchange !== null || (this.isLoggedIn && name !== this.mechanism)) {
+      exchange.respond({ errorCode: ErrorCode.ILLEGAL_SASL_STATE, mechanisms })
+      return this.closeAfterResponse()
+    }
+    this.mechanism = name
+    this.exchange = authenticator.begin(name)
+    if (this.exchange === null) {
+      this.report('', name === 'GSSAPI' ? KERBEROS : `this mechanism is not one of ${mechanisms.join(', ')}`)
+      exchange.respond({ errorCode: ErrorCode.UNSUPPORTED_SASL_MECHANISM, mechanisms })
+      return this.closeAfterResponse()
+    }
+    this.bareMessages = exchange.version === 0
+    exchange.respond({ errorCode: ErrorCode.NONE, mechanisms })
+  }
+
+  /** Later requests of the connection wait until the message is checked. */
+  authenticate(request: Exchange<SaslAuthenticateResponse>, message: Uint8Array, respond: Respond): void {
+    if (this.exchange === null) {
+      const errorMessage = 'a SaslHandshake request must come first'
+      respond({ ...RESPONSE, errorCode: ErrorCode.ILLEGAL_SASL_STATE, errorMessage })
+      return this.closeAfterResponse()
+    }
+    const step = this.exchange.step(message)
+    if (!(step instanceof Promise)) return this.follow(step, respond)
+    request.isWorking = true
+    request.hold()
+    step.then(
+      (later) => this.connection.guard(() => this.follow(later, respond)),
+      (error: unknown) => this.connection.failed(error),
+    )
+  }
+
+  private follow(step: SaslStep, respond: Respond): void {
+    if (step.kind === 'challenge') return respond({ ...RESPONSE, authBytes: step.answer })
+    this.exchange = null
+    const { name } = this.connection.caller.principal
+    if (step.kind === 'refused') this.refuse(step.user, step.reason, respond)
+    else if (this.isLoggedIn && step.user !== name)
+      this.refuse(step.user, `the connection belongs to ${name}, who cannot become another user`, respond)
+    else this.accept(step, respond)
+  }
+
+  private accept({ answer, user, expiresAtMs }: Accepted, respond: Respond): void {
+    const { connection, host } = this
+    const { clock } = host.world
+    const sessionMs = host.authenticator.settings.sessionMs.get(this.mechanism as Mechanism) ?? 0
+    const lifetimeMs = Math.min(
+      sessionMs > 0 ? sessionMs : Infinity,
+      expiresAtMs === undefined ? Infinity : Math.max(1, expiresAtMs - clock.wallMs()),
+    )
+    this.expiresUs = clock.monotonicUs() + lifetimeMs * 1000
+    this.isLoggedIn = true
+    connection.caller = { principal: { type: 'User', name: detachedText(user) }, host: connection.caller.host }
+    connection.maxRequestBytes = Infinity
+    respond({ ...RESPONSE, authBytes: answer, sessionLifetimeMs: lifetimeMs === Infinity ? 0 : Math.floor(lifetimeMs) })
+  }
+
+  /** Every refusal has the same message and the same delay, so that the client does not learn whether the user exists. */
+  private refuse(user: string, reason: string, respond: Respond): void {
+    const { world, authenticator } = this.host
+    this.isRefused = true
+    this.report(user, reason)
+    const errorMessage = `Authentication failed: ${this.mechanism} with invalid credentials`
+    this.delay = world.timers.after(authenticator.settings.failureDelayMs * 1000, () => {
+      respond({ ...RESPONSE, errorCode: ErrorCode.SASL_AUTHENTICATION_FAILED, errorMessage })
+      this.closeAfterResponse()
+    })
+  }
+
+  private report(user: string, reason: string): void {
+    const { host, connection, mechanism } = this
+    const { listener } = host.authenticator.settings
+    host.refusedLogins.add({ listener, host: connection.caller.host, mechanism: mechanism.slice(0, 50), user, reason })
+  }
+
+  private takeBareMessage(frame: Uint8Array): void {
+    const { connection } = this
+    const header = { ...BARE_HEADER, api: SaslAuthenticateApi }
+    const exchange = new Exchange<SaslAuthenticateResponse>(
+      connection,
+      { header, value: null, refusal: null, bodyEnd: 0 },
+      frame,
+    )
+    connection.add(exchange)
+    this.authenticate(exchange, frame, ({ errorCode, authBytes }) => {
+      if (errorCode !== ErrorCode.NONE) return connection.close()
+      const length = Buffer.alloc(4)
+      length.writeInt32BE(authBytes.length)
+      exchange.respondParts([length, authBytes])
+    })
+  }
+
+  private closeAfterResponse(): void {
+    this.isRefused = true
+    this.host.world.timers.endOfTurn(() => this.connection.close())
+  }
+
+  private close(kind: string, reason: string): false {
+    this.connection.closeWithWarning(kind, reason)
+    return false
+  }
+}
+
+const RESPONSE: SaslAuthenticateResponse = {
+  errorCode: ErrorCode.NONE,
+  errorMessage: null,
+  authBytes: NO_ANSWER,
+  sessionLifetimeMs: 0,
+}
+
+const BARE_HEADER = {
+  apiKey: SaslAuthenticateApi.key,
+  apiVersion: 0,
+  correlationId: 0,
+  clientId: null,
+  supported: true,
+  bodyAt: 0,
+}

@@ -1,0 +1,94 @@
+import { ErrorCode, errorName, isInternalTopic, RateLimitedLog } from '@millrace/base'
+import { CreateTopicsApi, type CreateTopicsResponse } from '@millrace/protocol'
+import { decode, encodeToBytes } from '@millrace/codec'
+import { principalText } from '@millrace/security'
+import type { BrokerContext } from '@millrace/broker'
+import type { ChangeObserver } from '../changes/change-observer.ts'
+import { createTopicsChanges } from '../changes/topic-changes.ts'
+import type { Exchange } from '../connections/exchange.ts'
+import type { EffectiveSettings } from '../settings/effective-settings.ts'
+
+const CREATE_TOPICS_VERSION = CreateTopicsApi.versions[1]
+const TIMEOUT_MS = 10_000
+/** Topics that are being created at a time. This bounds what a client can start by asking for topics. */
+const MAX_TOPICS = 1000
+
+/**
+ * Creates topics that a client asked for in a Metadata request (`auto.create.topics.enable`). The client retries until
+ * they exist.
+ */
+export class TopicCreation {
+  private readonly broker: BrokerContext
+  private readonly settings: EffectiveSettings
+  private readonly changes: ChangeObserver | null
+  private readonly log: RateLimitedLog
+  private readonly inProgress = new Set<string>()
+
+  constructor(broker: BrokerContext, settings: EffectiveSettings, changes: ChangeObserver | null) {
+    this.broker = broker
+    this.changes = changes
+    this.settings = settings
+    this.log = new RateLimitedLog(broker.world.log, broker.world.clock)
+  }
+
+  get enabled(): boolean {
+    return this.settings.broker('auto.create.topics.enable') === 'true'
+  }
+
+  /**
+   * The error for a topic that does not exist; LEADER_NOT_AVAILABLE when it can be created. All registered brokers
+   * count for the replication factor, stopped ones too: they create their replicas when they are back. Internal topics
+   * are created by their coordinators.
+   */
+  errorFor(name: string): ErrorCode {
+    if (isInternalTopic(name)) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    const replicationFactor = Number(this.settings.broker('default.replication.factor'))
+    return replicationFactor > this.broker.image.brokers.size
+      ? ErrorCode.INVALID_REPLICATION_FACTOR
+      : ErrorCode.LEADER_NOT_AVAILABLE
+  }
+
+  /** Creates the topics that are not being created already. Nobody waits for the result: it shows in the metadata. */
+  create(names: readonly string[], exchange: Pick<Exchange, 'clientId' | 'connection' | 'api'>): void {
+    const { clientId, connection } = exchange
+    const free = MAX_TOPICS - this.inProgress.size
+    const created = names.filter((name) => !this.inProgress.has(name)).slice(0, free)
+    if (created.length === 0) return
+    for (const name of created) this.inProgress.add(name)
+    const request = {
+      apiKey: CreateTopicsApi.key,
+      apiVersion: CREATE_TOPICS_VERSION,
+      clientId: clientId ?? '',
+      principal: principalText(connection.caller.principal),
+      body: encodeToBytes(CreateTopicsApi.request, CREATE_TOPICS_VERSION, {
+        // -1 stands for the defaults of the brokers.
+        topics: created.map((name) => ({
+          name,
+          numPartitions: -1,
+          replicationFactor: -1,
+          assignments: [],
+          configs: [],
+        })),
+        timeoutMs: TIMEOUT_MS,
+        validateOnly: false,
+      }),
+      timeoutMs: TIMEOUT_MS,
+    }
+    this.broker.controller.forward(request, (_error, body) => {
+      for (const name of created) this.inProgress.delete(name)
+      if (body === null) return
+      const response = decode(CreateTopicsApi.response, CREATE_TOPICS_VERSION, body)
+      this.logRefusals(response, clientId)
+      this.changes?.report(exchange, createTopicsChanges({ topics: [] }, this.broker)(response))
+    })
+  }
+
+  /** The client does not learn the reason: it gets LEADER_NOT_AVAILABLE, and asks again. */
+  private logRefusals({ topics }: CreateTopicsResponse, clientId: string | null): void {
+    for (const { name, errorCode, errorMessage } of topics) {
+      if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS) continue
+      const fields = { topic: name, clientId, error: errorName(errorCode), reason: errorMessage }
+      this.log.warn(fields.error, fields, 'cannot create a topic that a client asked for')
+    }
+  }
+}

@@ -1,0 +1,65 @@
+import type { EpochRange, PartitionImage } from './image.ts'
+import type { RecordValue } from './records.ts'
+
+/** A partition remembers this many stretches of kept epochs. Older ones count as lost. */
+const MAX_KEPT = 8
+
+/** What a change of a partition means for the records of earlier leaders. */
+export interface Succession {
+  /** The leader after the change, or -1, and its epoch. */
+  readonly leader: number
+  readonly leaderEpoch: number
+  /** Where the leader comes from. `doubt`: it is the best replica known, and nothing is given up for it. */
+  readonly source: 'isr' | 'elr' | 'doubt' | 'unclean'
+  /** The replica that leads if no complete one comes back is an older copy. */
+  readonly hasOlderCopy: boolean
+  readonly allInSync: boolean
+  /** An outdated leader is replaced: what its line wrote from this epoch on is given up. */
+  readonly lostFromEpoch: number | null
+}
+
+type Line = Pick<
+  RecordValue<'partitionChange'>,
+  'lineEpoch' | 'lostFromEpoch' | 'lostToEpoch' | 'keptEpochs' | 'doubtEpoch'
+>
+
+/** The epochs by which replicas tell whose records count when their logs differ, as a `partitionChange` has them. */
+export function lineAfter(partition: PartitionImage, succession: Succession): Line {
+  const { leader, leaderEpoch, source } = succession
+  return {
+    lineEpoch: leader === -1 || source === 'isr' ? -1 : leaderEpoch,
+    doubtEpoch: doubtAfter(partition, succession),
+    ...lossAfter(partition, succession),
+  }
+}
+
+function doubtAfter({ doubtEpoch, leaderEpoch: before }: PartitionImage, succession: Succession): number {
+  const { leader, leaderEpoch, source, hasOlderCopy, allInSync } = succession
+  if (source === 'unclean' || allInSync) return 0
+  const hasLed = doubtEpoch > 0 && doubtEpoch <= before
+  if (hasLed) return doubtEpoch
+  if (leader === -1) return hasOlderCopy || doubtEpoch > 0 ? leaderEpoch + 1 : 0
+  return source === 'doubt' ? leaderEpoch : 0
+}
+
+function lossAfter(
+  { lostFromEpoch, lostToEpoch, keptEpochs }: PartitionImage,
+  { source, leaderEpoch, lostFromEpoch: from }: Succession,
+): Omit<Line, 'lineEpoch' | 'doubtEpoch'> {
+  if (source === 'unclean') return { lostFromEpoch: 0, lostToEpoch: leaderEpoch, keptEpochs: [] }
+  if (from === null || source === 'isr') return { lostFromEpoch: -1, lostToEpoch: -1, keptEpochs }
+  if (lostToEpoch === 0) return { lostFromEpoch: from, lostToEpoch: leaderEpoch, keptEpochs: [] }
+  const kept = [...keptEpochs, { from: lostToEpoch, to: from }]
+    .map((range): EpochRange => ({ from: range.from, to: Math.min(range.to, from) }))
+    .filter((range) => range.from < range.to)
+  return { lostFromEpoch: Math.min(lostFromEpoch, from), lostToEpoch: leaderEpoch, keptEpochs: kept.slice(-MAX_KEPT) }
+}
+
+/** Whether an election has given up the records of this leader epoch. An empty log knows none: -1. */
+export function isLost(partition: PartitionImage, epoch: number): boolean {
+  const { lostFromEpoch, lostToEpoch, keptEpochs, leaderRecovery } = partition
+  if (epoch === -1) return leaderRecovery === 'recovering'
+  return (
+    epoch >= lostFromEpoch && epoch < lostToEpoch && !keptEpochs.some(({ from, to }) => epoch >= from && epoch < to)
+  )
+}

@@ -1,0 +1,39 @@
+import type { Properties } from '@millrace/settings'
+import type { ClusterImage } from './image.ts'
+import type { MetadataRecord } from './records.ts'
+import { configRecord } from './snapshot.ts'
+
+/** Like that of the login secret, no client can read or change the settings of this resource. Nodes of all releases keep them in their snapshots. */
+const RESOURCE = { kind: 'broker', name: 'removed users' } as const
+/** Programs may create and remove users all day, so only the last ones are remembered, besides the super users. */
+const MAX_OTHERS = 1000
+
+/**
+ * Whether the user had a password in the cluster and was removed. The password in the files of the nodes, which that one replaced, must not become valid
+ * again.
+ */
+export function wasRemoved(image: Pick<ClusterImage, 'configs'>, user: string): boolean {
+  return image.configs(RESOURCE).has(user)
+}
+
+/** The records that remember users who are being removed. Those who are remembered already count as the last ones again. */
+export function removalRecords(
+  image: Pick<ClusterImage, 'configs'>,
+  users: readonly string[],
+  properties: Properties,
+): readonly MetadataRecord[] {
+  if (users.length === 0) return []
+  const removed = new Set(users)
+  const known = [...image.configs(RESOURCE).keys()]
+  const superUsers = new Set((properties.get('super.users') ?? '').split(';').map((one) => one.trim()))
+  const others = [...known.filter((user) => !removed.has(user)), ...users].filter(
+    (user) => !superUsers.has(`User:${user}`),
+  )
+  const forgotten = new Set(others.slice(0, Math.max(0, others.length - MAX_OTHERS)))
+  return [
+    ...known
+      .filter((user) => removed.has(user) || forgotten.has(user))
+      .map((user) => configRecord(RESOURCE, user, null)),
+    ...users.filter((user) => !forgotten.has(user)).map((user) => configRecord(RESOURCE, user, '')),
+  ]
+}

@@ -1,0 +1,231 @@
+import { ErrorCode, randomUuid } from '@millrace/base'
+import type { Uuid } from '@millrace/base'
+import type { Properties } from '@millrace/settings'
+import { createControllerMachine, createImage, encodeBatch } from '../src/index.ts'
+import type {
+  ResponseOf,
+  RequestOf,
+  ClusterImage,
+  ControllerMachine,
+  FollowedImage,
+  ImageChanges,
+  MetadataRecord,
+  PartitionImage,
+  RequestKind,
+  RegisterBroker,
+  TopicImage,
+} from '../src/index.ts'
+import { SeededRandom } from '../../runtime/src/random.ts'
+
+/** A controller machine whose decisions are committed at once, together with an image that follows them. */
+export class Harness {
+  readonly machine: ControllerMachine
+  readonly committed: FollowedImage = createImage()
+  readonly random = new SeededRandom('7')
+  index = 0
+  records: readonly MetadataRecord[] = []
+  changes: ImageChanges | null = null
+
+  constructor(properties: Record<string, string> = {}, limits: { maxPartitions?: number } = {}) {
+    const config: Properties = new Map(Object.entries(properties))
+    this.machine = createControllerMachine({ random: new SeededRandom('1'), properties: config, ...limits })
+    this.ask({ kind: 'formCluster', clusterId: 'harness' })
+  }
+
+  get image(): ClusterImage {
+    return this.machine.image
+  }
+
+  ask<K extends RequestKind>(request: RequestOf<K>): ResponseOf<K> {
+    const { records, response } = this.machine.handle(request, 0)
+    this.commit(records)
+    return response
+  }
+
+  /** Writes these records, which may also be some that only an earlier release would write. */
+  commit(records: readonly MetadataRecord[]): void {
+    this.records = records
+    this.changes = null
+    if (records.length === 0) return
+    this.index++
+    for (const record of records) this.machine.replay(record, this.index)
+    this.changes = this.committed.apply(this.index, encodeBatch(records))
+  }
+
+  /** Registers a new incarnation and returns its broker epoch. */
+  register(brokerId: number, more: Partial<RegisterBroker> = {}): number {
+    const answer = this.ask({ kind: 'registerBroker', ...this.registration(brokerId), ...more })
+    if (answer.error !== ErrorCode.NONE) throw new Error(answer.message ?? String(answer.error))
+    return answer.brokerEpoch ?? this.index
+  }
+
+  registration(brokerId: number): RegisterBroker {
+    return {
+      brokerId,
+      incarnationId: randomUuid(this.random),
+      rack: null,
+      endpoints: [{ name: 'PEER', host: `b${brokerId}`, port: 9000, securityProtocol: 'PLAINTEXT' }],
+      directories: [directory(brokerId)],
+      flushMode: 'fsync',
+      protocolVersion: 1,
+      previousBrokerEpoch: -1,
+      damaged: [],
+      stamps: [],
+      previousIsLive: false,
+    }
+  }
+
+  epoch(brokerId: number): number {
+    return this.image.brokers.get(brokerId)?.epoch ?? -1
+  }
+
+  heartbeat(brokerId: number, more: Partial<RequestOf<'heartbeat'>> = {}): ResponseOf<'heartbeat'> {
+    return this.ask({
+      kind: 'heartbeat',
+      brokerId,
+      brokerEpoch: this.epoch(brokerId),
+      appliedIndex: this.index,
+      wantFence: false,
+      wantShutdown: false,
+      offlineDirectories: [],
+      ...more,
+    })
+  }
+
+  /** Registers and unfences these brokers. */
+  start(...brokerIds: readonly number[]): this {
+    for (const id of brokerIds) {
+      this.register(id)
+      this.heartbeat(id)
+    }
+    return this
+  }
+
+  fence(brokerId: number): void {
+    this.ask({ kind: 'fenceBroker', brokerId, brokerEpoch: this.epoch(brokerId) })
+  }
+
+  /** Creates a topic with these replicas for each partition. */
+  topic(name: string, assignments: readonly (readonly number[])[], configs: Record<string, string> = {}): TopicImage {
+    const [result] = this.ask({
+      kind: 'createTopics',
+      validateOnly: false,
+      topics: [
+        {
+          name,
+          partitions: -1,
+          replicationFactor: -1,
+          assignments: assignments.map((replicas, partition) => ({ partition, replicas })),
+          configs: Object.entries(configs).map(([key, value]) => ({ name: key, value })),
+        },
+      ],
+    })
+    if (result?.error !== ErrorCode.NONE) throw new Error(result?.message ?? 'not created')
+    return this.image.topicByName(name) as TopicImage
+  }
+
+  partition(topic: string, partition = 0): PartitionImage {
+    return this.image.topicByName(topic)?.partitions[partition] as PartitionImage
+  }
+
+  /** Proposes this ISR as the leader with the present epochs, and returns the error code. */
+  propose(
+    topic: string,
+    isr: readonly number[],
+    more: Partial<RequestOf<'alterPartitions'>['items'][number]> = {},
+  ): number {
+    const partition = this.partition(topic)
+    const [answer] = this.ask({
+      kind: 'alterPartitions',
+      brokerId: partition.leader,
+      brokerEpoch: this.epoch(partition.leader),
+      items: [
+        {
+          topicId: partition.topicId,
+          partition: partition.partition,
+          requestId: 1,
+          leaderEpoch: partition.leaderEpoch,
+          partitionEpoch: partition.partitionEpoch,
+          isr: isr.map((brokerId) => ({ brokerId, brokerEpoch: this.epoch(brokerId) })),
+          ...more,
+        },
+      ],
+    })
+    return answer?.error as number
+  }
+
+  /** Reassigns a partition to these replicas, or (null) cancels the reassignment. Returns the error code. */
+  reassign(
+    topic: string,
+    replicas: readonly number[] | null,
+    more: { partition?: number; keepFactor?: boolean } = {},
+  ): number {
+    const [result] = this.ask({
+      kind: 'alterReassignments',
+      partitions: [{ topic, partition: more.partition ?? 0, replicas }],
+      mayChangeFactor: more.keepFactor !== true,
+    })
+    return result?.error as number
+  }
+
+  configure(
+    kind: 'topic' | 'broker',
+    name: string,
+    settings: Record<string, string | null>,
+  ): ResponseOf<'incrementalAlterConfigs'> {
+    return this.ask({
+      kind: 'incrementalAlterConfigs',
+      validateOnly: false,
+      resources: [
+        {
+          kind: kind === 'topic' ? 2 : 4,
+          name,
+          operations: Object.entries(settings).map(([key, value]) => ({
+            name: key,
+            operation: value === null ? 'delete' : 'set',
+            value,
+          })),
+        },
+      ],
+    })
+  }
+}
+
+/** The id of a broker's log directory. */
+export function directory(brokerId: number, which = 0): Uuid {
+  return `${String.fromCharCode(65 + which)}${'A'.repeat(19)}${String.fromCharCode(65 + brokerId)}Q`
+}
+
+/** The image as plain data for comparisons. */
+export function plain(image: ClusterImage): unknown {
+  const sorted = <T>(entries: Iterable<readonly [string | number, T]>): readonly (readonly [string, T])[] =>
+    [...entries].map(([key, value]) => [String(key), value] as const).sort(([a], [b]) => (a < b ? -1 : 1))
+  const topics = [...image.topics.values()]
+  const settings = (kind: 'topic' | 'broker', names: readonly string[]): unknown =>
+    sorted(names.map((name) => [name, sorted(image.configs({ kind, name }))] as const))
+  return {
+    clusterId: image.clusterId,
+    features: sorted(image.features),
+    nextProducerId: image.nextProducerId,
+    acls: [...image.acls].map((acl) => JSON.stringify(acl)).sort(byText),
+    scramUsers: sorted(image.scramUsers),
+    quotas: sorted(image.quotas),
+    brokers: sorted(image.brokers),
+    topics: sorted(image.topics),
+    byName: topics.map(({ name }) => image.topicByName(name)?.id).sort(byText),
+    topicConfigs: settings(
+      'topic',
+      topics.map(({ name }) => name),
+    ),
+    brokerConfigs: settings('broker', ['', ...[...image.brokers.keys()].map(String)]),
+    replicas: sorted(
+      [...image.brokers.keys()].map(
+        (id) => [id, [...image.partitionsOf(id)].map((one) => `${one.topic}-${one.partition}`).sort(byText)] as const,
+      ),
+    ),
+  }
+}
+
+function byText(a: string | undefined, b: string | undefined): number {
+  return (a ?? '') < (b ?? '') ? -1 : 1
+}

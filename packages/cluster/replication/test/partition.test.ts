@@ -1,0 +1,454 @@
+import { BrokenInvariant } from '@millrace/base'
+import { describe, expect, it } from 'vitest'
+import { createPartition } from '../src/index.ts'
+import type {
+  FlushMode,
+  FromLeader,
+  PartitionInput,
+  PartitionMachine,
+  PartitionMessage,
+  PartitionOutput,
+  PartitionState,
+} from '../src/index.ts'
+import { ModelLog } from '../src/model/model-log.ts'
+import { SeededRandom } from '../../runtime/src/random.ts'
+
+const BROKERS = new Map([1, 2, 3].map((id) => [id, { epoch: 100 + id, eligible: true }]))
+const STATE: PartitionState = {
+  replicas: [1, 2, 3],
+  isr: [1, 2, 3],
+  elr: [],
+  leader: 1,
+  leaderEpoch: 4,
+  partitionEpoch: 9,
+  uncleanlyElected: false,
+  lineEpoch: 0,
+  lostEpochs: { from: 0, to: 0 },
+  minInsyncReplicas: 1,
+}
+
+interface Made {
+  readonly machine: PartitionMachine
+  readonly log: ModelLog
+}
+
+function make(brokerId: number, log = new ModelLog(), flushMode: FlushMode = 'fsync'): Made {
+  const machine = createPartition(
+    { brokerId, brokerEpoch: 100 + brokerId, topicId: 'AAAAAAAAAAAAAAAAAAAAAg', partition: 0 },
+    {
+      logStart: log.logStart,
+      endOffset: log.endOffset,
+      durableEnd: log.endOffset,
+      lastEpoch: -1,
+      highWatermark: log.logStart,
+      generation: log.generation,
+    },
+    log,
+    { flushMode, lagTimeMaxUs: 10_000_000, random: new SeededRandom(`${brokerId}`) },
+  )
+  machine.step({ kind: 'tick', nowUs: 0 })
+  return { machine, log }
+}
+
+function metadata(change: Partial<PartitionState> = {}): PartitionInput {
+  return { kind: 'metadata', state: { ...STATE, ...change }, brokers: BROKERS }
+}
+
+function leader(): PartitionMachine {
+  const { machine } = make(1)
+  machine.step(metadata())
+  return machine
+}
+
+function followOf(from: number, session: number): PartitionInput & { readonly kind: 'follow' } {
+  const empty = { endOffset: 0, lastEpoch: -1, logStart: 0 }
+  return { kind: 'follow', from, brokerEpoch: 100 + from, leaderEpoch: 4, session, ...empty }
+}
+
+function ackOf(from: number, session: number, durableEnd: number): PartitionInput {
+  return { kind: 'ack', from, session, durableEnd, logStart: 0 }
+}
+
+function only(messages: readonly PartitionMessage[]): PartitionMessage {
+  expect(messages).toHaveLength(1)
+  return messages[0] as PartitionMessage
+}
+
+/** A follower of broker 1, accepted; the session it chose. */
+function accepted(log = new ModelLog(), flushMode: FlushMode = 'fsync'): Made & { readonly session: number } {
+  const made = make(2, log, flushMode)
+  const { session } = only(made.machine.step(metadata()).send)
+  receive(made.machine, { kind: 'accepted', session, leaderEpoch: 4, highWatermark: 0, logStart: 0 })
+  return { ...made, session }
+}
+
+function receive(machine: PartitionMachine, message: FromLeader, from = 1) {
+  return machine.step({ kind: 'fromLeader', from, message })
+}
+
+function refusals(messages: readonly PartitionMessage[]): readonly string[] {
+  return messages.map((message) => (message.kind === 'refused' ? message.code : message.kind))
+}
+
+describe('a step', () => {
+  it('reuses its output object, but never changes messages that it returned', () => {
+    const machine = leader()
+    const first = machine.step(followOf(2, 7))
+    const { send } = first
+    const kept = structuredClone(send)
+    expect(machine.step({ kind: 'tick', nowUs: 1 })).toBe(first)
+    expect(send).toEqual(kept)
+    expect(first.send).toEqual([])
+  })
+
+  it('begins the epoch once, before anything is appended', () => {
+    const { machine } = make(1)
+    expect(machine.step(metadata()).beginEpoch).toBe(4)
+    expect(machine.step(metadata()).beginEpoch).toBeNull()
+    expect(machine.step(metadata({ leaderEpoch: 5, partitionEpoch: 10 })).beginEpoch).toBe(5)
+  })
+})
+
+describe('metadata', () => {
+  it('of an earlier leader epoch or partition epoch is ignored', () => {
+    const machine = leader()
+    machine.step(metadata({ leader: 2, leaderEpoch: 3, partitionEpoch: 12 }))
+    expect([machine.role, machine.leaderEpoch]).toEqual(['leader', 4])
+    machine.step(metadata({ partitionEpoch: 8, isr: [1] }))
+    expect(machine.isr).toEqual([1, 2, 3])
+  })
+
+  it('with the same leader in a later epoch fails waiting requests, except in the next epoch after a clean election', () => {
+    const again = (more: Partial<PartitionState>): number | null =>
+      leader().step(metadata({ partitionEpoch: 10, ...more })).failWaitersOfEpoch
+    expect(again({ leaderEpoch: 5 })).toBeNull()
+    expect(again({ leaderEpoch: 6 })).toBe(4)
+    expect(again({ leaderEpoch: 5, uncleanlyElected: true })).toBe(4)
+    expect(again({ leaderEpoch: 5, leader: 2 })).toBe(4)
+  })
+
+  it('without a leader, or without this replica, ends every role', () => {
+    const machine = leader()
+    expect(machine.step(metadata({ leader: -1, leaderEpoch: 5, partitionEpoch: 10 })).failWaitersOfEpoch).toBe(4)
+    expect([machine.role, machine.latestKnown, machine.enoughReplicas, machine.epochStart]).toEqual([
+      'none',
+      false,
+      false,
+      -1,
+    ])
+    const removed = make(2).machine
+    removed.step(metadata())
+    const output = removed.step(metadata({ replicas: [1, 3], isr: [1, 3], partitionEpoch: 10 }))
+    expect([removed.role, only(output.send).kind]).toEqual(['none', 'unfollow'])
+  })
+
+  it('that elects this broker in an epoch that its log already has breaks an invariant', () => {
+    const log = new ModelLog()
+    log.append([{ epoch: 4, value: 'mine' }])
+    const { machine } = make(1, log)
+    expect(() => machine.step(metadata())).toThrow(BrokenInvariant)
+  })
+})
+
+describe('a leader', () => {
+  it('refuses a follow with a wrong leader epoch, broker epoch or broker', () => {
+    const machine = leader()
+    const asked: Partial<PartitionInput & { kind: 'follow' }>[] = [
+      { leaderEpoch: 3 },
+      { leaderEpoch: 5 },
+      { brokerEpoch: 103 },
+      { brokerEpoch: 101 },
+      { from: 7, brokerEpoch: 107 },
+      { endOffset: 3, lastEpoch: 5 },
+      {},
+    ]
+    const codes = asked.map((change) => refusals(machine.step({ ...followOf(2, 7), ...change }).send)[0])
+    expect(codes).toEqual(['fenced', 'retry', 'retry', 'fenced', 'retry', 'outOfRange', 'accepted'])
+  })
+
+  it('keeps the session of a follower when a late follow from before its restart arrives', () => {
+    const machine = leader()
+    machine.step(followOf(2, 7))
+    machine.step({ ...followOf(2, 8), brokerEpoch: 50 })
+    expect(machine.followers.map((follower) => follower.session)).toEqual([7])
+  })
+
+  it('ignores acks of another session, above the end of its log, or before a follow', () => {
+    const machine = leader()
+    machine.step({ kind: 'appended', endOffset: 5, generation: 0 })
+    machine.step({ kind: 'durable', endOffset: 5, generation: 0 })
+    expect(refusals(machine.step(ackOf(2, 7, 5)).send)).toEqual(['retry'])
+    machine.step(followOf(2, 7))
+    machine.step(followOf(3, 8))
+    machine.step(ackOf(3, 8, 5))
+    machine.step(ackOf(2, 7, 6))
+    expect(machine.highWatermark).toBe(0)
+    expect(refusals(machine.step(ackOf(2, 6, 5)).send)).toEqual(['retry'])
+    expect(machine.highWatermark).toBe(0)
+    machine.step(ackOf(2, 7, 5))
+    expect(machine.highWatermark).toBe(5)
+  })
+
+  it('keeps the acks of a follower when its stream breaks, but not when it begins a new session', () => {
+    const machine = leader()
+    machine.step({ kind: 'appended', endOffset: 5, generation: 0 })
+    machine.step({ kind: 'durable', endOffset: 5, generation: 0 })
+    machine.step(followOf(2, 7))
+    machine.step(followOf(3, 8))
+    machine.step(ackOf(2, 7, 4))
+    expect(refusals(machine.step({ kind: 'peerClosed', peer: 2 }).send)).toEqual(['retry'])
+    machine.step(ackOf(3, 8, 5))
+    expect(machine.highWatermark).toBe(4)
+    machine.step({ ...followOf(2, 9), endOffset: 4, lastEpoch: -1 })
+    expect(machine.followers.find((follower) => follower.brokerId === 2)?.durableEnd).toBe(-1)
+  })
+
+  it('sends the high watermark once, and not at all after an append that carried it', () => {
+    const machine = leader()
+    machine.step(followOf(2, 7))
+    machine.step(followOf(3, 8))
+    machine.step({ kind: 'appended', endOffset: 5, generation: 0 })
+    machine.step({ kind: 'durable', endOffset: 5, generation: 0 })
+    machine.step(ackOf(2, 7, 5))
+    machine.step(ackOf(3, 8, 5))
+    machine.carried(7)
+    const sent = machine.step({ kind: 'tick', nowUs: 100 }).send
+    expect(sent).toEqual([{ kind: 'progress', to: 3, session: 8, highWatermark: 5, logStart: 0 }])
+    expect(machine.step({ kind: 'tick', nowUs: 200 }).send).toEqual([])
+  })
+
+  it('without followers commits when its own disk has the records', () => {
+    const { machine } = make(1)
+    machine.step(metadata({ replicas: [1], isr: [1] }))
+    machine.step({ kind: 'appended', endOffset: 3, generation: 0 })
+    expect(machine.highWatermark).toBe(0)
+    expect(machine.step({ kind: 'durable', endOffset: 3, generation: 0 }).highWatermark).toBe(3)
+  })
+
+  it('commits nothing while the ELR has members', () => {
+    const { machine } = make(1)
+    machine.step(metadata({ isr: [1], elr: [2], minInsyncReplicas: 1 }))
+    machine.step({ kind: 'appended', endOffset: 3, generation: 0 })
+    machine.step({ kind: 'durable', endOffset: 3, generation: 0 })
+    expect(machine.highWatermark).toBe(0)
+    machine.step(metadata({ isr: [1], elr: [], partitionEpoch: 10 }))
+    expect(machine.highWatermark).toBe(3)
+  })
+
+  it('does not propose a follower that is not eligible or is behind the start of the leader epoch', () => {
+    const log = new ModelLog()
+    log.append([{ epoch: 1, value: 'a' }])
+    const { machine } = make(1, log)
+    const out = new Map([...BROKERS, [3, { epoch: 103, eligible: false }]])
+    machine.step({ kind: 'metadata', state: { ...STATE, isr: [1] }, brokers: out })
+    machine.step(followOf(2, 7))
+    machine.step(followOf(3, 8))
+    expect(machine.step(ackOf(2, 7, 0)).alter).toBeNull()
+    expect(machine.step(ackOf(3, 8, 1)).alter).toBeNull()
+    expect(machine.step(ackOf(2, 7, 1)).alter?.isr).toEqual([
+      { brokerId: 1, brokerEpoch: 101 },
+      { brokerId: 2, brokerEpoch: 102 },
+    ])
+  })
+})
+
+describe('a follower', () => {
+  it('acknowledges what it has on disk, once', () => {
+    const { machine, session } = accepted()
+    receive(machine, {
+      kind: 'append',
+      session,
+      baseOffset: 0,
+      endOffset: 2,
+      lastEpoch: 4,
+      highWatermark: 0,
+      logStart: 0,
+    })
+    const output = machine.step({ kind: 'durable', endOffset: 2, generation: 0 })
+    expect(only(output.send)).toEqual({ kind: 'ack', to: 1, session, durableEnd: 2, logStart: 0 })
+    expect(machine.step({ kind: 'durable', endOffset: 2, generation: 0 }).send).toEqual([])
+    expect(machine.step({ kind: 'tick', nowUs: 100 }).send).toEqual([])
+  })
+
+  it('acknowledges what it has in its log in page-cache mode', () => {
+    const { machine, session } = accepted(new ModelLog(), 'pagecache')
+    const header = { kind: 'append', session, baseOffset: 0, endOffset: 2, lastEpoch: 4 } as const
+    expect(only(receive(machine, { ...header, highWatermark: 0, logStart: 0 }).send)).toMatchObject({ durableEnd: 2 })
+  })
+
+  it('writes only batches of its session that continue its log and have no later leader epoch', () => {
+    const log = new ModelLog()
+    log.append([{ epoch: 3, value: 'a' }])
+    const { machine, session } = accepted(log)
+    const good = { session, baseOffset: 1, lastEpoch: 4 }
+    const bad = [
+      { ...good, baseOffset: 2 },
+      { ...good, baseOffset: 0 },
+      { ...good, lastEpoch: 5 },
+      { ...good, lastEpoch: 2 },
+      { ...good, session: session + 1 },
+    ]
+    expect(machine.mayWrite(1, good)).toBe(true)
+    expect(machine.mayWrite(3, good)).toBe(false)
+    expect(bad.map((append) => machine.mayWrite(1, append))).toEqual([false, false, false, false, false])
+  })
+
+  it('sends a new follow at once after a gap, and after a delay when the same gap comes again', () => {
+    const { machine, session } = accepted()
+    const gap = { kind: 'append', baseOffset: 5, endOffset: 0, lastEpoch: 4, highWatermark: 0, logStart: 0 } as const
+    const again = only(receive(machine, { ...gap, session }).send)
+    expect(again.kind).toBe('follow')
+    receive(machine, { kind: 'accepted', session: again.session, leaderEpoch: 4, highWatermark: 0, logStart: 0 })
+    expect(receive(machine, { ...gap, session: again.session }).send).toEqual([])
+    expect(only(machine.step({ kind: 'tick', nowUs: 100_000 }).send).kind).toBe('follow')
+  })
+
+  it('ignores messages of another session or another broker', () => {
+    const { machine, session } = accepted()
+    receive(machine, { kind: 'progress', session: session + 1, highWatermark: 9, logStart: 9 })
+    receive(machine, { kind: 'refused', session: session + 1, code: 'outOfRange' })
+    receive(machine, { kind: 'diverging', session, epoch: -1, endOffset: 0 }, 3)
+    expect([machine.role, machine.highWatermark, machine.logStart]).toEqual(['follower', 0, 0])
+  })
+
+  it('takes over the high watermark only up to the end of its log', () => {
+    const { machine, session } = accepted()
+    const header = { kind: 'append', session, baseOffset: 0, endOffset: 2, lastEpoch: 4 } as const
+    expect(receive(machine, { ...header, highWatermark: 7, logStart: 1 })).toMatchObject({
+      highWatermark: 2,
+      logStart: 1,
+    })
+    expect(machine.durableHighWatermark).toBe(0)
+    machine.step({ kind: 'durable', endOffset: 2, generation: 0 })
+    expect(machine.durableHighWatermark).toBe(2)
+  })
+
+  it('sends a new follow when the leader deleted the next records', () => {
+    const { machine, session } = accepted()
+    const output = receive(machine, { kind: 'progress', session, highWatermark: 9, logStart: 9 })
+    expect(only(output.send).kind).toBe('follow')
+    expect(output.logStart).toBe(0)
+  })
+
+  it('repeats a follow that is not answered or was refused, after a delay', () => {
+    const { machine } = make(2)
+    const { session } = only(machine.step(metadata()).send)
+    expect(machine.step({ kind: 'tick', nowUs: 1_000_000 }).send).toEqual([])
+    const again = only(machine.step({ kind: 'tick', nowUs: 2_000_000 }).send)
+    expect(again.session).not.toBe(session)
+    receive(machine, { kind: 'refused', session: again.session, code: 'retry' })
+    expect(machine.step({ kind: 'tick', nowUs: 2_010_000 }).send).toEqual([])
+    expect(only(machine.step({ kind: 'tick', nowUs: 2_020_000 }).send).kind).toBe('follow')
+  })
+
+  it('repeats its ack every 5 s, so that a leader that lost the session can refuse it', () => {
+    const { machine, session } = accepted()
+    expect(machine.step({ kind: 'tick', nowUs: 4_900_000 }).send).toEqual([])
+    expect(only(machine.step({ kind: 'tick', nowUs: 5_000_000 }).send)).toMatchObject({ kind: 'ack', session })
+    receive(machine, { kind: 'refused', session, code: 'retry' })
+    expect(only(machine.step({ kind: 'tick', nowUs: 5_100_000 }).send).kind).toBe('follow')
+  })
+
+  it('truncates before any other input, then sends a follow with the new end', () => {
+    const log = new ModelLog()
+    log.append(['a', 'b', 'c'].map((value) => ({ epoch: 2, value })))
+    const { machine } = make(2, log)
+    const { session } = only(machine.step(metadata()).send)
+    expect(receive(machine, { kind: 'diverging', session, epoch: 2, endOffset: 1 }).truncateTo).toBe(1)
+    expect(() => machine.step({ kind: 'tick', nowUs: 1 })).toThrow(BrokenInvariant)
+    log.truncate(1)
+    const output = machine.step({ kind: 'truncated', endOffset: 1, generation: 1 })
+    expect(only(output.send)).toMatchObject({ kind: 'follow', endOffset: 1, lastEpoch: 2 })
+    expect(machine.step({ kind: 'durable', endOffset: 3, generation: 0 }).send).toEqual([])
+    expect(() => machine.step({ kind: 'truncated', endOffset: 0, generation: 2 })).toThrow(BrokenInvariant)
+  })
+
+  describe('whose leader diverges below the high watermark', () => {
+    /** Two acknowledged records of epoch 2. The leader of epoch 4 does not have the second one. */
+    const diverge = (state: Partial<PartitionState>): PartitionOutput => {
+      const log = new ModelLog()
+      log.append(['a', 'b'].map((value) => ({ epoch: 2, value })))
+      const { machine } = make(2, log)
+      const before = only(machine.step(metadata({ leader: 3, leaderEpoch: 3, partitionEpoch: 8 })).send)
+      const known = { session: before.session, highWatermark: 2, logStart: 0 }
+      receive(machine, { kind: 'accepted', leaderEpoch: 3, ...known }, 3)
+      const { session } = only(machine.step(metadata({ isr: [1], ...state })).send)
+      return receive(machine, { kind: 'diverging', session, epoch: 2, endOffset: 1 })
+    }
+    const missing = { leaderEpoch: 4, from: 1, to: 2, writtenEpoch: 2 }
+
+    it('keeps its log if a leader was elected from outside the ISR after they were written', () => {
+      expect(diverge({ lineEpoch: 3 })).toMatchObject({ missingAtLeader: missing, quarantine: null, truncateTo: null })
+    })
+
+    it('keeps its log if it is in the ISR or the ELR', () => {
+      expect(diverge({ isr: [1, 2] }).missingAtLeader).toEqual(missing)
+      expect(diverge({ elr: [2] }).missingAtLeader).toEqual(missing)
+    })
+
+    it('quarantines its log if the leader was in sync with the leader that wrote them', () => {
+      const output = diverge({ lineEpoch: 2 })
+      expect(output).toMatchObject({ missingAtLeader: null, truncateTo: null })
+      expect(output.quarantine).toBe(
+        "leader 1 does not have the acknowledged records at offsets 1 to 1; this replica's copy is outdated or damaged",
+      )
+    })
+
+    it('truncates records that an unclean election gave up, and quarantines records that an outdated leader had acknowledged', () => {
+      const lostEpochs = { from: 0, to: 4 }
+      expect(diverge({ lineEpoch: 4, lostEpochs, uncleanlyElected: true }).truncateTo).toBe(1)
+      expect(diverge({ lineEpoch: 4, lostEpochs }).quarantine).toMatch(/whose loss an unclean election accepted/)
+    })
+
+    it('keeps records that were acknowledged after an unclean election', () => {
+      const state = { lineEpoch: 4, lostEpochs: { from: 0, to: 2 }, uncleanlyElected: true }
+      expect(diverge(state)).toMatchObject({ missingAtLeader: missing, truncateTo: null })
+    })
+  })
+
+  it('removes an epoch without records from its history before it sends a follow', () => {
+    const log = new ModelLog()
+    log.append([{ epoch: 1, value: 'a' }])
+    log.beginEpoch(2)
+    const { machine } = make(2, log)
+    const output = machine.step(metadata())
+    expect([output.truncateTo, output.send]).toEqual([1, []])
+    log.truncate(1)
+    expect(log.epochEnd(9)).toEqual({ epoch: 1, endOffset: 1 })
+    expect(only(machine.step({ kind: 'truncated', endOffset: 1, generation: 1 }).send).kind).toBe('follow')
+  })
+
+  it('with records of a later epoch than the leader’s is quarantined, and stays so after new metadata', () => {
+    const { machine } = make(2)
+    const { session } = only(machine.step(metadata()).send)
+    const output = receive(machine, { kind: 'refused', session, code: 'outOfRange' })
+    expect(output.quarantine).toMatch(/but leader 1 is in epoch 4/)
+    machine.step(metadata({ leader: 2, leaderEpoch: 5, partitionEpoch: 10 }))
+    expect(machine.role).toBe('none')
+    expect(refusals(machine.step({ ...followOf(3, 7), leaderEpoch: 5 }).send)).toEqual(['notLeader'])
+  })
+
+  it('stops following when its disk takes no records, and follows again when it does', () => {
+    const { machine } = accepted()
+    expect(only(machine.step({ kind: 'unfit', unfit: true }).send).kind).toBe('unfollow')
+    expect(machine.step({ kind: 'peerOpened', peer: 1 }).send).toEqual([])
+    expect(machine.step({ kind: 'tick', nowUs: 9_000_000 }).send).toEqual([])
+    expect(only(machine.step({ kind: 'unfit', unfit: false }).send).kind).toBe('follow')
+  })
+
+  it('refuses the follow of another broker', () => {
+    const { machine } = accepted()
+    const codes = [3, 4, 5].map((leaderEpoch) => refusals(machine.step({ ...followOf(3, 7), leaderEpoch }).send)[0])
+    expect(codes).toEqual(['fenced', 'notLeader', 'retry'])
+  })
+})
+
+describe('the log', () => {
+  it('must not shrink without a truncation, or be durable above its end', () => {
+    const machine = leader()
+    machine.step({ kind: 'appended', endOffset: 5, generation: 0 })
+    expect(() => machine.step({ kind: 'appended', endOffset: 4, generation: 0 })).toThrow(BrokenInvariant)
+    expect(() => machine.step({ kind: 'durable', endOffset: 6, generation: 0 })).toThrow(BrokenInvariant)
+    expect(() => machine.step({ kind: 'appended', endOffset: 6, generation: 1 })).toThrow(BrokenInvariant)
+  })
+})

@@ -1,0 +1,90 @@
+import { existsSync } from 'node:fs'
+import { fileURLToPath } from 'node:url'
+import { loadPackageDefinition } from '@grpc/grpc-js'
+import type { ChannelOptions, MethodDefinition, ServiceClientConstructor, ServiceDefinition } from '@grpc/grpc-js'
+import { loadSync } from '@grpc/proto-loader'
+import { assert } from '@millrace/base'
+import type { Lane } from '@millrace/base'
+
+/** The largest frame, in both directions. */
+export const MAX_FRAME_BYTES = 16 * 1024 * 1024
+/**
+ * HTTP/2's flow control window for data from the accepting to the opening node. The other direction keeps the default of 64 KB. Both values matter, because
+ * Node's HTTP/2 does not read from a connection while a write to it is blocked:
+ *
+ * - If both sides could send more than the kernel's buffers hold, they could wait for each other forever. So one direction must always fit.
+ * - While a write of the accepting node is blocked it does not read acks. A window that fits into the kernel's buffers keeps acks fast (measured under full
+ *   load: 0.5 ms at 512 KB, 10 ms at 8 MB), and costs no throughput with round trips of up to 1 ms.
+ *
+ * Large amounts of data must therefore flow from the accepting to the opening node: followers open streams to their leader, and a learner to the node that
+ * has the snapshot.
+ */
+const OPENER_WINDOW_BYTES = 512 * 1024
+
+/** Options of both ends of a stream between nodes. */
+const COMMON_OPTIONS: ChannelOptions = {
+  'grpc.max_send_message_length': MAX_FRAME_BYTES,
+  'grpc.max_receive_message_length': MAX_FRAME_BYTES,
+  // A host that disappeared is detected after the sum of these two times.
+  'grpc.keepalive_time_ms': 5000,
+  'grpc.keepalive_timeout_ms': 3000,
+  'grpc.enable_channelz': 0,
+}
+
+/** Options of a channel: it connects once, without retries and proxy, and does not delay frames. */
+export const CHANNEL_OPTIONS: ChannelOptions = {
+  ...COMMON_OPTIONS,
+  'grpc-node.flow_control_window': OPENER_WINDOW_BYTES,
+  'grpc.use_local_subchannel_pool': 1,
+  'grpc.initial_reconnect_backoff_ms': 50,
+  'grpc.max_reconnect_backoff_ms': 1000,
+  'grpc.enable_retries': 0,
+  // A frame in the retry buffer would count as written at once, which would defeat the back-pressure.
+  'grpc.per_rpc_retry_buffer_size': 0,
+  'grpc.service_config_disable_resolution': 1,
+  'grpc.enable_http_proxy': 0,
+}
+
+/** Options of a server. */
+export const SERVER_OPTIONS: ChannelOptions & { readonly 'grpc.max_connection_idle_ms': number } = {
+  ...COMMON_OPTIONS,
+  'grpc.max_concurrent_streams': 16,
+  'grpc.max_connection_idle_ms': 10_000,
+}
+
+const METHODS: Readonly<Record<Lane, string>> = { control: 'Control', replication: 'Replication', bulk: 'Bulk' }
+
+export type FrameMethod = MethodDefinition<Uint8Array, Uint8Array>
+
+/** The methods of the service in proto/millrace/peer.proto, by lane, with frames as plain bytes. */
+export function peerService(): Record<Lane, FrameMethod> & ServiceDefinition {
+  const loaded = loadPackageDefinition(loadSync(peerProtoPath()))
+  const { service } = (loaded['millrace'] as Record<string, ServiceClientConstructor>)[
+    'Peer'
+  ] as ServiceClientConstructor
+  const method = (lane: Lane): FrameMethod => ({
+    ...(service[METHODS[lane]] as FrameMethod),
+    requestSerialize: asBuffer,
+    requestDeserialize: asIs,
+    responseSerialize: asBuffer,
+    responseDeserialize: asIs,
+  })
+  return { control: method('control'), replication: method('replication'), bulk: method('bulk') }
+}
+
+/** The path of peer.proto: inside the built package, or in the repository. */
+export function peerProtoPath(): string {
+  const places = ['../../proto/millrace/peer.proto', '../../../../../proto/millrace/peer.proto']
+  const paths = places.map((place) => fileURLToPath(new URL(place, import.meta.url)))
+  const path = paths.find(existsSync)
+  assert(path !== undefined, `peer.proto was not found at ${paths.join(' or ')}`)
+  return path
+}
+
+function asBuffer(frame: Uint8Array): Buffer {
+  return Buffer.isBuffer(frame) ? frame : Buffer.from(frame.buffer, frame.byteOffset, frame.byteLength)
+}
+
+function asIs(bytes: Buffer): Uint8Array {
+  return bytes
+}

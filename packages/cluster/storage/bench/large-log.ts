@@ -1,0 +1,89 @@
+// Uses a log with many segments, offsets above 2^32 and many leader epochs, and prints how long each operation blocks the event loop.
+// node packages/cluster/storage/bench/large-log.ts [SEGMENTS] [retain|truncate|compact|delete]
+import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { encodeBatch } from '@millrace/records'
+import { encodeEpochs } from '../src/directory/checkpoint-text.ts'
+import { DEFAULT_LOG_CONFIG, type LogConfig, type OpenedLogs, type PartitionLog } from '../src/index.ts'
+import { ask, benchDirectory, createLogs, openDirectory, SILENT, watchTurns } from './world.ts'
+
+const count = Number(process.argv[2] ?? 50_000)
+const FIRST = 2 ** 33
+const EPOCHS = 20_000
+const end = FIRST + count
+const bench = await benchDirectory('disk')
+const { world, path } = bench
+const folder = `${path}/bench-0`
+const nameOf = (offset: number): string => `${folder}/${String(offset).padStart(20, '0')}`
+const batchOf = (at: number): Uint8Array =>
+  encodeBatch([{ timestamp: 1 + at, key: Uint8Array.of(at % 256), value: Uint8Array.of(1) }], {
+    baseOffset: FIRST + at,
+    leaderEpoch: Math.min(at, EPOCHS - 1),
+  })
+
+await createLogs(bench, 1, () => SILENT)
+await ask<void>((done) => bench.directory.close(done))
+for (const kind of ['log', 'index', 'timeindex']) rmSync(`${nameOf(0)}.${kind}`)
+for (let at = 0; at < count; at++) {
+  const timeEntry = Buffer.alloc(12)
+  timeEntry.writeBigInt64BE(BigInt(1 + at))
+  const files = { log: batchOf(at), index: '', timeindex: timeEntry, snapshot: '' }
+  for (const [kind, content] of Object.entries(files)) writeFileSync(`${nameOf(FIRST + at)}.${kind}`, content)
+}
+const epochs = Array.from({ length: Math.min(count, EPOCHS) }, (_, epoch) => ({ epoch, startOffset: FIRST + epoch }))
+writeFileSync(`${folder}/leader-epoch-checkpoint`, encodeEpochs(epochs))
+for (const [name, offset] of Object.entries({ 'recovery-point': end, replication: end, 'log-start': FIRST }))
+  writeFileSync(`${path}/${name}-offset-checkpoint`, `0\n1\nbench 0 ${offset}\n`)
+rmSync(`${path}/log-size-checkpoint`)
+
+const config: LogConfig = { ...DEFAULT_LOG_CONFIG, fileDeleteDelayMs: 0 }
+const nothing = (): void => undefined
+const observer = {
+  load: () => true,
+  replay: nothing,
+  appended: nothing,
+  truncated: () => true,
+  snapshot: () => new Uint8Array(0),
+}
+const directory = openDirectory(world, path, { observe: () => observer, stallTimeoutMs: 9000 })
+let log: PartitionLog
+
+async function until(isOver: () => boolean): Promise<void> {
+  while (!isOver()) await sleep(50)
+}
+
+const ENDINGS: Readonly<Record<string, () => Promise<void>>> = {
+  retain: () => {
+    const again = (): void => void log.applyRetention(end, Date.now() + 2 * config.retentionMs, { again })
+    again()
+    return until(() => log.inspection.segments.length === 1)
+  },
+  truncate: () => {
+    log.truncate(FIRST + 1)
+    return until(() => !log.truncating && !existsSync(`${nameOf(end)}.snapshot`))
+  },
+  compact: async () => {
+    log.configure({ ...config, cleanupPolicy: ['compact'], minCompactionLagMs: 1 })
+    directory.compact({ bytesPerSecond: Infinity, keyMapBytes: 128 * 2 ** 20 })
+    await until(() => directory.compaction.passes > 0)
+  },
+  delete: () => {
+    directory.delete(log)
+    return until(() => !readdirSync(path).some((name) => name.startsWith('bench-')))
+  },
+}
+
+await watchTurns('open', async () => {
+  log = (await ask<OpenedLogs>((done) => directory.open(done))).logs[0] as PartitionLog
+  log.configure(config)
+})
+await watchTurns('roll', () => {
+  log.configure({ ...config, segmentBytes: 100 })
+  log.append([batchOf(count)], Date.now())
+})
+await watchTurns('fetch', () => ask((done) => log.read(FIRST + (count >> 1), 1 << 20, end, done)))
+await watchTurns('search by time', () => ask((done) => log.offsetForTimestamp(count >> 2, done)))
+const ending = process.argv[3] ?? 'retain'
+await watchTurns(ending, () => ENDINGS[ending]?.())
+await watchTurns('close', () => ask<void>((done) => directory.close(done)))
+bench.remove()

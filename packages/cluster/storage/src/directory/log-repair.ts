@@ -1,0 +1,317 @@
+import { type DirEntry, type Disk, type Done, IoError, parentOf, readSmallFile, replaceSmallFile } from '@millrace/base'
+import { BATCH_HEADER_BYTES, encodeGap, leaderEpoch } from '@millrace/records'
+import {
+  CLEAN_SHUTDOWN,
+  folderName,
+  HIGH_WATERMARKS,
+  LEADER_EPOCHS,
+  LOG_STARTS,
+  QUARANTINED,
+  RECOVERY_POINTS,
+  rescuedFileName,
+  segmentFileName,
+} from '../disk/file-names.ts'
+import { eachLimited, inOrder, type Step } from '../disk/flow.ts'
+import { type FolderListing, readListing, type RescuedFile } from '../segment/folder-listing.ts'
+import { REPAIRED } from '../log/quarantine.ts'
+import { parseEpochs, parseOffsets } from './checkpoint-text.ts'
+import { readPartitionOf } from './folder-survey.ts'
+import { readBeginning } from './log-recovery.ts'
+import { type LostOffsets, RepairNotes } from './repair-notes.ts'
+import { type RepairedFile, RepairWriter } from './repair-writer.ts'
+import { findRuns, MAX_OFFSETS, type Run, type SalvageRequest } from './segment-salvage.ts'
+
+export interface RepairRequest {
+  readonly disk: Disk
+  /** The folder of the partition, without a slash at its end. */
+  readonly folder: string
+  /** Finds out what is lost, and changes nothing. */
+  readonly dryRun: boolean
+  /** Called before each segment is read, with the bytes of those before it and of all. */
+  readonly reads?: (bytes: number, total: number) => void
+}
+
+/**
+ * `open`: the directory was not closed cleanly, so its journal may have records that the log lacks. `whole`: every record can be read, and
+ * nothing was changed.
+ */
+export type RepairOutcome =
+  | { readonly kind: 'open' }
+  | { readonly kind: 'whole' }
+  | {
+      readonly kind: 'repaired'
+      readonly logStart: number
+      readonly endOffset: number
+      readonly lost: readonly LostOffsets[]
+      /** The copies of the damaged files. */
+      readonly copies: readonly string[]
+    }
+
+/**
+ * Repairs a damaged log, while no process has its directory open. Everything that can be read is kept, also what a start has rescued from the journal, and a gap replaces what is lost, so
+ * that all other records keep their offsets. The log is marked as repaired then (`PartitionLog.repaired`). After a crash in the middle it
+ * is quarantined, and can be repaired again. Fails if the disk cannot read or write a file.
+ */
+export function repairLog(request: RepairRequest, done: Done<RepairOutcome>): void {
+  const { disk, folder } = request
+  disk.list(parentOf(folder), (error, directory) => {
+    if (error !== null) return done(error, { kind: 'open' })
+    if (directory.every(({ name }) => name !== CLEAN_SHUTDOWN)) return done(null, { kind: 'open' })
+    disk.list(folder, (failed, entries) => {
+      if (failed !== null) return done(failed, { kind: 'open' })
+      readPartitionOf(disk, folder, (unread, named) => {
+        if (unread !== null) return done(unread, { kind: 'open' })
+        const name = named === null ? '' : folderName(named.topic, named.partition)
+        new Repair({ ...request, name, entries }, readListing(folder, entries)).run(done)
+      })
+    })
+  })
+}
+
+/** `name` is what the checkpoints call the log, and `entries` is what its folder had before the repair. */
+type NamedRequest = RepairRequest & { readonly name: string; readonly entries: readonly DirEntry[] }
+
+interface SegmentFile {
+  readonly baseOffset: number
+  readonly size: number
+}
+
+type Parts = (Run | Uint8Array)[]
+
+class Repair {
+  private readonly request: NamedRequest
+  private readonly listing: FolderListing
+  /** The segments of the repaired log. Rescued records begin the last one. */
+  private segments: readonly SegmentFile[]
+  /** In the order in which they are written. */
+  private readonly files: RepairedFile[] = []
+  private readonly notes = new RepairNotes()
+  private logStart = 0
+  /** The log had records up to here. */
+  private knownEnd: number
+  /** The end of what was read until now, and the leader epoch there. */
+  private next = 0
+  private epoch = -1
+  /** The last leader epoch of the log, as far as the checkpoint knows; Infinity without one. */
+  private knownEpoch = Number.POSITIVE_INFINITY
+
+  constructor(request: NamedRequest, listing: FolderListing) {
+    this.request = request
+    this.listing = listing
+    const { segments, rescued } = listing
+    this.segments =
+      rescued === null ? segments : [...segments.filter(({ baseOffset }) => baseOffset < rescued.baseOffset), rescued]
+    this.knownEnd = rescued?.baseOffset ?? 0
+  }
+
+  run(done: Done<RepairOutcome>): void {
+    const steps: readonly Step[] = [
+      (ended) => this.readCheckpoints(ended),
+      (ended) => ended(this.begin()),
+      (ended) => eachLimited([...this.segments.keys()], 1, (at, next) => this.read(at, next), ended),
+    ]
+    inOrder(steps, (error) => {
+      if (error !== null || (this.files.length === 0 && !this.listing.quarantined))
+        return done(error, { kind: 'whole' })
+      const { logStart, next: endOffset, notes } = this
+      const end: Done<void> = (failed) => {
+        const copies = notes.copies.map((name) => `${this.request.folder}/${name}`)
+        done(failed, { kind: 'repaired', logStart, endOffset, lost: notes.lost, copies })
+      }
+      if (this.request.dryRun) end(null)
+      else this.replaceFiles(end)
+    })
+  }
+
+  private replaceFiles(done: Done<void>): void {
+    const { disk, folder, entries } = this.request
+    const { rescued } = this.listing
+    const writer = new RepairWriter(disk, folder, entries)
+    for (const { baseOffset, size } of this.files)
+      if (size !== null) this.notes.copies.push(writer.copyName(baseOffset))
+    const mark = (reason: string): Step => replaceSmallFile(disk, folder, QUARANTINED, new TextEncoder().encode(reason))
+    const remove = (name: string): Step => {
+      return (ended) =>
+        disk.remove(`${folder}/${name}`, (error) =>
+          error === null || error.code === 'ENOENT' ? disk.syncDir(folder, ended) : ended(error),
+        )
+    }
+    const steps: readonly Step[] = [
+      mark(this.notes.text),
+      (ended) => eachLimited(this.files, 1, (file, next) => writer.write(file, next), ended),
+      // The checkpoint lacks the epochs of the rescued batches, and another repair would trust it. The next start writes it again.
+      ...(rescued === null ? [] : [remove(LEADER_EPOCHS), remove(rescuedFileName(rescued))]),
+      mark(REPAIRED),
+    ]
+    inOrder(steps, done)
+  }
+
+  private readCheckpoints(done: Done<void>): void {
+    const { disk, folder, name, entries } = this.request
+    const directory = parentOf(folder)
+    const reading = (path: string, take: (bytes: Uint8Array | null) => void): Step => {
+      return (ended) =>
+        readSmallFile(disk, path, (error, bytes) => {
+          if (error === null) take(bytes)
+          ended(error)
+        })
+    }
+    const offsets = (bytes: Uint8Array | null): Map<string, number> | null =>
+      bytes === null ? null : parseOffsets(bytes)
+    inOrder(
+      [
+        reading(`${directory}/${LOG_STARTS}`, (bytes) => {
+          const starts = offsets(bytes)
+          this.logStart = starts === null ? (this.segments[0]?.baseOffset ?? 0) : (starts.get(name) ?? 0)
+        }),
+        ...[HIGH_WATERMARKS, RECOVERY_POINTS].map((checkpoint) =>
+          reading(`${directory}/${checkpoint}`, (bytes) => {
+            this.knownEnd = Math.max(this.knownEnd, offsets(bytes)?.get(name) ?? 0)
+          }),
+        ),
+        reading(`${folder}/${QUARANTINED}`, (bytes) => {
+          const text = new TextDecoder().decode(bytes ?? new Uint8Array(0))
+          this.notes.resume(text, (copy) => entries.some((entry) => entry.name === copy))
+        }),
+        reading(`${folder}/${LEADER_EPOCHS}`, (bytes) => {
+          this.knownEpoch = (bytes === null ? null : parseEpochs(bytes))?.at(-1)?.epoch ?? Number.POSITIVE_INFINITY
+        }),
+      ],
+      done,
+    )
+  }
+
+  /** Decides where the log begins, and adds a file if the first one is missing. */
+  private begin(): IoError | null {
+    const { logStart, knownEnd } = this
+    // Segments that end at or below the log start were being deleted.
+    this.segments = this.segments.filter(
+      (_, at) => (this.segments[at + 1]?.baseOffset ?? Number.POSITIVE_INFINITY) > logStart,
+    )
+    const first = this.segments[0]?.baseOffset ?? null
+    // A log that begins above its former end was restarted there, and has lost nothing.
+    const isComplete = first !== null && (first <= logStart || first > knownEnd)
+    const baseOffset = isComplete ? first : logStart
+    this.next = baseOffset
+    this.logStart = Math.max(logStart, baseOffset)
+    const parts = this.gapUntil(first ?? knownEnd)
+    if (parts.length > 0) this.files.push({ baseOffset, size: null, parts })
+    return this.checkLength(baseOffset)
+  }
+
+  private read(at: number, done: Done<void>): void {
+    const { reads } = this.request
+    const segment = this.segments[at] as SegmentFile
+    reads?.(bytesIn(this.segments.slice(0, at)), bytesIn(this.segments))
+    if (segment === this.listing.rescued) return this.readRescued(this.listing.rescued, done)
+    this.findLastEpoch(at, (error, knownEpoch) =>
+      error === null ? this.readSegment(at, knownEpoch, done) : done(error),
+    )
+  }
+
+  /**
+   * The latest leader epoch that a segment can have. Large appends before the rescued records may be newer than the checkpoint, so the first batch
+   * of the next file counts, too.
+   */
+  private findLastEpoch(at: number, done: Done<number>): void {
+    const { disk, folder } = this.request
+    const { rescued } = this.listing
+    if (rescued === null) return done(null, this.knownEpoch)
+    const next = this.segments[at + 1] as SegmentFile
+    const name = next === rescued ? rescuedFileName(rescued) : segmentFileName(next.baseOffset, 'log')
+    readBeginning(disk, `${folder}/${name}`, (error, header) => {
+      const following = header.length < BATCH_HEADER_BYTES ? Number.POSITIVE_INFINITY : leaderEpoch(header, 0)
+      done(error, Math.max(this.knownEpoch, following))
+    })
+  }
+
+  private readSegment(at: number, knownEpoch: number, done: Done<void>): void {
+    const { folder } = this.request
+    const { baseOffset, size } = this.segments[at] as SegmentFile
+    const below = this.segments[at + 1]?.baseOffset ?? Number.POSITIVE_INFINITY
+    const path = `${folder}/${segmentFileName(baseOffset, 'log')}`
+    const expectedEnd = Number.isFinite(below) ? below : this.knownEnd
+    const { epoch } = this
+    const parts: Parts = []
+    this.salvage({ path, size, baseOffset, below, expectedEnd, epoch, knownEpoch }, parts, (error) => {
+      if (error !== null) return done(error)
+      parts.push(...this.gapUntil(expectedEnd))
+      const [only] = parts
+      const kept = only === undefined || only instanceof Uint8Array ? 0 : only.to - only.from
+      const isWhole = kept === size && parts.every((part) => !(part instanceof Uint8Array))
+      if (!isWhole) this.files.push({ baseOffset, size, parts })
+      done(this.checkLength(baseOffset))
+    })
+  }
+
+  /**
+   * Makes the last segment from the rescued records, which take the place of what the segments have at their offsets, as in a replay. Behind them
+   * the segments may have batches that were not in the journal yet.
+   */
+  private readRescued(rescued: RescuedFile, done: Done<void>): void {
+    const { folder } = this.request
+    const { segments } = this.listing
+    const parts: Parts = []
+    const take = (name: string, size: number, lowestEpoch: number): Step => {
+      // The checkpoint of the leader epochs is older than these batches.
+      const limits = {
+        below: Number.POSITIVE_INFINITY,
+        expectedEnd: this.knownEnd,
+        knownEpoch: Number.POSITIVE_INFINITY,
+      }
+      const start = { baseOffset: this.next, epoch: Math.max(this.epoch, lowestEpoch) }
+      return (ended) => this.salvage({ path: `${folder}/${name}`, size, ...start, ...limits }, parts, ended)
+    }
+    const takeTail = (at: number, ended: Done<void>): void => {
+      const { baseOffset, size } = segments[at] as SegmentFile
+      if ((segments[at + 1]?.baseOffset ?? Number.POSITIVE_INFINITY) <= this.next) ended(null)
+      else take(segmentFileName(baseOffset, 'log'), size, rescued.tailEpoch)(ended)
+    }
+    const steps: readonly Step[] = [
+      take(rescuedFileName(rescued), rescued.size, -1),
+      (ended) => eachLimited([...segments.keys()], 1, takeTail, ended),
+    ]
+    inOrder(steps, (error) => {
+      if (error !== null) return done(error)
+      parts.push(...this.gapUntil(this.knownEnd))
+      const { baseOffset } = rescued
+      const size = segments.find((one) => one.baseOffset === baseOffset)?.size ?? null
+      const replaced = segments.filter((one) => one.baseOffset > baseOffset).map((one) => ({ ...one, parts: null }))
+      // It is written first, because it has parts of the others.
+      this.files.unshift({ baseOffset, size, parts }, ...replaced)
+      done(this.checkLength(baseOffset))
+    })
+  }
+
+  /** Adds the valid batches of a file to `parts`, with gaps between them. */
+  private salvage(file: Omit<SalvageRequest, 'sawGap'>, parts: Parts, done: Done<void>): void {
+    findRuns(this.request.disk, { ...file, sawGap: (from, to) => this.notes.sawGap(from, to) }, (error, runs) => {
+      for (const run of runs) {
+        parts.push(...this.gapUntil(run.baseOffset), run)
+        this.next = run.endOffset
+        this.epoch = run.lastEpoch
+      }
+      done(error)
+    })
+  }
+
+  /** The gap up to this offset if records are missing there, else nothing. */
+  private gapUntil(to: number): readonly Uint8Array[] {
+    const from = this.next
+    if (to <= from) return []
+    this.next = to
+    this.notes.addLost(from, to)
+    return [encodeGap({ baseOffset: from, lastOffset: to - 1, leaderEpoch: Math.max(this.epoch, 0) })]
+  }
+
+  /** A segment can only have so many offsets. */
+  private checkLength(baseOffset: number): IoError | null {
+    if (this.next - baseOffset <= MAX_OFFSETS) return null
+    const detail = `${this.next - baseOffset} offsets in a row are missing, which are too many to repair the log`
+    return new IoError('EIO', this.request.folder, detail)
+  }
+}
+
+function bytesIn(segments: readonly SegmentFile[]): number {
+  return segments.reduce((sum, { size }) => sum + size, 0)
+}

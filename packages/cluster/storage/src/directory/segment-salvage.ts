@@ -1,0 +1,151 @@
+import { type Disk, type Done, LIMITS } from '@millrace/base'
+import { BATCH_HEADER_BYTES, baseOffset, isGap, leaderEpoch, magic, nextOffset } from '@millrace/records'
+import { headerProblem, walkBatches } from '../segment/batch-walk.ts'
+
+/** The most offsets that a segment can have. */
+export const MAX_OFFSETS = 2 ** 31
+
+/** Valid batches that follow each other without a hole: the bytes `from` to `to` of a file. */
+export interface Run {
+  readonly path: string
+  readonly from: number
+  readonly to: number
+  readonly baseOffset: number
+  /** The offset after the last batch. */
+  readonly endOffset: number
+  readonly lastEpoch: number
+}
+
+export interface SalvageRequest {
+  readonly path: string
+  readonly size: number
+  readonly baseOffset: number
+  /** The first offset of the next segment; Infinity for the last one. */
+  readonly below: number
+  /** The offset at which the batches should end. */
+  readonly expectedEnd: number
+  /** The leader epoch of the last batch in the segments before; -1 if there is none. */
+  readonly epoch: number
+  /** No batch of the log has a later leader epoch, as far as is known. */
+  readonly knownEpoch: number
+  /** Gets the offsets of each gap in the file. */
+  readonly sawGap: (from: number, to: number) => void
+}
+
+/**
+ * Finds the valid batches of a segment, also those behind damage. The checksum of a batch does not cover its offset and its leader epoch,
+ * so a batch is left out if these do not fit the batches around it. Fails if the file cannot be read.
+ */
+export function findRuns(disk: Disk, request: SalvageRequest, done: Done<readonly Run[]>): void {
+  new RunSearch(disk, request, done).walk(0)
+}
+
+/** A batch with a correct checksum. */
+interface Batch {
+  readonly from: number
+  readonly to: number
+  readonly baseOffset: number
+  readonly endOffset: number
+  readonly epoch: number
+}
+
+class RunSearch {
+  private readonly disk: Disk
+  private readonly request: SalvageRequest
+  private readonly done: Done<readonly Run[]>
+  private readonly runs: Run[] = []
+  private next: number
+  private epoch: number
+  /** The last batch that was found. The one behind it decides whether it counts. */
+  private last: Batch | null = null
+
+  constructor(disk: Disk, request: SalvageRequest, done: Done<readonly Run[]>) {
+    this.disk = disk
+    this.request = request
+    this.done = done
+    this.next = request.baseOffset
+    this.epoch = request.epoch
+  }
+
+  walk(from: number): void {
+    const { path, size } = this.request
+    const visit = (bytes: Uint8Array, at: number, position: number, length: number): boolean => {
+      const [base, end] = [baseOffset(bytes, at), nextOffset(bytes, at)]
+      if (isGap(bytes, at)) this.request.sawGap(base, end)
+      this.found({
+        from: position,
+        to: position + length,
+        baseOffset: base,
+        endOffset: end,
+        epoch: leaderEpoch(bytes, at),
+      })
+      return true
+    }
+    walkBatches(this.disk, { path, from, to: size, checkCrc: true, visit }, (error, end) => {
+      if (error !== null) this.done(error, [])
+      else if (end.why === 'end') this.finish()
+      else this.search(end.position + 1)
+    })
+  }
+
+  /** Looks for the first batch behind damage. */
+  private search(from: number): void {
+    const { path, size } = this.request
+    this.disk.open(path, 'read', (error, file) => {
+      if (error !== null) return this.done(error, [])
+      const window = new Uint8Array(Math.min(LIMITS.segmentChunkBytes, Math.max(size - from, 0)))
+      const look = (position: number): void => {
+        const wanted = Math.min(window.length, size - position)
+        if (wanted < BATCH_HEADER_BYTES) return file.close(() => this.finish())
+        file.read(position, window.subarray(0, wanted), (failed, count) => {
+          if (failed !== null) return file.close(() => this.done(failed, []))
+          const at = this.headerIn(window.subarray(0, count), size - position)
+          if (at >= 0) file.close(() => this.walk(position + at))
+          else if (count < wanted) file.close(() => this.finish())
+          else look(position + wanted - BATCH_HEADER_BYTES + 1)
+        })
+      }
+      look(from)
+    })
+  }
+
+  /** The place of the first batch header that may belong to this segment; -1 if there is none. `room` is what the file has from here on. */
+  private headerIn(bytes: Uint8Array, room: number): number {
+    const { baseOffset: first, below } = this.request
+    const limit = Math.min(below, first + MAX_OFFSETS)
+    for (let at = 0; at <= bytes.length - BATCH_HEADER_BYTES; at++) {
+      // Most places fail this test, which is cheap.
+      if (magic(bytes, at) !== 2) continue
+      const base = baseOffset(bytes, at)
+      if (base >= first && base < limit && headerProblem(bytes, at, room - at) === null) return at
+    }
+    return -1
+  }
+
+  private found(batch: Batch): void {
+    if (this.last !== null) this.decide(this.last, batch)
+    this.last = batch
+  }
+
+  private decide(batch: Batch, following: Batch | null): void {
+    const { path, below, expectedEnd, knownEpoch } = this.request
+    // Behind a hole the offset is right only if the next batch agrees.
+    const isInPlace =
+      batch.baseOffset === this.next ||
+      (batch.baseOffset > this.next && batch.endOffset <= (following?.baseOffset ?? expectedEnd))
+    const isInEpoch =
+      batch.epoch === this.epoch || (batch.epoch > this.epoch && batch.epoch <= (following?.epoch ?? knownEpoch))
+    if (!isInPlace || !isInEpoch || batch.endOffset > below) return
+    this.next = batch.endOffset
+    this.epoch = batch.epoch
+    const run = this.runs.at(-1)
+    const continues = run?.to === batch.from && run.endOffset === batch.baseOffset
+    const { from, baseOffset: base } = continues ? (this.runs.pop() as Run) : batch
+    this.runs.push({ path, from, to: batch.to, baseOffset: base, endOffset: batch.endOffset, lastEpoch: batch.epoch })
+  }
+
+  private finish(): void {
+    if (this.last !== null) this.decide(this.last, null)
+    this.done(null, this.runs)
+  }
+}

@@ -1,0 +1,129 @@
+import { type DirEntry, type Done, IoError, LIMITS, type Steps, type Timer, type World } from '@millrace/base'
+import { isOwn } from '../segment/folder-listing.ts'
+import type { DiskSpace } from './disk-space.ts'
+import { DELETED_FILE, isDeletedFolder } from './file-names.ts'
+import { attempted, eachLimited } from './flow.ts'
+import { reportForeign } from './foreign-files.ts'
+
+/** Syncs need the disk and the thread pool, too, and must not wait behind thousands of removals. */
+const PARALLEL_REMOVALS = 3
+/** So many deleted files of one name may be open at once. */
+const MAX_SUFFIXES = 8
+
+/**
+ * Removes renamed files and folders after a delay, so that reads under way can finish. While the disk is full they are removed at once.
+ * A folder with foreign files stays, and loses only those of its log.
+ */
+export class FileRemover {
+  private readonly world: World
+  private readonly space: DiskSpace
+  private readonly waiting = new Map<Timer, readonly string[]>()
+  private due: (readonly string[])[] = []
+  private isRemoving = false
+  private ended = false
+
+  constructor(world: World, space: DiskSpace) {
+    this.world = world
+    this.space = space
+  }
+
+  removeLater(paths: readonly string[], delayMs: number): void {
+    if (this.ended) return
+    const delayUs = this.space.full ? 0 : delayMs * 1000
+    const timer = this.world.timers.after(delayUs, () => this.removeAll(timer))
+    this.waiting.set(timer, paths)
+  }
+
+  /** Removes files whose names may be used again before their turn comes, so it renames them first, if it can. */
+  *removeInSteps(paths: Iterable<string>): Steps {
+    const renamed: string[] = []
+    for (const path of paths) {
+      const refused = attempted(() => renamed.push(this.renameAway(path, DELETED_FILE) ?? path + DELETED_FILE))
+      if (refused !== null) this.remove(path, () => undefined)
+      yield
+    }
+    this.removeLater(renamed, 0)
+  }
+
+  /** Removes everything at once, because the disk is full. */
+  removeNow(): void {
+    for (const timer of this.waiting.keys()) {
+      timer.cancel()
+      this.removeAll(timer)
+    }
+  }
+
+  /** Stops. The next start removes what is left. */
+  end(): void {
+    this.ended = true
+    for (const timer of this.waiting.keys()) timer.cancel()
+    this.waiting.clear()
+  }
+
+  private removeAll(timer: Timer): void {
+    this.due.push(this.waiting.get(timer) ?? [])
+    this.waiting.delete(timer)
+    if (!this.isRemoving) this.removeDue()
+  }
+
+  private removeDue(): void {
+    const paths = this.due.flat()
+    this.due = []
+    this.isRemoving = paths.length > 0
+    const one = (path: string, done: Done<void>): void =>
+      isDeletedFolder(path.slice(path.lastIndexOf('/') + 1)) ? this.removeFolder(path, done) : this.remove(path, done)
+    if (this.isRemoving) eachLimited(paths, PARALLEL_REMOVALS, one, () => this.removeDue())
+  }
+
+  private removeFolder(path: string, done: Done<void>): void {
+    if (this.ended) return done(null)
+    this.world.disk.list(path, (error, entries) => {
+      if (error !== null) return this.removed(path, error, done)
+      // The removal of a folder begins that of all its files at once.
+      if (entries.length <= LIMITS.removedFolderFiles && entries.every(isOwn)) return this.remove(path, done)
+      const foreign: string[] = []
+      const one = (entry: DirEntry, ended: Done<void>): void => {
+        if (this.ended || isOwn(entry)) return this.remove(`${path}/${entry.name}`, ended)
+        foreign.push(entry.name)
+        ended(null)
+      }
+      eachLimited(entries, PARALLEL_REMOVALS, one, () => {
+        if (foreign.length === 0) return this.remove(path, done)
+        reportForeign(this.world.log, path, foreign, 'the log in this folder was deleted')
+        done(null)
+      })
+    })
+  }
+
+  private remove(path: string, done: Done<void>): void {
+    if (this.ended) done(null)
+    else this.world.disk.remove(path, (error) => this.removed(path, error, done))
+  }
+
+  private removed(path: string, error: IoError | null, done: Done<void>): void {
+    if (error !== null && error.code !== 'ENOENT')
+      this.world.log.warn({ path, error }, 'cannot remove a deleted file; the next start tries again')
+    done(null)
+  }
+
+  /** Frees the name of a file at once, and removes the file soon. Throws `IoError`. */
+  removeFile(path: string): void {
+    const renamed = this.renameAway(path, DELETED_FILE)
+    if (renamed !== null) this.removeLater([renamed], 0)
+  }
+
+  /** Renames a file that is to be removed. Returns its new path, or null if the file does not exist. Throws `IoError`. */
+  renameAway(path: string, suffix: string): string | null {
+    try {
+      this.space.withReserve(() => this.world.disk.renameNow(path, path + suffix))
+      return path + suffix
+    } catch (error) {
+      if (!(error instanceof IoError)) throw error
+      if (error.code === 'ENOENT') return null
+      // An earlier file with this name may still be read, and Windows replaces no file that is open.
+      if (error.code === 'EBUSY' && suffix.length < MAX_SUFFIXES * DELETED_FILE.length)
+        return this.renameAway(path, suffix + DELETED_FILE)
+      throw error
+    }
+  }
+}

@@ -1,0 +1,256 @@
+import { type Disk, LIMITS } from '@millrace/base'
+import { attempted } from '../disk/flow.ts'
+import { IndexFile } from './index-file.ts'
+import {
+  type IndexTable,
+  isOffsetTable,
+  isTimeTable,
+  OFFSET_ENTRY_BYTES,
+  pushOffsetEntry,
+  pushTimeEntry,
+  TIME_ENTRY_BYTES,
+} from './index-table.ts'
+
+/** An index with fewer entries is never full. With the smallest `segment.index.bytes` every append would begin a segment otherwise. */
+const MIN_ENTRIES = 8
+
+/** No release has synced a segment with more of its index entries only in memory. */
+const MAX_UNWRITTEN_ENTRIES = 1024
+
+/** The start of a search: the batch at `position` ends with `lastOffset`, which is -1 for the beginning of the segment. */
+export interface IndexedPosition {
+  readonly position: number
+  /** Relative to the segment's base. */
+  readonly lastOffset: number
+}
+
+const START: IndexedPosition = { position: 0, lastOffset: -1 }
+
+/** The data of a batch that the index needs. Offsets are relative to the segment's base offset. */
+export interface IndexedBatch {
+  readonly position: number
+  readonly size: number
+  readonly lastOffset: number
+  readonly maxTimestamp: number
+}
+
+/**
+ * The sparse indexes of one segment, with the same entries as in Apache Kafka. When more bytes than the interval were written since the
+ * last entry, the next batch gets an entry in both: (last offset, position of the batch) and (largest timestamp so far, its offset).
+ */
+export class SegmentIndex {
+  readonly offsets: IndexFile
+  readonly times: IndexFile
+  /** The largest timestamp of the segment; -1 for none. Known once the segment is awake. */
+  maxTimestamp = -1
+  /** The last offset of the first batch that has it, relative to the base. */
+  offsetOfMax = 0
+  /** Increases when entries move between memory and files. Results of earlier reads of the files are then invalid. */
+  version = 0
+  /** The last write reached only the offset index. A start would read on from its last entry, and miss the timestamps before it. */
+  lacksTimes = false
+  private bytesSince = 0
+  private lastTime = -1
+  private lastTimeOffset = 0
+
+  /** Takes the sizes of the two files; null for a missing one. */
+  constructor(pathWithoutKind: string, offsetBytes: number | null, timeBytes: number | null) {
+    this.offsets = new IndexFile(`${pathWithoutKind}.index`, OFFSET_ENTRY_BYTES, offsetBytes)
+    this.times = new IndexFile(`${pathWithoutKind}.timeindex`, TIME_ENTRY_BYTES, timeBytes)
+  }
+
+  get wantsSpill(): boolean {
+    return this.offsets.tail.count >= LIMITS.indexSpillEntries
+  }
+
+  /** Whether the files are so far behind a segment of this size that a sync must write them. */
+  lags(size: number): boolean {
+    const { tail } = this.offsets
+    return this.wantsSpill || (tail.count > 0 && size - tail.int32(0, 4) > LIMITS.unindexedBytes)
+  }
+
+  /** A file is missing, lacks entries, or has too many. */
+  get isOutdated(): boolean {
+    return this.offsets.isOutdated || this.times.isOutdated
+  }
+
+  /** The files have entries of records that were truncated. */
+  get hasRemoved(): boolean {
+    return this.offsets.hasRemoved || this.times.hasRemoved
+  }
+
+  get isLost(): boolean {
+    return this.offsets.isLost || this.times.isLost
+  }
+
+  isFull(maxBytes: number): boolean {
+    if (this.offsets.count < MIN_ENTRIES) return false
+    return (
+      (this.offsets.count + 1) * OFFSET_ENTRY_BYTES > maxBytes || (this.times.count + 2) * TIME_ENTRY_BYTES > maxBytes
+    )
+  }
+
+  add(batch: IndexedBatch, intervalBytes: number): void {
+    if (batch.maxTimestamp > this.maxTimestamp) {
+      this.maxTimestamp = batch.maxTimestamp
+      this.offsetOfMax = batch.lastOffset
+    }
+    if (this.bytesSince > intervalBytes) {
+      pushOffsetEntry(this.offsets.tail, batch.lastOffset, batch.position)
+      this.addTimeEntry()
+      this.bytesSince = 0
+    }
+    this.bytesSince += batch.size
+  }
+
+  /** Adds the last time entry, with the largest timestamp, when the segment gets no more batches. */
+  finish(): void {
+    this.addTimeEntry()
+  }
+
+  private addTimeEntry(): void {
+    if (this.maxTimestamp <= this.lastTime || this.offsetOfMax < this.lastTimeOffset) return
+    this.lastTime = this.maxTimestamp
+    this.lastTimeOffset = this.offsetOfMax
+    pushTimeEntry(this.times.tail, this.maxTimestamp, this.offsetOfMax)
+  }
+
+  /** The last indexed batch that ends at or below the offset; null if the file must be loaded first. */
+  before(relativeOffset: number): IndexedPosition | null {
+    const count = this.offsets.countUpTo(relativeOffset, 0)
+    return count === null ? null : this.entry(count - 1)
+  }
+
+  /** The position of the last indexed batch that begins at or before `position`; -1 unless it is in memory, and the index goes on after it. */
+  startBefore(position: number): number {
+    const count = this.offsets.countUpTo(position, 4)
+    return count === null || count === this.offsets.count ? -1 : this.entry(count - 1).position
+  }
+
+  /**
+   * The last indexed batch that ends at or below the offset and is covered by both indexes. After a crash either file may lack its last
+   * entries, but a time entry that exists proves that those before it exist, too. Where timestamps do not rise there are no time
+   * entries, but all except the last entries below the recovery point were synced with it. Both files must be loaded.
+   */
+  surelyBefore(relativeOffset: number): IndexedPosition {
+    const { times, offsets } = this
+    const sure = times.count === 0 ? -1 : times.int32(times.count - 1, 8)
+    const proven = offsets.countUpTo(Math.min(relativeOffset, sure), 0) as number
+    const synced = (offsets.countUpTo(relativeOffset, 0) as number) - MAX_UNWRITTEN_ENTRIES
+    return this.entry(Math.max(proven, synced) - 1)
+  }
+
+  private entry(at: number): IndexedPosition {
+    return at < 0 ? START : { position: this.offsets.int32(at, 4), lastOffset: this.offsets.int32(at, 0) }
+  }
+
+  /**
+   * All records up to this relative offset are older than `timestamp`. -1 if the index has no such entry, null if it must be loaded first.
+   */
+  offsetBeforeTime(timestamp: number): number | null {
+    const count = this.times.countUpTo(timestamp - 1, 0, true)
+    if (count === null) return null
+    return count === 0 ? -1 : this.times.int32(count - 1, 8)
+  }
+
+  /** Writes the entries in memory to the files. Returns whether that created one. Throws `IoError`, and then the entries stay in memory. */
+  spill(disk: Disk): boolean {
+    this.version++
+    let made = this.offsets.spill(disk)
+    const refused = attempted(() => (made = this.times.spill(disk) || made))
+    // A full disk leaves the file missing or with an invalid size, so that a start rebuilds it.
+    this.lacksTimes = refused !== null && refused.code !== 'ENOSPC'
+    if (refused !== null) throw refused
+    return made
+  }
+
+  /** Replaces the entries in the files by rebuilt ones. */
+  adopt(rebuilt: SegmentIndex): void {
+    this.version++
+    this.offsets.adopt(rebuilt.offsets.tail)
+    this.times.adopt(rebuilt.times.tail)
+  }
+
+  /**
+   * Marks both files for the next sync. An earlier process may have changed them and died before it synced them, and then a power cut would
+   * restore their old content.
+   */
+  foundAfterCrash(): void {
+    this.offsets.dirty = true
+    this.times.dirty = true
+  }
+
+  /** Files that changed since they were synced. */
+  get dirtyFiles(): IndexFile[] {
+    return [this.offsets, this.times].filter(({ dirty }) => dirty)
+  }
+
+  /**
+   * Keeps the entries up to and including that of `kept`, whose batch has `keptBytes`. The caller adds the following batches again. Both
+   * files must be loaded; `trim` changes them.
+   */
+  rewind(kept: IndexedPosition, keptBytes: number): void {
+    this.version++
+    const offsets = kept.lastOffset < 0 ? 0 : (this.offsets.countUpTo(kept.lastOffset, 0) as number)
+    let times = kept.lastOffset < 0 ? 0 : this.times.count
+    while (times > 0 && this.times.int32(times - 1, 8) > kept.lastOffset) times--
+    const lastTime = times === 0 ? -1 : this.times.int64(times - 1, 0)
+    const lastTimeOffset = times === 0 ? 0 : this.times.int32(times - 1, 8)
+    this.offsets.keep(offsets)
+    this.times.keep(times)
+    this.resume(keptBytes, lastTime, lastTimeOffset)
+  }
+
+  /** Removes the entries from the files that `rewind` left there. Throws `IoError`. */
+  trim(disk: Disk): void {
+    this.offsets.trim(disk)
+    this.times.trim(disk)
+  }
+
+  /**
+   * Restores the state after the batch of the last entry. The timestamp in an entry is the largest one up to and including its batch.
+   */
+  resume(bytesSince: number, lastTime: number, lastTimeOffset: number): void {
+    this.bytesSince = bytesSince
+    this.lastTime = lastTime
+    this.lastTimeOffset = lastTimeOffset
+    this.maxTimestamp = lastTime
+    this.offsetOfMax = lastTimeOffset
+  }
+
+  /** Returns a function that undoes what changed in memory since this call. The files must not have changed. */
+  remember(): () => void {
+    const { maxTimestamp, offsetOfMax, bytesSince, lastTime, lastTimeOffset } = this
+    const undoes = [this.offsets.remember(), this.times.remember()]
+    return () => {
+      this.version++
+      for (const undo of undoes) undo()
+      Object.assign(this, { maxTimestamp, offsetOfMax, bytesSince, lastTime, lastTimeOffset })
+    }
+  }
+
+  /** Drops all entries. */
+  forget(): void {
+    this.version++
+    this.offsets.forget()
+    this.times.forget()
+    this.resume(0, -1, 0)
+  }
+
+  /** Frees the memory of entries that are in the files. */
+  unload(): void {
+    if (this.offsets.fileCount > 0) this.offsets.loaded = null
+    if (this.times.fileCount > 0) this.times.loaded = null
+  }
+
+  /** Memory of the loaded entries. */
+  get loadedBytes(): number {
+    const { offsets, times } = this
+    return (offsets.loaded?.count ?? 0) * offsets.width + (times.loaded?.count ?? 0) * times.width
+  }
+
+  /** Whether the loaded entries can belong to a log file of `size` bytes. */
+  static plausible(offsets: IndexTable, times: IndexTable, size: number): boolean {
+    return isOffsetTable(offsets, size) && isTimeTable(times)
+  }
+}

@@ -1,0 +1,364 @@
+import { gatherInto, retains } from '@millrace/base'
+import { BATCH_HEADER_BYTES, baseOffset, batchBytes, isGap, nextOffset } from '@millrace/records'
+import type { LogSlice, ReadMemory } from '../types.ts'
+
+/** Size of a slab, unless the whole cache is small. */
+const SLAB_BYTES = 1024 * 1024
+/** The least number of slabs. */
+const MIN_SLABS = 8
+/** A reader borrows appends that fill this share of their slabs. Smaller ones would let a slow reader keep much more memory than it has read. */
+const LENT_SHARE = 1 / 4
+/** No append is smaller. */
+const MIN_BYTES = BATCH_HEADER_BYTES
+
+/** Allocates new memory for each read. */
+export const OWN_MEMORY: ReadMemory = Object.freeze({ take: (bytes: number) => Buffer.allocUnsafeSlow(bytes) })
+
+/** A block of the cache's memory, with appends of all logs in their order. */
+export interface Slab {
+  readonly bytes: Uint8Array
+  used: number
+  /** Number of its appends that are still cached, plus pins. */
+  live: number
+  /**
+   * Counts the readers that use its bytes. Unlike a pin, a loan does not keep it in the cache. The count is an object of its own, so that a
+   * reader who has dropped what it read does not keep the bytes in memory.
+   */
+  readonly loans: { count: number }
+}
+
+/** The copy of one append, contiguous in a slab. */
+export interface Chunk {
+  readonly tail: LogTail
+  readonly slab: Slab
+  readonly at: number
+  end: number
+  readonly baseOffset: number
+  endOffset: number
+  /** Its number in the order of all appends; -1 after it was removed. */
+  sequence: number
+}
+
+/**
+ * Keeps the recent appends of all logs of a directory in memory, so that reads at the end of a log need no disk. The bytes are copied into
+ * slabs, which are reused. Keeping the network buffers instead would cause many full garbage collections. Readers borrow large appends, and
+ * get copies of small ones. The oldest append of any log is removed first.
+ */
+export class TailCache {
+  private readonly limitBytes: number
+  private readonly slabBytes: number
+  private allocated = 0
+  private current: Slab | null = null
+  private readonly free: Slab[] = []
+  /** All chunks in the order of their appends. A chunk that a truncation removed is null. */
+  private queue: (Chunk | null)[] = []
+  /** The number of the queue's first element, and of the oldest chunk. */
+  private first = 0
+  private oldest = 0
+
+  constructor(limitBytes: number) {
+    this.limitBytes = limitBytes
+    this.slabBytes = Math.min(SLAB_BYTES, Math.floor(limitBytes / MIN_SLABS))
+    retains('the tail cache', () => {
+      const slabs = this.current === null ? [...this.free] : [...this.free, this.current]
+      for (const chunk of this.queue) if (chunk !== null && chunk.slab !== slabs.at(-1)) slabs.push(chunk.slab)
+      return { views: slabs.map(({ bytes }) => bytes), limitBytes, spareBuffers: 0 }
+    })
+  }
+
+  /** Allocated memory, used or not. */
+  get allocatedBytes(): number {
+    return this.allocated
+  }
+
+  /** Whether the cache is larger than its limit because of pinned slabs. */
+  get isOverLimit(): boolean {
+    return this.allocated > this.limitBytes
+  }
+
+  /** Number of all appends so far. */
+  get appends(): number {
+    return this.first + this.queue.length
+  }
+
+  /** Whether an append of this size fits into the cache. */
+  holds(bytes: number): boolean {
+    return bytes <= this.limitBytes
+  }
+
+  /** Copies an append into the cache. Returns null if it is larger than the whole cache. */
+  hold(tail: LogTail, batches: readonly Uint8Array[], from: number, to: number): Chunk | null {
+    let bytes = 0
+    for (const batch of batches) bytes += batch.length
+    const slab = this.slabFor(bytes)
+    if (slab === null) return null
+    const at = slab.used
+    for (const batch of batches) {
+      slab.bytes.set(batch, slab.used)
+      slab.used += batch.length
+    }
+    slab.live++
+    // Places of removed appends stay in the queue until all older appends are removed, too.
+    if (this.appends - this.oldest > this.limitBytes / MIN_BYTES) this.evictOldest()
+    const sequence = this.appends
+    const chunk: Chunk = { tail, slab, at, end: slab.used, baseOffset: from, endOffset: to, sequence }
+    this.queue.push(chunk)
+    return chunk
+  }
+
+  drop(chunk: Chunk): void {
+    if (chunk.sequence < 0) return
+    this.queue[chunk.sequence - this.first] = null
+    this.release(chunk)
+  }
+
+  /** Keeps the content of the slab until `unpin`, even if the cache removes its appends. */
+  pin(slab: Slab): void {
+    slab.live++
+  }
+
+  unpin(slab: Slab): void {
+    if (--slab.live === 0) this.emptied(slab)
+  }
+
+  private slabFor(bytes: number): Slab | null {
+    if (bytes > this.limitBytes) return null
+    if (bytes > this.slabBytes) return this.largeSlab(bytes)
+    const { current } = this
+    if (current !== null && current.used + bytes <= current.bytes.length) return current
+    // A full slab is freed with its last append, which may already be gone.
+    this.current = null
+    if (current !== null && current.live === 0) this.giveBack(current)
+    while (this.free.length === 0 && this.allocated + this.slabBytes > this.limitBytes && this.evictOldest());
+    this.current = this.free.pop() ?? this.allocate(this.slabBytes)
+    return this.current
+  }
+
+  /** Allocates a slab for an append that is larger than the usual one. It is not reused. */
+  private largeSlab(bytes: number): Slab {
+    while (this.allocated + bytes > this.limitBytes) {
+      const spare = this.free.pop()
+      if (spare !== undefined) this.allocated -= spare.bytes.length
+      else if (this.evictOldest()) continue
+      else if (this.current !== null) this.forgetCurrent()
+      // The rest is pinned. Until it is unpinned the cache is larger than its limit.
+      else break
+    }
+    return this.allocate(bytes)
+  }
+
+  /** Frees the current slab, or leaves that to `unpin`. All appends were removed before. */
+  private forgetCurrent(): void {
+    const { current } = this
+    this.current = null
+    if (current !== null && current.live === 0) this.allocated -= current.bytes.length
+  }
+
+  private allocate(bytes: number): Slab {
+    this.allocated += bytes
+    return { bytes: Buffer.allocUnsafeSlow(bytes), used: 0, live: 0, loans: { count: 0 } }
+  }
+
+  /** Returns false if the cache is empty. */
+  private evictOldest(): boolean {
+    if (this.oldest === this.appends) return false
+    const place = this.oldest++ - this.first
+    const chunk = this.queue[place]
+    this.queue[place] = null
+    if (place > 1024 && place * 2 > this.queue.length) {
+      this.queue = this.queue.slice(place + 1)
+      this.first = this.oldest
+    }
+    if (chunk === null || chunk === undefined) return true
+    chunk.tail.dropOldest(chunk.sequence)
+    this.release(chunk)
+    return true
+  }
+
+  private release(chunk: Chunk): void {
+    chunk.sequence = -1
+    this.unpin(chunk.slab)
+  }
+
+  private emptied(slab: Slab): void {
+    if (slab !== this.current) this.giveBack(slab)
+    else if (slab.loans.count === 0) slab.used = 0
+  }
+
+  /** A slab that is still borrowed is left to its readers and replaced, so that slow ones do not make the cache smaller. */
+  private giveBack(slab: Slab): void {
+    slab.used = 0
+    const isReusable = slab.loans.count === 0 && slab.bytes.length === this.slabBytes
+    if (isReusable && this.allocated <= this.limitBytes) this.free.push(slab)
+    else this.allocated -= slab.bytes.length
+  }
+}
+
+/** The cached appends of one log, without a hole up to its end. */
+export class LogTail {
+  private readonly cache: TailCache
+  private chunks: Chunk[] = []
+  private head = 0
+  /** The cache's number of appends at the last read of this log. */
+  private looked = 0
+  /** An append of this log was removed from the cache without a read since it was added. */
+  private unread = false
+
+  constructor(cache: TailCache) {
+    this.cache = cache
+  }
+
+  /** Adds an append that only readers need, and so only if the log has been read recently. */
+  offer(batches: readonly Uint8Array[], baseOffset: number, endOffset: number): void {
+    if (!this.unread) this.add(batches, baseOffset, endOffset)
+    else if (this.chunks.length > 0) this.clear()
+  }
+
+  /** Adds an append and returns its copy, or null if it is larger than the whole cache. `endOffset` is the offset after the last batch. */
+  add(batches: readonly Uint8Array[], baseOffset: number, endOffset: number): Chunk | null {
+    const chunk = this.cache.hold(this, batches, baseOffset, endOffset)
+    if (chunk === null) this.clear()
+    else this.chunks.push(chunk)
+    return chunk
+  }
+
+  /** Lends or copies the cached batches from `from` on. Returns null if that offset is not cached. */
+  // oxlint-disable-next-line max-params -- what, how much, up to where, and where to.
+  read(from: number, maxBytes: number, below: number, memory: ReadMemory = OWN_MEMORY): LogSlice | null {
+    const slice = this.peek(from, maxBytes, below)
+    if (slice === null || slice.bytes === 0) return slice
+    if (this.lend(from, slice.parts, memory)) return slice
+    return {
+      parts: [gatherInto(memory.take(slice.bytes), slice.parts)],
+      bytes: slice.bytes,
+      nextOffset: slice.nextOffset,
+    }
+  }
+
+  /** Lends the slabs of the parts, which are in consecutive chunks. Returns false if the reader must get a copy. */
+  private lend(from: number, parts: readonly Uint8Array[], memory: ReadMemory): boolean {
+    if (memory.borrowed === undefined) return false
+    if (parts.some(({ length, buffer }) => length < buffer.byteLength * LENT_SHARE)) return false
+    const first = this.chunkOf(from) as number
+    for (const { slab } of this.chunks.slice(first, first + parts.length)) {
+      const { loans } = slab
+      loans.count++
+      memory.borrowed(() => loans.count--)
+    }
+    return true
+  }
+
+  /** The same without a copy or a loan. The parts are valid until the next append of any log. */
+  peek(from: number, maxBytes: number, below: number): LogSlice | null {
+    this.looked = this.cache.appends
+    this.unread = false
+    let at = this.chunkOf(from)
+    if (at === null || this.dividesGap(at, from)) return null
+    const regions: Uint8Array[] = []
+    const found = { from, maxBytes, below, bytes: 0, nextOffset: from }
+    for (; at < this.chunks.length; at++) {
+      const chunk = this.chunks[at] as Chunk
+      const before = found.bytes
+      const end = walk(chunk, found)
+      if (found.bytes > before) regions.push(chunk.slab.bytes.subarray(end - (found.bytes - before), end))
+      if (end < chunk.end) break
+    }
+    return { parts: regions, bytes: found.bytes, nextOffset: found.nextOffset }
+  }
+
+  /** Whether `from` is inside a gap. A part of a gap must be encoded anew, which is not possible without a copy. */
+  private dividesGap(number: number, from: number): boolean {
+    const { slab, at } = this.chunks[number] as Chunk
+    const { bytes } = slab
+    let position = at
+    while (nextOffset(bytes, position) <= from) position += batchBytes(bytes, position)
+    return baseOffset(bytes, position) < from && isGap(bytes, position)
+  }
+
+  /** Called by the cache when it removes this log's oldest chunk, which was append number `sequence`. */
+  dropOldest(sequence: number): void {
+    if (sequence >= this.looked) this.unread = true
+    this.head++
+    if (this.head * 2 < this.chunks.length) return
+    this.chunks = this.chunks.slice(this.head)
+    this.head = 0
+  }
+
+  /** Removes the appends that begin below `offset`, because compaction changed the log there. */
+  forgetBelow(offset: number): void {
+    let kept = this.head
+    for (; kept < this.chunks.length && (this.chunks[kept] as Chunk).baseOffset < offset; kept++)
+      this.cache.drop(this.chunks[kept] as Chunk)
+    this.chunks = this.chunks.slice(kept)
+    this.head = 0
+  }
+
+  /** Removes everything at and above `offset`. */
+  truncate(offset: number): void {
+    for (let last = this.chunks.at(-1); last !== undefined; last = this.chunks.at(-1)) {
+      if (this.chunks.length === this.head || last.endOffset <= offset || cut(last, offset)) return
+      this.chunks.pop()
+      this.cache.drop(last)
+    }
+  }
+
+  clear(): void {
+    for (let at = this.head; at < this.chunks.length; at++) this.cache.drop(this.chunks[at] as Chunk)
+    this.chunks = []
+    this.head = 0
+  }
+
+  private chunkOf(offset: number): number | null {
+    let low = this.head
+    let high = this.chunks.length
+    if (low === high || (this.chunks[low] as Chunk).baseOffset > offset) return null
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if ((this.chunks[middle] as Chunk).endOffset <= offset) low = middle + 1
+      else high = middle
+    }
+    return low < this.chunks.length ? low : null
+  }
+}
+
+/** The state of a read: it has found `bytes` of batches, which end before `nextOffset`. */
+interface Progress {
+  readonly from: number
+  readonly maxBytes: number
+  readonly below: number
+  bytes: number
+  nextOffset: number
+}
+
+/** Adds the requested batches of a chunk to `found`, and returns the position after them. */
+function walk({ slab, at, end }: Chunk, found: Progress): number {
+  const { bytes } = slab
+  let position = at
+  while (position < end) {
+    const size = batchBytes(bytes, position)
+    const next = nextOffset(bytes, position)
+    if (next > found.from) {
+      if (found.bytes > 0 && found.bytes + size > found.maxBytes) break
+      if (baseOffset(bytes, position) >= found.below) break
+      found.bytes += size
+      found.nextOffset = next
+    }
+    position += size
+  }
+  return position
+}
+
+/** Removes the batches that end above `offset` from the chunk's end. Returns false if no batch is left. */
+function cut(chunk: Chunk, offset: number): boolean {
+  const { bytes } = chunk.slab
+  let position = chunk.at
+  let kept = -1
+  while (position < chunk.end && nextOffset(bytes, position) <= offset) {
+    kept = nextOffset(bytes, position)
+    position += batchBytes(bytes, position)
+  }
+  if (kept < 0) return false
+  chunk.end = position
+  chunk.endOffset = kept
+  return true
+}

@@ -1,0 +1,94 @@
+// Plants bugs into compaction and retention, one at a time. The random life of a compacted log must find each of them.
+import type { Done, IoError } from '@millrace/base'
+import { computeCrc, isControl, recordCount, writeInt32 } from '@millrace/records'
+import { afterEach, describe, expect, it } from 'vitest'
+import type { Segment } from '../../src/segment/segment.ts'
+import { LogEndCheck } from '../../src/log/end-check.ts'
+import { LogSearch } from '../../src/log/search.ts'
+import { RecordCleaning } from '../../src/compaction/batch-cleaning.ts'
+import { CompactedFile } from '../../src/compaction/compacted-file.ts'
+import { CompactionPass } from '../../src/compaction/pass.ts'
+import { CompactedTransactions } from '../../src/compaction/transactions.ts'
+import { plant, restore } from '../planting.ts'
+import { CompactionLife } from './compaction-life.ts'
+
+const MAX_SEEDS = 100
+
+afterEach(restore)
+
+const BUGS: Readonly<Record<string, () => void>> = {
+  'a batch without records that is marked as compressed': () =>
+    plant(
+      CompactedFile,
+      'kept',
+      (right) =>
+        function (this: object, batch: Uint8Array, changed: boolean) {
+          if (changed && recordCount(batch, 0) === 0 && !isControl(batch, 0)) {
+            batch[22]! |= 1
+            writeInt32(batch, 17, computeCrc(batch, 0))
+          }
+          right.call(this as never, batch as never, changed as never)
+        },
+    ),
+  'a delete horizon that does not fit into the header': () =>
+    plant(RecordCleaning, 'horizonFrom', () => (timeMs: number) => timeMs),
+  'a compaction before the check of a log that was idle before a crash': () => {
+    plant(CompactionPass, 'checkEnd', () => (done: Done<void>) => done(null))
+    plant(
+      LogEndCheck,
+      'end',
+      (right) =>
+        function (this: { segment: Segment }, error: IoError | null) {
+          this.segment.removed = false
+          right.call(this as never, error as never)
+        },
+    )
+  },
+  'a commit marker that goes before its records': () =>
+    plant(
+      CompactedTransactions,
+      'keepsMarker',
+      (right) =>
+        function (this: { withRecords: Set<number> }, batch: Uint8Array) {
+          this.withRecords.clear()
+          return right.call(this as never, batch as never)
+        },
+    ),
+  'a tombstone that goes although an earlier segment has a batch that was not read': () =>
+    plant(
+      CompactionPass,
+      'cleaning',
+      (right) =>
+        function (this: { hasUnread: boolean }, output: unknown) {
+          this.hasUnread = false
+          return right.call(this as never, output as never)
+        },
+    ),
+  'a search for the newest record that finds a deleted one': () =>
+    plant(
+      LogSearch,
+      'visibleMax',
+      () =>
+        function (
+          this: { segmentMax(segment: Segment, done: Done<number>): void },
+          segment: Segment,
+          done: Done<number>,
+        ) {
+          this.segmentMax(segment, done)
+        },
+    ),
+}
+
+describe('the random life of a compacted log finds', () => {
+  it.each(Object.keys(BUGS))('%s', (bug) => {
+    BUGS[bug]?.()
+    let found = 0
+    for (let seed = 1; seed <= MAX_SEEDS && found === 0; seed++)
+      try {
+        new CompactionLife(seed).live(120)
+      } catch {
+        found = seed
+      }
+    expect(found).toBeGreaterThan(0)
+  })
+})

@@ -1,0 +1,313 @@
+import { LIMITS, type Steps } from '@millrace/base'
+import { DecodeError } from '@millrace/codec'
+import type { EndedTransactions } from './ended-transactions.ts'
+import {
+  CHANGED_AT,
+  COORDINATOR_EPOCH,
+  EPOCH,
+  ID,
+  LAST_TIMESTAMP,
+  LAST_WRITE_MS,
+  LOG_TIME_MS,
+  PAGE_ROWS,
+  TXN_START_OFFSET,
+} from './producer-rows.ts'
+import type { ProducerTable } from './producer-table.ts'
+
+/** Returns the CRC-32C of `bytes` starting at `from`. */
+export type Checksum = (bytes: Uint8Array, from: number) => number
+
+/** Continues the CRC-32C `crc` with more bytes. It begins with 0. */
+export type RunningChecksum = (crc: number, bytes: Uint8Array) => number
+
+/** What a snapshot has. */
+export interface SnapshotTables {
+  readonly table: ProducerTable
+  readonly aborted: EndedTransactions
+}
+
+/** A snapshot to load. */
+export interface SnapshotSource {
+  readonly bytes: Uint8Array
+  /** The end of the log when it was taken. */
+  readonly endOffset: number
+  /** It has only the changes since another snapshot, which must be loaded before it. */
+  readonly isIncrement: boolean
+}
+
+const VERSION = 1
+/** Far from Kafka's versions, so that no program takes an increment for a whole state. */
+const INCREMENT_VERSION = 1001
+// Header: int16 version, uint32 checksum of the bytes after it, int32 number of entries.
+const CHECKSUM_AT = 2
+const COUNT_AT = 6
+const HEADER_BYTES = 10
+// The offsets of the fields in an entry.
+const EPOCH_AT = 8
+const SEQUENCE_AT = 10
+const OFFSET_AT = 14
+const DELTA_AT = 22
+const TIMESTAMP_AT = 26
+const COORDINATOR_EPOCH_AT = 34
+const TXN_START_OFFSET_AT = 38
+const ENTRY_BYTES = 46
+/** An aborted transaction: four int64. */
+const ABORTED_BYTES = 32
+/** The largest part of an encoded file. */
+const PART_BYTES = 256 * 1024
+/** The checksum of this many bytes takes about as long as one entry. */
+const CHECKED_BYTES_PER_ENTRY = 256
+
+/** Joins the parts of a snapshot that was encoded without a checksum, and sets it. */
+export function joinSnapshot(parts: readonly Uint8Array[], checksum: Checksum): Uint8Array {
+  const bytes = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0))
+  let at = 0
+  for (const part of parts) {
+    bytes.set(part, at)
+    at += part.length
+  }
+  new DataView(bytes.buffer).setUint32(CHECKSUM_AT, checksum(bytes, COUNT_AT))
+  return bytes
+}
+
+/** The checksum of a whole snapshot, for `decodeSnapshot`. */
+export function checksumAtOnce(bytes: Uint8Array, checksum: Checksum): RunningChecksum {
+  let crc: number | undefined
+  return () => (crc ??= checksum(bytes, COUNT_AT))
+}
+
+/** A snapshot of these tables has at least this size, and at most six times as much. */
+export function leastSnapshotBytes({ table, aborted }: SnapshotTables): number {
+  return HEADER_BYTES + table.size * ENTRY_BYTES + aborted.size * ABORTED_BYTES
+}
+
+/**
+ * Encodes the tables in the format of Apache Kafka's `.snapshot` files. Kafka writes one entry per producer with its
+ * last batch, and so cannot detect older duplicates after a restart. Here each batch of the window is an entry, oldest
+ * first. Kafka keeps the last entry of a producer, so it reads the same state from this file.
+ *
+ * The aborted transactions follow, which Kafka ignores: it has a file without a checksum for them (`.txnindex`), and one that is lost goes unnoticed.
+ *
+ * An increment has the same layout, with only the batches and markers from an offset on.
+ *
+ * The result is the state at the encoder's creation. Between its steps the tables may change in any way but by a truncation, if `save` is called first.
+ */
+export class SnapshotEncoder {
+  private readonly tables: SnapshotTables
+  /** -1 for the whole state. */
+  private readonly since: number
+  /** For each row that existed at the beginning: 1 once it is encoded. */
+  private readonly saved: Uint8Array
+  private readonly abortedEnd: number
+  private readonly parts: Uint8Array[] = []
+  /** The part that is being filled, and how far. */
+  private view = new DataView(new ArrayBuffer(0))
+  private filled = 0
+  private entries = 0
+  private work = 0
+
+  constructor(tables: SnapshotTables, since: number | null) {
+    this.tables = tables
+    this.since = since ?? -1
+    this.saved = new Uint8Array(tables.table.size)
+    this.abortedEnd = tables.aborted.end
+  }
+
+  /** Encodes a row now, unless that is done. Call this before the row is changed, moved or removed. */
+  save(row: number): void {
+    if (this.saved[row] !== 0) return
+    this.saved[row] = 1
+    if (this.tables.table.double(row, CHANGED_AT) >= this.since) this.writeProducer(row)
+  }
+
+  /** Returns the file in parts. */
+  *encode(checksum: RunningChecksum): Steps<Uint8Array[]> {
+    const { since, saved, parts } = this
+    const { table, aborted } = this.tables
+    for (let row = 0; row < saved.length; row++) {
+      if (row % PAGE_ROWS === 0 && !table.isPageChanged(row, since)) row += PAGE_ROWS - 1
+      else this.save(row)
+      if (this.hasWorked(1)) yield
+    }
+    for (let entry = aborted.entryFrom(since); entry < this.abortedEnd; entry = Math.max(entry + 1, aborted.first)) {
+      this.writeAborted(entry)
+      if (this.hasWorked(1)) yield
+    }
+    this.endPart()
+    const header = new Uint8Array(HEADER_BYTES)
+    const view = new DataView(header.buffer)
+    view.setInt16(0, since < 0 ? VERSION : INCREMENT_VERSION)
+    view.setInt32(COUNT_AT, this.entries)
+    let crc = checksum(0, header.subarray(COUNT_AT))
+    for (const part of parts) {
+      crc = checksum(crc, part)
+      if (this.hasWorked(part.length / CHECKED_BYTES_PER_ENTRY)) yield
+    }
+    view.setUint32(CHECKSUM_AT, crc)
+    return [header, ...parts]
+  }
+
+  /** Counts work, and returns whether it is enough for a step. */
+  private hasWorked(entries: number): boolean {
+    this.work += entries
+    if (this.work < LIMITS.producerStepEntries) return false
+    this.work = 0
+    return true
+  }
+
+  /**
+   * Kafka stores the time of a marker in the entry of the last batch. To keep both times, that batch is then written twice. A producer with only a
+   * marker has one entry without a batch.
+   */
+  private writeProducer(row: number): void {
+    const { table } = this.tables
+    let slot = -1
+    for (let age = table.count(row) - 1; age >= 0; age--) {
+      if (table.offsetAt(row, table.slot(row, age)) < this.since) continue
+      slot = table.slot(row, age)
+      this.writeEntry(row, slot, table.timestampAt(row, slot))
+    }
+    const timestamp = table.double(row, LAST_TIMESTAMP)
+    if (slot < 0 || table.timestampAt(row, slot) !== timestamp) this.writeEntry(row, slot, timestamp)
+  }
+
+  /** `slot` is -1 when the entry has no batch. */
+  private writeEntry(row: number, slot: number, timestamp: number): void {
+    const { table } = this.tables
+    const at = this.reserve(ENTRY_BYTES)
+    const { view } = this
+    writeInt64(view, at, table.double(row, ID))
+    view.setInt16(at + EPOCH_AT, table.integer(row, EPOCH))
+    view.setInt32(at + SEQUENCE_AT, slot < 0 ? -1 : table.sequenceAt(row, slot))
+    writeInt64(view, at + OFFSET_AT, slot < 0 ? -1 : table.offsetAt(row, slot))
+    view.setInt32(at + DELTA_AT, slot < 0 ? 0 : table.deltaAt(row, slot))
+    writeInt64(view, at + TIMESTAMP_AT, timestamp)
+    view.setInt32(at + COORDINATOR_EPOCH_AT, table.integer(row, COORDINATOR_EPOCH))
+    writeInt64(view, at + TXN_START_OFFSET_AT, table.double(row, TXN_START_OFFSET))
+    this.entries++
+    this.work++
+  }
+
+  private writeAborted(entry: number): void {
+    const { producerId, firstOffset, lastOffset, lastStableOffset } = this.tables.aborted.at(entry)
+    const at = this.reserve(ABORTED_BYTES)
+    writeInt64(this.view, at, producerId)
+    writeInt64(this.view, at + 8, firstOffset)
+    writeInt64(this.view, at + 16, lastOffset)
+    writeInt64(this.view, at + 24, lastStableOffset)
+  }
+
+  /** Returns where the bytes go in `view`. */
+  private reserve(bytes: number): number {
+    if (this.filled + bytes > this.view.byteLength) {
+      this.endPart()
+      this.view = new DataView(new ArrayBuffer(Math.min(PART_BYTES, Math.max(512, 2 * this.view.byteLength))))
+    }
+    this.filled += bytes
+    return this.filled - bytes
+  }
+
+  private endPart(): void {
+    if (this.filled > 0) this.parts.push(new Uint8Array(this.view.buffer, 0, this.filled))
+    this.filled = 0
+  }
+}
+
+/**
+ * Adds a snapshot to the tables, which must be empty unless it is an increment. Returns the producers that it shows with an open transaction, and its largest
+ * timestamp. Throws `DecodeError` if the file is damaged or contains an impossible state.
+ */
+export function* decodeSnapshot(
+  source: SnapshotSource,
+  checksum: RunningChecksum,
+  { table, aborted }: SnapshotTables,
+): Steps<{ readonly open: ReadonlySet<number>; readonly logTimeMs: number }> {
+  const { bytes } = source
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+  const abortedAt = yield* checkFile(source, view, checksum)
+  const open = new Set<number>()
+  let logTimeMs = -1
+  let work = 0
+  for (let at = HEADER_BYTES; at < abortedAt; at += ENTRY_BYTES) {
+    const row = readEntry(view, at, table)
+    if (table.double(row, TXN_START_OFFSET) >= 0) open.add(table.double(row, ID))
+    logTimeMs = Math.max(logTimeMs, table.double(row, LAST_TIMESTAMP))
+    if (++work % LIMITS.producerStepEntries === 0) yield
+  }
+  for (let at = abortedAt; at < bytes.length; at += ABORTED_BYTES) {
+    aborted.add({
+      producerId: int64(view, at),
+      firstOffset: int64(view, at + 8),
+      lastOffset: int64(view, at + 16),
+      lastStableOffset: int64(view, at + 24),
+    })
+    if (++work % LIMITS.producerStepEntries === 0) yield
+  }
+  return { open, logTimeMs }
+}
+
+/** Checks version, checksum and size. Returns where the aborted transactions begin. */
+function* checkFile({ bytes, isIncrement }: SnapshotSource, view: DataView, checksum: RunningChecksum): Steps<number> {
+  if (bytes.length < HEADER_BYTES) throw new DecodeError(`the producer snapshot is too short: ${bytes.length} bytes`)
+  const [version, expected] = [view.getInt16(0), isIncrement ? INCREMENT_VERSION : VERSION]
+  if (version !== expected)
+    throw new DecodeError(`the producer snapshot has version ${version}; only version ${expected} is supported`)
+  const stepBytes = LIMITS.producerStepEntries * CHECKED_BYTES_PER_ENTRY
+  let crc = 0
+  for (let at = COUNT_AT; at < bytes.length; at += stepBytes) {
+    if (at > COUNT_AT) yield
+    crc = checksum(crc, bytes.subarray(at, at + stepBytes))
+  }
+  if (view.getUint32(CHECKSUM_AT) !== crc) throw new DecodeError('the producer snapshot has a wrong checksum')
+  const count = view.getInt32(COUNT_AT)
+  const abortedAt = HEADER_BYTES + count * ENTRY_BYTES
+  if (count < 0 || abortedAt > bytes.length || (bytes.length - abortedAt) % ABORTED_BYTES !== 0)
+    throw new DecodeError(`the producer snapshot has ${bytes.length} bytes, which is wrong for ${count} entries`)
+  return abortedAt
+}
+
+/** Returns the producer's row. */
+function readEntry(view: DataView, at: number, table: ProducerTable): number {
+  const producerId = int64(view, at)
+  const epoch = view.getInt16(at + EPOCH_AT)
+  const offset = int64(view, at + OFFSET_AT)
+  const delta = view.getInt32(at + DELTA_AT)
+  if (producerId < 0 || epoch < 0 || delta < 0 || offset < -1 || (offset >= 0 && delta > offset))
+    throw new DecodeError(
+      `invalid entry in the producer snapshot: producer ${producerId}, epoch ${epoch}, offset ${offset}, delta ${delta}`,
+    )
+  const timestamp = time(view, at + TIMESTAMP_AT)
+  const known = table.rowOf(producerId)
+  const row = known < 0 ? table.addBlank(producerId) : known
+  table.setEpoch(row, epoch)
+  const again = table.count(row) > 0 && table.offsetAt(row, table.slot(row, 0)) === offset
+  if (offset >= 0 && !again) table.push(row, view.getInt32(at + SEQUENCE_AT), delta, offset, timestamp)
+  table.setDouble(row, LAST_TIMESTAMP, timestamp)
+  table.setDouble(row, LAST_WRITE_MS, timestamp)
+  table.setDouble(row, LOG_TIME_MS, timestamp)
+  table.setInteger(row, COORDINATOR_EPOCH, view.getInt32(at + COORDINATOR_EPOCH_AT))
+  table.setDouble(row, TXN_START_OFFSET, Math.max(-1, int64(view, at + TXN_START_OFFSET_AT)))
+  return row
+}
+
+function writeInt64(view: DataView, at: number, value: number): void {
+  const high = Math.floor(value / 0x1_0000_0000)
+  view.setInt32(at, high)
+  view.setUint32(at + 4, value - high * 0x1_0000_0000)
+}
+
+function int64(view: DataView, at: number): number {
+  const value = nearest(view, at)
+  if (!Number.isSafeInteger(value)) throw new DecodeError('the producer snapshot contains a number above 2^53')
+  return value
+}
+
+/** Clients can set any timestamp. One above 2^53 is stored as -1. */
+function time(view: DataView, at: number): number {
+  const value = nearest(view, at)
+  return Number.isSafeInteger(value) ? value : -1
+}
+
+function nearest(view: DataView, at: number): number {
+  return view.getInt32(at) * 0x1_0000_0000 + view.getUint32(at + 4)
+}

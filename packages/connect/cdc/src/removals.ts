@@ -1,0 +1,114 @@
+import { decodeValue, type Logger, parseExactly } from '@millrace/connect'
+import type { Signal } from './signals.ts'
+import type { TableEvents } from './table-events.ts'
+import type { Row, Table } from './types.ts'
+
+/** With the data `{ "table": NAME, "columns": [KEY…] }`. Its id names the watch. */
+export const WATCH_KEYS = 'watch-keys'
+/** With the data `{ "watch": ID, "keys": [[VALUE…]…] }`. */
+export const REMOVE_KEYS = 'remove-keys'
+/** With the data `{ "watch": ID }`. */
+export const END_WATCH = 'end-watch'
+
+/** Whether a signal needs the names of the tables that the connector reads. */
+export function namesTables({ type }: Signal): boolean {
+  return type === 'execute-snapshot' || type === WATCH_KEYS
+}
+
+/** A table as it is now, with what makes its records. */
+export interface DescribedTable {
+  readonly table: Table
+  readonly events: TableEvents
+}
+
+interface Watch {
+  readonly id: string
+  readonly table: string
+  readonly columns: readonly string[]
+  readonly changed: Set<string>
+  described: DescribedTable | null
+}
+
+/** A watch that nobody ends must not fill the memory. */
+const MAX_CHANGED = 200_000
+
+/**
+ * Removes keys from a topic that its table does not have, as a repair orders it. A key that has changed since the watch began stays. The watch is in no offset: after
+ * a restart, and whenever it is in doubt, nothing is removed, and the repair tries again.
+ */
+export class Removals {
+  private readonly log: Logger
+  private watch: Watch | null = null
+
+  constructor(log: Logger) {
+    this.log = log
+  }
+
+  static follows({ type }: Signal): boolean {
+    return type === WATCH_KEYS || type === REMOVE_KEYS || type === END_WATCH
+  }
+
+  /** Returns the keys to remove, as rows. Throws an error with the reason if it cannot. `known` are the tables of the connector. */
+  signal(
+    { id, type, data }: Signal,
+    known: readonly string[],
+  ): (DescribedTable & { readonly rows: readonly Row[] }) | null {
+    const order = parseExactly(data ?? '') as Pick<Watch, 'table' | 'columns'> & { watch: string; keys: unknown[][] }
+    if (type === WATCH_KEYS) {
+      if (typeof order.table !== 'string' || !Array.isArray(order.columns)) throw new Error('it names no table and key')
+      // Connectors may share the table for signals.
+      if (!known.includes(order.table)) throw new Error(`the connector does not read ${order.table}`)
+      this.watch = { id, table: order.table, columns: order.columns, changed: new Set(), described: null }
+    }
+    const watch = this.watch?.id === order.watch ? this.watch : null
+    if (type === END_WATCH && watch !== null) this.watch = null
+    if (type !== REMOVE_KEYS) return null
+    if (watch === null || watch.described === null) throw new Error('the task does not watch the keys any more')
+    const columns = watch.described.events.keyColumns
+    if (columns.map(({ name }) => name).join() !== watch.columns.join()) throw new Error('the table has another key')
+    const rows = order.keys.map((values) =>
+      Object.fromEntries(columns.map(({ name, schema }, at) => [name, decodeValue(schema, values[at])])),
+    )
+    return { ...watch.described, rows: rows.filter((row) => !watch.changed.has(nameOf(row, watch.columns))) }
+  }
+
+  /** Gets the description of the watched table, which the log may never have had. */
+  async prepare(describe: (table: string) => Promise<DescribedTable>): Promise<void> {
+    const { watch } = this
+    if (watch === null || watch.described !== null) return
+    try {
+      watch.described = await describe(watch.table)
+    } catch (error) {
+      this.watch = null
+      this.log.warn({ table: watch.table, reason: (error as Error).message }, 'keys of a table cannot be removed')
+    }
+  }
+
+  /** A row was inserted or updated. */
+  written(path: Table['path'], row: Row | null): void {
+    const { watch } = this
+    if (watch === null || row === null || watch.table !== path.join('.')) return
+    watch.changed.add(nameOf(row, watch.columns))
+    if (watch.changed.size > MAX_CHANGED || watch.columns.some((name) => row[name] === undefined)) this.watch = null
+  }
+
+  /** The table may have other columns from now on. */
+  altered(path: Table['path']): void {
+    if (this.watch?.table === path.join('.')) this.watch.described = null
+  }
+
+  /** Another table may have the name now. Its rows are not in the log, so nobody knows which keys it has. */
+  replaced(path: Table['path']): void {
+    if (this.watch?.table === path.join('.')) this.watch = null
+  }
+}
+
+/** Keys that differ may get the same name, which only keeps a key. Equal keys never get different ones. */
+function nameOf(row: Row, columns: readonly string[]): string {
+  return columns.map((name) => textOf(row[name])).join()
+}
+
+function textOf(value: unknown): string {
+  if (value instanceof Uint8Array) return Buffer.from(value).toString('hex')
+  return typeof value === 'object' && value !== null ? Object.values(value).map(textOf).join() : String(value)
+}

@@ -1,0 +1,181 @@
+import { randomUUID } from 'node:crypto'
+import {
+  type Data,
+  encodeValue,
+  type KeyWatch,
+  type OpenSourceTable,
+  pause,
+  type SourceRecord,
+  type SourceRow,
+  type SourceTable,
+} from '@millrace/connect'
+import type { ChangeEvents } from '../change-events.ts'
+import { type ChunkSource, TableLocked } from '../chunks.ts'
+import type { Chunk, ChunkRequest, RowKey } from '../incremental-snapshot.ts'
+import { type DescribedTable, END_WATCH, REMOVE_KEYS, WATCH_KEYS } from '../removals.ts'
+import { neutralValue } from '../rows.ts'
+import type { TableEvents } from '../table-events.ts'
+import type { Change, Row, Table } from '../types.ts'
+
+/** What a database does for a verification. */
+export interface VerifiedDatabase {
+  readonly chunks: ChunkSource
+  readonly signal: AbortSignal
+  /** The field `source` of records that belong to no place in the log. */
+  source(path: Table['path']): Row
+  /** A condition in SQL for the rows with these primary keys. */
+  among(table: Table, keys: readonly RowKey[]): string
+}
+
+const FIRST_ROWS = 64
+const MAX_ROWS = 2_048
+const LOCKED_MS = 1_000
+const LOCKED_ATTEMPTS = 60
+/** Debezium's manual creates the column `data` of signals with 2,048 characters. */
+const SIGNAL_LENGTH = 2_000
+const NO_KEY = 'it has no primary key'
+const NO_PLACE = { sourcePartition: {}, sourceOffset: {}, previousOffset: {} } as const
+
+/** Why a source cannot repair its topics; null if it can. */
+export function repairProblemOf({ signals }: ChangeEvents): string | null {
+  if (signals.path !== null) return null
+  return 'Nothing was repaired: the connector has no signal table. Create one, and name it in signal.data.collection.'
+}
+
+/** A table that is read and repaired as the incremental snapshot does it. */
+export function sourceTable(name: string, database: VerifiedDatabase): SourceTable {
+  return { name, open: () => VerifiedTable.open(name, database) }
+}
+
+class VerifiedTable implements OpenSourceTable {
+  private readonly name: string
+  private readonly database: VerifiedDatabase
+  private readonly table: Table
+  private readonly events: TableEvents
+  private readonly source: Row
+  private row: Row
+
+  private constructor(name: string, database: VerifiedDatabase, { table, events }: DescribedTable) {
+    this.name = name
+    this.database = database
+    this.table = table
+    this.events = events
+    this.source = database.source(table.path)
+    const neutral = table.columns.map((one) => [one.name, neutralValue(one.schema, one.type.scale)] as const)
+    this.row = Object.fromEntries(neutral)
+  }
+
+  static async open(name: string, database: VerifiedDatabase): Promise<VerifiedTable> {
+    const described = await whenUnlocked(database, (chunks) => chunks.describe(name))
+    const table = new VerifiedTable(name, database, described)
+    // Its records may have a key all the same, and be in the topic of another table.
+    if (described.table.key.length === 0) return table
+    const first = await table.chunk({ after: null, until: null, size: 1 })
+    table.row = first?.rows[0]?.row ?? table.row
+    return table
+  }
+
+  get example(): SourceRecord {
+    if (this.events.keyColumns.length === 0) throw new Error(NO_KEY)
+    return this.recordOf(this.events, this.row)
+  }
+
+  deletion(key?: Data): readonly SourceRecord[] {
+    const values = this.valuesOf(key ?? this.example.key)
+    const own = Object.fromEntries(this.events.keyColumns.map(({ name }, at) => [name, values[at]]))
+    const before = { ...this.row, ...own }
+    return this.events.records({ operation: 'd', before, after: null, source: this.source, ...NO_PLACE })
+  }
+
+  async *rows(): AsyncGenerator<readonly SourceRow[]> {
+    if (this.table.key.length === 0) throw new Error(NO_KEY)
+    let chunk = await this.chunk({ after: null, until: null, size: FIRST_ROWS })
+    while (chunk !== null) {
+      const { events, rows, until, isLast } = chunk
+      yield rows.map(({ key, row }) => ({ record: this.recordOf(events, row), place: JSON.stringify(key) }))
+      // Of large rows fewer fit into a chunk, and the others would be sent in vain.
+      const size = Math.min(MAX_ROWS, 2 * rows.length)
+      chunk = isLast ? null : await this.chunk({ after: rows.at(-1)?.key ?? null, until, size })
+    }
+  }
+
+  async reread(places: readonly string[] | null): Promise<void> {
+    const { name } = this
+    const pattern = name.replaceAll(/[^\w]/g, (sign) => (sign < '\u007F' ? `\\${sign}` : sign))
+    const order = { 'data-collections': [pattern] }
+    if (places === null) return void (await this.send('execute-snapshot', JSON.stringify(order)))
+    const keys = places.map((place) => JSON.parse(place) as RowKey)
+    await this.sendInParts('execute-snapshot', keys, (part) => {
+      const filter = this.database.among(this.table, part)
+      return JSON.stringify({ ...order, 'additional-conditions': [{ 'data-collection': pattern, filter }] })
+    })
+  }
+
+  async watch(): Promise<KeyWatch> {
+    const columns = this.events.keyColumns
+    const watch = await this.send(
+      WATCH_KEYS,
+      JSON.stringify({ table: this.name, columns: columns.map(({ name }) => name) }),
+    )
+    const textOf = (key: Data): string =>
+      `[${this.valuesOf(key)
+        .map((value, at) => encodeValue(columns[at]?.schema ?? null, value))
+        .join()}]`
+    return {
+      remove: (keys) =>
+        this.sendInParts(REMOVE_KEYS, keys.map(textOf), (part) => `{"watch":"${watch}","keys":[${part.join()}]}`),
+      end: async () => void (await this.send(END_WATCH, JSON.stringify({ watch }))),
+    }
+  }
+
+  private valuesOf(key: Data | undefined): readonly unknown[] {
+    return (key?.schema?.fields ?? []).map(({ name }) => (key?.value as Row | undefined)?.[name])
+  }
+
+  /** The times are 0: JSON with long numbers is slow to read. */
+  private recordOf(events: TableEvents, after: Row): SourceRecord {
+    const change: Change = { operation: 'r', before: null, after, source: this.source, ...NO_PLACE }
+    const [record] = events.records(change)
+    if (record === undefined) throw new Error('skipped.operations leaves out the rows of snapshots')
+    Object.assign(record.value.value as object, { ts_ms: 0, ts_us: 0, ts_ns: 0 })
+    return record
+  }
+
+  private chunk(range: Omit<ChunkRequest, 'table'>): Promise<Chunk | null> {
+    const table = { name: this.name, filter: null, surrogateKey: null, signal: null }
+    return whenUnlocked(this.database, (chunks) => chunks.readChunk({ table, ...range }))
+  }
+
+  private async send(type: string, data: string): Promise<string> {
+    const id = randomUUID()
+    await this.database.chunks.insertSignal({ id, type, data })
+    return id
+  }
+
+  /** Halves the list until its signals are short enough. */
+  private async sendInParts<Item>(
+    type: string,
+    items: readonly Item[],
+    dataOf: (part: readonly Item[]) => string,
+  ): Promise<void> {
+    if (items.length === 0) return
+    const data = dataOf(items)
+    if (data.length <= SIGNAL_LENGTH || items.length === 1) return void (await this.send(type, data))
+    const half = items.length >> 1
+    for (const part of [items.slice(0, half), items.slice(half)]) await this.sendInParts(type, part, dataOf)
+  }
+}
+
+async function whenUnlocked<Result>(
+  { chunks, signal }: VerifiedDatabase,
+  read: (chunks: ChunkSource) => Promise<Result>,
+): Promise<Result> {
+  for (let attempt = 0; attempt < LOCKED_ATTEMPTS; attempt++)
+    try {
+      return await read(chunks)
+    } catch (error) {
+      if (!(error instanceof TableLocked)) throw error
+      await pause(LOCKED_MS, { signal })
+    }
+  throw new Error('it stayed locked for more than a minute')
+}

@@ -1,0 +1,139 @@
+import { type Data, DATE, DECIMAL, decimalText, type Schema, TIMESTAMP } from '@millrace/connect'
+import type { FieldMapping, Properties } from './mapping.ts'
+
+/** What `JSON.stringify` writes as a document. */
+export type Document = Readonly<Record<string, unknown>>
+
+/** A record that cannot become a document. */
+export class InvalidRecordError extends Error {
+  override readonly name = 'InvalidRecordError'
+}
+
+/** Functions of JavaScript that the compiler does not know yet. `JSON.stringify` writes a raw number with exactly its digits. */
+export const { rawJSON: rawNumber, isRawJSON: isRawNumber } = JSON as unknown as {
+  rawJSON(text: string): object
+  isRawJSON(value: unknown): boolean
+}
+
+/** The longest id that the servers take. */
+const MAX_ID_BYTES = 512
+
+/** The id of a document from the key of a record: its text, or the fields of the key with a plus between them. */
+export function idOf(key: unknown): string {
+  const id = idText(key as KeyPart)
+  if (id === '')
+    throw new InvalidRecordError(
+      'The record has no key, which is the id of its document. Set key.ignore=true for topics without keys.',
+    )
+  if (Buffer.byteLength(id) > MAX_ID_BYTES)
+    throw new InvalidRecordError(`The key has more than ${MAX_ID_BYTES} bytes, which is the limit for an id.`)
+  return id
+}
+
+type KeyPart = string | number | bigint | boolean | object | null | undefined
+
+function idText(key: KeyPart): string {
+  if (key === null || key === undefined) return ''
+  if (typeof key !== 'object') return String(key)
+  if (key instanceof Uint8Array || Array.isArray(key))
+    throw new InvalidRecordError('The key is neither text nor a number, and has no fields.')
+  const parts: readonly KeyPart[] = key instanceof Map ? [...key.values()] : Object.values(key)
+  if (parts.length === 1) return idText(parts[0])
+  // Keys that differ must have ids that differ, also when their fields contain a plus.
+  return parts.map((part) => idText(part).replaceAll(/[%+]/g, encodeURIComponent)).join('+')
+}
+
+/** Turns values of records into documents. */
+export class DocumentFormat {
+  /** Maps with text keys become objects. */
+  private readonly compactMaps: boolean
+
+  constructor(compactMaps: boolean) {
+    this.compactMaps = compactMaps
+  }
+
+  /** `properties` are the types of the fields in the index, so that times become dates where the index has dates. Throws `InvalidRecordError` if the value has no fields. */
+  documentOf({ schema, value }: Data, properties: Properties | null): Document {
+    const json = this.json(schema, value, properties === null ? undefined : { properties })
+    if (typeof json === 'object' && json !== null && !Array.isArray(json)) return json as Document
+    throw new InvalidRecordError(
+      `The value has no fields, which a document needs: ${JSON.stringify(json).slice(0, 100)}`,
+    )
+  }
+
+  private json(schema: Schema | null, value: unknown, field: FieldMapping | undefined): unknown {
+    if (value === null || value === undefined) return null
+    const logical = schema?.name === undefined ? undefined : logicalJson(schema.name, value, field)
+    if (logical !== undefined) return logical
+    if (typeof value === 'bigint') return rawNumber(String(value))
+    if (typeof value === 'number' && !Number.isFinite(value)) return String(value)
+    if (typeof value !== 'object') return value
+    if (value instanceof Uint8Array) return base64(value)
+    if (Array.isArray(value)) return value.map((one) => this.json(schema?.values ?? null, one, field))
+    if (value instanceof Map) return this.mapJson(schema, [...value], field)
+    if (schema?.type === 'map') return this.mapJson(schema, Object.entries(value), field)
+    const names = schema?.fields ?? Object.keys(value).map((name) => ({ name, schema: null }))
+    const fields = value as Readonly<Record<string, unknown>>
+    return Object.fromEntries(
+      names.map(({ name, schema: own }) => [name, this.json(own, fields[name], field?.properties?.[name])]),
+    )
+  }
+
+  private mapJson(
+    schema: Schema | null,
+    entries: readonly [unknown, unknown][],
+    field: FieldMapping | undefined,
+  ): unknown {
+    const { keys = null, values = null } = schema ?? {}
+    const isObject = this.compactMaps && (keys === null || keys.type === 'string')
+    const own = field?.properties
+    if (isObject)
+      return Object.fromEntries(entries.map(([key, value]) => [key, this.json(values, value, own?.[String(key)])]))
+    return entries.map(([key, value]) => ({
+      key: this.json(keys, key, own?.['key']),
+      value: this.json(values, value, own?.['value']),
+    }))
+  }
+}
+
+const DAY_MS = 86_400_000n
+
+/** Logical types of times: how their number becomes nanoseconds since 1970. */
+const NANOS: Readonly<Record<string, bigint>> = {
+  [DATE]: DAY_MS * 1_000_000n,
+  [TIMESTAMP]: 1_000_000n,
+  'io.debezium.time.Date': DAY_MS * 1_000_000n,
+  'io.debezium.time.Timestamp': 1_000_000n,
+  'io.debezium.time.MicroTimestamp': 1_000n,
+  'io.debezium.time.NanoTimestamp': 1n,
+}
+
+/** Undefined for a type that is written as its plain value. */
+function logicalJson(name: string, value: unknown, field: FieldMapping | undefined): unknown {
+  const nanos = NANOS[name]
+  if (nanos !== undefined && (typeof value === 'number' || typeof value === 'bigint'))
+    return field?.type?.startsWith('date') === true ? dateText(BigInt(value) * nanos, name) : undefined
+  if (name === DECIMAL && typeof value === 'string') return /^-?\d/.test(value) ? rawNumber(value) : value
+  if (name !== 'io.debezium.data.VariableScaleDecimal') return undefined
+  const { scale, value: bytes } = value as { readonly scale: number; readonly value: Uint8Array }
+  return rawNumber(decimalText(bytes, scale))
+}
+
+/** Undefined for a time beyond the years that the servers can read. */
+function dateText(nanos: bigint, name: string): string | undefined {
+  const second = 1_000_000_000n
+  const fraction = ((nanos % second) + second) % second
+  const date = new Date(Number((nanos - fraction) / 1_000_000n))
+  const year = date.getUTCFullYear()
+  if (!(year >= 0 && year <= 9999)) return undefined
+  const text = date.toISOString()
+  if (name.endsWith('.Date')) return text.slice(0, 10)
+  const digits = String(fraction)
+    .padStart(9, '0')
+    .replace(/(000){1,2}$/, '')
+  return `${text.slice(0, 19)}.${digits}Z`
+}
+
+function base64(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64')
+}

@@ -1,0 +1,65 @@
+import mysql from 'mysql2'
+import type { TableName, WiderType } from './database.ts'
+
+function isNamed(schemaColumn: string, nameColumn: string, { schema, name }: TableName): string {
+  return `${schemaColumn} = ${schemaSql(schema)} AND ${nameColumn} = ${mysql.escape(name)}`
+}
+
+function schemaSql(schema: string | null): string {
+  return schema === null ? 'DATABASE()' : mysql.escape(schema)
+}
+
+/** Selects the tables of the same database whose foreign keys point to a table. MariaDB would open all tables of the server to find those of other databases. */
+export function referrersSql({ schema, name }: TableName): string {
+  return `SELECT table_name FROM information_schema.referential_constraints
+    WHERE constraint_schema = ${schemaSql(schema)} AND referenced_table_name = ${mysql.escape(name)}`
+}
+
+/** Selects a row if the table has a trigger, or if a foreign key points to it. */
+export function dependentsSql(table: TableName): string {
+  return `SELECT 1 FROM information_schema.triggers WHERE ${isNamed('event_object_schema', 'event_object_table', table)}
+    UNION ALL SELECT 1 FROM (${referrersSql(table)}) AS referrers`
+}
+
+/** Whether the result of `SHOW CREATE TABLE` is a view, or has a foreign key or more than one unique index. */
+export function hasConstraints(definition: string): boolean {
+  if (!definition.startsWith('CREATE TABLE') || /^\s*CONSTRAINT .* FOREIGN KEY/m.test(definition)) return true
+  return (definition.match(/^\s*(?:PRIMARY|UNIQUE) KEY/gm) ?? []).length > 1
+}
+
+/** InnoDB gives a table, or each of its partitions, another id when it is created, truncated or rebuilt. The view has another name in MariaDB, and needs the right PROCESS. */
+export function tableIdSql({ schema, name }: TableName, isMariadb: boolean): string {
+  const path = `CONCAT(${schemaSql(schema)}, '/', ${mysql.escape(name)})`
+  return `SELECT table_id FROM information_schema.${isMariadb ? 'innodb_sys_tables' : 'innodb_tables'}
+    WHERE SUBSTRING_INDEX(name, '#', 1) = ${path} ORDER BY table_id LIMIT 1`
+}
+
+export function creationSql(table: TableName): string {
+  return `SELECT create_time FROM information_schema.tables WHERE ${isNamed('table_schema', 'table_name', table)}`
+}
+
+/** `MODIFY COLUMN` forgets what it does not repeat, so all but the type is taken from the result of `SHOW CREATE TABLE`. */
+export function widerColumn(definition: string, quotedName: string, wider: WiderType): string | null {
+  const line = definition.split('\n').find((one) => one.trimStart().startsWith(`${quotedName} `))
+  const [, former, rest] = /^ (\w+)(?:\([\d,]+\))?(.*?),?$/.exec(line?.trimStart().slice(quotedName.length) ?? '') ?? []
+  const type = former === undefined ? null : typeOf(wider, former)
+  return type === null ? null : `${quotedName} ${type}${rest}`
+}
+
+const MAX_DIGITS = 65
+const MAX_SCALE = 30
+/** The longest text that an index takes whole. */
+const INDEXED_LENGTH = 768
+
+function typeOf({ kind, whole = 0, scale = 0, length = 0 }: WiderType, former: string): string | null {
+  switch (kind) {
+    case 'decimal':
+      return scale <= MAX_SCALE && whole + scale <= MAX_DIGITS ? `DECIMAL(${MAX_DIGITS},${scale})` : null
+    case 'text':
+      return length <= INDEXED_LENGTH ? `VARCHAR(${Math.min(2 * length, INDEXED_LENGTH)})` : 'LONGTEXT'
+    case 'instant':
+      return former === 'timestamp' ? 'TIMESTAMP(6)' : 'DATETIME(6)'
+    default:
+      return { integer: 'BIGINT', float: 'DOUBLE', time: 'TIME(6)', timestamp: 'DATETIME(6)' }[kind]
+  }
+}

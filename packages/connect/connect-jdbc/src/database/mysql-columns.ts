@@ -1,0 +1,137 @@
+import { DATE, DECIMAL, type Schema, TIME, TIMESTAMP } from '@millrace/connect'
+import type mysql from 'mysql2'
+import { bitsType, type Column, type ColumnKind, type ReadValue } from './database.ts'
+
+/** A row of `SHOW`, by the names of its columns. */
+export type NamedRow = Readonly<Record<string, string | null>>
+
+/** The collations that tell all texts apart. */
+const EXACT = /^(?:binary|utf8mb4_0900_bin|\w+_nopad_bin)$/
+
+/** A column without a sign holds what one with a bit more holds. */
+const SMALL_INTEGERS: Readonly<Record<string, number>> = { tinyint: 8, smallint: 16, mediumint: 24, int: 32 }
+
+export function targetColumn(column: Column, { Type: type, Collation: collation, Extra: extra }: NamedRow): Column {
+  const isText = column.kind === 'text' && /^(?:var)?char|text/i.test(type ?? '')
+  const bits = SMALL_INTEGERS[column.type]
+  const [, length] = /^varchar\((\d+)\)/i.exec(type ?? '') ?? []
+  return {
+    ...column,
+    ...(length !== undefined && { length: Number(length) }),
+    ...(bits !== undefined && { size: /unsigned/i.test(type ?? '') ? bits + 1 : bits }),
+    ...(isText && { type: /^char/i.test(type ?? '') ? 'char' : 'text' }),
+    ...(isText && !EXACT.test(collation ?? '') && { isLoose: true as const }),
+    ...(/\b(?:VIRTUAL|STORED|PERSISTENT)\b/i.test(extra ?? '') && { isComputed: true as const }),
+  }
+}
+
+/** The types of the protocol, by their numbers. */
+const KINDS: Readonly<Record<number, readonly [type: string, kind: ColumnKind, size?: number]>> = {
+  0: ['decimal', 'decimal'],
+  1: ['tinyint', 'integer', 8],
+  2: ['smallint', 'integer', 16],
+  3: ['int', 'integer', 32],
+  4: ['float', 'float', 32],
+  5: ['double', 'float', 64],
+  7: ['timestamp', 'instant'],
+  8: ['bigint', 'integer', 64],
+  9: ['mediumint', 'integer', 32],
+  10: ['date', 'date'],
+  11: ['time', 'time'],
+  12: ['datetime', 'timestamp'],
+  13: ['year', 'integer', 16],
+  16: ['bit', 'bits'],
+  245: ['json', 'json'],
+  246: ['decimal', 'decimal'],
+  255: ['geometry', 'bytes'],
+}
+
+const BINARY = 63
+const FLAGS = { notNull: 1, unsigned: 32, automatic: 512 } as const
+
+export function columnOf(field: mysql.FieldPacket): Column {
+  const { name, columnType = 0, columnLength = 0, decimals, characterSet } = field
+  const flags = Number(field.flags)
+  const isUnsigned = (flags & FLAGS.unsigned) !== 0
+  const text = characterSet === BINARY ? (['blob', 'bytes'] as const) : (['text', 'text'] as const)
+  const [type, kind, size] = KINDS[columnType] ?? text
+  const base = {
+    name,
+    type,
+    kind,
+    isOptional: (flags & FLAGS.notNull) === 0,
+    isAutomatic: (flags & FLAGS.automatic) !== 0,
+  }
+  if (kind === 'bits') return columnLength > 1 ? { ...base, size: columnLength } : { ...base, kind: 'integer', size: 8 }
+  // The length counts the sign and the point.
+  if (kind === 'decimal')
+    return { ...base, scale: decimals, size: columnLength - (decimals > 0 ? 1 : 0) - (isUnsigned ? 0 : 1) }
+  if (/^(time|timestamp|instant)$/.test(kind)) return { ...base, scale: Math.min(decimals, 6) }
+  if (size === undefined) return base
+  return { ...base, size: isUnsigned && kind === 'integer' ? Math.min(size * 2, 64) : size }
+}
+
+export function readValue(value: Buffer | null, column: Column | undefined): ReadValue {
+  if (value === null || column?.kind === 'bytes') return value
+  if (column?.type !== 'bit') return value.toString()
+  return BigInt(`0x${value.toString('hex')}`)
+    .toString(2)
+    .padStart(column.size ?? 1, '0')
+}
+
+function decimalType({ parameters }: Schema): string {
+  const scale = Math.min(Math.max(Number(parameters?.['scale'] ?? 0), 0), 30)
+  return `DECIMAL(65,${scale})`
+}
+
+const TYPES: Readonly<Record<Schema['type'], string>> = {
+  int8: 'TINYINT',
+  int16: 'SMALLINT',
+  int32: 'INT',
+  int64: 'BIGINT',
+  float32: 'FLOAT',
+  float64: 'DOUBLE',
+  boolean: 'BOOLEAN',
+  string: 'LONGTEXT CHARACTER SET utf8mb4',
+  bytes: 'LONGBLOB',
+  array: 'JSON',
+  map: 'JSON',
+  struct: 'JSON',
+}
+
+const NAMED_TYPES: Readonly<Record<string, string>> = {
+  'io.debezium.data.geometry.Geometry': 'GEOMETRY',
+  'io.debezium.data.geometry.Point': 'POINT',
+  [DATE]: 'DATE',
+  [TIME]: 'TIME(3)',
+  [TIMESTAMP]: 'DATETIME(3)',
+  'io.debezium.data.Json': 'JSON',
+  'io.debezium.data.Uuid': 'CHAR(36)',
+  'io.debezium.data.VariableScaleDecimal': 'DECIMAL(65,30)',
+  'io.debezium.time.Date': 'DATE',
+  'io.debezium.time.IsoDate': 'DATE',
+  'io.debezium.time.IsoTime': 'TIME(6)',
+  'io.debezium.time.IsoTimestamp': 'DATETIME(6)',
+  'io.debezium.time.MicroTime': 'TIME(6)',
+  'io.debezium.time.MicroTimestamp': 'DATETIME(6)',
+  'io.debezium.time.NanoTime': 'TIME(6)',
+  'io.debezium.time.NanoTimestamp': 'DATETIME(6)',
+  'io.debezium.time.Time': 'TIME(3)',
+  'io.debezium.time.Timestamp': 'DATETIME(3)',
+  'io.debezium.time.ZonedTimestamp': 'DATETIME(6)',
+}
+
+const MAX_BITS = 64
+
+/** The type for a new column. One for a key gets the collation, which tells texts apart. */
+export function newType(schema: Schema, keyCollation: string | null): string {
+  const type =
+    schema.type === 'bytes' && schema.name === DECIMAL
+      ? decimalType(schema)
+      : (bitsType(schema, MAX_BITS) ?? NAMED_TYPES[schema.name ?? ''])
+  if (keyCollation !== null && schema.type === 'string' && type === undefined)
+    // Indexes need a length. The usual collations would take "A" and "a" for the same key.
+    return `VARCHAR(255) CHARACTER SET utf8mb4 COLLATE ${keyCollation}`
+  if (keyCollation !== null && schema.type === 'bytes' && type === undefined) return 'VARBINARY(255)'
+  return type ?? TYPES[schema.type]
+}

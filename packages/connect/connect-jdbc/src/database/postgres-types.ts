@@ -1,0 +1,54 @@
+import { DATE, DECIMAL, type Schema, TIME, TIMESTAMP } from '@millrace/connect'
+import { bitsType } from './database.ts'
+
+/** The type for a new column. */
+export function newType(schema: Schema): string {
+  if (schema.type === 'array') return `${newType(schema.values as Schema)}[]`
+  return bitsType(schema, MAX_BITS) ?? NAMED_TYPES[schema.name ?? ''] ?? TYPES[schema.type]
+}
+
+const TYPES: Readonly<Record<Exclude<Schema['type'], 'array'>, string>> = {
+  int8: 'SMALLINT',
+  int16: 'SMALLINT',
+  int32: 'INTEGER',
+  int64: 'BIGINT',
+  float32: 'REAL',
+  float64: 'DOUBLE PRECISION',
+  boolean: 'BOOLEAN',
+  string: 'TEXT',
+  bytes: 'BYTEA',
+  map: 'JSONB',
+  struct: 'JSONB',
+}
+
+/** Sources give bit strings without a limit the length of the largest number. */
+const MAX_BITS = 83_886_080
+
+const NAMED_TYPES: Readonly<Record<string, string>> = {
+  'io.debezium.data.Bits': 'VARBIT',
+  'io.debezium.data.geometry.Circle': 'CIRCLE',
+  'io.debezium.data.geometry.Line': 'LINE',
+  'io.debezium.data.geometry.Point': 'POINT',
+  [DECIMAL]: 'NUMERIC',
+  [DATE]: 'DATE',
+  [TIME]: 'TIME',
+  [TIMESTAMP]: 'TIMESTAMP',
+  'io.debezium.data.Json': 'JSON',
+  'io.debezium.data.Uuid': 'UUID',
+  'io.debezium.data.VariableScaleDecimal': 'NUMERIC',
+  'io.debezium.data.Xml': 'XML',
+  'io.debezium.time.Date': 'DATE',
+  'io.debezium.time.IsoDate': 'DATE',
+  'io.debezium.time.IsoTime': 'TIME',
+  'io.debezium.time.IsoTimestamp': 'TIMESTAMP',
+  'io.debezium.time.Interval': 'INTERVAL',
+  'io.debezium.time.MicroDuration': 'INTERVAL',
+  'io.debezium.time.MicroTime': 'TIME',
+  'io.debezium.time.MicroTimestamp': 'TIMESTAMP',
+  'io.debezium.time.NanoTime': 'TIME',
+  'io.debezium.time.NanoTimestamp': 'TIMESTAMP',
+  'io.debezium.time.Time': 'TIME',
+  'io.debezium.time.Timestamp': 'TIMESTAMP',
+  'io.debezium.time.ZonedTime': 'TIMETZ',
+  'io.debezium.time.ZonedTimestamp': 'TIMESTAMPTZ',
+}

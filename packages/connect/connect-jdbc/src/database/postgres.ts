@@ -1,0 +1,340 @@
+import type { Schema } from '@millrace/connect'
+import { Client, DatabaseError, type FieldDef, types as parsers } from 'pg'
+import type { Address } from './connection-url.ts'
+import {
+  type Column,
+  type ColumnKind,
+  type Database,
+  type Driver,
+  type Fault,
+  fromSql,
+  type Read,
+  type ReadValue,
+  sameKeyError,
+  type Selection,
+  type SqlValue,
+  type TableName,
+  tableSql,
+  type WiderType,
+  withoutRows,
+  type Write,
+} from './database.ts'
+import { arraysOf, COLLATE_CLAUSE, NOTICES_ORDER, plainText, WIDEST, writeSql } from './postgres-statements.ts'
+import { newType } from './postgres-types.ts'
+
+/** The kinds of the types in `pg_type`. */
+const KINDS: Readonly<Record<string, ColumnKind>> = {
+  bool: 'boolean',
+  int2: 'integer',
+  int4: 'integer',
+  int8: 'integer',
+  oid: 'integer',
+  numeric: 'decimal',
+  float4: 'float',
+  float8: 'float',
+  bytea: 'bytes',
+  date: 'date',
+  time: 'time',
+  timestamp: 'timestamp',
+  timestamptz: 'instant',
+  interval: 'interval',
+  json: 'json',
+  jsonb: 'json',
+  bit: 'bits',
+  varbit: 'bits',
+  text: 'text',
+  varchar: 'text',
+  bpchar: 'text',
+  name: 'text',
+  citext: 'text',
+}
+
+const BITS: Readonly<Record<string, number>> = { int2: 16, int4: 32, int8: 64, oid: 64, float4: 32, float8: 64 }
+
+/** Dates and numbers must arrive as the database writes them, whatever its settings are. */
+const SESSION = `SET TIME ZONE 'UTC'; SET DateStyle = 'ISO'; SET IntervalStyle = 'iso_8601'; SET bytea_output = 'hex'; SET standard_conforming_strings = on`
+
+/** Limits for other programs would end a long query, which would begin again each time. Older versions do not have all of them. */
+const UNLIMITED = `SELECT set_config(name, '0', true) FROM pg_settings
+  WHERE name IN ('statement_timeout', 'lock_timeout', 'transaction_timeout', 'idle_in_transaction_session_timeout')`
+
+class PostgresDatabase implements Database {
+  // A worker that stands still must not keep its locks from the task that takes over.
+  readonly begin = `BEGIN; SET LOCAL idle_in_transaction_session_timeout = '5min'`
+  private readonly client: Client
+
+  private constructor(client: Client) {
+    this.client = client
+  }
+
+  static async open({ host, port, user, password, database, tls, parameters }: Address): Promise<PostgresDatabase> {
+    const client = new Client({
+      host,
+      port,
+      user,
+      password,
+      database: database === '' ? user : database,
+      keepAlive: true,
+      keepAliveInitialDelayMillis: 30_000,
+      connectionTimeoutMillis: 30_000,
+      application_name: parameters.get('ApplicationName') ?? 'millrace-connect',
+      types: { getTypeParser: () => (text: string) => text },
+      ssl: tls === null ? false : { ...tls, ...(!tls.checksHost && { checkServerIdentity: () => undefined }) },
+    })
+    // The next query reports a lost connection. Without a listener the error would end the process.
+    client.on('error', () => undefined)
+    try {
+      await client.connect()
+      await client.query(SESSION)
+      const path = parameters.get('currentSchema')
+      if (path !== undefined) await client.query(`SELECT set_config('search_path', $1, false)`, [path])
+      return new PostgresDatabase(client)
+    } catch (error) {
+      void client.end().catch(() => undefined)
+      throw error
+    }
+  }
+
+  quote(name: string): string {
+    return `"${name.replaceAll('"', '""')}"`
+  }
+
+  async execute(sql: string): Promise<void> {
+    await this.client.query(sql)
+  }
+
+  describe(selection: Selection): Promise<readonly Column[] | null> {
+    return this.columnsOf(selection, 'read')
+  }
+
+  private async columnsOf(selection: Selection, use: Use): Promise<readonly Column[] | null> {
+    let fields: readonly FieldDef[]
+    try {
+      fields = (await this.client.query(`SELECT * FROM ${fromSql(this, selection)} LIMIT 0`)).fields
+    } catch (error) {
+      if ((error as DatabaseError).code === '42P01') return null
+      throw error
+    }
+    const { rows } = await this.client.query<TypeRow>(COLUMNS, [
+      fields.map(({ dataTypeID }) => dataTypeID),
+      fields.map(({ dataTypeModifier }) => dataTypeModifier),
+      fields.map(({ tableID }) => tableID),
+      fields.map(({ columnID }) => columnID),
+    ])
+    return rows.map((row, at) => columnOf((fields[at] as FieldDef).name, row, use))
+  }
+
+  async target(table: TableName): Promise<readonly Column[] | null> {
+    // The query for the columns of a missing table would end the transaction.
+    if ((await this.identity(table)) === null) return null
+    const columns = await this.columnsOf(table, 'write')
+    if (columns === null) throw new Error(`the table ${tableSql(this, table)} was dropped or renamed`)
+    return columns
+  }
+
+  async noticesOrder(table: TableName): Promise<boolean> {
+    return (await this.client.query(NOTICES_ORDER, [tableSql(this, table)])).rowCount === 1
+  }
+
+  /** TRUNCATE gives a table another file, or all of its partitions. */
+  async identity(table: TableName): Promise<string | null> {
+    const sql = `WITH RECURSIVE parts AS (SELECT to_regclass($1)::oid AS oid UNION SELECT inhrelid FROM pg_inherits JOIN parts ON inhparent = parts.oid)
+      SELECT to_regclass($1)::oid || '.' || coalesce(min(nullif((SELECT relfilenode FROM pg_class c WHERE c.oid = parts.oid), 0)::bigint), 0) AS id FROM parts`
+    return (await this.client.query<{ id: string | null }>(sql, [tableSql(this, table)])).rows[0]?.id ?? null
+  }
+
+  async has(key: Omit<Write, 'action'>): Promise<boolean> {
+    const sql = writeSql(this, { ...key, action: 'find' })
+    return (await this.client.query(sql, arraysOf(key)).catch(withoutRows)).rowCount !== 0
+  }
+
+  async empty(table: TableName): Promise<void> {
+    await this.client.query(`DELETE FROM ${tableSql(this, table)}`).catch(withoutRows)
+  }
+
+  async widenSql(table: TableName, { name, kind }: Column, wider: WiderType): Promise<string | null> {
+    const [kept] = (await this.client.query<{ clause: string }>(COLLATE_CLAUSE, [tableSql(this, table), name])).rows
+    if (kept === undefined) return null
+    const type = `${WIDEST[wider.kind]}${kind === 'array' ? '[]' : ''}${kept.clause}`
+    return `ALTER TABLE ${tableSql(this, table)} ALTER COLUMN ${this.quote(name)} TYPE ${type}`
+  }
+
+  isConflictOfRows(error: Error): boolean {
+    return /^23(001|503|505|P01)$/.test((error as DatabaseError).code ?? '')
+  }
+
+  async tables(types: readonly string[]): Promise<readonly TableName[]> {
+    const kinds = types.flatMap((type) => TABLE_KINDS[type] ?? [])
+    const { rows } = await this.client.query<{ schema: string; name: string }>(
+      `SELECT nspname AS schema, relname AS name FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace
+       WHERE relkind = ANY ($1::"char"[]) AND NOT relispartition AND nspname NOT IN ('pg_catalog', 'information_schema') AND nspname !~ '^pg_(toast|temp)'
+       ORDER BY 1, 2`,
+      [kinds],
+    )
+    return rows
+  }
+
+  async write(write: Write): Promise<void> {
+    const { columns, rows } = write
+    const { rowCount } = await this.client.query(writeSql(this, write), arraysOf(write)).catch(withoutRows)
+    const key = columns.slice(0, write.keyLength)
+    if (write.action === 'upsert' && key.some(({ isLoose }) => isLoose) && rowCount !== rows.length)
+      throw sameKeyError(key)
+  }
+
+  async *read({ sql, columns, pageRows }: Read): AsyncGenerator<readonly (readonly ReadValue[])[]> {
+    try {
+      await this.client.query(`BEGIN READ ONLY; ${UNLIMITED}; DECLARE millrace_rows NO SCROLL CURSOR FOR ${sql}`)
+      for (;;) {
+        const text = `FETCH ${pageRows} FROM millrace_rows`
+        const page = await this.client.query<(string | null)[]>({ text, rowMode: 'array' })
+        if (page.rows.length > 0) yield page.rows.map((row) => row.map((value, at) => readValue(value, columns[at])))
+        if (page.rows.length < pageRows) return
+      }
+    } finally {
+      await this.client.query('ROLLBACK').catch(() => undefined)
+    }
+  }
+
+  async now(): Promise<string> {
+    const { rows } = await this.client.query<{ now: string }>(`SELECT clock_timestamp() AT TIME ZONE 'UTC' AS now`)
+    return rows[0]?.now as string
+  }
+
+  timeExpression({ name }: Column): string {
+    return this.quote(name)
+  }
+
+  typeFor(schema: Schema): string {
+    return newType(schema)
+  }
+
+  defaultSql(value: SqlValue): string {
+    return `'${plainText(value).replaceAll("'", "''")}'`
+  }
+
+  async close(): Promise<void> {
+    await this.client.end()
+  }
+}
+
+export const postgres: Driver = {
+  open: (address) => PostgresDatabase.open(address),
+  faultOf,
+  lacksTls: (error) => (error as Error).message.includes('does not support SSL'),
+}
+
+function faultOf(error: unknown): Fault {
+  // An error that does not come from the server is one of the connection.
+  if (!(error instanceof DatabaseError)) return 'lost'
+  const { code = '' } = error
+  if (/^(40|55P03)/.test(code)) return 'conflict'
+  if (/^(08|53|57|58|25006|25P03)/.test(code)) return 'lost'
+  return /^(28|3D|3F|42501|42P01|42P10|55000|XX001|XX002)/.test(code) ? 'setup' : 'refused'
+}
+
+const TABLE_KINDS: Readonly<Record<string, readonly string[]>> = {
+  TABLE: ['r', 'p'],
+  'PARTITIONED TABLE': ['p'],
+  VIEW: ['v'],
+  'MATERIALIZED VIEW': ['m'],
+  'FOREIGN TABLE': ['f'],
+}
+
+interface TypeRow {
+  /** The type without its length. `varchar(3)` would cut longer text off in a cast, where the column itself refuses it. */
+  readonly type: string
+  readonly name: string
+  readonly modifier: string
+  /** Also that of the type behind a domain. */
+  readonly inner_modifier: string
+  readonly element_type: string | null
+  readonly element_name: string | null
+  readonly required: 't' | 'f'
+  readonly automatic: 't' | 'f'
+  readonly computed: 't' | 'f'
+  readonly fixed: 't' | 'f'
+  readonly loose: 't' | 'f'
+  /** The version of the server, such as 180001. */
+  readonly version: string
+}
+
+/** A domain counts as the type that it is made from. Boxes, and types such as `int2vector`, have elements without commas between them: they remain text. */
+const COLUMNS = `
+  SELECT format_type(t.oid, -1) AS type, coalesce(base.typname, t.typname) AS name,
+    modifier, CASE WHEN base.oid IS NULL THEN modifier ELSE t.typtypmod END AS inner_modifier,
+    format_type(element.oid, -1) AS element_type, element.typname AS element_name,
+    coalesce(attnotnull, false) AS required,
+    coalesce(attidentity <> '' OR pg_get_expr(adbin, adrelid) LIKE 'nextval(%', false) AS automatic,
+    coalesce(to_jsonb(a) ->> 'attgenerated' <> '', false) AS computed, coalesce(attidentity = 'a', false) AS fixed,
+    coalesce(base.typname, t.typname) = 'citext' OR coalesce(to_jsonb(c) ->> 'collisdeterministic' = 'false', false) AS loose,
+    current_setting('server_version_num') AS version
+  FROM unnest($1::oid[], $2::int[], $3::oid[], $4::int[]) WITH ORDINALITY AS field (type, modifier, relation, number, place)
+  JOIN pg_type t ON t.oid = field.type
+  LEFT JOIN pg_type base ON base.oid = t.typbasetype
+  LEFT JOIN pg_type element ON element.oid = coalesce(base.typelem, t.typelem)
+    AND coalesce(base.typinput, t.typinput) = 'array_in'::regproc AND element.typdelim = ','
+  LEFT JOIN pg_attribute a ON attrelid = relation AND attnum = number
+  LEFT JOIN pg_collation c ON c.oid = attcollation
+  LEFT JOIN pg_attrdef ON adrelid = relation AND adnum = number
+  ORDER BY place`
+
+const INTERVALS_WITH_INFINITY = 170_000
+
+/** The limits of domains and of the elements of arrays count when rows are written. The schemas of the source do not depend on them. */
+type Use = 'read' | 'write'
+
+function columnOf(name: string, row: TypeRow, use: Use): Column {
+  const modifier = Number(use === 'write' ? row.inner_modifier : row.modifier)
+  const infinity = Number(row.version) >= INTERVALS_WITH_INFINITY ? { hasInfinity: true as const } : {}
+  const element =
+    row.element_name === null
+      ? {}
+      : {
+          element: {
+            ...elementOf(row.element_name, row.element_type as string, use === 'write' ? modifier : -1),
+            ...infinity,
+          },
+        }
+  return {
+    name,
+    type: row.type,
+    kind: row.element_name === null ? (KINDS[row.name] ?? 'other') : 'array',
+    isOptional: row.required !== 't',
+    isAutomatic: row.automatic === 't',
+    ...(row.computed === 't' && { isComputed: true as const }),
+    ...(row.fixed === 't' && { isFixed: true as const }),
+    ...(row.loose === 't' && { isLoose: true as const }),
+    ...(row.name === 'interval' && infinity),
+    ...sizeOf(row.name, modifier),
+    ...element,
+  }
+}
+
+function elementOf(name: string, type: string, modifier: number): Column {
+  return { name, type, kind: KINDS[name] ?? 'other', isOptional: true, isAutomatic: false, ...sizeOf(name, modifier) }
+}
+
+function sizeOf(name: string, modifier: number): Pick<Column, 'size' | 'scale' | 'length'> {
+  if (name === 'varchar' && modifier >= 4) return { length: modifier - 4 }
+  if (BITS[name] !== undefined) return { size: BITS[name] }
+  if (name === 'numeric' && modifier >= 4)
+    // The scale has eleven bits, and may be negative.
+    return { size: ((modifier - 4) >> 16) & 0xffff, scale: (((modifier - 4) & 0x7ff) ^ 1024) - 1024 }
+  if (name.startsWith('time')) return { scale: modifier < 0 ? 6 : modifier }
+  return name.endsWith('bit') && modifier >= 0 ? { size: modifier } : {}
+}
+
+const TEXT_ARRAY = 1009
+const MAX_DIMENSIONS = 6
+const arrayOf = (parsers.getTypeParser as (type: number) => (text: string) => readonly ReadValue[])(TEXT_ARRAY)
+
+function readValue(value: string | null, column: Column | undefined): ReadValue {
+  if (value === null) return null
+  // Topics have no type for several dimensions: they become one list.
+  if (column?.kind === 'array')
+    return arrayOf(value)
+      .flat(MAX_DIMENSIONS)
+      .map((one) => readValue(one as string | null, column.element))
+  return column?.kind === 'bytes' ? Buffer.from(value.slice(2), 'hex') : value
+}

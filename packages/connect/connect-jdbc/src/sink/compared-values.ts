@@ -1,0 +1,127 @@
+import type { Cell, ComparedColumn } from '@millrace/connect'
+import type { Column, SqlValue } from '../database/database.ts'
+import { dateTimeText, parseDateTime } from '../times.ts'
+import { isFloat } from './fit.ts'
+
+/** Makes the same text of a value that is written to a column, and of what the database returns for it. */
+export function cellOf(value: SqlValue | undefined, column: Column): Cell {
+  if (value === undefined) return false
+  if (value === null) return null
+  if (Array.isArray(value))
+    return JSON.stringify(
+      (value as SqlValue[]).flat(MAX_DIMENSIONS).map((one) => cellOf(one, column.element ?? column)),
+    )
+  if (value instanceof Uint8Array || column.kind === 'bytes')
+    return Buffer.from(value instanceof Uint8Array ? value : String(value)).toString('base64')
+  return textOf(String(value), column)
+}
+
+const MAX_DIMENSIONS = 6
+
+function textOf(text: string, { kind, type, size, keepsDigits }: Column): string {
+  // SQLite has a float for such a number, which comes back with an exponent.
+  if (keepsDigits && kind === 'decimal' && /^-?0\.0{6}\d+$/.test(text) && isFloat(text, 64)) return String(Number(text))
+  switch (kind) {
+    case 'boolean':
+      return String(/^(t|true|1|y|yes|on)$/i.test(text))
+    case 'integer':
+    case 'decimal':
+    case 'time':
+      return /^[-\d:]*\.\d*$/.test(text) ? text.replace(/\.?0*$/, '') : text
+    case 'float':
+      // MySQL returns six digits of a FLOAT.
+      return size === 32 ? Math.fround(Number(text)).toPrecision(type === 'float' ? 6 : 9) : String(Number(text))
+    case 'date':
+    case 'timestamp':
+    case 'instant':
+      return momentText(text, kind)
+    case 'json':
+      return jsonText(text)
+    case 'text':
+      return /^(char|character|bpchar)(\(|$)/i.test(type) ? text.trimEnd() : text
+    default:
+      return type === 'uuid' ? text.toLowerCase() : text
+  }
+}
+
+function momentText(text: string, kind: Column['kind']): string {
+  const moment = kind === 'date' ? null : parseDateTime(text)
+  if (moment !== null) return dateTimeText(moment)
+  return kind === 'date' ? text.replace(/[ T]\d\d:\S*/, '') : text
+}
+
+/** Databases sort the fields of objects, and choose the spaces. */
+function jsonText(text: string): string {
+  const sorted = (_name: string, value: unknown): unknown =>
+    typeof value === 'object' && value !== null && !Array.isArray(value)
+      ? Object.fromEntries(Object.entries(value).toSorted(([one], [other]) => (one < other ? -1 : 1)))
+      : value
+  try {
+    return JSON.stringify(JSON.parse(text, withAllDigits), sorted)
+  } catch {
+    return text
+  }
+}
+
+/** All databases keep integers of 64 bits in JSON. Of other numbers MySQL makes doubles. */
+function withAllDigits(_name: string, value: unknown, { source = '' }: { readonly source?: string } = {}): unknown {
+  const isLong = /^-?\d{16,}$/.test(source) && Math.abs(Number(value)) <= 2 ** 64
+  return isLong && String(value) !== source ? `\0${source}` : value
+}
+
+/** Whether a cell has more digits after the point than its column keeps. */
+export function losesDigits(cell: Cell, { kind, scale, keepsDigits }: Column): boolean {
+  if (keepsDigits || !/^(integer|decimal|time|timestamp|instant)$/.test(kind)) return false
+  return decimalsOf(String(cell).replace(/0+$/, '')) > Math.max(0, scale ?? (kind === 'integer' ? 0 : Infinity))
+}
+
+function decimalsOf(text: string): number {
+  return /\.(\d*)/.exec(text)?.[1]?.length ?? 0
+}
+
+/** Whether the database returns a value of the column as it was written, so that it can identify a row. */
+export function isExact({ kind, type }: Column): boolean {
+  if (kind === 'other') return type === 'uuid'
+  return kind !== 'interval' && kind !== 'array' && type !== 'geometry' && !/time ?(tz|with time)/.test(type)
+}
+
+export function comparedColumn(column: Column): ComparedColumn {
+  const { name, type } = column
+  const doubt = (written: string | null, read: string | null): string | null => {
+    if (written === null || read === null) return null
+    const hasOwnForm = column.element ? !isExact(column.element) || !written.startsWith('[') : !isExact(column)
+    if (hasOwnForm) return `the database has its own text for values of ${name} (${type})`
+    return isRounded(written, read, column) ? `the database may have rounded ${name} (${type})` : null
+  }
+  return { name, type: null, doubt }
+}
+
+function isRounded(written: string, read: string, { kind, scale, size, element, keepsDigits }: Column): boolean {
+  if (element !== undefined) return read.startsWith('[') && areRounded(JSON.parse(written), JSON.parse(read), element)
+  const distance = Math.abs(Number(written) - Number(read))
+  const hasMoreDigits = decimalsOf(written) > (scale ?? decimalsOf(read))
+  switch (kind) {
+    case 'float':
+      return size === 32 && distance <= Math.abs(Number(read)) * 1e-5
+    case 'integer':
+    case 'decimal':
+      if (keepsDigits) return written.includes('.') && distance <= Math.abs(Number(read)) * 1e-15
+      return (hasMoreDigits || written.includes('e')) && distance <= 10 ** -(scale ?? 0)
+    case 'time':
+    case 'timestamp':
+    case 'instant': {
+      const [one, other] = [written, read].map((text) => parseDateTime(kind === 'time' ? `1970-01-01 ${text}` : text))
+      return (
+        hasMoreDigits && Math.abs((one?.ms ?? Number.NaN) - (other?.ms ?? 0)) <= 1000 * 10 ** -Math.min(scale ?? 0, 3)
+      )
+    }
+    default:
+      return false
+  }
+}
+
+function areRounded(written: readonly Cell[], read: readonly Cell[], element: Column): boolean {
+  const isNear = (one: Cell, other: Cell | undefined): boolean =>
+    one === other || (typeof one === 'string' && typeof other === 'string' && isRounded(one, other, element))
+  return written.length === read.length && written.every((one, at) => isNear(one, read[at]))
+}

@@ -1,0 +1,136 @@
+import { type Schema, type SinkRecord, STRING } from '@millrace/connect'
+import { RefusedError } from '../database/database.ts'
+import type { ChangeEvent, Fields } from './change-event.ts'
+import type { SinkSettings } from './sink-config.ts'
+
+/** A column that records have, and where its value comes from. */
+export interface LayoutField {
+  readonly name: string
+  /** Null for plain JSON. */
+  readonly schema: Schema | null
+  readonly of: (record: SinkRecord, row: Fields | null) => unknown
+}
+
+/** The columns of records with the same schemas. Those of the primary key come first. */
+export interface Layout {
+  readonly fields: readonly LayoutField[]
+  readonly keyLength: number
+  /** There is no row, only the key of one to delete. */
+  readonly isDeletion: boolean
+}
+
+const COORDINATES = ['__connect_topic', '__connect_partition', '__connect_offset'] as const
+const INT32: Schema = Object.freeze({ type: 'int32' })
+const INT64: Schema = Object.freeze({ type: 'int64' })
+
+const MAX_SHAPES = 1_000
+
+/** Finds out which columns records have, once for all that look the same. */
+export class Layouts {
+  private readonly settings: SinkSettings
+  /** By the schemas of key and value, and the topic. */
+  private readonly bySchema = new WeakMap<object, Map<string, Layout>>()
+  private readonly ids = new WeakMap<object, number>()
+  private lastId = 0
+
+  constructor(settings: SinkSettings) {
+    this.settings = settings
+  }
+
+  /** Throws if the record lacks what the primary key needs. */
+  of(record: SinkRecord, event: ChangeEvent): Layout {
+    if (this.settings.keyMode === 'record_key' && (record.key.value ?? null) === null)
+      throw new RefusedError('The record has no key, but pk.mode=record_key takes the primary key from it.')
+    const ofValue = event.schema ?? PLAIN_JSON
+    const known = this.bySchema.get(ofValue) ?? new Map<string, Layout>()
+    this.bySchema.set(ofValue, known)
+    const shape = `${record.topic} ${this.shapeOf(record.key)} ${event.schema === null ? namesOf(event.row) : ''}${event.operation}`
+    const layout = known.get(shape) ?? this.create(record, event)
+    // Objects with ever new fields must not fill the memory.
+    if (known.size > MAX_SHAPES) known.clear()
+    known.set(shape, layout)
+    return layout
+  }
+
+  private shapeOf({ schema, value }: SinkRecord['key']): string {
+    if (schema === null) return namesOf(value)
+    const id = this.ids.get(schema) ?? ++this.lastId
+    this.ids.set(schema, id)
+    return String(id)
+  }
+
+  private create(record: SinkRecord, event: ChangeEvent): Layout {
+    const key = this.keyOf(record, event)
+    const isDeletion = event.operation === 'delete'
+    const names = new Set(key.map(({ name }) => name))
+    const others = isDeletion
+      ? []
+      : fieldsOf(event.schema, event.row).filter(
+          ({ name }) => !names.has(name) && this.settings.stores(record.topic, name),
+        )
+    const fields = [...key, ...others.map(({ name, schema }) => ({ name, schema, of: valueOf(name) }))]
+    if (fields.length === 0) throw new RefusedError('The record has no fields that could be stored.')
+    return { fields, keyLength: key.length, isDeletion }
+  }
+
+  private keyOf(record: SinkRecord, event: ChangeEvent): readonly LayoutField[] {
+    const { keyMode, keyFields } = this.settings
+    if (keyMode === 'none') return []
+    if (keyMode === 'kafka') return coordinates(keyFields.length === 0 ? COORDINATES : keyFields)
+    if (keyMode === 'record_key') return keyOfRecord(record, keyFields)
+    const fields = fieldsOf(event.schema, event.row)
+    return chosen(fields, keyFields, 'value').map(({ name, schema }) => ({ name, schema, of: valueOf(name) }))
+  }
+}
+
+/** Stands for the missing schema of plain JSON. */
+const PLAIN_JSON = {}
+
+type NamedSchema = Pick<LayoutField, 'name' | 'schema'>
+
+function fieldsOf(schema: Schema | null, value: unknown): readonly NamedSchema[] {
+  if (schema !== null) return schema.fields ?? []
+  return Object.keys(value ?? {}).map((name) => ({ name, schema: null }))
+}
+
+function namesOf(value: unknown): string {
+  return typeof value === 'object' && value !== null ? Object.keys(value).join('\0') : typeof value
+}
+
+function valueOf(name: string): LayoutField['of'] {
+  return (_record, row) => row?.[name]
+}
+
+/** The topic is the one that the record was read from, because a transformation can give several topics one name. */
+function coordinates([topic = '', partition = '', offset = '']: readonly string[]): readonly LayoutField[] {
+  return [
+    { name: topic, schema: STRING, of: ({ source }) => source.topic },
+    { name: partition, schema: INT32, of: ({ source }) => source.partition },
+    { name: offset, schema: INT64, of: (record) => record.offset },
+  ]
+}
+
+function keyOfRecord({ key }: SinkRecord, names: readonly string[]): readonly LayoutField[] {
+  const { schema, value } = key
+  const isStruct = schema === null ? typeof value === 'object' : schema.type === 'struct'
+  if (isStruct)
+    return chosen(fieldsOf(schema, value), names, 'key').map(({ name, schema: ofField }) => ({
+      name,
+      schema: ofField,
+      of: (record) => (record.key.value as Fields)[name],
+    }))
+  const [name] = names
+  if (name === undefined || names.length > 1)
+    throw new RefusedError('The key of the record is a single value: name the column for it in pk.fields.')
+  return [{ name, schema, of: (record) => record.key.value }]
+}
+
+function chosen(fields: readonly NamedSchema[], names: readonly string[], part: string): readonly NamedSchema[] {
+  if (names.length === 0) return fields
+  return names.map((name) => {
+    const field = fields.find((one) => one.name === name)
+    if (field === undefined)
+      throw new RefusedError(`The ${part} of the record has no field ${name}, which pk.fields names.`)
+    return field
+  })
+}

@@ -1,0 +1,176 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { MillraceError } from '@millrace/base'
+import type { SourceConnector, SourceContext, SourcePosition, SourceRecord, SourceTask } from '@millrace/connect'
+import { addressOf, loginProblems } from '../connection-config.ts'
+import type { Selection } from '../database/database.ts'
+import { Session } from '../database/session.ts'
+import { parseDateTime } from '../times.ts'
+import { NO_LANDMARKS } from './landmarks.ts'
+import { checkNotNull, markersOf } from './markers.ts'
+import { BEGINNING, checkPosition, committedPosition, type Position } from './position.ts'
+import { readsNumbers, readsTimes, SOURCE_KEYS, type SourceConfig, sourceProblems } from './source-config.ts'
+import { chosenTables, missingTables, tablesOfTask, taskTables } from './table-choice.ts'
+import { TableReader } from './table-reader.ts'
+
+/** Reads tables of PostgreSQL, MySQL, MariaDB and SQLite by query. Its settings and offsets are those of Confluent's JDBC source. */
+export const jdbcSource: SourceConnector<typeof SOURCE_KEYS> = {
+  kind: 'source',
+  name: 'jdbc-source',
+  aliases: ['io.confluent.connect.jdbc.JdbcSourceConnector', 'JdbcSourceConnector'],
+  version: '0.1.0',
+  config: SOURCE_KEYS,
+  async validate(config, { properties }) {
+    const problems = sourceProblems(config, properties)
+    return problems.length > 0 ? problems : loginProblems(config)
+  },
+  exactlyOnce: readsNumbers,
+  checkPosition,
+  async taskConfigs(config, { most }) {
+    if (config.query !== '') return [{}]
+    const session = new Session(addressOf(config))
+    try {
+      const database = await session.open()
+      return taskTables(database, await chosenTables(database, config), most)
+    } finally {
+      await session.close()
+    }
+  },
+  createTask: () => new JdbcSourceTask(),
+}
+
+interface Reading {
+  readonly reader: TableReader
+  dueMs: number
+}
+
+class JdbcSourceTask implements SourceTask<SourceConfig> {
+  private context!: SourceContext<SourceConfig>
+  private session: Session | null = null
+  private readings: readonly Reading[] = []
+  private open: AsyncGenerator<readonly (SourceRecord | SourcePosition)[]> | null = null
+  private current: TableReader | null = null
+  private tablesDueMs = 0
+  /** What the status says about tables that the connector is to read and that are not there; null before it has looked. */
+  private missing: string | null = null
+  /** Where tables begin that have no offset yet. */
+  private starts: readonly SourcePosition[] = []
+
+  async start(context: SourceContext<SourceConfig>): Promise<void> {
+    const { config, properties } = context
+    this.context = context
+    this.session = new Session(addressOf(config))
+    const selections: readonly Selection[] =
+      config.query === '' ? tablesOfTask(properties) : [{ query: config.query.trim().replace(/;$/, '') }]
+    const readings: Reading[] = []
+    const starts: SourcePosition[] = []
+    for (const selection of selections) {
+      const committed = config.mode === 'bulk' ? null : await committedPosition(context, selection)
+      const reader = new TableReader(
+        selection,
+        context,
+        committed ?? { position: await this.firstPosition(), landmarks: NO_LANDMARKS },
+      )
+      readings.push({ reader, dueMs: 0 })
+      if (committed === null && config['timestamp.initial'] === -1 && readsTimes(config)) starts.push(reader.start)
+    }
+    this.starts = starts
+    this.readings = readings
+    await this.check()
+    this.tablesDueMs = Date.now() + config['table.poll.interval.ms']
+  }
+
+  async poll(): Promise<readonly (SourceRecord | SourcePosition)[]> {
+    const { starts } = this
+    this.starts = []
+    if (starts.length > 0) return starts
+    try {
+      const { done, value } = (await this.open?.next()) ?? { done: true }
+      if (done !== true) return value
+      this.open = null
+      await this.openNext()
+      return []
+    } catch (error) {
+      this.open = null
+      const fault = this.session?.faultOf(error)
+      if (fault !== 'lost' && fault !== 'conflict' && !(await this.hasChanged())) throw error
+      void this.session?.close()
+      throw new MillraceError('UNREACHABLE', (error as Error).message, { retriable: true, cause: error })
+    }
+  }
+
+  async stop(): Promise<void> {
+    const ended = this.open?.return(undefined).catch(() => undefined)
+    // A query that still runs ends with its connection.
+    await this.session?.close()
+    await ended
+  }
+
+  /** Whether a migration has come between the look at the columns and the query. */
+  private async hasChanged(): Promise<boolean> {
+    const { session, current } = this
+    if (session === null || current === null) return false
+    // A query that has failed may have ended its connection.
+    await session.close()
+    return session
+      .open()
+      .then((database) => current.hasChanged(database))
+      .catch(() => false)
+  }
+
+  /** Begins to read the table that has waited longest, when its pause is over. */
+  private async openNext(): Promise<void> {
+    const { signal } = this.context
+    this.missing ??= await this.findMissing()
+    const [next] = this.readings.toSorted((one, other) => one.dueMs - other.dueMs)
+    const dueMs =
+      this.context.task === 0 ? Math.min(next?.dueMs ?? Infinity, this.tablesDueMs) : (next?.dueMs ?? Infinity)
+    if (next === undefined) this.context.status(`waiting for a table that the connector may read${this.missing}`)
+    await sleep(Math.min(Math.max(dueMs - Date.now(), 0), MAX_SLEEP_MS), undefined, { signal }).catch(() => undefined)
+    if (signal.aborted) return
+    this.lookForTables()
+    if (next === undefined || next.dueMs > Date.now()) return
+    next.dueMs = Date.now() + this.context.config['poll.interval.ms']
+    this.current = next.reader
+    this.open = await next.reader.read(await (this.session as Session).open())
+    const hints = this.readings.flatMap(({ reader }) => reader.hint ?? [])
+    this.context.status(`${hints.length > 0 ? hints.join('; ') : `reading ${next.reader.name}`}${this.missing ?? ''}`)
+    if (this.open === null) this.context.log.warn({ table: next.reader.name }, 'table does not exist any more')
+  }
+
+  /** The worker divides the tables again, and starts the tasks again if there are others than before. */
+  private lookForTables(): void {
+    const { config, task } = this.context
+    if (task !== 0 || config.query !== '' || Date.now() < this.tablesDueMs) return
+    this.tablesDueMs = Date.now() + config['table.poll.interval.ms']
+    this.missing = null
+    this.context.requestTaskConfigs()
+  }
+
+  /** Only the first task reports it. */
+  private async findMissing(): Promise<string> {
+    const { config, task } = this.context
+    return task === 0 && config.query === '' ? missingTables(await (this.session as Session).open(), config) : ''
+  }
+
+  private async firstPosition(): Promise<Position> {
+    const { config } = this.context
+    const initial = config['timestamp.initial']
+    if (initial === null || !readsTimes(config)) return BEGINNING
+    if (initial !== -1) return { number: null, time: { ms: initial, nanos: 0 } }
+    return { number: null, time: parseDateTime(await (await (this.session as Session).open()).now()) }
+  }
+
+  private async check(): Promise<void> {
+    const { config } = this.context
+    // Databases do not tell whether a column of a query may be null.
+    if (!config['validate.non.null'] || config.query !== '') return
+    const database = await (this.session as Session).open()
+    for (const { reader } of this.readings) {
+      const columns = await database.describe(reader.selection)
+      if (columns !== null) checkNotNull(markersOf(columns, config, reader.name), reader.name)
+    }
+  }
+}
+
+/** What a timer can wait. */
+const MAX_SLEEP_MS = 2 ** 31 - 1

@@ -1,0 +1,200 @@
+import { type Data, DATE, DECIMAL, type Schema, type SchemaType, TIME, TIMESTAMP } from '@millrace/connect'
+import type { Column, ReadValue } from '../database/database.ts'
+import { dateTimeText, type Moment, parseDateTime, unitsOf } from '../times.ts'
+import type { SourceConfig } from './source-config.ts'
+
+/** Makes values of records of the rows of a table or query. */
+export type RowSchema = (row: readonly ReadValue[]) => Data
+
+/** `name` is that of the struct: the table. A row whose values the usual schema has no room for gets one of its own. */
+export function rowSchema(name: string | null, columns: readonly Column[], config: SourceConfig): RowSchema {
+  const conversions = columns.map((column) => conversion(column, config))
+  const usual = structOf(name, columns, conversions)
+  const limited = conversions.flatMap(({ larger }, at) => (larger === undefined ? [] : [{ at, ...larger }]))
+  const others = new Map<string, RowSchema>()
+  return (row) => {
+    const large = limited.filter(({ at, isNeeded }) => isNeeded(String(row[at] ?? '')))
+    if (large.length === 0) return usual(row)
+    const key = large.map(({ at }) => at).join()
+    const own = large.reduce((all, one) => all.with(one.at, one.conversion), conversions)
+    const other = others.get(key) ?? structOf(name, columns, own)
+    others.set(key, other)
+    return other(row)
+  }
+}
+
+function structOf(name: string | null, columns: readonly Column[], conversions: readonly Conversion[]): RowSchema {
+  const schema: Schema = Object.freeze({
+    type: 'struct',
+    ...(name !== null && { name }),
+    fields: columns.map((column, at) => ({
+      name: column.name,
+      schema: schemaOf(column, conversions[at] as Conversion),
+    })),
+  })
+  const fields = columns.map((column, at) => ({ name: column.name, decode: (conversions[at] as Conversion).decode }))
+  return (row) => ({
+    schema,
+    value: Object.fromEntries(
+      fields.map((field, at) => {
+        const value = row[at] ?? null
+        return [field.name, value === null ? null : field.decode(value)]
+      }),
+    ),
+  })
+}
+
+function schemaOf({ isOptional }: Column, given: Conversion): Schema {
+  const { decode: _, larger: __, ...schema } = given
+  return Object.freeze({ ...schema, ...(isOptional && { optional: true }) })
+}
+
+type Conversion = Pick<Schema, 'name' | 'version' | 'parameters' | 'values'> & {
+  readonly type: SchemaType
+  readonly decode: (value: NonNullable<ReadValue>) => unknown
+  /** For the values that the type has no room for. */
+  readonly larger?: Larger
+}
+
+interface Larger {
+  readonly isNeeded: (value: string) => boolean
+  readonly conversion: Conversion
+}
+
+const TEXT: Conversion = { type: 'string', decode: String }
+const FLOAT64: Conversion = { type: 'float64', decode: Number }
+
+function conversion(column: Column, config: SourceConfig): Conversion {
+  const { kind, size = 64 } = column
+  switch (kind) {
+    case 'boolean':
+      return { type: 'boolean', decode: (value) => /^(t|true|1)$/i.test(String(value)) }
+    case 'integer':
+      return { type: `int${size}` as 'int8', decode: integer, ...(size === 64 && { larger: UNSIGNED }) }
+    case 'float':
+      return size === 32 ? { type: 'float32', decode: Number } : FLOAT64
+    case 'decimal':
+      return decimalConversion(column, config)
+    case 'bytes':
+      return { type: 'bytes', decode: (value) => value }
+    case 'bits':
+      return bitsConversion(column)
+    case 'date':
+      return {
+        type: 'int32',
+        name: DATE,
+        version: 1,
+        decode: (value) => dayOf(momentOf(value, 'UTC')),
+      }
+    case 'time':
+      return { type: 'int32', name: TIME, version: 1, decode: timeOfDay, larger: LONG_TIME }
+    case 'timestamp':
+    case 'instant':
+      return timestampConversion(kind === 'instant' ? 'UTC' : config['db.timezone'], config)
+    case 'array':
+      return arrayConversion(column.element as Column, config)
+    default:
+      return TEXT
+  }
+}
+
+function integer(value: ReadValue): number | bigint {
+  const number = Number(value)
+  return Number.isSafeInteger(number) ? number : BigInt(String(value))
+}
+
+/** MySQL's BIGINT UNSIGNED goes on where int64 ends. */
+const UNSIGNED: Larger = {
+  isNeeded: (value) => value.length > MAX_DIGITS && BigInt(value) >= 2n ** 63n,
+  conversion: {
+    type: 'bytes',
+    name: DECIMAL,
+    version: 1,
+    parameters: { scale: '0', 'connect.decimal.precision': '20' },
+    decode: String,
+  },
+}
+
+/** What fits into 64 bits for certain. */
+const MAX_DIGITS = 18
+
+function decimalConversion({ size, scale }: Column, config: SourceConfig): Conversion {
+  const older = config['numeric.precision.mapping'] ? 'precision_only' : 'none'
+  const mapping = config['numeric.mapping'] ?? older
+  if (mapping === 'best_fit_eager_double' && scale !== 0) return FLOAT64
+  // The column takes any number of digits after the point, which a decimal of Kafka Connect cannot.
+  if (size === undefined || scale === undefined) return TEXT
+  if (mapping !== 'none' && scale === 0 && size <= MAX_DIGITS)
+    return { type: size > 9 ? 'int64' : size > 4 ? 'int32' : size > 2 ? 'int16' : 'int8', decode: integer }
+  if (mapping === 'best_fit' && scale > 0 && size <= MAX_DIGITS) return FLOAT64
+  const parameters = { scale: String(scale), 'connect.decimal.precision': String(size) }
+  return { type: 'bytes', name: DECIMAL, version: 1, parameters, decode: String }
+}
+
+function bitsConversion({ size = 0 }: Column): Conversion {
+  if (size === 1) return { type: 'boolean', decode: (value) => value === '1' }
+  const bytes = (value: ReadValue): Buffer => {
+    const text = String(value)
+    const whole = text.padStart(Math.ceil(text.length / 8) * 8, '0')
+    return Buffer.from((whole.match(/.{8}/g) ?? []).map((bits) => Number.parseInt(bits, 2)))
+  }
+  return size > 1 && size <= 8
+    ? { type: 'int8', decode: (value) => bytes(value).readInt8() }
+    : { type: 'bytes', decode: bytes }
+}
+
+const MAX_INT32 = 2 ** 31 - 1
+
+/** Days since 1970. PostgreSQL's infinity becomes the last day, which the sink writes as infinity again. */
+function dayOf({ ms }: Moment): number {
+  return Math.min(Math.max(Math.floor(ms / 86_400_000), -MAX_INT32), MAX_INT32)
+}
+
+/** Milliseconds since midnight. MySQL also has negative times, and longer ones than a day. */
+function timeOfDay(value: ReadValue): number {
+  const [, sign, hours, minutes, seconds = 0, fraction = ''] =
+    /^(-?)(\d+):(\d\d)(?::(\d\d)(?:\.(\d+))?)?/.exec(String(value)) ?? []
+  const ms = (Number(hours) * 3_600 + Number(minutes) * 60 + Number(seconds)) * 1_000
+  return (sign === '-' ? -1 : 1) * (ms + Number(fraction.padEnd(3, '0').slice(0, 3)))
+}
+
+/** MySQL's TIME has up to 838 hours, and an int32 room for the milliseconds of 596. */
+const LONG_TIME: Larger = {
+  isNeeded: (value) => /^-?\d{3}:/.test(value) && Math.abs(timeOfDay(value)) > MAX_INT32,
+  conversion: {
+    type: 'int64',
+    name: 'io.debezium.time.MicroTime',
+    version: 1,
+    decode: (value) => timeOfDay(value) * 1_000,
+  },
+}
+
+/** SQLite also has milliseconds as a number. MySQL has days that do not exist, such as 0000-00-00: they become the first day of 1970. */
+export function momentOf(value: ReadValue, zone: string): Moment {
+  const text = String(value)
+  return /^-?\d+$/.test(text) ? { ms: Number(text), nanos: 0 } : (parseDateTime(text, zone) ?? { ms: 0, nanos: 0 })
+}
+
+function timestampConversion(zone: string, config: SourceConfig): Conversion {
+  const granularity = config['timestamp.granularity']
+  if (granularity === 'connect_logical')
+    return { type: 'int64', name: TIMESTAMP, version: 1, decode: (value) => unitsOf(momentOf(value, zone), 1) }
+  const [perMs, digits] = granularity.startsWith('micros') ? ([1_000, 6] as const) : ([1_000_000, 9] as const)
+  if (granularity.endsWith('_long')) return { type: 'int64', decode: (value) => unitsOf(momentOf(value, zone), perMs) }
+  if (!granularity.endsWith('_iso_datetime_string'))
+    return { type: 'string', decode: (value) => String(unitsOf(momentOf(value, zone), perMs)) }
+  return {
+    type: 'string',
+    decode: (value) =>
+      dateTimeText(momentOf(value, zone), config['db.timezone'])
+        .replace(' ', 'T')
+        .padEnd(20 + digits, '0'),
+  }
+}
+
+function arrayConversion(element: Column, config: SourceConfig): Conversion {
+  const own = conversion(element, config)
+  const decodeAll = (values: ReadValue): unknown =>
+    (values as readonly ReadValue[]).map((value) => (value === null ? null : own.decode(value)))
+  return { type: 'array', values: schemaOf(element, own), decode: decodeAll }
+}

@@ -1,0 +1,116 @@
+import {
+  type Properties,
+  runSource,
+  type SourceConnector,
+  type SourceRecord,
+  type SourceRun,
+  type SourceRunOptions,
+} from '@millrace/connect'
+import { startServer, type TestServer } from '@millrace/test-servers'
+import { type Connection, createConnection, type RowDataPacket } from 'mysql2/promise'
+import { afterAll, beforeAll } from 'vitest'
+import { type ChangeValue, valueOf } from '../../cdc/test/records.ts'
+import { mariadb, mysql } from '../src/connector.ts'
+
+export type Flavour = 'mysql' | 'mariadb'
+
+/** A real server for the tests of a suite, which runs from before the first one until after the last one. */
+export function useDatabase(flavour: Flavour): TestDatabase {
+  const database = new TestDatabase(flavour)
+  beforeAll(() => database.start())
+  afterAll(() => database.stop())
+  return database
+}
+
+/** A real server, and what a test needs of it. */
+export class TestDatabase {
+  private readonly flavour: Flavour
+  private readonly connector: SourceConnector<typeof mysql.config>
+  private started: TestServer | null = null
+
+  constructor(flavour: Flavour) {
+    this.flavour = flavour
+    this.connector = flavour === 'mysql' ? mysql : mariadb
+  }
+
+  get server(): TestServer {
+    if (this.started === null) throw new Error('The server runs only while the tests of its suite do.')
+    return this.started
+  }
+
+  async start(): Promise<void> {
+    this.started = await startServer(this.flavour)
+  }
+
+  async stop(): Promise<void> {
+    await this.started?.[Symbol.asyncDispose]()
+  }
+
+  async connect(): Promise<Connection> {
+    const { HOST = '', PORT, USER = '', PASSWORD = '' } = this.server.settings
+    const connection = await createConnection({
+      host: HOST,
+      port: Number(PORT),
+      user: USER,
+      password: PASSWORD,
+      charset: 'utf8mb4',
+      ...(this.flavour === 'mysql' && { ssl: { rejectUnauthorized: false } }),
+    })
+    // The server is killed under open connections.
+    connection.on('error', () => undefined)
+    return connection
+  }
+
+  /** Runs statements one after the other. Returns the rows of the last one. */
+  async run(...statements: readonly string[]): Promise<readonly RowDataPacket[]> {
+    const connection = await this.connect()
+    try {
+      let rows: readonly RowDataPacket[] = []
+      for (const sql of statements) [rows] = await connection.query<RowDataPacket[]>(sql)
+      return rows
+    } finally {
+      connection.destroy()
+    }
+  }
+
+  /** Makes an empty database with this name. */
+  async empty(name: string): Promise<void> {
+    await this.run(`DROP DATABASE IF EXISTS ${name}`, `CREATE DATABASE ${name} CHARACTER SET utf8mb4`)
+  }
+
+  /** The settings of a connector that reads one database. */
+  config(name: string, more: Properties = {}): Properties {
+    const { HOST = '', PORT = '', USER = '', PASSWORD = '' } = this.server.settings
+    return {
+      'database.hostname': HOST,
+      'database.port': PORT,
+      'database.user': USER,
+      'database.password': PASSWORD,
+      'database.include.list': name,
+      'topic.prefix': 'shop',
+      ...more,
+    }
+  }
+
+  source(name: string, more: Properties = {}, options: SourceRunOptions = {}): Promise<SourceRun> {
+    return runSource(this.connector, this.config(name, more), options)
+  }
+}
+
+/** The rows after the changes. */
+export function rowsOf(records: readonly SourceRecord[]): readonly ChangeValue['after'][] {
+  return records.map((record) => valueOf(record)?.after ?? null)
+}
+
+/** What a reader who keeps the last value of each key has at the end. */
+export function stateOf(records: readonly SourceRecord[]): ReadonlyMap<string, ChangeValue['after']> {
+  const state = new Map<string, ChangeValue['after']>()
+  for (const record of records) {
+    const key = JSON.stringify(record.key?.value)
+    const after = valueOf(record)?.after ?? null
+    if (valueOf(record)?.op === 't') state.clear()
+    else if (after === null) state.delete(key)
+    else state.set(key, after)
+  }
+  return state
+}

@@ -1,0 +1,115 @@
+// Offsets in the form in which the released versions have stored them. Only their positions come from the server of the test.
+import type { SourceMap, SourceRecord } from '@millrace/connect'
+import { HAS_SERVERS } from '@millrace/test-servers'
+import { beforeEach, describe, expect, it } from 'vitest'
+import { changeOf } from '../../cdc/test/records.ts'
+import { useDatabase } from './databases.ts'
+
+const COLUMNS = [
+  { name: 'id', type: 'int(11)', charset: null, isOptional: false, default: null },
+  { name: 'a', type: 'varchar(9)', charset: 'utf8mb4', isOptional: true, default: null },
+]
+const ADDED = { name: 'b', type: 'int', charset: null, isOptional: true, default: null }
+const UNKNOWN = { columns: [], key: [], isExpected: true }
+
+/** What a version has that the other one has not. */
+const RELEASES = [
+  { release: 'bfbfe45b', table: {}, column: {}, transaction: {} },
+  {
+    release: '3521d7e3',
+    table: { charset: 'utf8mb4' },
+    column: { charset: 'utf8mb4' },
+    transaction: { transaction_rows: 1 },
+  },
+]
+
+describe.skipIf(!HAS_SERVERS)('mariadb', () => {
+  const database = useDatabase('mariadb')
+
+  /** Runs statements, and returns the position behind them. */
+  async function sql(...statements: readonly string[]): Promise<SourceMap> {
+    const [log] = await database.run('USE shop', ...statements, 'SHOW MASTER STATUS')
+    const [set] = await database.run('SELECT @@GLOBAL.gtid_binlog_pos AS gtids')
+    return { file: log?.['File'], pos: log?.['Position'], gtids: set?.['gtids'] }
+  }
+
+  describe.each(RELEASES)('goes on from an offset of $release', ({ table, column, transaction }) => {
+    let start: SourceMap
+
+    beforeEach(async () => {
+      await database.empty('shop')
+      start = await sql(
+        'SET GLOBAL binlog_row_metadata = DEFAULT',
+        'CREATE TABLE signals (id varchar(42) PRIMARY KEY, type varchar(32), data text)',
+        'CREATE TABLE t (id int PRIMARY KEY, a varchar(9))',
+        "INSERT INTO t VALUES (1, 'x'), (2, 'y')",
+      )
+    })
+
+    /** The next changes of `t` after an offset, and versions that follow the one of the snapshot. */
+    async function changes(
+      count: number,
+      offset: SourceMap,
+      later: readonly object[] = [],
+    ): Promise<readonly unknown[]> {
+      const versions = JSON.stringify([{ columns: COLUMNS, key: ['id'], ...table, since: start }, ...later])
+      const offsets = [
+        { sourcePartition: { server: 'shop', table: 'shop.t' }, sourceOffset: { versions } },
+        { sourcePartition: { server: 'shop' }, sourceOffset: { ts_sec: 1798365219, ...offset } },
+      ]
+      const settings = { 'table.include.list': 'shop.t', 'signal.data.collection': 'shop.signals' }
+      const more = { 'skipped.operations': 'none', 'tombstones.on.delete': 'false' }
+      await using run = await database.source('shop', { ...settings, ...more }, { offsets })
+      const records: SourceRecord[] = []
+      while (records.length < count) records.push(...(await run.take(1)).filter(({ topic }) => topic.endsWith('.t')))
+      return records.map((record) => changeOf(record).flatMap((part) => part ?? []))
+    }
+
+    it('within a snapshot', async () => {
+      await sql('DELETE FROM t WHERE id = 1')
+      expect(await changes(2, { ...start, snapshot: 'INITIAL' })).toEqual([
+        ['r', { id: 2, a: 'y' }],
+        ['d', { id: 1, a: 'x' }],
+      ])
+    })
+
+    it('within a transaction, with the columns of that time', async () => {
+      const { gtids: gtid = null } = await sql("INSERT INTO t VALUES (3, 'x'), (4, 'ä')")
+      await sql('ALTER TABLE t RENAME COLUMN a TO b')
+      const offset = { ...start, row: 1, server_id: 1, event: 2, gtid, ...transaction }
+      expect(await changes(1, offset)).toEqual([['c', { id: 4, a: 'ä' }]])
+    })
+
+    it('within an incremental snapshot', async () => {
+      const progress = {
+        incremental_snapshot_collections:
+          '[{"incremental_snapshot_collections_id":"shop.t","incremental_snapshot_collections_additional_condition":null,"incremental_snapshot_collections_surrogate_key":null,"incremental_snapshot_collections_correlation_id":"1"}]',
+        incremental_snapshot_until: '["2"]',
+        incremental_snapshot_after: '["1"]',
+      }
+      expect(await changes(1, { ...start, server_id: 1, ...progress })).toEqual([['r', { id: 2, a: 'y' }]])
+    })
+
+    it('between ALTER TABLE and the first row after it', async () => {
+      const since = await sql('ALTER TABLE t ADD b int')
+      await sql("INSERT INTO t VALUES (3, 'x', 30)", 'ALTER TABLE t RENAME COLUMN b TO c')
+      const version = { columns: [...COLUMNS, { ...ADDED, ...column }], key: ['id'], ...table, since, isExpected: true }
+      expect(await changes(1, { ...since, server_id: 1 }, [version])).toEqual([['c', { id: 3, a: 'x', b: 30 }]])
+    })
+
+    it('before and after a swap whose columns it did not know', async () => {
+      const before = await sql('CREATE TABLE copy LIKE t', 'ALTER TABLE copy ADD b bigint')
+      const since = await sql('RENAME TABLE t TO old, copy TO t')
+      await sql("INSERT INTO t VALUES (3, 'x', 30)")
+      const [later, row] = [[{ ...UNKNOWN, since }], { id: 3, a: 'x', b: 30 }]
+      expect(await changes(1, since, later)).toEqual([['c', row]])
+      expect(await changes(3, before, later)).toEqual([['t'], ['c', row], ['r', row]])
+    })
+
+    it('after DROP TABLE', async () => {
+      const since = await sql('DROP TABLE t')
+      await sql('CREATE TABLE IF NOT EXISTS t (id int PRIMARY KEY)', 'INSERT INTO t VALUES (3)')
+      expect(await changes(2, since, [{ ...UNKNOWN, since, isGone: true }])).toEqual([['t'], ['c', { id: 3 }]])
+    })
+  })
+})

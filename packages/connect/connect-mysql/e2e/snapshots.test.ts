@@ -1,0 +1,156 @@
+import type { SourceRun } from '@millrace/connect'
+import { HAS_SERVERS } from '@millrace/test-servers'
+import { describe, expect, it } from 'vitest'
+import { idsOf } from '../../cdc/test/records.ts'
+import { type Flavour, useDatabase } from './databases.ts'
+
+/** More than the connector reads ahead, so that the snapshot has not begun with the next table. */
+const ROWS = 4_000
+
+describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour) => {
+  const database = useDatabase(flavour)
+
+  it.each([
+    'OPTIMIZE TABLE altered.b',
+    'ALTER TABLE altered.b MODIFY id bigint',
+    'ALTER TABLE altered.b DROP note',
+    'DROP TABLE altered.b',
+    'ALTER TABLE altered.a0 ADD more int',
+  ])('goes on with a snapshot although another table is changed: %s', async (statement) => {
+    await database.empty('altered')
+    const rows = Array.from({ length: ROWS }, (_, at) => `(${at}, repeat('x', 100))`).join()
+    await database.run(
+      'CREATE TABLE altered.a0 (id int PRIMARY KEY)',
+      'INSERT INTO altered.a0 VALUES (-3)',
+      'CREATE TABLE altered.a1 (id int PRIMARY KEY, note text)',
+      `INSERT INTO altered.a1 VALUES ${rows}`,
+      'CREATE TABLE altered.b (id int PRIMARY KEY, note text)',
+      "INSERT INTO altered.b VALUES (-2, 'b')",
+      'CREATE TABLE altered.c (id int PRIMARY KEY)',
+      'INSERT INTO altered.c VALUES (-1)',
+    )
+    await using run = await database.source('altered')
+    await run.take(2)
+    // Nobody has to wait until the other tables are read.
+    await database.run('SET lock_wait_timeout = 5', statement)
+    const found = [...idsOf(await run.take(ROWS - 1))]
+    while (found.at(-1) !== -1) found.push(...idsOf(await run.take(1)))
+    expect(found).toHaveLength(statement.startsWith('DROP') ? ROWS : ROWS + 1)
+  })
+
+  /** The ids until the row 4, which is written when the snapshot is done. */
+  async function idsUntilEnd(run: SourceRun, name: string): Promise<ReadonlySet<unknown>> {
+    const ids = [...idsOf(await run.take(1))]
+    await database.run(`INSERT INTO ${name}.t VALUES (4)`)
+    while (ids.at(-1) !== 4) ids.push(...idsOf(await run.take(1)))
+    return new Set(ids)
+  }
+
+  it.runIf(flavour === 'mariadb')(
+    'has a transaction that is in the binlog and not yet visible, although it takes no locks',
+    async () => {
+      await database.empty('late')
+      await database.run(
+        'CREATE TABLE late.t (id int PRIMARY KEY)',
+        'INSERT INTO late.t VALUES (1)',
+        'SET GLOBAL rpl_semi_sync_master_wait_point = AFTER_SYNC, GLOBAL rpl_semi_sync_master_timeout = 3600000',
+        'SET GLOBAL rpl_semi_sync_master_enabled = ON',
+      )
+      const committing = database.run('INSERT INTO late.t VALUES (2), (3)')
+      await using stack = new AsyncDisposableStack()
+      const release = async (): Promise<void> =>
+        void (await database.run('SET GLOBAL rpl_semi_sync_master_enabled = OFF'))
+      stack.defer(release)
+      const waiting = "SELECT 1 FROM information_schema.PROCESSLIST WHERE STATE LIKE 'Waiting for semi-sync ACK%'"
+      await expect.poll(() => database.run(waiting)).toHaveLength(1)
+      const run = stack.use(await database.source('late', { 'snapshot.locking.mode': 'none' }))
+      await expect.poll(() => run.told.statuses[0]).toMatch(/^reading changes/)
+      await release()
+      await committing
+      expect(await idsUntilEnd(run, 'late')).toEqual(new Set([1, 2, 3, 4]))
+    },
+  )
+
+  it('waits for an XA transaction that is prepared when the snapshot begins', async () => {
+    await database.empty('prepared')
+    await database.run('CREATE TABLE prepared.t (id int PRIMARY KEY)', 'INSERT INTO prepared.t VALUES (1)')
+    await using stack = new AsyncDisposableStack()
+    const program = stack.adopt(await database.connect(), (connection) => connection.destroy())
+    for (const sql of ["XA START 'a'", 'INSERT INTO prepared.t VALUES (2), (3)', "XA END 'a'", "XA PREPARE 'a'"])
+      await program.query(sql)
+    const asked = async (): Promise<number> =>
+      Number((await database.run("SHOW GLOBAL STATUS LIKE 'Com_xa_recover'"))[0]?.['Value'])
+    const before = await asked()
+    const run = stack.use(await database.source('prepared', { 'snapshot.locking.mode': 'none' }))
+    await expect.poll(asked).toBeGreaterThan(before + 2)
+    await program.query("XA COMMIT 'a'")
+    expect(await idsUntilEnd(run, 'prepared')).toEqual(new Set([1, 2, 3, 4]))
+  })
+
+  it('fails if the statement of a table in the settings lacks one of its columns', async () => {
+    await database.empty('chosen')
+    await database.run('CREATE TABLE chosen.t (id int PRIMARY KEY, note text)')
+    const run = await database.source('chosen', {
+      'snapshot.select.statement.overrides': 'chosen.t',
+      'snapshot.select.statement.overrides.chosen.t': 'SELECT id FROM chosen.t',
+    })
+    await expect(run.take(1)).rejects.toThrow(/overrides\.chosen\.t must select all columns .*'note'/)
+    await run.stop().catch(() => undefined)
+  })
+
+  it('takes longer for a snapshot than the limits that the server has for programs, and reads all rows', async () => {
+    await database.empty('limited')
+    await database.run(
+      'CREATE TABLE limited.a (id int PRIMARY KEY)',
+      'INSERT INTO limited.a VALUES (1), (2), (3), (4), (5)',
+      'CREATE TABLE limited.b (id int PRIMARY KEY)',
+      'INSERT INTO limited.b VALUES (6)',
+    )
+    const limits = {
+      sql_select_limit: 3,
+      ...(flavour === 'mysql'
+        ? { max_execution_time: 500 }
+        : { max_statement_time: 0.5, idle_transaction_timeout: 1, idle_readonly_transaction_timeout: 1 }),
+    }
+    const set = (valueOf: (name: string) => unknown): readonly string[] =>
+      Object.keys(limits).map((name) => `SET GLOBAL ${name} = ${String(valueOf(name))}`)
+    await database.run(...set((name) => limits[name as keyof typeof limits]))
+    try {
+      await using run = await database.source('limited', {
+        'snapshot.select.statement.overrides': 'limited.a',
+        'snapshot.select.statement.overrides.limited.a': 'SELECT * FROM limited.a WHERE SLEEP(0.3) = 0',
+      })
+      expect(idsOf(await run.take(6))).toEqual([1, 2, 3, 4, 5, 6])
+    } finally {
+      await database.run(...set(() => 'DEFAULT'))
+    }
+  })
+
+  it.each(['orders', 't'])('programs can write while a snapshot begins beside a long report: %s', async (table) => {
+    await database.empty('locked')
+    await database.run(
+      'CREATE TABLE locked.t (id int PRIMARY KEY AUTO_INCREMENT)',
+      'INSERT INTO locked.t VALUES (1)',
+      'CREATE TABLE locked.orders (id int PRIMARY KEY AUTO_INCREMENT)',
+    )
+    const text = 'SELECT sleep(3600) FROM locked.t'
+    const reports = (): Promise<readonly Readonly<Record<string, unknown>>[]> =>
+      database.run(`SELECT ID FROM information_schema.PROCESSLIST WHERE INFO = '${text}' AND STATE = 'User sleep'`)
+    const report = database.run(text).catch(() => undefined)
+    await using stack = new AsyncDisposableStack()
+    stack.defer(async () => {
+      for (const { ID } of await reports()) await database.run(`KILL ${Number(ID)}`)
+      await report
+    })
+    await expect.poll(reports).toHaveLength(1)
+    const program = stack.adopt(await database.connect(), (connection) => connection.destroy())
+    const run = stack.use(await database.source('locked'))
+    await expect
+      .poll(async () => {
+        await program.query(`INSERT INTO locked.${table} VALUES ()`)
+        return run.told.statuses[0]
+      })
+      .toMatch(/^reading changes/)
+    expect(await reports()).toHaveLength(1)
+  })
+})

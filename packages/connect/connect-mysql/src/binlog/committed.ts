@@ -1,0 +1,146 @@
+import type { BinlogEvent, EventData } from './events.ts'
+
+/** Reads the binlog once more from a position on. */
+export type ReadAgain = (file: string, position: number) => AsyncIterable<readonly BinlogEvent[]>
+
+export interface CommittedOptions {
+  readonly isMariaDb: boolean
+  /** The file of the first events. */
+  readonly file: string
+  readonly readAgain: ReadAgain
+  /** Transactions with more changes are not kept in memory, but read twice. */
+  readonly mostBytes?: number
+}
+
+const MAX_BYTES = 32 << 20
+/** An event takes far more memory than a small row in it. These also fit into the arguments of a call. */
+const MAX_EVENTS = 50_000
+const OTHER: EventData = Object.freeze({ kind: 'other' })
+
+/**
+ * Takes out the rows that were rolled back. A server writes them where it can't take back all of a transaction, for example after `CREATE TEMPORARY TABLE` in
+ * MariaDB, and only what follows tells: `ROLLBACK` or `ROLLBACK TO`. Their events stay as others, because positions count them.
+ */
+export async function* committed(
+  batches: AsyncIterable<readonly BinlogEvent[]>,
+  { isMariaDb, readAgain, mostBytes = MAX_BYTES, ...start }: CommittedOptions,
+): AsyncGenerator<readonly BinlogEvent[], void, void> {
+  let { file } = start
+  let transaction: Transaction | null = null
+  for await (const batch of batches) {
+    const ready: BinlogEvent[] = []
+    for (const event of batch) {
+      if (event.data.kind === 'rotate') file = event.data.file
+      // Whatever began before is over.
+      if (transaction !== null && event.data.kind === 'gtid') {
+        ready.push(...transaction.release())
+        transaction = null
+      }
+      if (begins(event.data, isMariaDb)) transaction = new Transaction(file, event)
+      if (transaction === null) {
+        ready.push(event)
+        continue
+      }
+      transaction.add(event)
+      if (transaction.bytes > mostBytes || transaction.held > MAX_EVENTS) await transaction.lookAhead(readAgain)
+      if (transaction.isKnown) ready.push(...transaction.release())
+      if (transaction.isDone) transaction = null
+    }
+    if (ready.length > 0) yield ready
+  }
+}
+
+function begins(data: EventData, isMariaDb: boolean): boolean {
+  return data.kind === 'begin' || (isMariaDb && data.kind === 'gtid' && !data.isStandalone)
+}
+
+/** The events of a transaction, until its end tells which rows were rolled back. */
+class Transaction {
+  /** Of the rows that wait for the end. */
+  bytes = 0
+  private readonly file: string
+  private readonly position: number
+  private readonly own = new Outcome()
+  /** What was found by reading ahead. */
+  private outcome: Outcome | null = null
+  private events: BinlogEvent[] = []
+  private released = 0
+
+  constructor(file: string, { header }: BinlogEvent) {
+    this.file = file
+    this.position = header.end - header.size
+  }
+
+  get isDone(): boolean {
+    return this.own.isDone
+  }
+
+  /** How many events wait for the end. */
+  get held(): number {
+    return this.events.length
+  }
+
+  get isKnown(): boolean {
+    return this.isDone || this.outcome !== null
+  }
+
+  add(event: BinlogEvent): void {
+    this.events.push(event)
+    this.own.add(event.data)
+    if (event.data.kind === 'rows' && this.outcome === null) this.bytes += event.data.rows.body.left
+  }
+
+  async lookAhead(readAgain: ReadAgain): Promise<void> {
+    this.bytes = 0
+    const outcome = new Outcome()
+    for await (const events of readAgain(this.file, this.position)) {
+      // Before the first event the server describes the file.
+      for (const { data } of events) if (!outcome.isDone) outcome.add(data)
+      if (outcome.isDone) break
+    }
+    this.outcome = outcome
+  }
+
+  release(): readonly BinlogEvent[] {
+    const { events } = this
+    const outcome = this.outcome ?? this.own
+    this.events = []
+    return events.map((event) => {
+      if (event.data.kind !== 'rows') return event
+      return outcome.isUndone(this.released++) ? { ...event, data: OTHER } : event
+    })
+  }
+}
+
+/** Which events with rows were rolled back, by their number within the transaction. */
+class Outcome {
+  isDone = false
+  private rows = 0
+  /** The rows before each savepoint. The binlog does not tell of their release, and frameworks give each one a new name. */
+  private readonly savepoints = new Map<string, number>()
+  private readonly undone: { readonly from: number; readonly to: number }[] = []
+
+  add(data: EventData): void {
+    if (data.kind === 'rows') this.rows++
+    else if (data.kind === 'commit') this.isDone = true
+    else if (data.kind === 'query') this.follow(data.sql)
+  }
+
+  isUndone(row: number): boolean {
+    return this.undone.some(({ from, to }) => from <= row && row < to)
+  }
+
+  private follow(sql: string): void {
+    if (/^rollback$/i.test(sql)) {
+      this.undone.push({ from: 0, to: this.rows })
+      this.isDone = true
+      return
+    }
+    // The server writes these statements itself, with the name in backticks.
+    const [, statement = '', name = ''] = /^(savepoint|rollback to)\s+(?:savepoint\s+)?(.+)$/is.exec(sql) ?? []
+    if (statement === '') return
+    const from = this.savepoints.get(name.toLowerCase())
+    if (/^savepoint$/i.test(statement)) this.savepoints.set(name.toLowerCase(), this.rows)
+    else if (from !== undefined) this.undone.push({ from, to: this.rows })
+  }
+}

@@ -1,0 +1,178 @@
+import { isRetriable } from '@millrace/base'
+import { type ClosedWindow, IncrementalSnapshot, snapshotFilter } from '@millrace/cdc'
+import type { Logger, SourceMap } from '@millrace/connect'
+import { isReached } from '../binlog/position.ts'
+import type { Database } from '../server/connection.ts'
+import { loggedEnd } from '../server/server-state.ts'
+import { seesAllLogged } from '../server/visibility.ts'
+import { LOCK_SECONDS, MySqlChunks } from '../snapshot/chunk-source.ts'
+import type { RowsParts } from '../snapshot/table-rows.ts'
+import type { Path } from '../statements/statement.ts'
+import { holdTable } from '../tables/catalog.ts'
+import { pathIn, type Place } from '../tables/history.ts'
+
+export interface RereadsParts extends RowsParts {
+  readonly includes: (path: Path) => boolean
+}
+
+/** The field of an offset that tells which tables are left, and the last key that was written. */
+const FIELD = 'replaced_tables'
+/** The writes that have waited for a swap, and the last statements of its tool, go before the first chunk. */
+const SETTLE_MS = 500
+const RETRY_MS = 3_000
+const STATUS_MS = 1_000
+
+/** The fields of an offset that `Rereads` has written. */
+export function rereadsIn(offset: SourceMap): SourceMap {
+  return typeof offset[FIELD] === 'string' ? { [FIELD]: offset[FIELD] } : {}
+}
+
+/** The tables that are left to read at an offset. */
+export function rereadsAt(offset: SourceMap, log: Logger): IncrementalSnapshot {
+  return new IncrementalSnapshot(JSON.parse(String(offset[FIELD] ?? '{}')) as SourceMap, log)
+}
+
+/**
+ * Reads the rows of replaced tables in chunks between the changes. It is an incremental snapshot whose watermarks are positions instead of signals: a chunk
+ * sees all changes that were read before it, and is held until the changes have reached where the binlog ended after it. Rows that change in between are left out.
+ */
+export class Rereads {
+  /** Must be told of changed rows and altered tables. */
+  readonly snapshot: IncrementalSnapshot
+  private readonly parts: RereadsParts
+  private reader: { readonly database: Database; readonly chunks: MySqlChunks } | null = null
+  /** What the changes must reach before the next step; null for the end that the binlog has then. */
+  private awaited: Place | null = null
+  /** When the next step is due, in milliseconds of `performance.now()`; null if it waits for changes. */
+  private dueMs: number | null = 0
+  private problem: string | null = null
+  private written = { table: '', rows: 0 }
+  private shown = { status: '', atMs: 0 }
+  private told: { readonly of: SourceMap | null; readonly fields: SourceMap } = { of: null, fields: {} }
+
+  constructor(parts: RereadsParts, offset: SourceMap) {
+    const { context, events, includes } = parts
+    this.parts = parts
+    this.snapshot = rereadsAt(offset, context.log)
+    const isChosen = snapshotFilter(context.config, events)
+    for (const path of this.snapshot.tables.map(pathIn)) if (!includes(path) || !isChosen({ path })) this.cancel(path)
+  }
+
+  /** The fields that offsets have now. */
+  get progress(): SourceMap {
+    const of = this.snapshot.progress
+    if (this.told.of !== of) this.told = { of, fields: this.snapshot.table === null ? {} : fieldsOf(of) }
+    return this.told.fields
+  }
+
+  /** How long the next step can wait if no changes come; null for any time. */
+  get waitMs(): number | null {
+    return this.snapshot.table === null || this.dueMs === null ? null : Math.max(0, this.dueMs - performance.now())
+  }
+
+  /** Whether the status should be told again. The number of rows alone is news only now and then. */
+  get hasNews(): boolean {
+    const { status, shown } = this
+    const isCounting = this.snapshot.table !== null && this.problem === null
+    return status !== shown.status && (!isCounting || performance.now() - shown.atMs >= STATUS_MS)
+  }
+
+  /** A part of the status; empty if nothing is left to read. */
+  takeStatus(): string {
+    this.shown = { status: this.status, atMs: performance.now() }
+    return this.shown.status
+  }
+
+  private get status(): string {
+    const [table, ...next] = this.snapshot.tables
+    if (table === undefined) return ''
+    const rows = this.written.table === table ? this.written.rows : 0
+    const more = next.length > 0 ? `, then ${next.length} more` : ''
+    const problem = this.problem === null ? '' : `, waiting because ${this.problem}`
+    return `; reading the replaced table ${table} again (${rows} rows in this run)${more}${problem}`
+  }
+
+  has(path: Path): boolean {
+    return this.snapshot.tables.includes(path.join('.'))
+  }
+
+  /** Reads a table from its beginning, after the changes that are in the binlog now. */
+  order(path: Path): void {
+    const name = path.join('.')
+    this.cancel(path)
+    this.snapshot.want({ name, filter: null, surrogateKey: null, signal: null })
+    this.awaited = null
+    this.dueMs ??= 0
+    if (this.snapshot.table === name) this.dueMs = performance.now() + SETTLE_MS
+    this.parts.context.log.info({ table: name }, 'a replaced table will be read again')
+  }
+
+  cancel(path: Path): void {
+    const name = path.join('.')
+    this.snapshot.cancel(name)
+    if (this.written.table === name) this.written = { table: '', rows: 0 }
+  }
+
+  /** Does what is due when the changes were read up to a position; within a transaction that is null. Returns the rows to write there. */
+  async step(position: Place | null): Promise<ClosedWindow | null> {
+    if (this.snapshot.table === null) return this.rest()
+    if ((this.waitMs ?? 0) > 0) return null
+    this.dueMs = null
+    this.awaited ??= await loggedEnd(this.parts.catalog)
+    if (position === null || !isReached(this.awaited, position)) return null
+    const { table } = this.snapshot
+    const closed = this.snapshot.closeWindow()
+    this.dueMs = 0
+    if (closed === null) await this.read()
+    else this.written = { table, rows: closed.rows.length + (this.written.table === table ? this.written.rows : 0) }
+    return closed
+  }
+
+  private rest(): null {
+    this.reader?.database.destroy()
+    this.reader = null
+    return null
+  }
+
+  /** A table that cannot be read now is tried again: its topic would lack rows without it. */
+  private async read(): Promise<void> {
+    try {
+      await this.readChunk()
+      this.problem = null
+    } catch (error) {
+      if (isRetriable(error) || this.parts.context.signal.aborted) throw error
+      const { message } = error as Error
+      if (message !== this.problem)
+        this.parts.context.log.warn({ table: this.snapshot.table, reason: message }, 'a replaced table must wait')
+      this.problem = message
+      this.dueMs = performance.now() + RETRY_MS
+      this.rest()
+    }
+  }
+
+  private async readChunk(): Promise<void> {
+    const { request } = this.snapshot
+    if (request === null) return
+    const { database, chunks } = (this.reader ??= await this.connect())
+    if (!(await seesAllLogged(database, this.parts.context)))
+      throw new Error('a transaction in the binlog is not committed yet, for example a prepared XA transaction')
+    // If the name gets a table again, the binlog tells of it.
+    const chunk = (await holdTable(database, pathIn(request.table.name))) ? await chunks.readChunk(request) : null
+    if (chunk === null) return this.snapshot.skip()
+    this.awaited = await loggedEnd(database)
+    this.snapshot.openWindow(chunk)
+  }
+
+  private async connect(): Promise<NonNullable<Rereads['reader']>> {
+    const { context, events, connect } = this.parts
+    const database = await connect()
+    await database.run(`SET lock_wait_timeout = ${LOCK_SECONDS}, autocommit = 1`)
+    await database.run('SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED')
+    return { database, chunks: new MySqlChunks({ context, events, database, withOverrides: true }) }
+  }
+}
+
+/** The fields of an offset for the progress of a row. */
+export function fieldsOf(progress: SourceMap): SourceMap {
+  return { [FIELD]: JSON.stringify(progress) }
+}

@@ -1,0 +1,259 @@
+import { type Row, struct, topicName } from '@millrace/cdc'
+import { OPTIONAL_STRING, type Schema, type SourcePosition, type SourceRecord, STRING } from '@millrace/connect'
+import type { MySqlConfig } from '../config.ts'
+import type { Path, Statement } from '../statements/statement.ts'
+import { isGeometry, parseType } from '../tables/sql-type.ts'
+import { quotedName } from '../tables/catalog.ts'
+import { type ColumnShape, type TableShape, TEXT } from '../tables/shape.ts'
+import type { Place } from '../tables/history.ts'
+import type { TableVersions } from '../tables/versions.ts'
+import { type ConnectorName, SOURCES } from './source-info.ts'
+
+const INT32: Schema = Object.freeze({ type: 'int32' })
+const OPTIONAL_INT32: Schema = Object.freeze({ type: 'int32', optional: true })
+const OPTIONAL_BOOLEAN: Schema = Object.freeze({ type: 'boolean', optional: true })
+const TEXTS: Schema = Object.freeze({ type: 'array', optional: true, values: STRING })
+const VERSION = { version: 1 }
+
+const COLUMN = struct(
+  'io.debezium.connector.schema.Column',
+  [
+    { name: 'name', schema: STRING },
+    { name: 'jdbcType', schema: INT32 },
+    { name: 'nativeType', schema: OPTIONAL_INT32 },
+    { name: 'typeName', schema: STRING },
+    { name: 'typeExpression', schema: OPTIONAL_STRING },
+    { name: 'charsetName', schema: OPTIONAL_STRING },
+    { name: 'length', schema: OPTIONAL_INT32 },
+    { name: 'scale', schema: OPTIONAL_INT32 },
+    { name: 'position', schema: INT32 },
+    { name: 'optional', schema: OPTIONAL_BOOLEAN },
+    { name: 'autoIncremented', schema: OPTIONAL_BOOLEAN },
+    { name: 'generated', schema: OPTIONAL_BOOLEAN },
+    { name: 'comment', schema: OPTIONAL_STRING },
+    { name: 'defaultValueExpression', schema: OPTIONAL_STRING },
+    { name: 'enumValues', schema: TEXTS },
+  ],
+  VERSION,
+)
+
+const TABLE = struct(
+  'io.debezium.connector.schema.Table',
+  [
+    { name: 'defaultCharsetName', schema: OPTIONAL_STRING },
+    { name: 'primaryKeyColumnNames', schema: TEXTS },
+    { name: 'columns', schema: Object.freeze({ type: 'array', values: COLUMN }) },
+    { name: 'comment', schema: OPTIONAL_STRING },
+  ],
+  { ...VERSION, optional: true },
+)
+
+const CHANGE = struct(
+  'io.debezium.connector.schema.Change',
+  [
+    { name: 'type', schema: STRING },
+    { name: 'id', schema: STRING },
+    { name: 'table', schema: TABLE },
+  ],
+  VERSION,
+)
+
+/** What a statement has made of a table. */
+interface TableChange {
+  readonly type: 'CREATE' | 'ALTER' | 'DROP'
+  readonly path: Path
+  /** Null for a table that is gone. */
+  readonly shape: TableShape | null
+  readonly charset: string | null
+}
+
+export interface SchemaChange {
+  /** Empty for statements that belong to none. */
+  readonly database: string
+  readonly sql: string
+  /** Null for statements that change no table. */
+  readonly table: TableChange | null
+}
+
+export interface SchemaParts {
+  readonly connector: ConnectorName
+  readonly config: MySqlConfig
+  readonly versions: TableVersions
+  readonly includes: (path: Path) => boolean
+  /** The character set that columns of a table have by default. */
+  readonly charsetOf: (path: Path) => Promise<string>
+}
+
+const OF_DATABASE =
+  /^\s*(?:create|alter|drop)\s+(?:database|schema)\s+(?:if\s+(?:not\s+)?exists\s+)?(?:`((?:[^`]|``)+)`|([\w$]+))/i
+
+/** Makes the records of the topic with the statements that change tables, as `include.schema.changes` asks for. */
+export class SchemaChanges {
+  private readonly parts: SchemaParts
+  private readonly topic: string
+  private readonly key: Schema
+  private readonly value: Schema
+
+  constructor(parts: SchemaParts) {
+    const { connector, config } = parts
+    this.parts = parts
+    this.topic = topicName(config['topic.prefix'])
+    const name = `io.debezium.connector.${connector}`
+    this.key = struct(`${name}.SchemaChangeKey`, [{ name: 'databaseName', schema: STRING }], VERSION)
+    this.value = struct(
+      `${name}.SchemaChangeValue`,
+      [
+        { name: 'source', schema: SOURCES[connector] },
+        { name: 'ts_ms', schema: Object.freeze({ type: 'int64' }) },
+        { name: 'databaseName', schema: OPTIONAL_STRING },
+        { name: 'schemaName', schema: OPTIONAL_STRING },
+        { name: 'ddl', schema: OPTIONAL_STRING },
+        { name: 'tableChanges', schema: Object.freeze({ type: 'array', values: CHANGE }) },
+      ],
+      VERSION,
+    )
+  }
+
+  /** What a statement of the binlog has changed, one table after the other. `place` is behind it. */
+  async of(sql: string, statement: Statement | null, place: Place): Promise<readonly SchemaChange[]> {
+    if (statement === null || statement.kind === 'drop database') {
+      const [, quoted, plain] = OF_DATABASE.exec(sql) ?? []
+      const database = quoted?.replaceAll('``', '`') ?? plain
+      return database === undefined ? [] : [{ database, sql, table: null }]
+    }
+    const changes = changedTables(sql, statement).filter(({ path }) => this.parts.includes(path))
+    return Promise.all(changes.map((change) => this.described(change, place)))
+  }
+
+  private async described({ type, path, sql }: ChangedTable, place: Place): Promise<SchemaChange> {
+    const { versions, charsetOf } = this.parts
+    const isGone = type === 'DROP'
+    const shape = isGone ? null : await versions.last(path, place)
+    const charset = isGone ? null : await charsetOf(path)
+    return { database: path[0], sql, table: { type, path, shape, charset } }
+  }
+
+  record({ database, sql, table }: SchemaChange, source: Row, position: SourcePosition): SourceRecord {
+    const value = {
+      source,
+      ts_ms: source['ts_ms'],
+      databaseName: database,
+      schemaName: null,
+      ddl: sql,
+      tableChanges: table === null ? [] : [changeOf(table)],
+    }
+    return {
+      topic: this.topic,
+      partition: 0,
+      key: { schema: this.key, value: { databaseName: database } },
+      value: { schema: this.value, value },
+      ...position,
+    }
+  }
+}
+
+interface ChangedTable extends Pick<TableChange, 'type' | 'path'> {
+  readonly sql: string
+}
+
+function changedTables(sql: string, statement: Statement): readonly ChangedTable[] {
+  switch (statement.kind) {
+    case 'create':
+      return [{ type: 'CREATE', path: statement.table, sql }]
+    case 'alter':
+      return [{ type: 'ALTER', path: statement.to, sql }]
+    case 'drop':
+      return statement.tables.map((path) => ({ type: 'DROP', path, sql: `DROP TABLE ${quotedName(path)}` }))
+    case 'rename':
+      if (statement.pairs.length === 1) return statement.pairs.map(([, path]) => ({ type: 'ALTER', path, sql }))
+      return statement.pairs.map(([old, path]) => {
+        const names = `${quotedName(old)} TO ${quotedName(path)}`
+        return { type: 'ALTER', path, sql: `RENAME TABLE ${names}` }
+      })
+    default:
+      return []
+  }
+}
+
+function changeOf({ type, path, shape, charset }: TableChange): Row {
+  const id = path.map((name) => `"${name}"`).join('.')
+  return { type, id, table: shape === null ? null : tableOf(shape, charset) }
+}
+
+function tableOf(shape: TableShape, charset: string | null): Row {
+  return {
+    defaultCharsetName: charset,
+    primaryKeyColumnNames: shape.key,
+    columns: shape.columns.map((column, at) => columnOf(column, at + 1, charset)),
+    comment: null,
+  }
+}
+
+/** The numbers of `java.sql.Types`. */
+const JDBC: Readonly<Record<string, number>> = {
+  tinyint: -6,
+  smallint: 5,
+  mediumint: 4,
+  int: 4,
+  bigint: -5,
+  float: 6,
+  double: 8,
+  decimal: 3,
+  bit: -7,
+  year: 4,
+  date: 91,
+  time: 92,
+  datetime: 93,
+  timestamp: 2014,
+  char: 1,
+  varchar: 12,
+  tinytext: 12,
+  text: 12,
+  mediumtext: 12,
+  longtext: 12,
+  binary: -2,
+  varbinary: -3,
+  tinyblob: 2004,
+  blob: 2004,
+  mediumblob: 2004,
+  longblob: 2004,
+  enum: 1,
+  set: 1,
+}
+const OTHER = 1111
+
+function columnOf(column: ColumnShape, position: number, charset: string | null): Row {
+  const type = parseType(column.type)
+  const { name, sizes, labels } = type
+  const typeName = nameOf(column.type)
+  const lengthOfLabels = name === 'enum' ? 1 : name === 'set' ? Math.max(0, labels.length * 2 - 1) : null
+  return {
+    name: column.name,
+    jdbcType: isGeometry(type) ? OTHER : (JDBC[name] ?? OTHER),
+    nativeType: null,
+    typeName,
+    typeExpression: typeName,
+    charsetName: TEXT.test(name) ? (column.charset ?? charset) : null,
+    length: sizes[0] ?? lengthOfLabels,
+    scale: sizes[1] ?? null,
+    position,
+    optional: column.isOptional,
+    autoIncremented: column.isNumbered === true,
+    generated: column.isNumbered === true,
+    comment: null,
+    defaultValueExpression: name === 'bit' ? bitsOf(column.default) : column.default,
+    enumValues: labels.length === 0 ? null : labels.map((label) => `'${label.replaceAll("'", "''")}'`),
+  }
+}
+
+/** The type as it was written, without what is in parentheses. */
+function nameOf(type: string): string {
+  const [word = ''] = /^[^(]+/.exec(type) ?? []
+  const signs = type.includes('(') ? (/\)([^)]*)$/.exec(type)?.[1] ?? '') : ''
+  return `${word}${signs}`.trim().toUpperCase()
+}
+
+/** Shapes have bits as `latin1`. */
+function bitsOf(text: string | null): string | null {
+  return text === null ? null : BigInt(`0x${Buffer.from(text, 'latin1').toString('hex') || '0'}`).toString(2)
+}

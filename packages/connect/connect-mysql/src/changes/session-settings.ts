@@ -1,0 +1,64 @@
+import type { EventData, EventHeader } from '../binlog/events.ts'
+import { isWhole, type RowsEvent } from '../binlog/rows.ts'
+import { UnreadableChanges } from '../server/errors.ts'
+import { changedTable, temporaryTables } from '../statements/row-statement.ts'
+import type { Path } from '../statements/statement.ts'
+import type { RunsComment } from '../statements/tokens.ts'
+import type { KnownTable } from './logged-tables.ts'
+
+type Query = Extract<EventData, { readonly kind: 'query' }>
+
+export interface SettingsParts {
+  readonly includes: (path: Path) => boolean
+  readonly runsComment: RunsComment
+  readonly hasSmallNames?: boolean
+}
+
+/** Temporary tables that are remembered. */
+const MAX_TEMPORARY = 10_000
+
+/**
+ * A session can log less than the server is set to: it sets so itself, or has begun before the server's setting was changed. What it leaves out is lost, so the
+ * connector stops there with the reason.
+ */
+export class SessionSettings {
+  private readonly parts: SettingsParts
+  /** By session. Only sessions that log statements log these tables. */
+  private readonly temporary = new Set<string>()
+
+  constructor(parts: SettingsParts) {
+    this.parts = parts
+  }
+
+  /** Throws if the event lacks columns. */
+  checkRows(event: RowsEvent, { table, reader }: KnownTable, place: string): void {
+    if (isWhole(event, reader.columns.length)) return
+    throw new UnreadableChanges(
+      `A change of ${table.path.join('.')} before ${place} lacks columns: a session has written it with another binlog_row_image than FULL. End the sessions that are older than the server's setting, and remove the setting from programs.`,
+    )
+  }
+
+  /** Throws if a statement stands where the rows of a table that is read should be. */
+  checkStatement({ sql, database, thread }: Query, place: string): void {
+    const { includes, runsComment, hasSmallNames = false } = this.parts
+    const stored = (name: string): string => (hasSmallNames ? name.toLowerCase() : name)
+    const keyOf = (path: Path): string => `${thread} ${path.map(stored).join('.')}`
+    const { created, dropped } = temporaryTables(sql, database, runsComment)
+    if (this.temporary.size > MAX_TEMPORARY) this.temporary.clear()
+    for (const path of created) this.temporary.add(keyOf(path))
+    for (const path of dropped) this.temporary.delete(keyOf(path))
+    const table = changedTable(sql, database, runsComment)
+    if (table === null) return
+    if (table !== 'unknown' && (this.temporary.has(keyOf(table)) || !includes([stored(table[0]), stored(table[1])])))
+      return
+    const what = table === 'unknown' ? 'some tables' : table.join('.')
+    throw new UnreadableChanges(
+      `The rows that a statement has changed in ${what} before ${place} are not in the binlog: its session has binlog_format=STATEMENT or MIXED. End the sessions that are older than the server's setting, and remove the setting from programs.`,
+    )
+  }
+}
+
+/** How messages name the place of an event. */
+export function placeOf(file: string, { end }: EventHeader): string {
+  return `position ${end} of ${file}`
+}

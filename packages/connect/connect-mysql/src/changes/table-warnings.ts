@@ -1,0 +1,39 @@
+import type { Logger } from '@millrace/connect'
+import type { Path } from '../statements/statement.ts'
+
+const WARNINGS = {
+  former:
+    'a table was replaced, and rows of the former table stay in the topic, because skipped.operations leaves out truncations',
+  partition:
+    'a partition was dropped or emptied, and its rows stay in the topic, because skipped.operations leaves out truncations',
+  unread: 'a table has other rows now, which are not read, because snapshot.include.collection.list leaves it out',
+  merged:
+    'changes of a new table were left out up to a read of its rows, because their columns are unknown without binlog_row_metadata=FULL',
+}
+
+/** So many tables are named for each warning: the last ones. */
+const MAX_NAMES = 10
+
+/** Says in the log, and in the status until the task ends, where a topic differs from the history of its table. */
+export class TableWarnings {
+  private readonly log: Logger
+  private readonly tables = new Map<keyof typeof WARNINGS, readonly string[]>()
+
+  constructor(log: Logger) {
+    this.log = log
+  }
+
+  /** The end of a status; empty without warnings. */
+  get status(): string {
+    const names = (all: readonly string[]): string =>
+      `${all.slice(-MAX_NAMES).join(', ')}${all.length > MAX_NAMES ? ' and others, see the log' : ''}`
+    return Array.from(this.tables, ([kind, all]) => `; ${WARNINGS[kind]}: ${names(all)}`).join('')
+  }
+
+  add(kind: keyof typeof WARNINGS, path: Path): void {
+    const table = path.join('.')
+    this.log.warn({ table }, WARNINGS[kind])
+    const others = (this.tables.get(kind) ?? []).filter((one) => one !== table)
+    this.tables.set(kind, [...others.slice(-MAX_NAMES), table])
+  }
+}

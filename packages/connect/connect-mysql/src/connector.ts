@@ -1,0 +1,63 @@
+import { eventProblems, hasEventKey, patternOf } from '@millrace/cdc'
+import type { ConfigContext, ConfigProblem, SourceConnector } from '@millrace/connect'
+import { positionOf } from './binlog/position.ts'
+import { type ConnectorName, VERSION } from './changes/source-info.ts'
+import { CONFIG, type MySqlConfig } from './config.ts'
+import { Database, DRIVER_KEYS, sslOptions } from './server/connection.ts'
+import { serverProblems } from './server/server-state.ts'
+import { MySqlTask } from './task.ts'
+import { MySqlVerifier } from './verify/verifier.ts'
+
+/** The changes of MySQL's tables as topics. It answers to the name, the settings and the offsets of Debezium's connector. */
+export const mysql = connector('mysql', ['MySqlConnector', 'io.debezium.connector.mysql.MySqlConnector'])
+
+/** The same for MariaDB. */
+export const mariadb = connector('mariadb', ['MariaDbConnector', 'io.debezium.connector.mariadb.MariaDbConnector'])
+
+function connector(name: ConnectorName, aliases: readonly string[]): SourceConnector<typeof CONFIG> {
+  return {
+    kind: 'source',
+    name,
+    aliases,
+    version: VERSION,
+    config: CONFIG,
+    hasKey: (key) => hasEventKey(key) || DRIVER_KEYS.includes(key),
+    exactlyOnce: () => true,
+    endsTransactions: () => true,
+    checkPosition({ sourcePartition: { server, table }, sourceOffset }) {
+      if (typeof server !== 'string') throw new Error('A partition of this connector is { "server": TOPIC_PREFIX }.')
+      if (table === undefined) positionOf(sourceOffset)
+    },
+    validate,
+    verifier: (context) => MySqlVerifier.open(name, context),
+    createTask: () => new MySqlTask(name),
+  }
+}
+
+const PATTERNS = [
+  'database.include.list',
+  'database.exclude.list',
+  'snapshot.include.collection.list',
+  'gtid.source.includes',
+  'gtid.source.excludes',
+] as const
+
+async function validate(config: MySqlConfig, { properties }: ConfigContext): Promise<readonly ConfigProblem[]> {
+  const problems = [...eventProblems(config, properties)]
+  const check = (key: string, read: () => unknown): void => {
+    try {
+      read()
+    } catch (error) {
+      problems.push({ key, message: (error as Error).message })
+    }
+  }
+  for (const key of PATTERNS) check(key, () => patternOf(config[key]))
+  check('database.ssl.truststore', () => sslOptions(config))
+  if (problems.length > 0) return problems
+  try {
+    await using database = await Database.connect(config, properties)
+    return await serverProblems(database)
+  } catch (error) {
+    return [{ key: 'database.hostname', message: `The database cannot be used: ${(error as Error).message}` }]
+  }
+}

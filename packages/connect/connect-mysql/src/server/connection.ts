@@ -1,0 +1,226 @@
+import { readFileSync } from 'node:fs'
+import type { Duplex, Readable } from 'node:stream'
+import type { ConnectionOptions, SslOptions } from 'mysql2'
+import { type Connection, createConnection } from 'mysql2/promise'
+import { pemText } from '@millrace/base'
+import { initialStatements } from '@millrace/cdc'
+import type { MySqlConfig } from '../config.ts'
+import { asLostConnection, LostConnection } from './errors.ts'
+
+export type Cell = Buffer | null
+type Value = string | number | null
+
+/**
+ * Settings that every session needs: text in UTF-8, times in UTC, values as they are in the tables, all rows of a result, and no transaction that stays open
+ * unasked. The server also has to wait while the connector reads nothing, because topics are slow or another connection reads ahead.
+ */
+const SESSION = `SET NAMES utf8mb4, time_zone = '+00:00', sql_mode = '', wait_timeout = 31536000, lock_wait_timeout = 31536000,
+  net_write_timeout = 31536000, sql_select_limit = 18446744073709551615, sql_big_selects = 1, autocommit = 1`
+
+/** Limits for other programs, which would end a long snapshot, so that it begins again each time. MySQL and MariaDB have different ones; 0 lifts them. */
+const LIMITS = [
+  'max_statement_time',
+  'max_execution_time',
+  'idle_transaction_timeout',
+  'idle_readonly_transaction_timeout',
+  'idle_write_transaction_timeout',
+]
+
+/** Rows can be large. */
+const ROWS_AHEAD = 100
+
+interface ServerFacts {
+  readonly version: string
+  /** `lower_case_table_names` */
+  readonly names: number
+}
+
+/** A connection to the server. Its errors are `retriable` if the connection was lost. */
+export class Database implements AsyncDisposable {
+  readonly isMariaDb: boolean
+  /** The names of databases and tables are in small letters, however statements write them. */
+  readonly hasSmallNames: boolean
+  /** Such as 90704 for 9.7.4. */
+  private readonly version: number
+  private readonly connection: Connection
+  /** Rejects the queries that wait for an answer. The driver tells only some of them that the connection has ended. */
+  private readonly waiting = new Set<(error: Error) => void>()
+
+  private constructor(connection: Connection, { version, names }: ServerFacts) {
+    const [major = 0, minor = 0, patch = 0] = version.split(/[.-]/).map(Number)
+    this.connection = connection
+    this.hasSmallNames = names === 1
+    this.isMariaDb = /mariadb/i.test(version)
+    this.version = major * 10_000 + minor * 100 + patch
+    this.plain.stream.once('close', () => {
+      for (const reject of this.waiting) reject(closed())
+    })
+  }
+
+  /** Whether this server runs what stands in a comment that begins with `!` and a version, or with `M!`. */
+  readonly runsComment = (version: number, isMariaDbOnly: boolean): boolean => {
+    // MariaDB leaves out what is for MySQL 5.7 and later.
+    if (this.isMariaDb && !isMariaDbOnly && version >= 50_700 && version < 100_000) return false
+    return (this.isMariaDb || !isMariaDbOnly) && version <= this.version
+  }
+
+  static async connect(config: MySqlConfig, properties: Readonly<Record<string, string>>): Promise<Database> {
+    const connection = await connected(config, properties).catch((error: unknown) => {
+      throw asLostConnection(error)
+    })
+    // An error without a listener would end the process. Queries and streams get the error of their connection themselves.
+    ;(connection as unknown as NodeJS.EventEmitter).on('error', () => undefined)
+    try {
+      const [rows] = await connection.query('SELECT VERSION() AS version, @@lower_case_table_names AS names')
+      const database = new Database(connection, (rows as unknown as readonly [ServerFacts])[0])
+      await database.run(SESSION)
+      await database.liftLimits()
+      for (const sql of initialStatements(config['database.initial.statements'])) await database.run(sql)
+      return database
+    } catch (error) {
+      connection.destroy()
+      throw asLostConnection(error)
+    }
+  }
+
+  get isClosed(): boolean {
+    return this.plain.stream.destroyed
+  }
+
+  async run(sql: string): Promise<void> {
+    await this.rows(sql)
+  }
+
+  private async liftLimits(): Promise<void> {
+    const names = LIMITS.map((name) => `'${name}'`)
+    const known = await this.rows<{ readonly Variable_name: string }>(
+      `SHOW VARIABLES WHERE Variable_name IN (${names.join()})`,
+    )
+    if (known.length > 0) await this.run(`SET ${known.map(({ Variable_name: name }) => `${name} = 0`).join()}`)
+  }
+
+  /** Numbers that are not exact come as text. */
+  async rows<Row = Record<string, Value>>(sql: string, values: readonly Value[] = []): Promise<readonly Row[]> {
+    if (this.isClosed) throw closed()
+    const { promise: ended, reject } = Promise.withResolvers<never>()
+    this.waiting.add(reject)
+    try {
+      const [rows] = await Promise.race([this.connection.query(sql, [...values]), ended])
+      return rows as unknown as readonly Row[]
+    } catch (error) {
+      throw asLostConnection(error)
+    } finally {
+      this.waiting.delete(reject)
+    }
+  }
+
+  async one<Row = Record<string, Value>>(sql: string, values: readonly Value[] = []): Promise<Row> {
+    const [row] = await this.rows<Row>(sql, values)
+    if (row === undefined) throw new Error(`The server has no answer to ${sql}.`)
+    return row
+  }
+
+  /** The rows of a query with the bytes of their text. They are read only as fast as the caller takes them. */
+  async *stream(sql: string): AsyncGenerator<readonly Cell[], void, void> {
+    const { stream: socket } = this.plain
+    if (socket.destroyed) throw closed()
+    const rows = this.plain.query({ sql, rowsAsArray: true, typeCast: false }).stream({ highWaterMark: ROWS_AHEAD })
+    const end = (): void => void rows.destroy(closed())
+    socket.once('close', end)
+    try {
+      for await (const row of rows) yield row as readonly Cell[]
+    } catch (error) {
+      throw asLostConnection(error)
+    } finally {
+      socket.off('close', end)
+    }
+  }
+
+  private get plain(): PlainConnection {
+    return (this.connection as unknown as { readonly connection: PlainConnection }).connection
+  }
+
+  /** Takes the socket away from the driver, for the commands of replication. Afterwards only `destroy` may be called. */
+  takeSocket(): Duplex {
+    const { stream } = this.plain
+    stream.removeAllListeners('data')
+    stream.pause()
+    return stream
+  }
+
+  /** Whoever waits for the server gets an error. */
+  destroy(): void {
+    this.connection.destroy()
+    // The driver only sends a farewell, which a server does not read while it sends its binlog.
+    this.plain.stream.destroy()
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.destroy()
+  }
+}
+
+function closed(): Error {
+  return new LostConnection(new Error('it was closed'))
+}
+
+/** What the driver has beneath its promises. */
+interface PlainConnection {
+  readonly stream: Duplex
+  query(options: { readonly sql: string; readonly rowsAsArray: true; readonly typeCast: false }): {
+    stream(options: { readonly highWaterMark: number }): Readable
+  }
+}
+
+/** Settings of the driver for Java that have an effect here. */
+export const DRIVER_KEYS = ['driver.allowPublicKeyRetrieval', 'database.allowPublicKeyRetrieval']
+
+async function connected(config: MySqlConfig, properties: Readonly<Record<string, string>>): Promise<Connection> {
+  const options: ConnectionOptions = {
+    host: config['database.hostname'],
+    port: config['database.port'],
+    user: config['database.user'],
+    password: config['database.password'] ?? '',
+    connectTimeout: config['connect.timeout.ms'],
+    enableKeepAlive: config['connect.keep.alive'],
+    keepAliveInitialDelay: config['connect.keep.alive.interval.ms'],
+    charset: 'utf8mb4',
+    supportBigNumbers: true,
+    dateStrings: true,
+    allowPublicKeyRetrieval: /^(?:true|yes)$/i.test(
+      DRIVER_KEYS.map((key) => properties[key]).find((text) => text) ?? '',
+    ),
+  }
+  const ssl = sslOptions(config)
+  try {
+    return await createConnection(ssl === null ? options : { ...options, ssl })
+  } catch (error) {
+    const isWithout = (error as { readonly code?: string }).code === 'HANDSHAKE_NO_SSL_SUPPORT'
+    if (isWithout && config['database.ssl.mode'] === 'preferred') return createConnection(options)
+    throw error
+  }
+}
+
+/** Null for a connection without TLS. */
+export function sslOptions(config: MySqlConfig): SslOptions | null {
+  const mode = config['database.ssl.mode']
+  if (mode === 'disabled' || mode === 'disable') return null
+  const isVerified = mode.startsWith('verify')
+  const keys = config['database.ssl.keystore']
+  const trusted = config['database.ssl.truststore']
+  return {
+    rejectUnauthorized: isVerified,
+    verifyIdentity: mode === 'verify_identity' || mode === 'verify-full',
+    ...(trusted !== null && { ca: pemOf(trusted) }),
+    ...(keys !== null && { cert: pemOf(keys), key: pemOf(keys) }),
+    ...(config['database.ssl.keystore.password'] !== null && { passphrase: config['database.ssl.keystore.password'] }),
+  }
+}
+
+function pemOf(path: string): string {
+  const text = pemText(readFileSync(path))
+  if (text.includes('-----BEGIN ')) return text
+  throw new Error(
+    `${path} is not a PEM file. Convert the Java keystore: keytool -importkeystore -srckeystore ${path} -destkeystore keys.p12 -deststoretype PKCS12, then openssl pkcs12 -in keys.p12 -nodes -out keys.pem`,
+  )
+}

@@ -1,0 +1,122 @@
+// A server writes a transaction into the binlog before other sessions can see it. In between it may sync a disk, or wait for a semi-synchronous replica.
+import { type Logger, pause } from '@millrace/connect'
+import { type BinlogPosition, isReached, startOf } from '../binlog/position.ts'
+import type { Database } from './connection.ts'
+import { codeOf } from './errors.ts'
+import { currentPosition, gtidsAt, loggedEnd, usesGtids } from './server-state.ts'
+
+interface Waiting {
+  readonly log: Logger
+  readonly signal: AbortSignal
+}
+
+/** Longer than a server waits for a semi-synchronous replica by default. */
+const MAX_WAIT_MS = 30_000
+/** For those who can try again later. */
+const SHORT_WAIT_MS = 1_000
+const POLL_MS = 10
+
+/** Begins a transaction, and returns a position of the binlog up to which it sees all changes. `hasLock`: the tables that it reads are locked. */
+export async function beginView(
+  database: Database,
+  { hasLock, ...waiting }: Waiting & { readonly hasLock: boolean },
+): Promise<BinlogPosition> {
+  const begin = async (): Promise<void> => {
+    await database.run('SET TRANSACTION ISOLATION LEVEL REPEATABLE READ')
+    await database.run('START TRANSACTION WITH CONSISTENT SNAPSHOT')
+  }
+  // MariaDB tells the position up to which a transaction sees the changes.
+  if (database.isMariaDb) {
+    await begin()
+    const [file, position] = [await status(database, 'file'), Number(await status(database, 'position'))]
+    return startOf(file, position, await gtidsAt(database, { file, position, executed: '' }))
+  }
+  const position = await currentPosition(database)
+  // The GTIDs of a position are those of visible transactions, and the locks of MySQL wait for commits.
+  if (position.gtids === null && !hasLock) await awaitCommits(database, waiting)
+  await begin()
+  return position
+}
+
+async function status(database: Database, name: 'file' | 'position'): Promise<string> {
+  return (await database.one<{ readonly Value: string }>(`SHOW STATUS LIKE 'binlog_snapshot_${name}'`)).Value
+}
+
+/** Called after a commit of this session: waits until all that stands before it in the binlog is visible. Only MySQL can be set to commit in another order. */
+export async function awaitEarlierCommits(database: Database, waiting: Waiting): Promise<void> {
+  if (database.isMariaDb) return
+  const { ordered } = await database.one<{ ordered: number | string }>(
+    'SELECT @@GLOBAL.binlog_order_commits AS ordered',
+  )
+  if (Number(ordered) === 0) await awaitCommits(database, waiting)
+}
+
+/** Waits until the transactions are visible that MySQL has in its binlog now. */
+async function awaitCommits(database: Database, waiting: Waiting): Promise<void> {
+  if (await waitFor(await commitsInProgress(database), waiting)) return
+  waiting.log.warn(
+    { afterMs: MAX_WAIT_MS },
+    'commits are still in progress, and the rows that are read now may lack them: set gtid_mode=ON and binlog_order_commits=ON',
+  )
+}
+
+/** The XA transactions that are prepared. Their rows are in the binlog, but not visible until they are committed. */
+export async function preparedTransactions(database: Database): Promise<readonly string[]> {
+  const rows = await database.rows<{ readonly data: unknown }>('XA RECOVER').catch((error: unknown) => {
+    // MySQL tells only users with the right XA_RECOVER_ADMIN.
+    if (['ER_XAER_RMERR', 'ER_SPECIFIC_ACCESS_DENIED_ERROR'].includes(codeOf(error))) return []
+    throw error
+  })
+  return rows.map(({ data }) => String(data))
+}
+
+/** Waits for the end of the XA transactions that are prepared now, but not for ever: their program may be gone. */
+export async function awaitPrepared(database: Database, waiting: Waiting): Promise<void> {
+  await waitFor(await endOf(() => preparedTransactions(database)), waiting)
+}
+
+/** Waits a moment until all that is in the binlog now is visible. Returns whether it is. */
+export async function seesAllLogged(database: Database, waiting: Waiting): Promise<boolean> {
+  const areCommitted = database.isMariaDb ? await commitsUpToEnd(database) : await commitsInProgress(database)
+  if (!(await waitFor(areCommitted, waiting, SHORT_WAIT_MS))) return false
+  return waitFor(await endOf(() => preparedTransactions(database)), waiting, SHORT_WAIT_MS)
+}
+
+/** Returns how to tell that MariaDB has committed what its binlog has now. */
+async function commitsUpToEnd(database: Database): Promise<() => Promise<boolean>> {
+  const end = await loggedEnd(database)
+  return async () => {
+    const file = await status(database, 'file')
+    return isReached(end, { file, pos: Number(await status(database, 'position')), gtids: null })
+  }
+}
+
+/** Returns false if the time is over. */
+async function waitFor(isDone: () => Promise<boolean>, { signal }: Waiting, mostMs = MAX_WAIT_MS): Promise<boolean> {
+  const endMs = performance.now() + mostMs
+  while (!(await isDone())) {
+    if (performance.now() > endMs) return false
+    await pause(POLL_MS, { signal })
+    signal.throwIfAborted()
+  }
+  return true
+}
+
+/** Returns how to tell that none of the transactions which are listed now is listed any more. */
+async function endOf(list: () => Promise<readonly string[]>): Promise<() => Promise<boolean>> {
+  const first = new Set(await list())
+  return async () => first.size === 0 || !(await list()).some((one) => first.has(one))
+}
+
+/** Returns how to tell that the commits which are in progress now have ended. Those without a GTID can only be counted. */
+export async function commitsInProgress(database: Database): Promise<() => Promise<boolean>> {
+  if (!(await usesGtids(database))) {
+    const count = "SHOW GLOBAL STATUS LIKE 'Ongoing_anonymous_transaction_count'"
+    return async () => Number((await database.one<{ Value: string }>(count)).Value) === 0
+  }
+  return endOf(async () => {
+    const { gtids } = await database.one<{ gtids: string }>('SELECT @@GLOBAL.gtid_owned AS gtids')
+    // Each transaction is `NUMBER#THREAD`.
+    return gtids.match(/\d+#\d+/g) ?? []
+  })
+}

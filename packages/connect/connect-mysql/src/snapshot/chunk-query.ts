@@ -1,0 +1,106 @@
+import type { ChunkRequest, RowKey } from '@millrace/cdc'
+import { parseType } from '../tables/sql-type.ts'
+import { quotedName } from '../tables/catalog.ts'
+import type { ColumnShape, TableShape } from '../tables/shape.ts'
+import { columnsOf } from './columns.ts'
+
+/** How a column of a key is read as text, and compared with it again. */
+interface KeyColumn {
+  readonly compared: string
+  readonly text: string
+  readonly literal: (value: string) => string
+}
+
+const NUMBER = /^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i
+const BYTES = /binary$|blob$/
+/** They are ordered by their numbers, not by their text. */
+const NUMBERED = ['enum', 'set', 'bit']
+const NUMBERS = ['tinyint', 'smallint', 'mediumint', 'int', 'bigint', 'decimal', 'double', 'year']
+
+function numberLiteral(value: string): string {
+  if (NUMBER.test(value)) return value
+  throw new Error(`"${value}" in the offset of the incremental snapshot is not a number`)
+}
+
+function hexOf(text: string, encoding: 'utf8' | 'hex'): string {
+  return `x'${Buffer.from(text, encoding).toString('hex')}'`
+}
+
+function keyColumn({ name, type }: ColumnShape): KeyColumn {
+  const column = quotedName([name])
+  const { name: kind } = parseType(type)
+  if (NUMBERED.includes(kind)) return { compared: `(${column} + 0)`, text: `${column} + 0`, literal: numberLiteral }
+  if (NUMBERS.includes(kind)) return { compared: column, text: column, literal: numberLiteral }
+  // As text it would lose digits.
+  if (kind === 'float') return { compared: column, text: `${column} + 0E0`, literal: numberLiteral }
+  if (BYTES.test(kind)) return { compared: column, text: `HEX(${column})`, literal: (value) => hexOf(value, 'hex') }
+  return { compared: column, text: column, literal: (value) => `_utf8mb4 ${hexOf(value, 'utf8')}` }
+}
+
+/** A condition for the rows with these keys. */
+export function amongKeys({ columns, key }: TableShape, keys: readonly RowKey[]): string {
+  const parts = key.flatMap((name) => columns.find((column) => column.name === name) ?? []).map(keyColumn)
+  const rows = keys.map((values) => `(${parts.map(({ literal }, at) => literal(values[at] ?? '')).join()})`)
+  return `(${parts.map(({ compared }) => compared).join()}) IN (${rows.join()})`
+}
+
+/** The statements that read a table in the order of some of its columns. The server compares their values. */
+export class ChunkQuery {
+  private readonly columns: readonly ColumnShape[]
+  private readonly order: readonly KeyColumn[]
+  private readonly request: ChunkRequest
+  private readonly table: string
+
+  constructor(
+    table: {
+      readonly path: readonly string[]
+      readonly columns: readonly ColumnShape[]
+      readonly from?: string | null
+    },
+    order: readonly string[],
+    request: ChunkRequest,
+  ) {
+    this.table = table.from ?? quotedName(table.path)
+    this.columns = table.columns
+    this.order = order.flatMap((name) => table.columns.find((column) => column.name === name) ?? []).map(keyColumn)
+    this.request = request
+  }
+
+  /** The highest key of all. */
+  highest(): string {
+    const notNull = this.order.map(({ compared }) => `${compared} IS NOT NULL`)
+    return `SELECT ${this.keys()} ${this.from(notNull)} ORDER BY ${this.sorted(' DESC')} LIMIT 1`
+  }
+
+  /** The next rows. Each has its key before the columns. */
+  rows(until: RowKey, size: number): string {
+    const { after } = this.request
+    const bounds = [...(after === null ? [] : [this.isAfter(after)]), `NOT ${this.isAfter(until)}`]
+    return `SELECT ${this.keys()}, ${columnsOf(this.columns)} ${this.from(bounds)} ORDER BY ${this.sorted('')} LIMIT ${size}`
+  }
+
+  private keys(): string {
+    return this.order.map(({ text }, at) => `${text} AS chunk_key_${at}`).join()
+  }
+
+  private sorted(direction: string): string {
+    return this.order.map(({ compared }) => `${compared}${direction}`).join()
+  }
+
+  /** `(a > 1 OR (a = 1 AND b > 2))`: servers use no index for `(a, b) > (1, 2)`. */
+  private isAfter(key: RowKey): string {
+    const compared = (operator: string, at: number): string => {
+      const { compared: column, literal } = this.order[at] as KeyColumn
+      return `${column} ${operator} ${literal(key[at] ?? '')}`
+    }
+    const cases = this.order.map((_, at) =>
+      [...Array.from({ length: at }, (_same, before) => compared('=', before)), compared('>', at)].join(' AND '),
+    )
+    return `(${cases.map((one) => `(${one})`).join(' OR ')})`
+  }
+
+  private from(conditions: readonly string[]): string {
+    const { filter } = this.request.table
+    return `FROM ${this.table} WHERE ${[...(filter === null ? [] : [`(${filter})`]), ...conditions].join(' AND ')}`
+  }
+}

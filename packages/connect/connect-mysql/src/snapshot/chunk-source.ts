@@ -1,0 +1,135 @@
+import { isDeepStrictEqual } from 'node:util'
+import {
+  type ChangeEvents,
+  type Chunk,
+  chunkColumns,
+  type ChunkRequest,
+  type ChunkSource,
+  type DescribedTable,
+  overriddenRows,
+  type RowKey,
+  type Signal,
+  TableLocked,
+} from '@millrace/cdc'
+import type { SourceContext } from '@millrace/connect'
+import type { MySqlConfig } from '../config.ts'
+import type { Cell, Database } from '../server/connection.ts'
+import { codeOf } from '../server/errors.ts'
+import { awaitEarlierCommits } from '../server/visibility.ts'
+import { type CapturedTable, capturedTable, rowOf } from '../tables/captured-table.ts'
+import { holdTable, orderOf, quotedName, readTables } from '../tables/catalog.ts'
+import { pathIn } from '../tables/history.ts'
+import { ChunkQuery } from './chunk-query.ts'
+
+export interface ChunkParts {
+  readonly context: SourceContext<MySqlConfig>
+  readonly events: ChangeEvents
+  readonly database: Database
+  /** Whether `snapshot.select.statement.overrides` applies. */
+  readonly withOverrides?: boolean
+}
+
+/** All changes wait while a chunk waits for its table. */
+export const LOCK_SECONDS = 1
+
+/** Writes the signals of incremental snapshots, and reads their rows. */
+export class MySqlChunks implements ChunkSource {
+  private readonly parts: ChunkParts
+  private readonly signals: string
+  /** The table of the last chunk. While it stays as it is, its records share their schemas. */
+  private table: CapturedTable | null = null
+
+  constructor(parts: ChunkParts) {
+    this.parts = parts
+    this.signals = quotedName(parts.events.signals.path ?? [])
+  }
+
+  async insertSignal({ id, type, data }: Signal): Promise<void> {
+    await this.parts.database.rows(`INSERT INTO ${this.signals} VALUES (?, ?, ?)`, [id, type, data])
+    // A chunk must have all changes that stand before its first watermark.
+    await awaitEarlierCommits(this.parts.database, this.parts.context)
+  }
+
+  async deleteSignal(id: string): Promise<void> {
+    await this.parts.database.rows(`DELETE FROM ${this.signals} WHERE id = ?`, [id])
+  }
+
+  async describe(name: string): Promise<DescribedTable> {
+    const { path, shape, events, values } = await this.opened(name)
+    return { table: { path, columns: values.map(({ column }) => column), key: shape.key }, events }
+  }
+
+  /** The table cannot be altered or swapped between the look at its columns and that at its rows. */
+  async readChunk(request: ChunkRequest): Promise<Chunk | null> {
+    const { database } = this.parts
+    await database.run(`SET @millrace_wait = @@lock_wait_timeout, lock_wait_timeout = ${LOCK_SECONDS}`)
+    await database.run('START TRANSACTION')
+    try {
+      await holdTable(database, pathIn(request.table.name))
+      return await this.heldChunk(request)
+    } catch (error) {
+      throw codeOf(error) === 'ER_LOCK_WAIT_TIMEOUT' ? new TableLocked((error as Error).message) : error
+    } finally {
+      await database.run('COMMIT')
+      await database.run('SET lock_wait_timeout = @millrace_wait')
+    }
+  }
+
+  private async heldChunk(request: ChunkRequest): Promise<Chunk | null> {
+    const table = await this.opened(request.table.name)
+    const { path, shape, events, values } = table
+    const described = { path, columns: values.map(({ column }) => column), key: shape.key }
+    const { order, identity } = chunkColumns(described, events, request.table)
+    const ordered = await orderOf(this.parts.database, path, order)
+    const rest = (request.order ?? ordered) === ordered ? request : { ...request, after: null, until: null }
+    const from = this.parts.withOverrides === true ? overriddenRows(this.parts.context.properties, path) : null
+    const query = new ChunkQuery({ path, columns: shape.columns, from }, order, rest)
+    const until = rest.until ?? (await this.highestKey(query))
+    if (until === null) return null
+    const size = request.size ?? this.parts.context.config['incremental.snapshot.chunk.size']
+    const { rows, isCut } = await this.rowsOf(table, query.rows(until, size), order.length)
+    const isLast = !isCut && rows.length < size
+    return rows.length === 0 ? null : { path, events, identity, rows, until, order: ordered, isLast }
+  }
+
+  private async opened(name: string): Promise<CapturedTable> {
+    const [now] = await readTables(this.parts.database, pathIn(name))
+    if (now === undefined) throw new Error(`the table ${name} does not exist`)
+    const { table } = this
+    const isSame =
+      table !== null && isDeepStrictEqual(table.path, now.path) && isDeepStrictEqual(table.shape, now.shape)
+    if (isSame) return table
+    const { context, events } = this.parts
+    this.table = capturedTable(now.path, now.shape, { config: context.config, events })
+    return this.table
+  }
+
+  private async highestKey(query: ChunkQuery): Promise<RowKey | null> {
+    let key: RowKey | null = null
+    for await (const cells of this.parts.database.stream(query.highest())) key = textOf(cells)
+    return key
+  }
+
+  /** Reads as many of the rows as fit into the memory of the task, but at least one. */
+  private async rowsOf(
+    table: CapturedTable,
+    statement: string,
+    keys: number,
+  ): Promise<{ readonly rows: Chunk['rows']; readonly isCut: boolean }> {
+    const rows: Chunk['rows'][number][] = []
+    let room = this.parts.context.bufferBytes / 8
+    let isCut = false
+    for await (const cells of this.parts.database.stream(statement)) {
+      isCut ||= room < 0
+      if (isCut) continue
+      const raw = cells.slice(keys).map((cell, at) => (cell === null ? null : table.values[at]?.parse(cell)))
+      rows.push({ key: textOf(cells.slice(0, keys)), row: rowOf(table, raw) })
+      for (const cell of cells) room -= cell?.length ?? 0
+    }
+    return { rows, isCut }
+  }
+}
+
+function textOf(cells: readonly Cell[]): RowKey {
+  return cells.map((cell) => cell?.toString('utf8') ?? '')
+}

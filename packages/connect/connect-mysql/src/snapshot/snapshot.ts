@@ -1,0 +1,177 @@
+import { isRetriable } from '@millrace/base'
+import {
+  asTransaction,
+  inSnapshotOrder,
+  type MarkedRow,
+  MarkedRows,
+  snapshotFilter,
+  type SourceItem,
+} from '@millrace/cdc'
+import type { SourceMap, SourceRecord } from '@millrace/connect'
+import type { ReadAgain } from '../binlog/committed.ts'
+import { type BinlogPosition, isReached, offsetOf } from '../binlog/position.ts'
+import type { Items } from '../changes/change-reader.ts'
+import { swapsIn } from '../changes/look-ahead.ts'
+import type { SchemaChanges } from '../changes/schema-changes.ts'
+import type { Moment, SourceInfo } from '../changes/source-info.ts'
+import type { Database } from '../server/connection.ts'
+import { firstPosition, loggedEnd } from '../server/server-state.ts'
+import type { Path } from '../statements/statement.ts'
+import type { CapturedTable } from '../tables/captured-table.ts'
+import { readTables, type TableNow } from '../tables/catalog.ts'
+import type { Place } from '../tables/history.ts'
+import type { TableVersions } from '../tables/versions.ts'
+import { type RowsParts, tableRows } from './table-rows.ts'
+import { tableStatements } from './table-statements.ts'
+import { openView } from './view.ts'
+
+export interface SnapshotParts extends RowsParts {
+  readonly source: SourceInfo
+  /** Null without `include.schema.changes`. */
+  readonly schemaChanges: SchemaChanges | null
+  readonly versions: TableVersions
+  readonly partition: SourceMap
+  readonly readAgain: ReadAgain
+  readonly includes: (path: Path) => boolean
+  /** Where the binlog goes on after a snapshot that was interrupted; null if there was none. */
+  readonly since: BinlogPosition | null
+}
+
+const SECOND = 1_000_000
+
+/**
+ * Reads all rows as they are at one position of the binlog. The tables are locked only until the position is known and a transaction has its view of the
+ * rows; then others go on writing.
+ */
+export class Snapshot {
+  /** Where the binlog goes on; null until the snapshot has begun. */
+  position: BinlogPosition | null = null
+  /** The position in the binlog at which the snapshot sees the rows. */
+  private seen!: BinlogPosition
+  private readonly parts: SnapshotParts
+  private readonly moment: Moment = { micros: Date.now() * 1000, gtid: null, thread: null, query: null }
+  /** The offset of all rows. It says that the snapshot is not complete. */
+  private offset: SourceMap = {}
+  private readonly marked = new MarkedRows<CapturedTable>()
+  /** By the name of a table, where the binlog ended when it had been read. */
+  private readonly ends = new Map<string, Place>()
+
+  constructor(parts: SnapshotParts) {
+    this.parts = parts
+  }
+
+  /** Without rows it only stores how the tables look. */
+  async *read({ withRows }: { readonly withRows: boolean }): Items {
+    const { context, events, versions, partition } = this.parts
+    context.status('waiting for the locks of the snapshot')
+    await using view = await openView(this.parts, { tables: (database) => this.included(database), isLocked: true })
+    const { database, tables } = view
+    this.seen = view.position
+    const position = await this.start(this.parts.catalog)
+    this.position = position
+    if (position === this.seen) versions.skipStatements()
+    versions.endAt(this.seen)
+    const sourceOffset = offsetOf(position, { serverId: 0, seconds: Math.floor(this.moment.micros / SECOND) })
+    this.offset = { ...sourceOffset, snapshot: 'INITIAL' }
+    for (const { path, shape } of tables) versions.add(path, shape, this.seen)
+    // After a crash the next snapshot knows by this where the first rows come from, and how their tables were.
+    yield [...versions.changes(), { sourcePartition: partition, sourceOffset: this.offset, endsTransaction: true }]
+    if (this.parts.schemaChanges !== null)
+      yield asTransaction(await this.statements(database, tables, this.parts.schemaChanges))
+    if (withRows) yield* this.tables(database, tables.filter(snapshotFilter(context.config, events)))
+    if (context.config['snapshot.mode'] === 'initial_only') await this.refuseMissed()
+    yield [{ sourcePartition: partition, sourceOffset, endsTransaction: true }]
+    context.log.info({ tables: tables.length, rows: this.marked.count, position: sourceOffset }, 'snapshot done')
+  }
+
+  /** Whether a statement has replaced a table after the snapshot began and before it read the table, so that it has not seen the right rows. */
+  hasMissed(path: Path, statement: Place): boolean {
+    const end = this.ends.get(path.join('.'))
+    return end !== undefined && isReached(statement, end) && !isReached(statement, this.seen)
+  }
+
+  /** Where no changes follow, nothing else would notice that rows are missing. */
+  private async refuseMissed(): Promise<void> {
+    const { catalog, context, readAgain } = this.parts
+    const { runsComment, hasSmallNames } = catalog
+    const range = { from: this.seen, to: await loggedEnd(catalog) }
+    const missed = new Set<string>()
+    try {
+      for await (const [path, place] of swapsIn(range, { readAgain, runsComment, hasSmallNames }))
+        if (this.hasMissed(path, place)) missed.add(path.join('.'))
+    } catch (error) {
+      if (isRetriable(error)) throw error
+      const reason = (error as Error).message
+      context.log.warn(
+        { reason },
+        'the binlog cannot be read: a table that was replaced during the snapshot may lack rows',
+      )
+    }
+    if (missed.size === 0) return
+    throw new Error(
+      `The snapshot may lack rows of tables that were replaced while it ran: ${[...missed].join(', ')}. Restart the task, so that it takes the snapshot again.`,
+    )
+  }
+
+  private async statements(
+    database: Database,
+    tables: readonly TableNow[],
+    schemaChanges: SchemaChanges,
+  ): Promise<readonly SourceItem[]> {
+    const { source, partition } = this.parts
+    const { file, pos } = this.seen
+    const position = { sourcePartition: partition, sourceOffset: this.offset }
+    return (await tableStatements(database, tables)).map((change) => {
+      const path: Path = change.table?.path ?? [change.database, '']
+      const at = { path, snapshot: 'true', serverId: 0, file, pos, row: 0 }
+      return schemaChanges.record(change, source.at(this.moment, at), position)
+    })
+  }
+
+  /**
+   * The position from which the binlog is read after the snapshot. After an interrupted snapshot it is the beginning of that one: the topics may have rows from it
+   * that were deleted since.
+   */
+  private async start(database: Database): Promise<BinlogPosition> {
+    const { since, context } = this.parts
+    if (since === null || !isReached(since, this.seen)) return this.seen
+    if (isReached(await firstPosition(database), since)) return since
+    context.log.warn(
+      { since },
+      'the server no longer has the changes since the last snapshot, and deletions among them',
+    )
+    return this.seen
+  }
+
+  private async included(database: Database): Promise<readonly TableNow[]> {
+    const { context, includes } = this.parts
+    const tables = (await readTables(database)).filter(({ path }) => includes(path))
+    return inSnapshotOrder(tables, context.config)
+  }
+
+  private async *tables(database: Database, tables: readonly TableNow[]): Items {
+    for (const [at, { path }] of tables.entries()) {
+      this.parts.context.status(`reading ${path.join('.')}, table ${at + 1} of ${tables.length} of the snapshot`)
+      for await (const rows of tableRows(database, path, this.parts))
+        yield asTransaction(rows.flatMap(({ table, row }) => this.records(this.marked.next(table, row))))
+      this.ends.set(path.join('.'), await loggedEnd(database))
+    }
+    yield asTransaction(this.records(this.marked.end()))
+  }
+
+  private records(row: MarkedRow<CapturedTable> | null): readonly SourceRecord[] {
+    if (row === null) return []
+    const { events, partition, source } = this.parts
+    const { file, pos } = this.seen
+    const position = { sourcePartition: partition, sourceOffset: this.offset }
+    const { path } = row.table
+    const place = { path, snapshot: row.mark, serverId: 0, file, pos, row: 0 }
+    const change = { operation: 'r', before: null, after: row.row, previousOffset: position.sourceOffset } as const
+    try {
+      return row.table.events.records({ ...change, ...position, source: source.at(this.moment, place) })
+    } catch (error) {
+      events.failed(error, position)
+      return []
+    }
+  }
+}

@@ -1,0 +1,81 @@
+import { type ChangeEvents, overriddenRows, type Row } from '@millrace/cdc'
+import type { Database } from '../server/connection.ts'
+import { codeOf } from '../server/errors.ts'
+import type { Path } from '../statements/statement.ts'
+import { type CapturedTable, capturedTable, rowOf } from '../tables/captured-table.ts'
+import { holdTable, quotedName, readTables } from '../tables/catalog.ts'
+import { columnsOf } from './columns.ts'
+import type { ViewParts } from './view.ts'
+
+export interface RowsParts extends ViewParts {
+  readonly events: ChangeEvents
+  /** A connection outside of any transaction, which sees the tables as they are now. */
+  readonly catalog: Database
+}
+
+export interface TableRow {
+  readonly table: CapturedTable
+  readonly row: Row
+}
+
+const BATCH = 1_000
+const BATCH_BYTES = 1 << 20
+
+/**
+ * The rows of a table as the transaction of a view sees them, in batches. The server refuses to read a table that was rebuilt since the transaction began.
+ * Then its present rows are read: the changes since the beginning of the view follow in any case. A table that was dropped has none. If the name has got
+ * another table, rows may be missing here; they are read when the binlog tells of it.
+ */
+export async function* tableRows(
+  database: Database,
+  path: Path,
+  parts: RowsParts,
+): AsyncGenerator<readonly TableRow[], void, void> {
+  // The rollback to the savepoint lets others alter this table while the next ones are read.
+  await database.run('SAVEPOINT millrace')
+  let isRefused = false
+  try {
+    yield* heldRows(database, path, parts)
+  } catch (error) {
+    if (codeOf(error) === 'ER_BAD_FIELD_ERROR') throw lacksColumns(path, error as Error)
+    if (codeOf(error) !== 'ER_TABLE_DEF_CHANGED') throw error
+    isRefused = true
+  }
+  await database.run('ROLLBACK TO SAVEPOINT millrace')
+  if (!isRefused) return
+  parts.context.log.info({ table: path.join('.') }, 'the snapshot reads an altered table')
+  await using now = await parts.connect()
+  await now.run('START TRANSACTION')
+  yield* heldRows(now, path, parts)
+}
+
+function lacksColumns(path: Path, cause: Error): Error {
+  const setting = `snapshot.select.statement.overrides.${path.join('.')}`
+  return new Error(`${setting} must select all columns that the table has now, as SELECT * does: ${cause.message}`, {
+    cause,
+  })
+}
+
+/** Reads the columns only when nobody can change them any more, so that they are those of the rows. */
+async function* heldRows(
+  database: Database,
+  path: Path,
+  { context, events, catalog }: RowsParts,
+): AsyncGenerator<readonly TableRow[], void, void> {
+  const [now] = (await holdTable(database, path)) ? await readTables(catalog, path) : []
+  if (now === undefined) return
+  const table = capturedTable(path, now.shape, { config: context.config, events })
+  const from = overriddenRows(context.properties, path) ?? quotedName(path)
+  let batch: TableRow[] = []
+  let bytes = 0
+  for await (const cells of database.stream(`SELECT ${columnsOf(now.shape.columns)} FROM ${from}`)) {
+    const raw = cells.map((cell, column) => (cell === null ? null : table.values[column]?.parse(cell)))
+    batch.push({ table, row: rowOf(table, raw) })
+    for (const cell of cells) bytes += cell?.length ?? 0
+    if (batch.length < BATCH && bytes < BATCH_BYTES) continue
+    yield batch
+    batch = []
+    bytes = 0
+  }
+  if (batch.length > 0) yield batch
+}

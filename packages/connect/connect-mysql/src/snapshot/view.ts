@@ -1,0 +1,62 @@
+import { isDeepStrictEqual } from 'node:util'
+import type { SourceContext } from '@millrace/connect'
+import type { BinlogPosition } from '../binlog/position.ts'
+import type { MySqlConfig } from '../config.ts'
+import type { Database } from '../server/connection.ts'
+import { awaitPrepared, beginView, preparedTransactions } from '../server/visibility.ts'
+import type { TableNow } from '../tables/catalog.ts'
+import { SnapshotLock } from './lock.ts'
+
+export interface ViewParts {
+  readonly context: SourceContext<MySqlConfig>
+  readonly connect: () => Promise<Database>
+}
+
+export interface ViewOptions {
+  /** Reads the tables that the view is for. */
+  readonly tables: (database: Database) => Promise<readonly TableNow[]>
+  /** Whether to keep others from writing while it begins, if `snapshot.locking.mode` allows it. */
+  readonly isLocked: boolean
+}
+
+/** A transaction that sees all changes up to a position of the binlog. In MySQL without locks it can also see some later ones. */
+export interface View extends AsyncDisposable {
+  readonly database: Database
+  readonly position: BinlogPosition
+  /** As they are at the position. */
+  readonly tables: readonly TableNow[]
+}
+
+/** How often a view without locks begins again because a table was altered at that moment. */
+const MAX_ATTEMPTS = 5
+
+const PREPARED =
+  'XA transactions are prepared and not committed, so the rows that are read now lack their changes: verify the connector when they have ended'
+
+export async function openView({ context, connect }: ViewParts, options: ViewOptions): Promise<View> {
+  const mode = context.config['snapshot.locking.mode']
+  await using stack = new AsyncDisposableStack()
+  const database = stack.use(await connect())
+  // With a binlog, MariaDB keeps others from altering a table until the transaction ends. Without the right for this setting they have to wait.
+  if (database.isMariaDb) await database.run('SET sql_log_bin = 0').catch(() => undefined)
+  const hasLock = options.isLocked && mode !== 'none' && mode !== 'minimal_at_least_once'
+  const lock = hasLock ? new SnapshotLock(stack.use(await connect()), context.config, context.log) : null
+  // The locks of MySQL wait for prepared transactions of their tables.
+  const mindsPrepared = database.isMariaDb || !hasLock
+  if (mindsPrepared) await awaitPrepared(database, context)
+  await lock?.take(async () => (await options.tables(database)).map(({ path }) => path), context.signal)
+  let before = hasLock ? null : await options.tables(database)
+  for (let attempt = 1; ; attempt++) {
+    const position = await beginView(database, { log: context.log, signal: context.signal, hasLock })
+    const prepared = mindsPrepared ? await preparedTransactions(database) : []
+    const tables = await options.tables(database)
+    if (before === null || isDeepStrictEqual(before, tables) || attempt === MAX_ATTEMPTS) {
+      if (prepared.length > 0) context.log.warn({ prepared }, PREPARED)
+      if (mode !== 'extended') await lock?.release()
+      const kept = stack.move()
+      return { database, position, tables, [Symbol.asyncDispose]: () => kept.disposeAsync() }
+    }
+    await database.run('ROLLBACK')
+    before = tables
+  }
+}

@@ -1,0 +1,107 @@
+import type { ChangeEvents, Operation, Row, TableEvents } from '@millrace/cdc'
+import type { Charsets } from '../binlog/charsets.ts'
+import type { RowChange, RowReader, RowValues } from '../binlog/rows.ts'
+import { type MappedColumn, type TableMap, TYPE } from '../binlog/table-map.ts'
+import { type ValueReader, valueReader } from '../binlog/values.ts'
+import type { MySqlConfig } from '../config.ts'
+import type { Path } from '../statements/statement.ts'
+import { parseType } from './sql-type.ts'
+import { type ColumnValues, columnValues, UNAVAILABLE } from './column-types.ts'
+import type { ColumnShape, TableShape } from './shape.ts'
+
+/** One version of a table with what makes records of its rows. */
+export interface CapturedTable {
+  readonly path: Path
+  readonly shape: TableShape
+  readonly events: TableEvents
+  readonly values: readonly ColumnValues[]
+}
+
+export function capturedTable(
+  path: Path,
+  shape: TableShape,
+  { config, events }: { readonly config: MySqlConfig; readonly events: ChangeEvents },
+): CapturedTable {
+  const values = shape.columns.map((column) => columnValues(column, config))
+  const table = { path, columns: values.map(({ column }) => column), key: shape.key }
+  return { path, shape, events: events.table(table), values }
+}
+
+/** Turns the values of a row, in the order of the columns, into a row of records. */
+export function rowOf({ values }: CapturedTable, raw: RowValues): Row {
+  const row: Record<string, unknown> = {}
+  for (let at = 0; at < values.length; at++) {
+    const { column, convert } = values[at] as ColumnValues
+    row[column.name] = convert(raw[at])
+  }
+  return row
+}
+
+/** The row after an update. What the binlog leaves out, because `binlog_row_image` is not `FULL`, is as before. */
+function rowAfter(table: CapturedTable, before: RowValues | null, after: RowValues): Row {
+  return rowOf(
+    table,
+    after.map((value, at) => {
+      if (value !== undefined) return value
+      return before?.[at] === undefined ? UNAVAILABLE : before[at]
+    }),
+  )
+}
+
+/** How the rows that follow a description in the binlog are read. */
+export function rowReader(shape: TableShape, map: TableMap, charsets: Charsets): RowReader {
+  const columns = map.columns.map((mapped, at) => {
+    const column = shape.columns[at]
+    if (column !== undefined) return readerOf(column, mapped, charsets)
+    // A hidden column, which becomes no field.
+    return valueReader(mapped, { isUnsigned: true, text: null, labels: [] })
+  })
+  return { columns, json: map.columns.flatMap(({ type }, at) => (type === TYPE.json ? [at] : [])) }
+}
+
+function readerOf(shape: ColumnShape, mapped: MappedColumn, charsets: Charsets): ValueReader {
+  const { name, isUnsigned, labels } = parseType(shape.type)
+  const text = shape.charset === null ? null : charsets.decoding(shape.charset)
+  const read = valueReader(mapped, { isUnsigned, text, labels })
+  const format = ADDRESSES[name]
+  return format === undefined ? read : (from) => format(read(from) as Buffer)
+}
+
+/** Types of MariaDB that the binlog has as bytes, and queries as text. */
+const ADDRESSES: Readonly<Record<string, (bytes: Buffer) => string>> = {
+  inet4: (bytes) => [...padded(bytes, 4)].join('.'),
+  inet6: (bytes) => inet6Text(padded(bytes, 16)),
+  uuid: (bytes) => uuidText(padded(bytes, 16)),
+}
+
+/** The binlog leaves out the zeros at the end. */
+function padded(bytes: Buffer, size: number): Buffer {
+  return bytes.length === size ? bytes : Buffer.concat([bytes], size)
+}
+
+function uuidText(bytes: Buffer): string {
+  return bytes.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
+}
+
+/** In the short form. The last four bytes are written as in IPv4 where the first ones say so. */
+function inet6Text(bytes: Buffer): string {
+  const groups = Array.from({ length: 8 }, (_, at) => bytes.readUInt16BE(2 * at).toString(16))
+  const short = new URL(`http://[${groups.join(':')}]`).hostname.slice(1, -1)
+  const [, start] = /^(::(?:ffff:)?)[\da-f]+:[\da-f]+$/.exec(short) ?? []
+  return start === undefined ? short : `${start}${[...bytes.subarray(12)].join('.')}`
+}
+
+/** A row before and after its change. */
+export interface Rows {
+  readonly operation: Operation
+  readonly before: Row | null
+  readonly after: Row | null
+}
+
+export function rowsOf({ before, after }: RowChange, table: CapturedTable): Rows {
+  return {
+    operation: before === null ? 'c' : after === null ? 'd' : 'u',
+    before: before === null ? null : rowOf(table, before),
+    after: after === null ? null : rowAfter(table, before, after),
+  }
+}

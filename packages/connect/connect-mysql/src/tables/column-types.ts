@@ -1,0 +1,218 @@
+import {
+  binaryType,
+  type Column,
+  dateType,
+  decimalType,
+  isoTimestamp,
+  neutralValue,
+  timestampType,
+  timeType,
+  type ValueType,
+} from '@millrace/cdc'
+import { type Schema, STRING } from '@millrace/connect'
+import type { MySqlConfig } from '../config.ts'
+import { geometryType, vectorType } from './geometry.ts'
+import type { ColumnShape } from './shape.ts'
+import { isGeometry, parseType, type SqlType } from './sql-type.ts'
+import { textParser } from './text-values.ts'
+
+/** How a column becomes a field of records. */
+export interface ColumnValues {
+  readonly column: Column
+  /** Reads the text of a value in a query, as `ValueReader` reads one of the binlog. */
+  readonly parse: (text: Buffer) => unknown
+  /** Makes the value of a record from what `parse` or a `ValueReader` returns. */
+  readonly convert: (raw: unknown) => unknown
+}
+
+/** A value that is not in the binlog, neither before nor after a change. */
+export const UNAVAILABLE = Symbol('unavailable')
+
+function placeholder({ type, name }: Schema, config: MySqlConfig): unknown {
+  const text = config['unavailable.value.placeholder']
+  if (type === 'string') return text
+  return type === 'bytes' && name === undefined ? Buffer.from(text) : undefined
+}
+
+export function columnValues(shape: ColumnShape, config: MySqlConfig): ColumnValues {
+  const type = parseType(shape.type)
+  const { schema: plain, convert } = valueType(type, config) as ValueType<unknown>
+  const parse = textParser(type)
+  const typed: Schema = Object.freeze({ ...plain, ...(shape.isOptional && { optional: true }) })
+  const toValue = (raw: unknown): unknown => (raw === null ? null : convert(raw))
+  const byDefault = shape.default === null ? null : toValue(defaultOf(type, shape.default, parse))
+  const hasDefault = byDefault !== null || (shape.default !== null && !shape.isOptional)
+  const schema = hasDefault ? Object.freeze({ ...typed, default: byDefault ?? neutralValue(typed) }) : typed
+  // Dates such as 0000-00-00 are null, also in columns that never are.
+  const missing = neutralValue(schema)
+  return {
+    column: { name: shape.name, schema, type: describedType(type) },
+    parse,
+    convert: (raw) => {
+      if (raw === UNAVAILABLE) return placeholder(schema, config)
+      return raw === undefined ? undefined : (toValue(raw) ?? missing)
+    },
+  }
+}
+
+/** Null if the server computes it, such as `CURRENT_TIMESTAMP`. Bytes are written as `latin1`. */
+function defaultOf({ name }: SqlType, text: string, parse: ColumnValues['parse']): unknown {
+  if (/^current_timestamp/i.test(text)) return null
+  return parse(Buffer.from(text, name === 'bit' || name.endsWith('binary') ? 'latin1' : 'utf8'))
+}
+
+function describedType({ name, sizes, isUnsigned }: SqlType): Column['type'] {
+  const [length, scale] = sizes
+  const whole = `${name}${isUnsigned ? ' unsigned' : ''}`
+  return { name: whole, ...(length !== undefined && { length }), ...(scale !== undefined && { scale }) }
+}
+
+const same = <T>(raw: T): T => raw
+const plain = (type: Schema['type']): ValueType<unknown> => ({ schema: Object.freeze({ type }), convert: same })
+
+function logical(type: Schema['type'], name: string, parameters?: Readonly<Record<string, string>>): Schema {
+  return Object.freeze({
+    type,
+    name: `io.debezium.${name}`,
+    version: 1,
+    ...(parameters !== undefined && { parameters }),
+  })
+}
+
+const WHOLE: Readonly<Record<string, readonly [signed: Schema['type'], unsigned: Schema['type']]>> = {
+  tinyint: ['int8', 'int16'],
+  smallint: ['int16', 'int32'],
+  mediumint: ['int32', 'int32'],
+  int: ['int32', 'int64'],
+}
+
+function valueType(type: SqlType, config: MySqlConfig): ValueType<never> {
+  const { name, sizes, isUnsigned, labels } = type
+  const whole = WHOLE[name]
+  if (whole !== undefined) return plain(whole[isUnsigned ? 1 : 0])
+  if (isGeometry(type)) return geometryType(name)
+  const allowed = { allowed: labels.map((label) => label.replaceAll(',', String.raw`\,`)).join() }
+  switch (name) {
+    case 'bigint':
+      return isUnsigned ? unsignedBigint(config) : plain('int64')
+    case 'decimal':
+      return decimalType(config['decimal.handling.mode'], { precision: sizes[0] ?? 10, scale: sizes[1] ?? 0 })
+    case 'float':
+      return plain(sizes.length > 1 ? 'float64' : 'float32')
+    case 'double':
+      return plain('float64')
+    case 'bit':
+      return bitType(sizes[0] ?? 1)
+    case 'binary':
+      return fixedBinary(sizes[0] ?? 1, config)
+    case 'varbinary':
+    case 'tinyblob':
+    case 'blob':
+    case 'mediumblob':
+    case 'longblob':
+      return binaryType(config['binary.handling.mode'])
+    case 'enum':
+      return { schema: logical('string', 'data.Enum', allowed), convert: same }
+    case 'set':
+      return { schema: logical('string', 'data.EnumSet', allowed), convert: same }
+    case 'json':
+      return { schema: logical('string', 'data.Json'), convert: same }
+    case 'uuid':
+      return { schema: logical('string', 'data.Uuid'), convert: same }
+    case 'vector':
+      return vectorType()
+    default:
+      return timeValueType(type, config) ?? { schema: STRING, convert: same }
+  }
+}
+
+function timeValueType({ name, sizes }: SqlType, config: MySqlConfig): ValueType<never> | null {
+  const mode = config['time.precision.mode']
+  const digits = sizes[0] ?? 0
+  const isAdjusted = config['enable.time.adjuster']
+  switch (name) {
+    case 'year':
+      return { schema: logical('int32', 'time.Year'), convert: isAdjusted ? adjustedYear : same }
+    case 'date': {
+      const { schema, convert } = dateType(mode)
+      return { schema, convert: isAdjusted ? (days: number) => convert(adjustedDays(days)) : convert }
+    }
+    case 'datetime': {
+      const { schema, convert } = timestampType(mode, digits)
+      return { schema, convert: isAdjusted ? (micros: number | bigint) => convert(adjustedMicros(micros)) : convert }
+    }
+    case 'time': {
+      const { schema, convert } = timeType(mode, digits)
+      const isOfDay = mode === 'connect' || mode === 'isostring'
+      return { schema, convert: (micros: number) => (isOfDay && !isWithinDay(micros) ? null : convert(micros)) }
+    }
+    case 'timestamp':
+      return { schema: logical('string', 'time.ZonedTimestamp'), convert: (micros: number) => zoned(micros, digits) }
+    default:
+      return null
+  }
+}
+
+const DAY_MICROS = 86_400_000_000
+
+/** MySQL's TIME is a duration of up to 838 hours, positive or negative. The schemas of these modes have no place for it. */
+function isWithinDay(micros: number): boolean {
+  return micros >= 0 && micros < DAY_MICROS
+}
+
+function zoned(micros: number, digits: number): string {
+  const fraction = micros % 1_000_000
+  const text = isoTimestamp(micros - fraction)
+  return `${text}${digits > 0 ? `.${String(fraction).padStart(6, '0').slice(0, digits)}` : ''}Z`
+}
+
+function unsignedBigint(config: MySqlConfig): ValueType<number | bigint> {
+  if (config['bigint.unsigned.handling.mode'] === 'precise') {
+    const { schema, convert } = decimalType('precise', { precision: 20, scale: 0 })
+    return { schema, convert: (raw) => convert(String(raw)) }
+  }
+  return {
+    schema: Object.freeze({ type: 'int64' }),
+    convert: (raw) => (typeof raw === 'bigint' ? BigInt.asIntN(64, raw) : raw),
+  }
+}
+
+/** The bits, the lowest byte first. One bit is a truth value. */
+function bitType(length: number): ValueType<Buffer> {
+  if (length === 1) return { schema: Object.freeze({ type: 'boolean' }), convert: (bits) => bits.at(-1) === 1 }
+  return {
+    schema: logical('bytes', 'data.Bits', { length: String(length) }),
+    convert: (bits) => Buffer.concat([Buffer.from(bits).reverse()], Math.ceil(length / 8)),
+  }
+}
+
+/** The binlog leaves out the zeros at the end. */
+function fixedBinary(length: number, config: MySqlConfig): ValueType<Buffer> {
+  const { schema, convert } = binaryType(config['binary.handling.mode'])
+  return {
+    schema,
+    convert: (bytes) => convert(bytes.length >= length ? bytes : Buffer.concat([bytes], length)),
+  }
+}
+
+const DAY_MS = 86_400_000
+const FIRST_DAY_OF_YEAR_100 = -683_003
+
+/** `enable.time.adjuster`: years with two digits, which programs write by mistake, are those from 1970 to 2069. */
+function adjustedYear(year: number): number {
+  if (year >= 100) return year
+  return year < 70 ? year + 2000 : year + 1900
+}
+
+function adjustedDays(days: number): number {
+  if (days >= FIRST_DAY_OF_YEAR_100) return days
+  const date = new Date(days * DAY_MS)
+  return date.setUTCFullYear(adjustedYear(date.getUTCFullYear())) / DAY_MS
+}
+
+function adjustedMicros(micros: number | bigint): number | bigint {
+  const days = Math.floor(Number(micros) / DAY_MICROS)
+  if (days >= FIRST_DAY_OF_YEAR_100) return micros
+  const added = BigInt(adjustedDays(days) - days) * BigInt(DAY_MICROS)
+  return Number(BigInt(micros) + added)
+}

@@ -1,0 +1,335 @@
+import { randomInt } from 'node:crypto'
+import { ChangeEvents, progressIn, readNextChunk, runHeartbeatQuery, type SourceItem } from '@millrace/cdc'
+import { pause, type SourceContext, type SourceMap, type SourceRemoval, type SourceTask } from '@millrace/connect'
+import type { Charsets } from './binlog/charsets.ts'
+import { committed, type ReadAgain } from './binlog/committed.ts'
+import { dump, type DumpOptions } from './binlog/dump.ts'
+import type { BinlogEvent } from './binlog/events.ts'
+import {
+  type BinlogPosition,
+  FIRST_POSITION,
+  gtidSet,
+  isWithinSnapshot,
+  positionOf,
+  startOf,
+} from './binlog/position.ts'
+import { withTicks } from './binlog/ticks.ts'
+import { ChangeReader, type Items } from './changes/change-reader.ts'
+import type { LogCursor } from './changes/cursor.ts'
+import { ReplacedTables } from './changes/replaced-tables.ts'
+import { Rereads, rereadsIn } from './changes/rereads.ts'
+import { SchemaChanges } from './changes/schema-changes.ts'
+import { type ConnectorName, SourceInfo, SOURCES } from './changes/source-info.ts'
+import { TableWarnings } from './changes/table-warnings.ts'
+import type { MySqlConfig } from './config.ts'
+import { Database } from './server/connection.ts'
+import { MissingChanges, UnreadableChanges } from './server/errors.ts'
+import { firstPosition, gtidsBefore, readCharsets, usesGtids } from './server/server-state.ts'
+import { MySqlChunks } from './snapshot/chunk-source.ts'
+import { Snapshot } from './snapshot/snapshot.ts'
+import type { RowsParts } from './snapshot/table-rows.ts'
+import type { Path } from './statements/statement.ts'
+import { readTables, tableCharset, type TableNow } from './tables/catalog.ts'
+import { missingTables, namesIn, tableFilter } from './tables/chosen-tables.ts'
+import type { Place } from './tables/history.ts'
+import { TableVersions } from './tables/versions.ts'
+
+type Context = SourceContext<MySqlConfig>
+
+/** One pass over the binlog, which lasts as long as its connection. */
+interface Reading {
+  readonly charsets: Charsets
+  readonly start: BinlogPosition
+  readonly rereads: Rereads
+  readonly tell: (activity: string | null) => Promise<void>
+}
+
+/** Random ids below are those of replicas that people have numbered. */
+const FIRST_RANDOM_ID = 2 ** 30
+
+const WITHOUT_GTIDS =
+  'the server has GTIDs but the offset has none, so the connector cannot follow a failover until it reaches a new binlog file: run FLUSH BINARY LOGS when it has caught up'
+
+/** Reads all rows once, then the binlog. After an error it goes on where it was. */
+export class MySqlTask implements SourceTask<MySqlConfig> {
+  private readonly connector: ConnectorName
+  private context!: Context
+  private partition!: SourceMap
+  private events!: ChangeEvents
+  private source!: SourceInfo
+  private includes!: (path: Path) => boolean
+  private warnings!: TableWarnings
+  private charsets!: Charsets
+  private queries: Database | null = null
+  private versions: TableVersions | null = null
+  /** Where to go on; null for a snapshot. */
+  private position: BinlogPosition | null = null
+  /** Where the binlog goes on after a snapshot that was interrupted. */
+  private since: BinlogPosition | null = null
+  private lastSnapshot: Snapshot | null = null
+  /** Of an incremental snapshot, and of replaced tables. */
+  private progress: SourceMap = {}
+  private items: Items | null = null
+  private readonly open = new Set<Database>()
+  private readonly readAgain: ReadAgain = (file, position) => this.dumpFrom(file, position)
+
+  constructor(connector: ConnectorName) {
+    this.connector = connector
+  }
+
+  start(context: Context): void {
+    const { config, properties, log, signal } = context
+    this.context = context
+    this.partition = { server: config['topic.prefix'] }
+    this.events = new ChangeEvents({ config, properties, source: SOURCES[this.connector], log })
+    this.source = new SourceInfo(this.connector, config['topic.prefix'])
+    this.includes = tableFilter(config, this.events)
+    this.warnings = new TableWarnings(log)
+    // What waits for the server ends with its connection.
+    signal.addEventListener('abort', () => this.close(), { once: true })
+  }
+
+  async poll(): Promise<readonly (SourceItem | SourceRemoval)[]> {
+    this.items ??= this.read()
+    try {
+      const { value, done } = await this.items.next()
+      if (done !== true) return value
+      await untilAborted(this.context.signal)
+      return []
+    } catch (error) {
+      this.items = null
+      this.close()
+      throw error
+    }
+  }
+
+  async stop(): Promise<void> {
+    this.close()
+    await this.items?.return().catch(() => undefined)
+  }
+
+  private close(): void {
+    for (const database of this.open) database.destroy()
+    this.open.clear()
+  }
+
+  private async connect(): Promise<Database> {
+    const database = await Database.connect(this.context.config, this.context.properties)
+    for (const one of this.open) if (one.isClosed) this.open.delete(one)
+    this.open.add(database)
+    if (this.context.signal.aborted) this.close()
+    return database
+  }
+
+  private async *dumpFrom(file: string, position: number): AsyncGenerator<readonly BinlogEvent[]> {
+    yield* dump(
+      await this.connect(),
+      { file, position, gtids: null },
+      dumpOptions(this.context.config, this.charsets, null),
+    )
+  }
+
+  private async *read(): Items {
+    const { config, log } = this.context
+    const database = await this.connect()
+    const charsets = await readCharsets(database)
+    this.charsets = charsets
+    this.versions ??= new TableVersions({
+      charsets,
+      includes: this.includes,
+      current: async (path) => (await readTables(this.queries as Database, path))[0]?.shape ?? null,
+      partition: this.partition,
+      offsets: await this.context.offsets(),
+    })
+    this.queries = database
+    if (this.position === null) yield* this.begin(database)
+    if (config['snapshot.mode'] === 'initial_only') return this.context.status('the snapshot is done')
+    for (;;)
+      try {
+        yield* this.changes(database, charsets)
+      } catch (error) {
+        if (!(error instanceof MissingChanges)) throw error
+        if (config['snapshot.mode'] !== 'when_needed') throw lost(error)
+        log.warn({ reason: error.message }, 'the next changes are missing: a new snapshot begins')
+        yield* this.snapshot({ withRows: true })
+      }
+  }
+
+  /** Finds the position to begin at, with or without a snapshot. */
+  private async *begin(database: Database): Items {
+    const { config } = this.context
+    const mode = config['snapshot.mode']
+    const offset = await this.context.offset(this.partition)
+    const isWithoutRows = ['no_data', 'schema_only', 'recovery', 'schema_only_recovery'].includes(mode)
+    if (offset === null || isWithinSnapshot(offset) || mode === 'always') {
+      if (offset !== null) this.since ??= wholeTransactions(positionOf(offset))
+      if (mode === 'never') this.position = await firstPosition(database)
+      else yield* this.snapshot({ withRows: !isWithoutRows })
+      return
+    }
+    const [position, versions] = [positionOf(offset), this.versions as TableVersions]
+    const tables = async (): Promise<readonly TableNow[]> =>
+      (await readTables(database)).filter(({ path }) => this.includes(path))
+    // The versions of the tables are lost or wrong: those of today count from here on.
+    if (mode === 'recovery' || mode === 'schema_only_recovery')
+      for (const { path, shape } of await tables()) versions.add(path, shape, position)
+    else await versions.takeOver(async () => (await tables()).map(({ path }) => path), position)
+    this.position = position
+    this.progress = { ...progressIn(offset), ...rereadsIn(offset) }
+  }
+
+  private rowsParts(): RowsParts {
+    const { context, events } = this
+    return { context, events, catalog: this.queries as Database, connect: () => this.connect() }
+  }
+
+  private async *snapshot(options: { readonly withRows: boolean }): Items {
+    const { context, source, partition, includes } = this
+    const versions = this.versions as TableVersions
+    await pause(context.config['snapshot.delay.ms'], { signal: context.signal })
+    context.signal.throwIfAborted()
+    const { since, readAgain } = this
+    const schemaChanges = this.schemaChanges()
+    const parts = { ...this.rowsParts(), source, schemaChanges, versions, partition, includes, since, readAgain }
+    const snapshot = new Snapshot(parts)
+    try {
+      yield* snapshot.read(options)
+    } catch (error) {
+      this.since = snapshot.position ?? since
+      throw error
+    }
+    this.since = null
+    this.lastSnapshot = snapshot
+    this.position = snapshot.position
+    this.progress = {}
+  }
+
+  private async *changes(database: Database, charsets: Charsets): Items {
+    const { context, events } = this
+    const { config } = context
+    const start = this.position as BinlogPosition
+    const hasGtids = await usesGtids(database)
+    if (hasGtids && start.gtids === null) context.log.warn({ file: start.file }, WITHOUT_GTIDS)
+    const gtids = start.gtids && hasGtids ? gtidSet(start.gtids, database.isMariaDb) : null
+    const options = dumpOptions(config, charsets, config['database.server.id'])
+    const missing = missingTables(config)
+    const reading = `reading changes since position ${start.pos} of ${start.file}`
+    const rereads = new Rereads({ ...this.rowsParts(), includes: this.includes }, this.progress)
+    const tell = async (activity: string | null = null): Promise<void> => {
+      const notes = `${rereads.takeStatus()}${await missing.status(namesIn(database))}${this.warnings.status}`
+      context.status(`${activity ?? reading}${notes}`)
+    }
+    const reader = this.changeReader(database, { charsets, start, rereads, tell })
+    const chunks = events.signals.path === null ? null : new MySqlChunks({ context, events, database })
+    const readRows = async (): Promise<void> => {
+      if (chunks !== null) await readNextChunk(reader.snapshot, chunks, context)
+    }
+    await tell()
+    await readRows()
+    const { isMariaDb } = database
+    const binlog = dump(await this.connect(), { file: start.file, position: start.pos, gtids }, options)
+    const batches = committed(binlog, { isMariaDb, file: start.file, readAgain: this.readAgain })
+    for await (const batch of withTicks(batches, () => rereads.waitMs ?? (chunks && chunkWaitMs(reader)))) {
+      const { heartbeats } = reader
+      for await (const items of reader.read(batch)) {
+        this.position = reader.reached.position
+        this.progress = reader.reached.progress
+        yield items
+      }
+      if (reader.heartbeats > heartbeats) await runHeartbeatQuery(context, (query) => database.run(query))
+      if (missing.isDue || rereads.hasNews) await tell()
+      await readRows()
+    }
+  }
+
+  private async gainGtids(cursor: LogCursor): Promise<void> {
+    const gtids = await gtidsBefore(this.queries as Database, cursor.file)
+    if (gtids === null) return
+    cursor.count(gtids)
+    this.versions?.beginGtids({ file: cursor.file, pos: FIRST_POSITION, gtids: null })
+  }
+
+  private schemaChanges(): SchemaChanges | null {
+    const { connector, includes } = this
+    const { config } = this.context
+    const versions = this.versions as TableVersions
+    const charsetOf = (path: Path): Promise<string> => tableCharset(this.queries as Database, path)
+    const parts = { connector, config, versions, includes, charsetOf }
+    return config['include.schema.changes'] ? new SchemaChanges(parts) : null
+  }
+
+  private changeReader(database: Database, { charsets, start, ...reading }: Reading): ChangeReader {
+    const { context, events, source, partition, includes, progress, warnings } = this
+    const { config, log } = context
+    const { isMariaDb, runsComment, hasSmallNames } = database
+    const tableNames = async (): Promise<readonly string[]> =>
+      (await readTables(database))
+        .filter(({ path }) => includes(path) && !events.signals.has(path))
+        .map(({ path }) => path.join('.'))
+    const versions = this.versions as TableVersions
+    const tables = { config, events, charsets, versions, includes, tableNames, schemaChanges: this.schemaChanges() }
+    const dialect = { runsComment, hasSmallNames }
+    const isMissedBySnapshot = (path: Path, place: Place): boolean => this.lastSnapshot?.hasMissed(path, place) === true
+    const replaced = new ReplacedTables({
+      ...this.rowsParts(),
+      ...dialect,
+      ...reading,
+      readAgain: this.readAgain,
+      versions,
+      warnings,
+      isMissedBySnapshot,
+    })
+    const { rereads } = reading
+    return new ChangeReader(
+      {
+        ...tables,
+        ...dialect,
+        source,
+        partition,
+        isMariaDb,
+        replaced,
+        rereads,
+        progress,
+        log,
+        gainGtids: (cursor) => this.gainGtids(cursor),
+      },
+      start,
+    )
+  }
+}
+
+function dumpOptions(config: MySqlConfig, charsets: Charsets, serverId: number | null): DumpOptions {
+  return {
+    serverId: serverId ?? randomInt(FIRST_RANDOM_ID, 2 ** 32 - 1),
+    heartbeatMs: Math.min(config['connect.keep.alive.interval.ms'], config['heartbeat.interval.ms'] || Infinity),
+    withStatements: config['include.query'],
+    charsets,
+  }
+}
+
+/** How long the next chunk that a signal has ordered must wait, as for a locked table; null if none is due. */
+function chunkWaitMs({ snapshot }: ChangeReader): number | null {
+  return snapshot.request === null ? null : Math.max(0, snapshot.notBefore - performance.now())
+}
+
+/** The position at the beginning of the transaction that was read in part. */
+function wholeTransactions({ file, pos, gtids }: BinlogPosition): BinlogPosition {
+  return startOf(file, pos, gtids)
+}
+
+function lost(error: MissingChanges): Error {
+  if (error instanceof UnreadableChanges)
+    return new Error(
+      `${error.message} Then reset the offsets of the connector, so that it takes a new snapshot, or set snapshot.mode=when_needed.`,
+      { cause: error },
+    )
+  return new Error(
+    `The server no longer has the next changes: ${error.message} Reset the offsets of the connector, so that it takes a new snapshot, or set snapshot.mode=when_needed. Keep the binlog longer: binlog_expire_logs_seconds.`,
+    { cause: error },
+  )
+}
+
+function untilAborted(signal: AbortSignal): Promise<void> {
+  if (signal.aborted) return Promise.resolve()
+  return new Promise((resolve) => signal.addEventListener('abort', () => resolve(), { once: true }))
+}

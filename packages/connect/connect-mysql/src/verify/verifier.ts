@@ -1,0 +1,110 @@
+import { ChangeEvents, progressIn, repairProblemOf, sourceTable, type VerifiedDatabase } from '@millrace/cdc'
+import type { SourceContext, SourceTable, SourceVerifier, Wait } from '@millrace/connect'
+import { comparedJson } from '../binlog/json.ts'
+import { isReached, isWithinSnapshot, positionOf } from '../binlog/position.ts'
+import { rereadsAt } from '../changes/rereads.ts'
+import { type ConnectorName, SourceInfo, SOURCES } from '../changes/source-info.ts'
+import type { MySqlConfig } from '../config.ts'
+import { Database } from '../server/connection.ts'
+import { currentPosition } from '../server/server-state.ts'
+import { commitsInProgress } from '../server/visibility.ts'
+import { amongKeys } from '../snapshot/chunk-query.ts'
+import { MySqlChunks } from '../snapshot/chunk-source.ts'
+import { readTables } from '../tables/catalog.ts'
+import { tableFilter } from '../tables/chosen-tables.ts'
+
+type Context = SourceContext<MySqlConfig>
+
+const LOCK_SECONDS = 60
+
+/** Reads the tables of a connector for a verification. */
+export class MySqlVerifier implements SourceVerifier {
+  readonly repairProblem: string | null
+  readonly comparedJson = comparedJson
+  private readonly connector: ConnectorName
+  private readonly context: Context
+  private readonly database: Database
+  private readonly events: ChangeEvents
+
+  private constructor(connector: ConnectorName, context: Context, database: Database) {
+    const { config, properties, log } = context
+    this.connector = connector
+    this.context = context
+    this.database = database
+    this.events = new ChangeEvents({ config, properties, source: SOURCES[connector], log })
+    this.repairProblem = repairProblemOf(this.events)
+  }
+
+  static async open(connector: ConnectorName, context: Context): Promise<MySqlVerifier> {
+    const database = await Database.connect(context.config, context.properties)
+    try {
+      // Each range must be read as it is now, whatever the server and the initial statements have set.
+      await database.run(`SET lock_wait_timeout = ${LOCK_SECONDS}, autocommit = 1`)
+      await database.run('SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED')
+      return new MySqlVerifier(connector, context, database)
+    } catch (error) {
+      database.destroy()
+      throw error
+    }
+  }
+
+  async tables(): Promise<readonly SourceTable[]> {
+    const { context, events, database } = this
+    const includes = tableFilter(context.config, events)
+    const read = (await readTables(database)).filter(({ path }) => includes(path) && !events.signals.has(path))
+    const byName = new Map(read.map((table) => [table.path.join('.'), table]))
+    const info = new SourceInfo(this.connector, context.config['topic.prefix'])
+    const moment = { micros: 0, gtid: null, thread: null, query: null }
+    const verified: VerifiedDatabase = {
+      chunks: new MySqlChunks({ context, events, database }),
+      signal: context.signal,
+      source: (path) => info.at(moment, { path, snapshot: 'true', serverId: 0, file: '', pos: 0, row: 0 }),
+      among: ({ path }, keys) => amongKeys(byName.get(path.join('.'))?.shape ?? { columns: [], key: [] }, keys),
+    }
+    const offset = await context.offset({ server: context.config['topic.prefix'] })
+    const unread = rereadsAt(offset ?? {}, context.log).tables
+    const refuse = (): Promise<never> => Promise.reject(new Error('it was replaced and is still being read again'))
+    return Array.from(byName.keys(), (name) =>
+      unread.includes(name) ? { name, open: refuse } : sourceTable(name, verified),
+    )
+  }
+
+  /** The server sends a transaction to replicas before it commits it in the tables. */
+  async visibility(): Promise<Wait> {
+    const awaited = 'a transaction in the binlog is not committed yet'
+    if (this.database.isMariaDb) {
+      const logged = { ...(await currentPosition(this.database)), gtids: null }
+      return async () => (isReached(logged, await this.lastCommit()) ? null : awaited)
+    }
+    const haveEnded = await commitsInProgress(this.database)
+    return async () => ((await haveEnded()) ? null : awaited)
+  }
+
+  async delivery(): Promise<Wait> {
+    const end = await currentPosition(this.database)
+    return async () => {
+      const offset = await this.context.offset({ server: this.context.config['topic.prefix'] })
+      if (offset === null || isWithinSnapshot(offset)) return 'the first snapshot is not complete'
+      const position = positionOf(offset)
+      const place = `position ${position.pos} of ${position.file}`
+      if (Object.keys(progressIn(offset)).length > 0) return `an incremental snapshot is at ${place}`
+      const { request } = rereadsAt(offset, this.context.log)
+      if (request !== null)
+        return `the replaced table ${request.table.name} is being read again, ${request.after === null ? `with the changes at ${place}` : `after the key ${request.after.join()}`}`
+      return isReached(end, position) ? null : `the connector is at ${place}`
+    }
+  }
+
+  async close(): Promise<void> {
+    this.database.destroy()
+  }
+
+  /** MariaDB: the end of the last transaction that queries see. */
+  private async lastCommit(): Promise<Parameters<typeof isReached>[1]> {
+    const rows = await this.database.rows<{ Variable_name: string; Value: string }>(
+      "SHOW STATUS LIKE 'binlog_snapshot_%'",
+    )
+    const valueOf = (end: string): string => rows.find((row) => row.Variable_name.endsWith(end))?.Value ?? ''
+    return { file: valueOf('file'), pos: Number(valueOf('position')), gtids: null }
+  }
+}

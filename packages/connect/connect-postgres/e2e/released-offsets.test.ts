@@ -1,0 +1,138 @@
+// Offsets, slots and publications as the released versions have left them. The fields are written out here, so that they do not change with the connector.
+import type { SourceMap, SourceRecord, SourceRun } from '@millrace/connect'
+import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
+import type { Client } from 'pg'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { changeOf } from '../../cdc/test/records.ts'
+import { createDatabase, startServer } from './databases.ts'
+
+let server: TestServer
+beforeAll(async () => {
+  if (HAS_SERVERS) server = await startServer('postgres')
+})
+afterAll(async () => {
+  if (HAS_SERVERS) await server[Symbol.asyncDispose]()
+})
+
+const TABLES = `CREATE TABLE items (id integer PRIMARY KEY); ALTER TABLE items REPLICA IDENTITY FULL;
+  INSERT INTO items VALUES (1), (2), (3); CREATE TABLE signals (id text PRIMARY KEY, type text, data text)`
+const SETTINGS = { 'signal.data.collection': 'public.signals', 'skipped.operations': 'none' }
+
+/** Makes the publications of a version, and returns the fields that only its offsets have. */
+type Release = (sql: Client, slot: string) => Promise<SourceMap>
+
+const RELEASES: Readonly<Record<string, Release>> = {
+  bfbfe45b: async (sql) => {
+    await sql.query('CREATE PUBLICATION dbz_publication FOR ALL TABLES')
+    return {}
+  },
+  '3521d7e3': async (sql, slot) => {
+    await sql.query(`CREATE PUBLICATION dbz_publication FOR TABLE ONLY items, ONLY signals;
+      CREATE PUBLICATION dbz_publication_inserts WITH (publish = 'insert, truncate')`)
+    const { rows } = await sql.query<{ place: string; id: number }>(`SELECT 'items'::regclass::oid AS id,
+      pg_current_wal_insert_lsn() || ' as ' || oid AS place FROM pg_publication WHERE pubname = 'dbz_publication'`)
+    const comment = `The tables are chosen by the connector with the slot ${slot}, created at ${rows[0]?.place}`
+    await sql.query(`COMMENT ON PUBLICATION dbz_publication IS '${comment}'`)
+    return { table_keys: `{"${rows[0]?.id}":["id"]}` }
+  },
+}
+
+/** A message in the slot: `I` for a new row, `M` for a logical message. */
+interface Logged {
+  readonly kind: string
+  readonly lsn: number
+  readonly txId: number
+}
+
+interface Stop {
+  /** What was written before the version was stopped, and after it. */
+  readonly statements: readonly string[]
+  /** The fields of its last offset. `start` is where the slot begins. */
+  readonly offset: (start: number, log: readonly Logged[]) => SourceMap
+  readonly records: string
+}
+
+const between = (lsn: number): SourceMap => ({ lsn_proc: lsn, lsn_commit: lsn, lsn })
+const behindFirstRow = (committed: number, log: readonly Logged[]): SourceMap => {
+  const { lsn, txId } = log.find(({ kind }) => kind === 'I') as Logged
+  return { lsn_proc: lsn, lsn_commit: committed, lsn, txId, lsn_events_processed: 1 }
+}
+
+const STOPS: Readonly<Record<string, Stop>> = {
+  'between two transactions': { statements: ['INSERT INTO items VALUES (4)'], offset: between, records: 'c4' },
+  'within a transaction': {
+    statements: ['INSERT INTO items VALUES (4), (5), (6)'],
+    offset: behindFirstRow,
+    records: 'c5 c6',
+  },
+  'within a transaction whose commit follows a message': {
+    statements: ["INSERT INTO items VALUES (4), (5); SELECT pg_logical_emit_message(false, 'beat', '')"],
+    offset: (_, log) => behindFirstRow((log.find(({ kind }) => kind === 'M')?.lsn ?? 0) + 1, log),
+    records: 'c5',
+  },
+  'in a snapshot': {
+    statements: ['DELETE FROM items WHERE id = 1'],
+    offset: (lsn) => ({ lsn, snapshot: 'INITIAL', last_snapshot_record: false, snapshot_completed: false }),
+    records: 'r2 r3 d1 tombstone',
+  },
+  'in an incremental snapshot': {
+    statements: [],
+    offset: (lsn) => ({
+      ...between(lsn),
+      incremental_snapshot_collections:
+        '[{"incremental_snapshot_collections_id":"public.items","incremental_snapshot_collections_additional_condition":null,"incremental_snapshot_collections_surrogate_key":null,"incremental_snapshot_collections_correlation_id":"1"}]',
+      incremental_snapshot_after: '["1"]',
+      incremental_snapshot_until: '["3"]',
+    }),
+    records: 'r2 r3',
+  },
+  'before a table was replaced': {
+    statements: [
+      'INSERT INTO items VALUES (4)',
+      'CREATE TABLE copy (id integer PRIMARY KEY); INSERT INTO copy VALUES (7); DROP TABLE items; ALTER TABLE copy RENAME TO items',
+    ],
+    offset: between,
+    records: 'c4 t r7',
+  },
+}
+
+async function take(run: SourceRun, count: number): Promise<string> {
+  const records: SourceRecord[] = []
+  while (records.length < count) records.push(...(await run.take(1)).filter(({ topic }) => topic === 't.public.items'))
+  return records
+    .map(changeOf)
+    .map(([operation, row]) => operation + String((row?.['id'] as number | undefined) ?? ''))
+    .join(' ')
+}
+
+describe.skipIf(!HAS_SERVERS).each(Object.entries(RELEASES))('an offset of %s goes on', (_, release) => {
+  it.each(Object.entries(STOPS))('%s', async (__, { statements, offset, records }) => {
+    await using database = await createDatabase(server, TABLES)
+    const { sql, properties, read } = database
+    const slot = properties['slot.name'] ?? ''
+    const own = await release(sql, slot)
+    const { rows } = await sql.query<{ start: number; system: string }>(
+      `SELECT (lsn - '0/0')::float AS start, system_identifier::text AS system
+       FROM pg_create_logical_replication_slot($1, 'pgoutput'), pg_control_system()`,
+      [slot],
+    )
+    for (const statement of statements) await sql.query(statement)
+    const log = await sql.query<Logged>(
+      `SELECT chr(get_byte(data, 0)) AS kind, (lsn - '0/0')::float AS lsn, xid::text::float AS "txId"
+       FROM pg_logical_slot_peek_binary_changes($1, NULL, NULL, 'proto_version', '1', 'publication_names', 'dbz_publication', 'messages', 'true')`,
+      [slot],
+    )
+    const { start = 0, system = '' } = rows[0] ?? {}
+    const sourceOffset = {
+      ...offset(start, log.rows),
+      ts_usec: 1_797_927_022_351_000,
+      system_id: system,
+      timeline: 1,
+      ...own,
+    }
+    await using run = await read(SETTINGS, { offsets: [{ sourcePartition: { server: 't' }, sourceOffset }] })
+    expect(await take(run, records.split(' ').length)).toBe(records)
+    await sql.query('INSERT INTO items VALUES (9)')
+    expect(await take(run, 1)).toBe('c9')
+  })
+})

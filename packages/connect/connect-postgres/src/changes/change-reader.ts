@@ -1,0 +1,397 @@
+import {
+  type Change,
+  type ClosedWindow,
+  IncrementalSnapshot,
+  namesTables,
+  type Operation,
+  type Row,
+  type Signal,
+  type SourceItem,
+} from '@millrace/cdc'
+import type { Logger, SourceMap, SourcePosition, SourceRecord } from '@millrace/connect'
+import type { Chunk } from '../server/copy-reader.ts'
+import { ByteReader } from '../replication/byte-reader.ts'
+import {
+  KEEPALIVE,
+  readBegin,
+  readCommit,
+  readKeepalive,
+  readLogicalMessage,
+  readNewRow,
+  readOldRow,
+  readOrigin,
+  readPlace,
+  readTable,
+  readTruncated,
+  readType,
+} from '../replication/messages.ts'
+import { type ChangeState, LogCursor } from './cursor.ts'
+import { type KnownTable, LoggedTables, type LoggedTablesParts } from './logged-tables.ts'
+import { LogicalMessages } from './logical-messages.ts'
+import { offsetOf, type Position } from '../replication/position.ts'
+import { type Moment, momentOf, SourceInfo } from './source-info.ts'
+
+export interface ReaderParts extends LoggedTablesParts {
+  readonly partition: SourceMap
+  readonly position: Position
+  /** The names of the tables whose changes are read. */
+  readonly tables: () => Promise<readonly string[]>
+  readonly log: Logger
+}
+
+/**
+ * The records of the last change, which wait until it is known whether their transaction ends with them. They are returned together: no position lies between them, so
+ * the first ones would come again after a lost connection or a crash.
+ */
+interface HeldChange {
+  readonly records: readonly SourceRecord[]
+  /** The position behind them. */
+  readonly position: Position
+}
+
+/** Turns the log of the database into records, from a position on. It serves one connection. */
+export class ChangeReader {
+  /** Whether the server wants to know that the connector is alive. */
+  isAsked = false
+  /** Why nothing more can be read. */
+  failure: { readonly error: unknown } | null = null
+  readonly snapshot: IncrementalSnapshot
+  readonly tables: LoggedTables
+  private readonly parts: ReaderParts
+  private readonly info: SourceInfo
+  private readonly messages: LogicalMessages
+  private readonly reader = new ByteReader()
+  private items: SourceItem[] = []
+  private readonly cursor: LogCursor
+  /** The last place in the log that an offset has told. */
+  private told: number
+  private moment: Moment | null = null
+  private held: HeldChange | null = null
+  /** The record for the beginning of the transaction. It has no position of its own either, and waits for the next one. */
+  private beginning: readonly SourceRecord[] = []
+  /** The place of the commit of the transaction. */
+  private commitLsn = 0
+  /** Transactions that were committed from this place on wait. */
+  private limit = Infinity
+  private isHalted = false
+  /** What has come from the server, and waits behind the limit. */
+  private readonly waiting: Chunk[] = []
+
+  constructor(parts: ReaderParts) {
+    const { config, position } = parts
+    this.parts = parts
+    this.cursor = new LogCursor(position)
+    // A start without a snapshot has no record that would tell its tables.
+    this.told = position.tables === undefined ? position.committed : -1
+    this.tables = new LoggedTables(parts, position)
+    this.snapshot = new IncrementalSnapshot(position.progress, parts.log)
+    this.info = new SourceInfo(config['topic.prefix'], config['database.dbname'])
+    this.messages = new LogicalMessages(config, parts.events)
+  }
+
+  /** Up to here the records were returned. */
+  get position(): Position {
+    return this.cursor.position
+  }
+
+  get isBetweenTransactions(): boolean {
+    return this.moment === null
+  }
+
+  /** Whether `read` has something to go on with. */
+  get hasWaiting(): boolean {
+    return this.waiting.length > 0
+  }
+
+  /** Whether exactly the transactions before the limit were returned. */
+  get isAtLimit(): boolean {
+    return this.moment === null && (this.isHalted || this.position.committed >= this.limit)
+  }
+
+  /** Lets the log be read up to a place that it has not passed yet; `Infinity` lifts the limit. */
+  stopAt(lsn: number): void {
+    this.limit = lsn
+    this.isHalted = false
+  }
+
+  /** What is known about the tables has changed between two transactions. The next offset tells it. */
+  noteTables(): void {
+    const tables = this.tables.topics.text
+    if (tables === this.position.tables) return
+    this.cursor.move({ tables })
+    this.told = -1
+  }
+
+  /** Returns the records of chunks, up to the limit; after a failure only those that come before it. */
+  async read(chunks: readonly Chunk[]): Promise<readonly SourceItem[]> {
+    if (this.failure !== null) return []
+    const { waiting } = this
+    waiting.push(...chunks)
+    try {
+      while (waiting.length > 0 && !this.isHalted) await this.readAll(waiting.shift() as Chunk)
+    } catch (error) {
+      this.failure = { error }
+      this.release()
+    }
+    const { items } = this
+    this.items = []
+    return items
+  }
+
+  /** The position after changes without records: null if the last offset tells it, or within a transaction. */
+  idlePosition(): SourcePosition | null {
+    const { committed } = this.position
+    if (this.moment !== null || committed === this.told) return null
+    this.told = committed
+    return { sourcePartition: this.parts.partition, sourceOffset: this.cursor.offset, endsTransaction: true }
+  }
+
+  /** Heartbeats, with the position of the last record. */
+  heartbeat(): readonly SourceRecord[] {
+    const { events, partition } = this.parts
+    const beats = events.heartbeat({ sourcePartition: partition, sourceOffset: offsetOf(this.position) })
+    return beats.map((beat) => ({ ...beat, endsTransaction: this.moment === null }))
+  }
+
+  /** Follows a signal that is older than the publication of its table, so that the log does not have it. */
+  async follow(signal: Signal): Promise<void> {
+    await this.applySignal(signal)
+    this.cursor.move({ progress: this.snapshot.progress })
+  }
+
+  private async readAll({ bytes, start, ends }: Chunk): Promise<void> {
+    const { reader } = this
+    let from = start
+    for (const end of ends) {
+      reader.move(bytes, from)
+      if (reader.uint8() === KEEPALIVE) this.keepalive()
+      else {
+        const lsn = readPlace(reader)
+        const kind = String.fromCharCode(reader.uint8())
+        this.isHalted = kind === 'B' && Number(bytes.readBigUInt64BE(reader.at)) >= this.limit
+        if (this.isHalted) return void this.waiting.unshift({ bytes, start: from, ends: ends.slice(ends.indexOf(end)) })
+        if (kind === 'R') await this.describeTable()
+        else if ((kind === 'I' || kind === 'D') && bytes.readUInt32BE(reader.at) === this.tables.signals)
+          await this.signal(kind, lsn)
+        else if (kind === 'I' || kind === 'U' || kind === 'D') {
+          const rest = this.rowChange(kind, lsn)
+          if (rest !== undefined) await rest
+        } else this.message(kind, lsn)
+      }
+      from = end
+    }
+  }
+
+  private async describeTable(): Promise<void> {
+    const table = readTable(this.reader)
+    const isRead = await this.tables.describe(table, this.moment?.transaction ?? null)
+    if (isRead) this.snapshot.altered(table.path)
+  }
+
+  private describeType(): void {
+    const { id, name } = readType(this.reader)
+    this.tables.typeNames.set(id, name)
+  }
+
+  private keepalive(): void {
+    const { end, isQuestion } = readKeepalive(this.reader)
+    this.isAsked ||= isQuestion
+    if (this.moment !== null || end <= this.position.committed) return
+    this.tables.keys.passed(end)
+    this.cursor.pass(end, { keys: this.tables.keys.text })
+  }
+
+  private message(kind: string, lsn: number): void {
+    switch (kind) {
+      case 'B':
+        return this.begin(lsn)
+      case 'C':
+        return this.commit()
+      case 'T':
+        return this.truncate(lsn)
+      case 'M':
+        return this.logicalMessage()
+      case 'O':
+        return this.origin()
+      case 'Y':
+        return this.describeType()
+      default:
+        return undefined
+    }
+  }
+
+  private begin(lsn: number): void {
+    const { cursor } = this
+    const { commitLsn, timeMicros, transaction } = readBegin(this.reader)
+    this.commitLsn = commitLsn
+    this.snapshot.begin(transaction)
+    this.moment = momentOf(timeMicros, transaction)
+    cursor.begin(transaction)
+    const start = { id: `${transaction}:${lsn}`, timestampMs: Math.floor(timeMicros / 1000) }
+    const records = this.parts.events.begin({
+      ...start,
+      sourcePartition: this.parts.partition,
+      sourceOffset: cursor.offset,
+    })
+    this.beginning = cursor.isResumed ? [] : records
+  }
+
+  private origin(): void {
+    if (this.moment !== null) this.moment = { ...this.moment, ...readOrigin(this.reader) }
+  }
+
+  private commit(): void {
+    const { cursor, held, moment } = this
+    if (moment === null) return
+    const end = readCommit(this.reader)
+    cursor.commit(end, this.stateAt(moment))
+    this.moment = null
+    const place = { sourcePartition: this.parts.partition, sourceOffset: cursor.offset }
+    const last = this.parts.events.end({ ...place, timestampMs: Math.floor(moment.timeMicros / 1000) })
+    this.held = null
+    const records = [...(held?.records ?? []), ...last]
+    const final = records.pop()
+    if (final === undefined) return
+    this.emit([...records, { ...final, ...place, endsTransaction: true }])
+    this.told = end
+  }
+
+  /** Returns a promise only if the catalog has to be asked: one for each change would be slow. */
+  private rowChange(kind: 'I' | 'U' | 'D', lsn: number): Promise<void> | undefined {
+    const id = this.reader.uint32()
+    const table = this.tables.of(id, this.commitLsn)
+    const change = table === null ? undefined : this.attempt(() => this.rowsOf(kind, table, lsn))
+    if (table === null || change === undefined) return undefined
+    const write = (known: KnownTable): void => this.attempt(() => this.change(known, change))
+    if (table.labels.add(change.after)) return this.tables.withNewLabels(id, table).then(write)
+    write(table)
+    return undefined
+  }
+
+  private rowsOf(kind: 'I' | 'U' | 'D', { rows }: KnownTable, lsn: number): RowChange {
+    const before = kind === 'I' ? null : readOldRow(this.reader, rows)
+    const after = kind === 'D' ? null : readNewRow(this.reader, rows, before)
+    return { operation: OPERATIONS[kind], before, after, lsn }
+  }
+
+  /** A signal takes effect before it becomes a record, so that the offset of the record has its effect. */
+  private async signal(kind: 'I' | 'D', lsn: number): Promise<void> {
+    const table = this.tables.of(this.reader.uint32(), this.commitLsn)
+    if (table === null) return
+    const change = this.rowsOf(kind, table, lsn)
+    const signal = this.cursor.isNextDelivered(lsn)
+      ? null
+      : this.parts.events.signals.signalOf(change.operation, change)
+    const closed = signal === null ? null : await this.applySignal(signal)
+    if (closed !== null) this.closeWindow(closed, lsn)
+    this.attempt(() => this.change(table, change))
+  }
+
+  private async applySignal(signal: Signal): Promise<ClosedWindow | null> {
+    return this.snapshot.signal(signal, namesTables(signal) ? await this.parts.tables() : [])
+  }
+
+  private closeWindow(window: ClosedWindow, lsn: number): void {
+    this.release()
+    const { events, partition } = this.parts
+    const { position } = this
+    const place = { path: window.path, committed: position.committed, lsn, snapshot: 'incremental' }
+    const records = events.windowRecords(window, {
+      // As in Debezium, the rows belong to no place in the log.
+      source: { ...this.info.at(momentOf(Date.now() * 1000, null), place), lsn: null },
+      sourcePartition: partition,
+      offsetWith: (progress) => offsetOf({ ...position, progress }),
+    })
+    this.emit(records)
+    this.cursor.move({ progress: this.snapshot.progress })
+  }
+
+  private truncate(lsn: number): void {
+    for (const id of readTruncated(this.reader)) {
+      const table = this.tables.of(id, this.commitLsn)
+      if (table !== null) this.attempt(() => this.change(table, { operation: 't', before: null, after: null, lsn }))
+    }
+  }
+
+  private change({ path, events, rows }: KnownTable, change: RowChange): void {
+    const { moment, position } = this
+    if (moment === null) return
+    const { operation, before, after, lsn } = change
+    const source = this.info.at(moment, { path, committed: position.committed, lsn, snapshot: 'false' })
+    this.add(lsn, (place) => {
+      const records = events.records({ operation, before, after, source, ...place })
+      const unavailableIn = rows.unavailableIn.bind(rows)
+      this.snapshot.change(path, operation, { before, after, unavailableIn, isSkipped: records.length === 0 })
+      return records
+    })
+  }
+
+  private logicalMessage(): void {
+    const { isOfTransaction, lsn, prefix, content } = readLogicalMessage(this.reader)
+    const { position } = this
+    const moment = this.moment ?? momentOf(Date.now() * 1000, null)
+    const committed = isOfTransaction ? position.committed : lsn
+    const source = this.info.at(moment, { path: ['', ''], committed, lsn, snapshot: 'false' })
+    if (isOfTransaction) return this.add(lsn, (place) => this.messages.records({ prefix, content, source }, place))
+    // It is sent at once, between two transactions. Its place is its end, where a commit may begin.
+    this.cursor.pass(lsn)
+    const place = { sourcePartition: this.parts.partition, sourceOffset: this.cursor.offset }
+    const records = this.messages.records({ prefix, content, source }, place)
+    if (records.length > 0) this.told = this.position.committed
+    this.items.push(...records.map((record) => ({ ...record, endsTransaction: true })))
+  }
+
+  /** Adds the records of a change of the transaction, unless they were delivered before this connection. */
+  private add(lsn: number, recordsAt: (place: ChangePlace) => readonly SourceRecord[]): void {
+    const { cursor, moment } = this
+    const behind = cursor.next(lsn, this.stateAt(moment))
+    const sourceOffset = offsetOf(behind)
+    const records = recordsAt({ sourcePartition: this.parts.partition, sourceOffset, previousOffset: cursor.offset })
+    if (records.length === 0 || cursor.isDelivered(behind)) return
+    this.release()
+    this.held = { records, position: behind }
+    cursor.offset = sourceOffset
+  }
+
+  private stateAt(moment: Moment | null): ChangeState {
+    const { transaction = null, timeMicros = 0 } = moment ?? {}
+    const { keys, topics } = this.tables
+    return { transaction, timeMicros, progress: this.snapshot.progress, keys: keys.text, tables: topics.text }
+  }
+
+  /** Returns the records that were held back: their transaction goes on. */
+  private release(): void {
+    if (this.held === null) return
+    this.emit(this.held.records)
+    this.cursor.position = this.held.position
+    this.held = null
+  }
+
+  private emit(records: Iterable<SourceRecord>): void {
+    if (this.beginning.length > 0) {
+      this.items.push(...this.beginning)
+      this.beginning = []
+    }
+    for (const record of records) this.items.push(record)
+  }
+
+  private attempt<Result>(convert: () => Result): Result | undefined {
+    try {
+      return convert()
+    } catch (error) {
+      this.parts.events.failed(error, { sourcePartition: this.parts.partition, sourceOffset: this.cursor.offset })
+      return undefined
+    }
+  }
+}
+
+type ChangePlace = Pick<Change, 'sourcePartition' | 'sourceOffset' | 'previousOffset'>
+
+interface RowChange {
+  readonly operation: Operation
+  readonly before: Row | null
+  readonly after: Row | null
+  readonly lsn: number
+}
+
+const OPERATIONS = { I: 'c', U: 'u', D: 'd' } as const

@@ -1,0 +1,144 @@
+import type { ChangeEvents, TableEvents } from '@millrace/cdc'
+import type { PostgresConfig } from '../config.ts'
+import type { Position } from '../replication/position.ts'
+import { RowReader } from '../replication/rows.ts'
+import { type EarlierKey, type LoggedTable, marksKey, type ReadableTable } from '../tables/catalog.ts'
+import { hasTruncations } from '../tables/chosen-tables.ts'
+import { RememberedKeys } from '../tables/table-keys.ts'
+import { keyOf, type NamedTable, TopicTables } from '../tables/topic-tables.ts'
+import { EnumLabels } from './enum-labels.ts'
+
+export interface LoggedTablesParts {
+  readonly config: PostgresConfig
+  readonly events: ChangeEvents
+  /** Asks the catalog about a table. */
+  readonly describe: (
+    table: LoggedTable,
+    transaction: number | null,
+    earlier: EarlierKey | undefined,
+  ) => Promise<ReadableTable>
+  /** Asks the catalog whether a table has brought rows to its name. */
+  readonly wasMoved: (table: LoggedTable) => Promise<boolean>
+  readonly includes: (path: readonly [string, string]) => boolean
+  readonly overlap: Overlap
+}
+
+/** The log may begin before the snapshot that was read last. */
+export interface Overlap {
+  /** The rows have what was committed before this place in the log. */
+  readonly lsn: number
+  /** Tables of which the log has only some of the changes before. */
+  readonly newTables: readonly number[]
+}
+
+export const NO_OVERLAP: Overlap = { lsn: 0, newTables: [] }
+
+/** A table whose changes are read. */
+export interface KnownTable {
+  readonly path: readonly [string, string]
+  readonly events: TableEvents
+  readonly rows: RowReader
+  readonly labels: EnumLabels
+}
+
+interface Description {
+  readonly logged: LoggedTable
+  readonly transaction: number | null
+  /** Null for a table that is left out. */
+  readonly table: KnownTable | null
+  /** Null for a table that is left out, and for signals. */
+  readonly name: string | null
+  readonly isMoved: boolean
+}
+
+/** The tables as the log has described them since the connection began. */
+export class LoggedTables {
+  readonly keys: RememberedKeys
+  readonly topics: TopicTables
+  /** The id of the table for signals. */
+  signals: number | null = null
+  /** What the log has called types, by their ids. */
+  readonly typeNames = new Map<number, string>()
+  private readonly parts: LoggedTablesParts
+  private readonly hasTruncations: boolean
+  private readonly tables = new Map<number, Description>()
+
+  constructor(parts: LoggedTablesParts, { keys = null, tables = null }: Position) {
+    this.parts = parts
+    this.keys = new RememberedKeys(keys)
+    this.topics = new TopicTables(tables)
+    this.hasTruncations = hasTruncations(parts.config)
+  }
+
+  /** The table of a change in a transaction that ends at a place in the log; null if the change is left out. */
+  of(id: number, commitLsn: number): KnownTable | null {
+    const description = this.tables.get(id)
+    if (description === undefined) throw new Error('The log has a change of a table that it has not described.')
+    const { table, name } = description
+    const { overlap } = this.parts
+    const isRepeated = commitLsn < overlap.lsn
+    // Repeated changes end in the rows of the snapshot only if the topic gets all of them.
+    if (isRepeated) this.topics.leave(id, name)
+    else this.topics.meet(id, name, description)
+    if (name === null) return table
+    if (isRepeated && overlap.newTables.includes(id)) return null
+    // The changes of a table that has taken a name are in the rows that follow the truncation. Without one, the topic needs each deletion.
+    return this.topics.hasOther(name, id) && (isRepeated || this.hasTruncations) ? null : table
+  }
+
+  /** Takes the description of a table, which comes before its first change and after each change of its shape. Returns whether its changes are read. */
+  async describe(logged: LoggedTable, transaction: number | null): Promise<boolean> {
+    const { events, includes, wasMoved } = this.parts
+    const { id, path } = logged
+    const isForSignals = events.signals.has(path)
+    if (isForSignals || this.signals === id) this.signals = isForSignals ? id : null
+    const table = includes(path) ? await this.known(logged, transaction) : null
+    const name = table === null || isForSignals ? null : keyOf(path)
+    const before = this.tables.get(id)?.logged.path ?? path
+    const isMoved = name !== null && !this.topics.has(name) && (keyOf(before) !== name || (await wasMoved(logged)))
+    this.tables.set(id, { logged, transaction, table, name, isMoved })
+    return table !== null
+  }
+
+  /** A table whose enums have got labels, with schemas that have them. */
+  async withNewLabels(id: number, { labels }: KnownTable): Promise<KnownTable> {
+    const description = this.tables.get(id) as Description
+    const table = { ...(await this.known(description.logged, description.transaction)), labels }
+    this.tables.set(id, { ...description, table })
+    return table
+  }
+
+  /** The log does not describe tables again when their schema is renamed. Returns whether a table has an old name here. */
+  hasOldSchemas(tables: readonly NamedTable[]): boolean {
+    return this.withNewSchemas(tables).length > 0
+  }
+
+  /** Gives tables the schemas that they have at the position of the log. */
+  async renameSchemas(tables: readonly NamedTable[]): Promise<void> {
+    for (const { logged, transaction } of this.withNewSchemas(tables)) await this.describe(logged, transaction)
+  }
+
+  private withNewSchemas(tables: readonly NamedTable[]): readonly Description[] {
+    return tables.flatMap(({ id, path }) => {
+      const known = this.tables.get(id)
+      const isOld = known !== undefined && known.logged.path[0] !== path[0] && known.logged.path[1] === path[1]
+      return isOld ? [{ ...known, logged: { ...known.logged, path } }] : []
+    })
+  }
+
+  private async known(logged: LoggedTable, transaction: number | null): Promise<KnownTable> {
+    const { config, events, describe } = this.parts
+    const columns = logged.columns.map((column) => ({ ...column, typeName: this.typeNames.get(column.typeId) }))
+    const table = await describe({ ...logged, columns }, transaction, this.earlierKey(logged.id, transaction))
+    if (!marksKey(logged)) this.keys.set(logged.id, table.key)
+    const own = events.table(table)
+    const rows = new RowReader(table, own, config['unavailable.value.placeholder'])
+    return { path: logged.path, events: own, rows, labels: new EnumLabels(table.columns) }
+  }
+
+  private earlierKey(id: number, transaction: number | null): EarlierKey | undefined {
+    const columns = this.keys.get(id)
+    if (columns === undefined || transaction === null) return undefined
+    return { columns, transaction, isFirst: !this.tables.has(id) }
+  }
+}

@@ -1,0 +1,71 @@
+import { type Row, sourceSchema } from '@millrace/cdc'
+import { OPTIONAL_STRING, type Schema, STRING } from '@millrace/connect'
+
+export const VERSION = '0.1.0'
+
+const OPTIONAL_INT64: Schema = Object.freeze({ type: 'int64', optional: true })
+
+/** The schema of the field `source`. */
+export const SOURCE = sourceSchema('postgresql', [
+  { name: 'schema', schema: STRING },
+  { name: 'table', schema: STRING },
+  { name: 'txId', schema: OPTIONAL_INT64 },
+  { name: 'lsn', schema: OPTIONAL_INT64 },
+  { name: 'xmin', schema: OPTIONAL_INT64 },
+  { name: 'origin', schema: OPTIONAL_STRING },
+  { name: 'origin_lsn', schema: OPTIONAL_INT64 },
+])
+
+/** What all changes of a transaction, or all rows of a snapshot, have in common. */
+export interface Moment {
+  readonly timeMicros: number
+  readonly timeNanos: bigint
+  readonly transaction: number | null
+  readonly origin: string | null
+  readonly originLsn: number | null
+}
+
+export function momentOf(timeMicros: number, transaction: number | null): Moment {
+  return { timeMicros, timeNanos: BigInt(timeMicros) * 1000n, transaction, origin: null, originLsn: null }
+}
+
+interface Place {
+  readonly path: readonly [string, string]
+  /** The end of the last transaction before this one. */
+  readonly committed: number | null
+  readonly lsn: number
+  /** `false`, or where in a snapshot the row is. */
+  readonly snapshot: string
+}
+
+/** Makes the values of the field `source`. */
+export class SourceInfo {
+  private readonly name: string
+  private readonly db: string
+
+  constructor(name: string, db: string) {
+    this.name = name
+    this.db = db
+  }
+
+  at(moment: Moment, { path, committed, lsn, snapshot }: Place): Row {
+    return {
+      version: VERSION,
+      connector: 'postgresql',
+      name: this.name,
+      ts_ms: Math.floor(moment.timeMicros / 1000),
+      snapshot,
+      db: this.db,
+      sequence: committed === null ? `[null,"${lsn}"]` : `["${committed}","${lsn}"]`,
+      ts_us: moment.timeMicros,
+      ts_ns: moment.timeNanos,
+      schema: path[0],
+      table: path[1],
+      txId: moment.transaction,
+      lsn,
+      xmin: null,
+      origin: moment.origin,
+      origin_lsn: moment.originLsn,
+    }
+  }
+}

@@ -1,0 +1,83 @@
+import { eventProblems, hasEventKey, patternOf } from '@millrace/cdc'
+import type { ConfigProblem, SourceConnector } from '@millrace/connect'
+import { VERSION } from './changes/source-info.ts'
+import { CONFIG, type PostgresConfig } from './config.ts'
+import { positionOf } from './replication/position.ts'
+import { closed, connect } from './server/connection.ts'
+import { identityRules } from './tables/replica-identity.ts'
+import { PostgresTask } from './task.ts'
+import { PostgresVerifier } from './verify/verifier.ts'
+
+/** Reads the rows of PostgreSQL and their changes into topics, in the format of Debezium. */
+export const postgres: SourceConnector<typeof CONFIG> = {
+  kind: 'source',
+  name: 'postgres',
+  aliases: ['PostgresConnector', 'io.debezium.connector.postgresql.PostgresConnector'],
+  version: VERSION,
+  config: CONFIG,
+  hasKey: hasEventKey,
+  exactlyOnce: () => true,
+  endsTransactions: () => true,
+  async validate(config, { properties }) {
+    const problems = [...eventProblems(config, properties), ...ownProblems(config)]
+    return problems.length > 0 ? problems : databaseProblems(config)
+  },
+  checkPosition({ sourcePartition: { server }, sourceOffset }) {
+    if (typeof server !== 'string') throw new Error('A partition of this connector is { "server": TOPIC_PREFIX }.')
+    positionOf(sourceOffset)
+  },
+  verifier: (context) => PostgresVerifier.open(context),
+  createTask: () => new PostgresTask(),
+}
+
+const PATTERNS = [
+  'schema.include.list',
+  'schema.exclude.list',
+  'snapshot.include.collection.list',
+  'message.prefix.include.list',
+  'message.prefix.exclude.list',
+] as const
+
+function ownProblems(config: PostgresConfig): readonly ConfigProblem[] {
+  const problems: ConfigProblem[] = []
+  const check = (key: string, read: () => unknown): void => {
+    try {
+      read()
+    } catch (error) {
+      problems.push({ key, message: `Invalid value for configuration ${key}: ${(error as Error).message}` })
+    }
+  }
+  for (const key of PATTERNS) check(key, () => patternOf(config[key]))
+  check('replica.identity.autoset.values', () => identityRules(config['replica.identity.autoset.values']))
+  if (!/^[a-z0-9_]{1,63}$/.test(config['slot.name']))
+    problems.push({
+      key: 'slot.name',
+      message: 'The name of a slot has up to 63 lower case letters, digits and underscores.',
+    })
+  return problems
+}
+
+async function databaseProblems(config: PostgresConfig): Promise<readonly ConfigProblem[]> {
+  const client = await connect(config, 'sql').catch((error: unknown) => error as Error)
+  if (client instanceof Error) {
+    const isLogin = /password|authentication|role/.test(client.message)
+    return [{ key: isLogin ? 'database.user' : 'database.hostname', message: client.message }]
+  }
+  try {
+    const { rows } = await client.query<{ level: string; version: number }>(
+      "SELECT current_setting('wal_level') AS level, current_setting('server_version_num')::integer AS version",
+    )
+    const [row] = rows
+    const problems: ConfigProblem[] = []
+    if (row !== undefined && row.version < 120_000)
+      problems.push({ key: 'database.hostname', message: 'The connector needs PostgreSQL 12 or later.' })
+    if (row?.level !== 'logical')
+      problems.push({
+        key: 'database.hostname',
+        message: 'Set wal_level = logical in postgresql.conf, and start PostgreSQL again.',
+      })
+    return problems
+  } finally {
+    await closed(client)
+  }
+}

@@ -1,0 +1,112 @@
+import { progressIn } from '@millrace/cdc'
+import type { SourceMap } from '@millrace/connect'
+
+/** Which database the numbers of a position belong to. */
+export interface Identity {
+  readonly systemId: string
+  readonly timeline: number
+}
+
+/**
+ * How far the log of the database was read. Transactions come in the order of their commits, so what counts is the end of the last one that is done, and
+ * how much is done of the next one. Positions of single rows cannot be compared: an earlier row may be committed later.
+ */
+export interface Position {
+  /** All transactions that were committed before this place in the log are done. */
+  readonly committed: number
+  /** The transaction that is done in part, or the last one. */
+  readonly transaction: number | null
+  /** Its changes before this place are done … */
+  readonly change: number
+  /** … and so many of those at this place: rows of a COPY share one. Null in offsets of older versions of Debezium, which do not have it. */
+  readonly done: number | null
+  /** Null in offsets of Debezium. */
+  readonly identity: Identity | null
+  /** When the last change was committed, in microseconds since 1970. */
+  readonly timeMicros: number
+  /** The fields of an incremental snapshot that is not complete. */
+  readonly progress: SourceMap
+  /** The keys of tables whose changes do not tell them, as text; missing if there are none. */
+  readonly keys?: string | null
+  /** Which table the topic of each name follows, as text; missing in offsets of Debezium and of earlier versions. */
+  readonly tables?: string | null
+}
+
+const KEYS = 'table_keys'
+const TABLES = 'table_ids'
+
+/** The offset in the format of Debezium, with the identity of the database. `done` is 0 between two transactions. */
+export function offsetOf(position: Position): SourceMap {
+  const { committed, transaction, change, done, identity, timeMicros, progress, keys, tables } = position
+  // Every change has one, so it is built without copies.
+  const offset: Record<string, SourceMap[string]> = {
+    lsn_proc: change,
+    lsn_commit: committed,
+    lsn: change,
+    ts_usec: timeMicros,
+  }
+  if (transaction !== null) offset['txId'] = transaction
+  if (done !== null && done > 0) offset['lsn_events_processed'] = done
+  if (identity !== null) {
+    offset['system_id'] = identity.systemId
+    offset['timeline'] = identity.timeline
+  }
+  if (keys !== undefined && keys !== null) offset[KEYS] = keys
+  if (tables !== undefined && tables !== null) offset[TABLES] = tables
+  for (const name in progress) offset[name] = progress[name] as SourceMap[string]
+  return offset
+}
+
+/** The offset of a record of a snapshot that is not complete. After a restart, the snapshot starts again. */
+export function snapshotOffset(position: Position): SourceMap {
+  const { lsn_commit: _, lsn_proc: __, ...rest } = offsetOf(position)
+  return { ...rest, snapshot: 'INITIAL', last_snapshot_record: false, snapshot_completed: false }
+}
+
+/** Whether a snapshot of all tables was begun and not finished. Debezium of older versions writes `"snapshot": true`. */
+export function isPartOfSnapshot(offset: SourceMap): boolean {
+  if (/^incremental$/i.test(String(offset['snapshot']))) return false
+  const isOfSnapshot = offset['snapshot'] !== undefined && offset['snapshot'] !== null && offset['snapshot'] !== false
+  return isOfSnapshot && offset['last_snapshot_record'] !== true && offset['snapshot_completed'] !== true
+}
+
+/** Reads an offset of this connector or of Debezium. Throws if it has no position in the log. */
+export function positionOf(offset: SourceMap): Position {
+  const number = (key: string): number | null => (typeof offset[key] === 'number' ? offset[key] : null)
+  const change = number('lsn_proc') ?? number('lsn')
+  // After a snapshot of Debezium, the slot alone knows where the log goes on.
+  const committed = number('lsn_commit') ?? (offset['snapshot'] === undefined ? change : 0)
+  if (committed === null || change === null)
+    throw new Error('An offset of this connector has the fields lsn, lsn_proc and lsn_commit, with numbers.')
+  const { system_id: systemId, timeline } = offset
+  const keys = offset[KEYS]
+  const tables = tablesIn(offset)
+  const isOwn = typeof systemId === 'string' && typeof timeline === 'number'
+  return {
+    committed,
+    transaction: number('txId'),
+    change,
+    done: number('lsn_events_processed') ?? (isOwn ? 0 : null),
+    identity: isOwn ? { systemId, timeline } : null,
+    timeMicros: number('ts_usec') ?? 0,
+    progress: progressIn(offset),
+    ...(typeof keys === 'string' && { keys }),
+    ...(tables !== null && { tables }),
+  }
+}
+
+/** What an offset says about the tables of the topics, also one of a snapshot that is not complete. */
+export function tablesIn(offset: SourceMap | null): string | null {
+  const tables = offset?.[TABLES]
+  return typeof tables === 'string' ? tables : null
+}
+
+/** A place in the log as PostgreSQL writes it, such as `16/B374D848`. */
+export function lsnText(lsn: number): string {
+  return `${Math.floor(lsn / 2 ** 32).toString(16)}/${(lsn % 2 ** 32).toString(16)}`.toUpperCase()
+}
+
+export function lsnOf(text: string): number {
+  const [high = '', low = ''] = text.split('/')
+  return Number.parseInt(high, 16) * 2 ** 32 + Number.parseInt(low, 16)
+}

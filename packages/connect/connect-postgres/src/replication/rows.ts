@@ -1,0 +1,102 @@
+import type { Row, TableEvents } from '@millrace/cdc'
+import type { ReadableTable } from '../tables/catalog.ts'
+import { unavailableValue } from '../tables/column-types.ts'
+import type { ByteReader } from './byte-reader.ts'
+import type { Reader } from '../tables/text-values.ts'
+
+interface RowColumn {
+  readonly name: string
+  readonly read: Reader
+  readonly unavailable: unknown
+}
+
+const NULL = 0x6e
+const UNCHANGED = 0x75
+const TAB = 0x09
+const BACKSLASH = 0x5c
+const CAPITAL_N = 0x4e
+
+/** Reads rows of one version of a table, from the log and from COPY. Columns that no record has are skipped. */
+export class RowReader {
+  private readonly table: string
+  private readonly columns: readonly (RowColumn | null)[]
+
+  constructor(table: ReadableTable, events: Pick<TableEvents, 'columns'>, placeholder: string) {
+    this.table = table.path.join('.')
+    this.columns = table.columns.map(({ name, schema }, at) => {
+      const type = table.types[at]
+      if (type === undefined || !events.columns.has(name)) return null
+      return { name, read: type.read, unavailable: unavailableValue(schema, placeholder) }
+    })
+  }
+
+  /** Reads a row from the log. Large values that an update has not changed are taken from the old row. */
+  logged(reader: ByteReader, old: Row | null): Row {
+    const row: Record<string, unknown> = {}
+    const count = reader.int16()
+    for (let at = 0; at < count; at++) {
+      const column = this.columns[at] ?? null
+      const kind = reader.uint8()
+      if (kind === NULL) {
+        if (column !== null) row[column.name] = null
+      } else if (kind === UNCHANGED) {
+        if (column !== null) row[column.name] = old?.[column.name] ?? this.unavailable(column)
+      } else {
+        const length = reader.int32()
+        if (column !== null) row[column.name] = column.read(reader.bytes, reader.at, reader.at + length)
+        reader.skip(length)
+      }
+    }
+    return row
+  }
+
+  /** The columns for which a row from the log has the placeholder. */
+  unavailableIn(row: Row): readonly string[] {
+    return this.columns.flatMap((column) =>
+      column?.unavailable !== undefined && row[column.name] === column.unavailable ? [column.name] : [],
+    )
+  }
+
+  /** Reads the columns of the replica identity. The log has null for all others, whose old values are not known. */
+  identity(reader: ByteReader): Row {
+    const row = this.logged(reader, null) as Record<string, unknown>
+    for (const name of Object.keys(row)) if (row[name] === null) row[name] = undefined
+    return row
+  }
+
+  /** Reads a line of COPY in its text format: values are separated by tabs, `\N` is null, and a backslash takes away the meaning of the next character. */
+  copied(bytes: Buffer, start: number, end: number): Row {
+    const row: Record<string, unknown> = {}
+    let from = start
+    for (const column of this.columns) {
+      let to = from
+      let isEscaped = false
+      for (; to < end - 1 && bytes[to] !== TAB; to++) if (bytes[to] === BACKSLASH) isEscaped = true
+      if (column !== null)
+        row[column.name] = isEscaped ? escaped(column, bytes, [from, to]) : column.read(bytes, from, to)
+      from = to + 1
+    }
+    return row
+  }
+
+  private unavailable({ name, unavailable }: RowColumn): unknown {
+    if (unavailable !== undefined) return unavailable
+    throw new Error(
+      `An update of ${this.table} has left ${name} as it was, and the log does not have the value. Run ALTER TABLE ${this.table} REPLICA IDENTITY FULL.`,
+    )
+  }
+}
+
+function escaped(column: RowColumn, bytes: Buffer, [from, to]: readonly [number, number]): unknown {
+  if (to - from === 2 && bytes[from + 1] === CAPITAL_N) return null
+  const plain = Buffer.allocUnsafe(to - from)
+  let length = 0
+  for (let at = from; at < to; at++) {
+    const isEscape = bytes[at] === BACKSLASH
+    if (isEscape) at++
+    plain[length++] = isEscape ? (ESCAPES[bytes[at] as number] ?? (bytes[at] as number)) : (bytes[at] as number)
+  }
+  return column.read(plain, 0, length)
+}
+
+const ESCAPES: Readonly<Record<number, number>> = { 0x62: 8, 0x66: 12, 0x6e: 10, 0x72: 13, 0x74: 9, 0x76: 11 }

@@ -1,0 +1,106 @@
+import { readFile } from 'node:fs/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { pemText } from '@millrace/base'
+import { initialStatements } from '@millrace/cdc'
+import { Client, type ClientConfig, type QueryConfig } from 'pg'
+import type { PostgresConfig } from '../config.ts'
+import { asLostConnection } from './errors.ts'
+
+/** Texts that do not depend on the settings of the server. */
+const SESSION = [
+  "SET DateStyle = 'ISO, YMD'",
+  "SET IntervalStyle = 'iso_8601'",
+  "SET TimeZone = 'UTC'",
+  "SET bytea_output = 'hex'",
+  'SET extra_float_digits = 1',
+  "SET lc_monetary = 'C'",
+  // With many partitions the planner overestimates the search for tables, and would compile it each time.
+  'SET jit = off',
+  // Limits for other programs would end a long snapshot, which would begin again each time. Older versions do not have all of them.
+  `SELECT set_config(name, '0', false) FROM pg_settings WHERE name IN
+    ('statement_timeout', 'lock_timeout', 'transaction_timeout', 'idle_in_transaction_session_timeout', 'idle_session_timeout')`,
+].join('; ')
+
+const CLOSE_MS = 1_000
+
+export type ConnectionKind = 'sql' | 'replication'
+
+/** Opens a connection. Its errors are those of its queries; the client emits none that would end the process. */
+export async function connect(config: PostgresConfig, kind: ConnectionKind): Promise<Client> {
+  const mode = config['database.sslmode']
+  const ssl = mode === 'disable' ? false : await tlsOptions(config)
+  try {
+    return await opened(config, kind, ssl)
+  } catch (error) {
+    const isWithoutTls = ssl !== false && (error as Error).message.includes('does not support SSL')
+    if ((mode === 'prefer' || mode === 'allow') && isWithoutTls) return opened(config, kind, false)
+    throw error
+  }
+}
+
+async function opened(config: PostgresConfig, kind: ConnectionKind, ssl: ClientConfig['ssl']): Promise<Client> {
+  const options: ClientConfig & { readonly replication?: string } = {
+    host: config['database.hostname'],
+    port: config['database.port'],
+    user: config['database.user'],
+    database: config['database.dbname'],
+    ...(config['database.password'] !== null && { password: config['database.password'] }),
+    ssl,
+    keepAlive: true,
+    keepAliveInitialDelayMillis: 10_000,
+    connectionTimeoutMillis: 30_000,
+    application_name: `millrace ${config['slot.name']}`,
+    ...(kind === 'replication' && { replication: 'database' }),
+  }
+  const client = new Client(options)
+  client.on('error', () => undefined)
+  try {
+    await client.connect()
+    await client.query(SESSION)
+    for (const statement of initialStatements(config['database.initial.statements'])) await client.query(statement)
+  } catch (error) {
+    await closed(client)
+    throw asLostConnection(error)
+  }
+  return client
+}
+
+/** Closes a connection, also one that does not answer. */
+export async function closed(client: Client | null): Promise<void> {
+  if (client === null) return
+  const ended = client.end().catch(() => undefined)
+  const isLate = await Promise.race([ended, sleep(CLOSE_MS, true, { ref: false })])
+  if (isLate === true) client.connection.stream.destroy()
+}
+
+/** The process of the server that serves a connection. */
+export function pidOf(client: Client): number {
+  return (client as Client & { readonly processID: number }).processID
+}
+
+const ANSWER_MS = 30_000
+
+/** A question that the server answers at once. Without an answer the connection is lost, although nobody has closed it: its host has vanished. */
+export function quick(text: string, values: readonly unknown[] = []): QueryConfig {
+  return { text, values: [...values], query_timeout: ANSWER_MS } as QueryConfig
+}
+
+async function tlsOptions(config: PostgresConfig): Promise<ClientConfig['ssl']> {
+  const read = async (path: string | null): Promise<string | undefined> =>
+    path === null ? undefined : pemText(await readFile(path))
+  const mode = config['database.sslmode']
+  const [ca, cert, key] = await Promise.all([
+    read(config['database.sslrootcert']),
+    read(config['database.sslcert']),
+    read(config['database.sslkey']),
+  ])
+  return {
+    // With a root certificate, the clients of PostgreSQL check it in this mode, too.
+    rejectUnauthorized: mode.startsWith('verify') || (mode === 'require' && ca !== undefined),
+    ...(mode !== 'verify-full' && { checkServerIdentity: () => undefined }),
+    ...(ca !== undefined && { ca }),
+    ...(cert !== undefined && { cert }),
+    ...(key !== undefined && { key }),
+    ...(config['database.sslpassword'] !== null && { passphrase: config['database.sslpassword'] }),
+  }
+}

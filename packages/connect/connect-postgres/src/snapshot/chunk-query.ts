@@ -1,0 +1,43 @@
+import type { ChunkRequest, RowKey } from '@millrace/cdc'
+import { escapeIdentifier, escapeLiteral } from 'pg'
+import { conditionOf, type PublishedTable, rowsOf } from '../tables/published-tables.ts'
+
+/** The statements that read a table in the order of some of its columns. Their values are compared by the database, as text of it. */
+export class ChunkQuery {
+  private readonly published: PublishedTable
+  private readonly order: readonly string[]
+  private readonly request: ChunkRequest
+  /** The values of the key as text. */
+  private readonly keys: string
+
+  constructor(published: PublishedTable, order: readonly string[], request: ChunkRequest) {
+    this.published = published
+    this.order = order.map((name) => escapeIdentifier(name))
+    this.request = request
+    this.keys = this.order.map((name, at) => `${name}::text AS chunk_key_${at}`).join(', ')
+  }
+
+  /** The highest key of all. */
+  highest(): string {
+    const notNull = this.order.map((name) => `${name} IS NOT NULL`)
+    return `SELECT ${this.keys} ${this.from(notNull)} ORDER BY ${this.order.join(' DESC, ')} DESC LIMIT 1`
+  }
+
+  /** The next rows. Each has its key before the columns. */
+  rows(columns: readonly string[], until: RowKey, size: number): string {
+    const { after } = this.request
+    const names = columns.map((name) => escapeIdentifier(name)).join(', ')
+    const bounds = [...(after === null ? [] : [this.compared('>', after)]), this.compared('<=', until)]
+    return `COPY (SELECT ${this.keys}, ${names} ${this.from(bounds)} ORDER BY ${this.order.join(', ')} LIMIT ${size}) TO STDOUT`
+  }
+
+  private compared(operator: string, key: RowKey): string {
+    return `(${this.order.join(', ')}) ${operator} (${key.map((value) => escapeLiteral(value)).join(', ')})`
+  }
+
+  private from(conditions: readonly string[]): string {
+    const { filter } = this.request.table
+    const all = [conditionOf(this.published), filter].flatMap((one) => (one === null ? [] : `(${one})`))
+    return `FROM ${rowsOf(this.published)} WHERE ${[...all, ...conditions].join(' AND ')}`
+  }
+}

@@ -1,0 +1,225 @@
+import { isDeepStrictEqual } from 'node:util'
+import {
+  type Chunk,
+  chunkColumns,
+  type ChunkRequest,
+  type ChunkSource,
+  type DescribedTable,
+  type IncrementalSnapshot,
+  type RowKey,
+  type Signal,
+  type TableEvents,
+  TableLocked,
+} from '@millrace/cdc'
+import { STRING } from '@millrace/connect'
+import { type Client, escapeIdentifier } from 'pg'
+import { lsnOf } from '../replication/position.ts'
+import { RowReader } from '../replication/rows.ts'
+import { quick } from '../server/connection.ts'
+import { batchBytes, CopyReader } from '../server/copy-reader.ts'
+import { asked } from '../server/errors.ts'
+import { isLocked } from '../server/locks.ts'
+import { holdsLock, unseenTransactions } from '../server/visibility.ts'
+import type { StartParts } from '../start.ts'
+import { type LoggedTable, type ReadableTable, readableTable } from '../tables/catalog.ts'
+import {
+  describedTable,
+  hasName,
+  isOfOtherTable,
+  type PublishedTable,
+  publishedTables,
+  rowsOf,
+} from '../tables/published-tables.ts'
+import { readText } from '../tables/text-values.ts'
+import { ChunkQuery } from './chunk-query.ts'
+import { ALL_ROWS } from './snapshot.ts'
+
+/** A table as it was when its last chunk was read. */
+interface OpenTable {
+  readonly published: PublishedTable
+  readonly shape: Shape
+  readonly table: ReadableTable
+  readonly events: TableEvents
+}
+
+/** What decides which columns and rows of a table are read. */
+interface Shape {
+  /** With all its columns, published or not. */
+  readonly table: LoggedTable
+  /** Changes with the publications and with what they say about the table. */
+  readonly publications: unknown
+}
+
+interface ChunkParts extends Pick<StartParts, 'context' | 'events' | 'publications' | 'sql'> {
+  /** Transactions that may be in the log before the place where its reader began, so that it does not know them. */
+  readonly earlier?: readonly number[]
+}
+
+/** Much faster than `pg_publication_tables`, which lists all tables first. */
+const PUBLICATION_VERSIONS = `
+  SELECT xmin::text FROM pg_publication WHERE pubname = ANY ($1)
+  UNION ALL SELECT xmin::text FROM pg_publication_rel WHERE prrelid = $2 ORDER BY 1`
+
+const TAB = 0x09
+const WAIT_MS = 1_000
+const LOCK_MS = 200
+
+/** Writes the signals of incremental snapshots, and reads their rows. */
+export class PostgresChunks implements ChunkSource {
+  private readonly parts: ChunkParts
+  private readonly signals: string
+  private open: OpenTable | null = null
+  /** The last watermarks, and a place in the log behind them. */
+  private written: { readonly id: string; readonly lsn: number } | null = null
+
+  constructor(parts: ChunkParts) {
+    this.parts = parts
+    this.signals = (parts.events.signals.path ?? []).map((name) => escapeIdentifier(name)).join('.')
+  }
+
+  async insertSignal({ id, type, data }: Signal): Promise<void> {
+    await asked(this.parts.sql.query(`INSERT INTO ${this.signals} VALUES ($1, $2, $3)`, [id, type, data]))
+  }
+
+  async deleteSignal(id: string): Promise<void> {
+    await asked(this.parts.sql.query(`DELETE FROM ${this.signals} WHERE id = $1`, [id]))
+  }
+
+  /** Watermarks never come if their table was not published when they were written. The log was read up to `committed`. */
+  async checkWatermarks(snapshot: IncrementalSnapshot, committed: number): Promise<void> {
+    const id = snapshot.awaited
+    if (id === null) return
+    if (this.written?.id !== id) {
+      const text = 'SELECT pg_current_wal_insert_lsn()::text AS lsn'
+      const { rows } = await this.parts.sql.query<{ lsn: string }>(quick(text))
+      this.written = { id, lsn: lsnOf(rows[0]?.lsn ?? '') }
+    }
+    if (committed >= this.written.lsn) snapshot.missWatermarks()
+  }
+
+  describe(name: string): Promise<DescribedTable> {
+    return asked(this.unlessLocked((sql) => this.opened(sql, name)))
+  }
+
+  readChunk(request: ChunkRequest): Promise<Chunk | null> {
+    return asked(this.unlessLocked((sql) => this.read(sql, request)))
+  }
+
+  private async unlessLocked<Result>(read: (sql: Client) => Promise<Result>): Promise<Result> {
+    const { sql } = this.parts
+    await sql.query(`BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = ${LOCK_MS}; ${ALL_ROWS}`)
+    try {
+      return await read(sql)
+    } catch (error) {
+      throw isLocked(error) || isOfOtherTable(error) ? new TableLocked() : error
+    } finally {
+      await sql.query('ROLLBACK')
+    }
+  }
+
+  private async read(sql: Client, request: ChunkRequest): Promise<Chunk | null> {
+    const open = await this.opened(sql, request.table.name)
+    const { table, events, published } = open
+    const { order, identity } = chunkColumns(table, events, request.table)
+    const query = new ChunkQuery(published, order, request)
+    const { earlier: transactions = [] } = this.parts
+    if (await holdsLock(sql, { transactions, table: published.id, mode: 'RowExclusiveLock' })) throw new TableLocked()
+    const mayLack = await unseenTransactions(sql)
+    const until = request.until ?? (await highestKey(sql, query))
+    if (until === null) return null
+    const size = request.size ?? this.parts.context.config['incremental.snapshot.chunk.size']
+    const names = table.columns.map(({ name }) => name)
+    const { rows, isLast } = await this.rowsOf(sql, query.rows(names, until, size), { open, keys: order.length, size })
+    return rows.length === 0 ? null : { path: table.path, events, identity, rows, until, isLast, mayLack }
+  }
+
+  /** Locks the table that has a name now. While it stays as it is, its records share their schemas. */
+  private async opened(sql: Client, name: string): Promise<OpenTable> {
+    const { context, events } = this.parts
+    const known = this.open?.published.path.join('.') === name && (await this.isSame(sql, this.open)) ? this.open : null
+    const { published, shape } = known ?? (await this.lockedTable(sql, name))
+    const table = await readableTable(sql, context.config, await describedTable(sql, published))
+    if (known !== null && isDeepStrictEqual([table.key, table.columns], [known.table.key, known.table.columns]))
+      return known
+    this.open = { published, shape, table, events: events.table(table) }
+    return this.open
+  }
+
+  private async isSame(sql: Client, { published, shape }: OpenTable): Promise<boolean> {
+    return (await lock(sql, published)) && isDeepStrictEqual(await this.shapeOf(sql, published), shape)
+  }
+
+  private async shapeOf(sql: Client, table: PublishedTable): Promise<Shape> {
+    const { rows } = await sql.query(PUBLICATION_VERSIONS, [this.parts.publications.names, table.id])
+    return { table: await describedTable(sql, { ...table, columns: null }), publications: rows }
+  }
+
+  private async lockedTable(sql: Client, name: string): Promise<Pick<OpenTable, 'published' | 'shape'>> {
+    const { publications } = this.parts
+    const found = (await publishedTables(sql, publications)).find(({ path }) => path.join('.') === name)
+    if (found === undefined) throw new Error(`${name} is not in the publication ${publications.names.join(' or ')}`)
+    // It may have been altered or replaced before the lock was granted.
+    if (!(await lock(sql, found))) throw new TableLocked()
+    // The lock lets publications change. The shape is taken first, so that the next chunk notices it.
+    const shape = await this.shapeOf(sql, found)
+    const [published] = await publishedTables(sql, publications, found.id)
+    if (published === undefined) throw new TableLocked()
+    return { published, shape }
+  }
+
+  /** Reads as many of the rows as fit into the memory of the task, but at least one. */
+  private async rowsOf(
+    sql: Client,
+    statement: string,
+    { open, keys, size }: { readonly open: OpenTable; readonly keys: number; readonly size: number },
+  ): Promise<Pick<Chunk, 'rows' | 'isLast'>> {
+    const rows: { key: RowKey; row: Chunk['rows'][number]['row'] }[] = []
+    const values = new RowReader(open.table, open.events, '')
+    const keyReader = textReader(keys)
+    const copy = new CopyReader(statement, batchBytes(this.parts.context))
+    sql.query(copy)
+    let room = this.parts.context.bufferBytes / 8
+    let isCut = false
+    for (let chunks = await copy.next(WAIT_MS); chunks !== null; chunks = await copy.next(WAIT_MS))
+      for (const { bytes, start, ends } of chunks) {
+        let from = start
+        for (const end of ends) {
+          isCut ||= room < 0
+          if (!isCut) {
+            const key = Object.values(keyReader.copied(bytes, from, end)) as string[]
+            rows.push({ key, row: values.copied(bytes, afterTabs(bytes, from, keys), end) })
+          }
+          room -= end - from
+          from = end
+        }
+      }
+    return { rows, isLast: !isCut && rows.length < size }
+  }
+}
+
+/** Keeps a table as it is until the transaction ends. Returns false if it has lost its name. */
+async function lock(sql: Client, table: PublishedTable): Promise<boolean> {
+  if (!(await hasName(sql, table))) return false
+  await sql.query(`LOCK TABLE ${rowsOf(table)} IN ACCESS SHARE MODE`)
+  return hasName(sql, table)
+}
+
+async function highestKey(sql: Client, query: ChunkQuery): Promise<RowKey | null> {
+  const { rows } = await sql.query<string[]>({ text: query.highest(), rowMode: 'array' })
+  return rows[0] ?? null
+}
+
+/** Reads the first values of a row as text. */
+function textReader(count: number): RowReader {
+  const names = Array.from({ length: count }, (_, at) => String(at))
+  const columns = names.map((name) => ({ name, schema: STRING, type: { name: 'text' } }))
+  const types = names.map(() => ({ schema: STRING, read: readText }))
+  return new RowReader({ path: ['', ''], key: [], columns, types }, { columns: new Set(names) }, '')
+}
+
+/** Where the values after the first ones begin. */
+function afterTabs(bytes: Buffer, start: number, count: number): number {
+  let at = start
+  for (let left = count; left > 0; at++) if (bytes[at] === TAB) left--
+  return at
+}

@@ -1,0 +1,308 @@
+import { isOver, type SourceItem } from '@millrace/cdc'
+import type { SourceMap } from '@millrace/connect'
+import { type Client, DatabaseError } from 'pg'
+import type { Overlap } from '../changes/logged-tables.ts'
+import type { Placement } from '../publications/own-publications.ts'
+import { offsetOf } from '../replication/position.ts'
+import { closed } from '../server/connection.ts'
+import { batchBytes } from '../server/copy-reader.ts'
+import { SHORT_LOCK_MS, unlessLocked } from '../server/locks.ts'
+import { hasTruncations } from '../tables/chosen-tables.ts'
+import { partitionsOf } from '../tables/present-tables.ts'
+import { type PublishedTable, publishedTables, rowsOf } from '../tables/published-tables.ts'
+import { keyOf, type NamedTable, TopicTables } from '../tables/topic-tables.ts'
+import { Snapshot } from './snapshot.ts'
+import { type Findings, type SearchParts, TableSearch, type UnreadTable } from './table-search.ts'
+import { markLog, snapshotTable, type TableSnapshot } from './table-snapshot.ts'
+
+export interface LaterTablesParts extends SearchParts {
+  readonly partition: SourceMap
+  readonly overlap: Overlap
+  /** The last transaction of the position where the log began; null if it is unknown. */
+  readonly transaction: number | null
+}
+
+/** A table whose snapshot is taken. */
+interface OpenTable extends TableSnapshot {
+  readonly table: PublishedTable & NamedTable
+  /** Null until the log was read up to the snapshot. */
+  rows: Snapshot | null
+}
+
+/** A table that cannot be read for now. */
+interface Delay {
+  readonly table: string
+  /** How often it was locked. */
+  readonly attempts: number
+  readonly notBeforeMs: number
+  /** Why PostgreSQL has refused it; null if it was locked. */
+  readonly reason: string | null
+}
+
+const INTERVAL_MS = 1_000
+const LOCKED_MS = 5_000
+const REFUSED_MS = 10_000
+const LONGEST_LOCK_MS = 2_000
+/** The search takes at most a small part of the time, however many tables there are. */
+const PAUSE_PER_SEARCH = 50
+/** A search also takes long when the worker stands still. */
+const LONGEST_PAUSE_MS = 30_000
+const WAIT_MS = 1_000
+/** Errors of access rules and names, a limit such as that of slots, and what a standby cannot do. */
+const REFUSED = /^(42|3F|53[34]|25006|55000)/
+/** Undefined table, and undefined schema. */
+const GONE = /^(42P01|3F000)/
+
+/**
+ * Reads the rows of tables that were created, got a key or took a name since the connector began. They come at exactly their place in the log:
+ *
+ * 1. A search finds news in the catalog. The log is read up to its moment, because it may have changes of earlier tables with the same names.
+ * 2. For one table after the other, a snapshot is taken, the log is read up to it, and the rows follow.
+ *
+ * After a crash the offset, or the comment of the connector's own publication, tells which rows are not in the topics, and they are read again.
+ */
+export class LaterTables {
+  private readonly parts: LaterTablesParts
+  private readonly search: TableSearch
+  /** What waits until the log was read up to it. */
+  private found: { readonly findings: Findings; readonly wanted: readonly Placement[] } | null = null
+  private unread: UnreadTable[] = []
+  private open: OpenTable | null = null
+  /** Tables whose records are perhaps not in the topics yet. They are when the offset has passed `lsn`. */
+  private unconfirmed: readonly { readonly id: number; readonly lsn: number }[]
+  private nextSearchMs = 0
+  private hasSearched = false
+  /** A table for signals that was there at the start. It may have old ones, which were followed long ago. */
+  private oldSignals: number | null = null
+  /** By the ids of tables. */
+  private readonly delays = new Map<number, Delay>()
+
+  constructor(parts: LaterTablesParts) {
+    const { lsn, newTables } = parts.overlap
+    this.parts = parts
+    this.search = new TableSearch(parts)
+    this.unconfirmed = newTables.map((id) => ({ id, lsn }))
+  }
+
+  /** The next rows; null if there are none, so that the log can be read. Everything that was committed before `safe` is in the topics. */
+  async next(safe: number): Promise<readonly SourceItem[] | null> {
+    const { log } = this.parts
+    if (this.open !== null) return log.isAtLimit ? this.nextRows(this.open) : null
+    if (this.found === null && log.isBetweenTransactions && isOver(this.nextSearchMs, LONGEST_PAUSE_MS))
+      await this.find(safe)
+    if (this.found === null || !log.isAtLimit) return null
+    const { findings, wanted } = this.found
+    this.found = null
+    await this.search.apply(findings)
+    this.unread = this.search.unread(findings, wanted).filter(({ table }) => this.isDue(table.id))
+    await this.openNext()
+    return null
+  }
+
+  /** What the status says about tables that are locked or refused; empty if there are none. */
+  get waiting(): string {
+    const delays = [...this.delays.values()]
+    const refused = delays.map(({ table, reason }) =>
+      reason === null ? '' : `; warning: ${table} cannot be read: ${reason}`,
+    )
+    const locked = delays.filter(({ reason }) => reason === null).map(({ table }) => table)
+    return (
+      refused.join('') +
+      (locked.length === 0 ? '' : `; waiting for the transactions that write into ${locked.join(', ')}`)
+    )
+  }
+
+  async close(): Promise<void> {
+    const { open } = this
+    this.open = null
+    await (open?.rows?.close() ?? closed(open?.reader ?? null))
+  }
+
+  private async find(safe: number): Promise<void> {
+    const { sql, log } = this.parts
+    await this.noteSafe(safe)
+    const begin = performance.now()
+    const findings = await this.search.find()
+    const isNews = findings !== null && this.search.isNews(findings)
+    const pauseMs = Math.min(PAUSE_PER_SEARCH * (performance.now() - begin), LONGEST_PAUSE_MS)
+    this.nextSearchMs = Date.now() + Math.max(INTERVAL_MS, pauseMs)
+    if (findings === null) return
+    const wanted = await this.place(findings)
+    const unread = this.search.unread(findings, wanted).map(({ table }) => table.id)
+    const open = new Set([...unread, ...findings.misplaced.map(({ id }) => id)])
+    for (const id of this.delays.keys()) if (!open.has(id)) this.delays.delete(id)
+    if (!isNews && !unread.some((id) => this.isDue(id))) return
+    this.found = { findings, wanted }
+    log.stopAt(await markLog(sql))
+  }
+
+  /** Once the log has gone on behind the rows of a table, they are in the topic. */
+  private async noteSafe(safe: number): Promise<void> {
+    const { publications, sql } = this.parts
+    const done = this.unconfirmed.filter(({ lsn }) => lsn <= safe).map(({ id }) => id)
+    if (done.length === 0) return
+    await publications.own?.markRead(sql, done)
+    this.unconfirmed = this.unconfirmed.filter(({ id }) => !done.includes(id))
+  }
+
+  /** Puts the tables that need no rows where they belong, and returns the others. */
+  private async place({ misplaced: all }: Findings): Promise<readonly Placement[]> {
+    const { publications, sql } = this.parts
+    const { own } = publications
+    if (own === null) return []
+    const isRead = ({ id, present, wanted }: Placement): boolean =>
+      present === wanted && this.unconfirmed.some((one) => one.id === id)
+    const misplaced = all.filter((table) => !isRead(table))
+    const tables = misplaced.filter((table) => this.needsRows(table, own.names[0]))
+    for (const table of misplaced)
+      if (!tables.includes(table) && this.isDue(table.id)) await this.attempt(table, () => own.place(sql, [table]))
+    // Signals may order the rows of the other tables.
+    const [signals = [], others = []] = [true, false].map((is) => tables.filter((one) => this.isForSignals(one) === is))
+    if (!this.hasSearched) this.oldSignals = signals.find(({ isUnread }) => !isUnread)?.id ?? null
+    this.hasSearched = true
+    return [...others, ...signals]
+  }
+
+  /** A table without a key has sent its new rows before, and sends no more from now on. */
+  private needsRows(table: Placement, whole: string): boolean {
+    const { context, log } = this.parts
+    const { path, wanted, present, isUnread } = table
+    if (wanted === null || (present === whole && !isUnread)) return false
+    if (this.isForSignals(table)) return isUnread || present === null
+    if (this.hasSearched || isUnread || log.tables.topics.has(keyOf(path))) return true
+    // These modes never read what was there before. Tables that are found at the start may be old ones that are included since.
+    return context.config['snapshot.mode'] !== 'no_data' && context.config['snapshot.mode'] !== 'never'
+  }
+
+  private isForSignals({ path }: Pick<Placement, 'path'>): boolean {
+    return this.parts.events.signals.has(path)
+  }
+
+  private isDue(id: number): boolean {
+    return isOver(this.delays.get(id)?.notBeforeMs ?? 0, REFUSED_MS)
+  }
+
+  /** Leaves out tables that are gone, and for a while those that are locked or that PostgreSQL refuses. */
+  private async attempt({ id, path }: UnreadTable['table'], place: () => Promise<boolean>): Promise<void> {
+    const { log } = this.parts.context
+    const table = path.join('.')
+    const before = this.delays.get(id)
+    try {
+      if (await place()) return void this.delays.delete(id)
+      const attempts = (before?.attempts ?? 0) + 1
+      this.delays.set(id, { table, attempts, notBeforeMs: Date.now() + LOCKED_MS, reason: null })
+      if (attempts === 1) log.info({ table }, 'a new table is locked, and read later')
+      if (lockMs(attempts) === LONGEST_LOCK_MS)
+        log.warn({ table, attempts }, 'a new table is not read yet, because transactions that write into it do not end')
+    } catch (error) {
+      if (!(error instanceof DatabaseError) || !REFUSED.test(error.code ?? '')) throw error
+      if (GONE.test(error.code ?? '')) return
+      const reason = error.message
+      this.delays.set(id, { table, attempts: 0, notBeforeMs: Date.now() + REFUSED_MS, reason })
+      if (before?.reason !== reason)
+        log.warn({ table, reason }, 'a new table cannot be published or read, and is left out until it can')
+    }
+  }
+
+  /** Takes the snapshot of the next table that is not locked, and lets the log be read up to it. */
+  private async openNext(): Promise<void> {
+    while (this.open === null && this.unread.length > 0) {
+      const next = this.unread.shift() as UnreadTable
+      await this.attempt(next.table, () => this.take(next))
+    }
+    this.parts.log.stopAt(this.open?.lsn ?? Infinity)
+  }
+
+  /** Returns false if the table is locked. */
+  private async take({ table, publish }: UnreadTable): Promise<boolean> {
+    const { context, publications, sql } = this.parts
+    const { id, path } = table
+    const wait = lockMs((this.delays.get(id)?.attempts ?? 0) + 1)
+    const snapshot = await snapshotTable(sql, context.config, { table, publish, lockMs: wait })
+    if (snapshot === null) return false
+    const { reader, lsn } = snapshot
+    try {
+      if (this.isForSignals(table)) {
+        await this.followSignals(reader, table)
+        this.unconfirmed = [...this.unconfirmed, { id, lsn }]
+        return true
+      }
+      // Which columns and rows are published can depend on settings that somebody has given the publication.
+      const [published] = (await unlessLocked(sql, () => publishedTables(sql, publications, id))) ?? []
+      if (published === undefined) return false
+      this.open = { reader, lsn, table: { ...published, path, partitions: await partitionsOf(reader, id) }, rows: null }
+      return true
+    } finally {
+      if (this.open === null) await closed(reader)
+    }
+  }
+
+  private async nextRows(open: OpenTable): Promise<readonly SourceItem[]> {
+    const { context, log, sql } = this.parts
+    open.rows ??= this.rowsOf(open)
+    const items = await open.rows.next(WAIT_MS)
+    context.status(open.rows.status)
+    if (items !== null) return items
+    log.tables.topics.follow(open.table)
+    log.noteTables()
+    // Offsets before the last row have the same place in the log as the one behind it.
+    this.unconfirmed = [...this.unconfirmed, { id: open.table.id, lsn: log.position.committed + 1 }]
+    await this.close()
+    await markLog(sql)
+    await this.openNext()
+    return []
+  }
+
+  private rowsOf({ reader, table }: OpenTable): Snapshot {
+    const { context, events, log, partition, sql, warnings } = this.parts
+    const { config, properties } = context
+    const { topics } = log.tables
+    const name = keyOf(table.path)
+    if (topics.hasFormerRows(name) && !hasTruncations(config)) warnings.replaced(name)
+    // A chunk of an incremental snapshot may be from the former table.
+    log.snapshot.replaced(table.path)
+    topics.expectRows(name)
+    log.noteTables()
+    const after = new TopicTables(topics.text)
+    after.follow(table)
+    const position = { ...log.position, timeMicros: Date.now() * 1000 }
+    return new Snapshot({
+      config,
+      properties,
+      events,
+      partition,
+      position: { ...position, tables: after.text },
+      offset: offsetOf(position),
+      sql: reader,
+      present: sql,
+      bufferBytes: batchBytes(context),
+      log: context.log,
+      later: table,
+      truncated: [table.id],
+    })
+  }
+
+  /** Follows the signals that came before their table was published. The log has those that came later, and all watermarks. */
+  private async followSignals(reader: Client, table: UnreadTable['table']): Promise<void> {
+    const { events, log, transaction } = this.parts
+    const since = transaction === null ? 'false' : `age(xmin) <= age('${transaction}'::xid)`
+    const { rows } = await reader.query<(string | null)[]>({
+      text: `SELECT * FROM ${rowsOf(table)} WHERE ${this.oldSignals === table.id ? since : 'true'}`,
+      rowMode: 'array',
+      types: { getTypeParser: () => String },
+    })
+    for (const row of rows) {
+      const signal = events.signals.signalOf('c', { before: null, after: Object.fromEntries(row.entries()) })
+      if (signal !== null && !signal.type.startsWith('snapshot-window-')) await log.follow(signal)
+    }
+  }
+}
+
+/**
+ * How long an attempt waits for the programs that write into a table. New ones wait behind it, so a table that is never free comes when those that are writing have
+ * ended. Long waits are the 4th attempt, the 8th, the 16th and so on.
+ */
+function lockMs(attempt: number): number {
+  const isPowerOfTwo = (attempt & (attempt - 1)) === 0
+  return isPowerOfTwo ? Math.min(SHORT_LOCK_MS * attempt ** 3, LONGEST_LOCK_MS) : SHORT_LOCK_MS
+}

@@ -1,0 +1,300 @@
+import {
+  asTransaction,
+  type Change,
+  type ChangeEvents,
+  inSnapshotOrder,
+  type MarkedRow,
+  MarkedRows,
+  overriddenRows,
+  snapshotFilter,
+  type SourceItem,
+  type TableEvents,
+} from '@millrace/cdc'
+import type { Logger, Properties, SourceMap, SourceRecord } from '@millrace/connect'
+import { type Client, DatabaseError, escapeIdentifier } from 'pg'
+import { type Moment, momentOf, SourceInfo } from '../changes/source-info.ts'
+import type { PostgresConfig } from '../config.ts'
+import type { Publications } from '../publications/own-publications.ts'
+import { offsetOf, type Position } from '../replication/position.ts'
+import { RowReader } from '../replication/rows.ts'
+import { closed, connect } from '../server/connection.ts'
+import { type Chunk, CopyReader } from '../server/copy-reader.ts'
+import { LostConnection } from '../server/errors.ts'
+import { isLocked, SHORT_LOCKS } from '../server/locks.ts'
+import { type LoggedColumn, readableTable } from '../tables/catalog.ts'
+import {
+  conditionOf,
+  describedTable,
+  hasName,
+  isOfOtherTable,
+  leavesOf,
+  nameOf,
+  type PublishedTable,
+  publishedTables,
+  rowsOf,
+} from '../tables/published-tables.ts'
+
+interface CommonParts {
+  readonly config: PostgresConfig
+  readonly properties: Properties
+  readonly events: ChangeEvents
+  readonly partition: SourceMap
+  /** Where the log goes on after the snapshot. */
+  readonly position: Position
+  /** A connection for the snapshot alone. */
+  readonly sql: Client
+  /** Sees the database as it is now. */
+  readonly present: Client
+  readonly bufferBytes: number
+  readonly log: Logger
+  /** The offset of all records but the last. */
+  readonly offset: SourceMap
+  /** The ids of the tables whose topics may have rows of other tables, and get a truncation. */
+  readonly truncated: readonly number[]
+}
+
+interface AllTables {
+  readonly includes: (path: readonly [string, string]) => boolean
+  readonly publications: Publications
+  readonly later?: undefined
+}
+
+interface LaterTable {
+  /** The only table to read. It came after the others, whose changes are in the topics already. */
+  readonly later: PublishedTable
+}
+
+export type SnapshotParts = CommonParts & (AllTables | LaterTable)
+
+interface OpenTable {
+  readonly path: readonly [string, string]
+  readonly events: TableEvents
+  readonly rows: RowReader
+  readonly copy: CopyReader
+  /** Reads the rows; null for the connection of the snapshot. */
+  readonly own: Client | null
+}
+
+/** Reads all rows as they were at one moment, table by table. What is in memory is limited by `bufferBytes`. */
+export class Snapshot {
+  /** What it reads, for people. */
+  status = 'beginning the snapshot'
+  /** All rows were returned. */
+  isComplete = false
+  /** Where the log goes on. */
+  readonly position: Position
+  private readonly parts: SnapshotParts
+  private readonly info: SourceInfo
+  private readonly moment: Moment
+  private tables: PublishedTable[] | null = null
+  private table: OpenTable | null = null
+  private readonly marked = new MarkedRows<OpenTable>()
+
+  constructor(parts: SnapshotParts) {
+    const { config, position } = parts
+    this.parts = parts
+    this.position = position
+    this.info = new SourceInfo(config['topic.prefix'], config['database.dbname'])
+    this.moment = momentOf(position.timeMicros, position.transaction)
+  }
+
+  /** The next records, or none yet after `timeoutMs`. The last ones have the position where the log goes on. Returns null when there are no more. */
+  async next(timeoutMs: number): Promise<readonly SourceItem[] | null> {
+    if (this.isComplete) return null
+    this.tables ??= await this.chosenTables()
+    if (this.table === null) {
+      const next = this.tables.shift()
+      if (next === undefined) return this.complete()
+      this.table = await this.open(next)
+      if (this.table === null) return this.unlock()
+      if (this.parts.truncated.includes(next.id)) return this.truncation(this.table)
+    }
+    const { table } = this
+    const chunks = await this.chunksOf(table, timeoutMs)
+    if (chunks !== null) return asTransaction(chunks.flatMap((chunk) => this.rows(table, chunk)))
+    this.table = null
+    await closed(table.own)
+    return this.unlock()
+  }
+
+  private async chunksOf({ copy, path }: OpenTable, timeoutMs: number): Promise<readonly Chunk[] | null> {
+    try {
+      return await copy.next(timeoutMs)
+    } catch (error) {
+      const isOwnStatement = overriddenRows(this.parts.properties, path) === null
+      if (!isOwnStatement || !(isMissing(error) || isOfOtherTable(error))) throw error
+      throw new LostConnection(`The schema of ${path.join('.')} was renamed before its rows were read.`, {
+        cause: error,
+      })
+    }
+  }
+
+  /** Releases the lock of the last table, for which its migrations wait. */
+  private async unlock(): Promise<readonly SourceItem[]> {
+    await this.parts.sql.query('ROLLBACK TO SAVEPOINT one_table')
+    return []
+  }
+
+  async close(): Promise<void> {
+    this.table?.copy.interrupt()
+    await Promise.all([closed(this.table?.own ?? null), closed(this.parts.sql)])
+  }
+
+  private rows(table: OpenTable, { bytes, start, ends }: Chunk): readonly SourceItem[] {
+    const items: SourceItem[] = []
+    let from = start
+    for (const end of ends) {
+      const row = this.attempt(() => table.rows.copied(bytes, from, end))
+      from = end
+      if (row !== undefined) for (const record of this.recordsOf(this.marked.next(table, row))) items.push(record)
+    }
+    return items
+  }
+
+  /** The topic may have rows of another table that had the name before. */
+  private truncation(table: OpenTable): readonly SourceItem[] {
+    return asTransaction(this.records(table, { operation: 't', after: null, snapshot: 'true' }))
+  }
+
+  private async complete(): Promise<readonly SourceItem[]> {
+    this.isComplete = true
+    await this.parts.sql.query('COMMIT')
+    const sourceOffset = offsetOf(this.parts.position)
+    const last = this.recordsOf(this.marked.end()).map((record) => ({ ...record, sourceOffset }))
+    return asTransaction(last.length > 0 ? last : [{ sourcePartition: this.parts.partition, sourceOffset }])
+  }
+
+  private attempt<Result>(convert: () => Result): Result | undefined {
+    try {
+      return convert()
+    } catch (error) {
+      this.parts.events.failed(error, { sourcePartition: this.parts.partition, sourceOffset: this.parts.offset })
+      return undefined
+    }
+  }
+
+  private async chosenTables(): Promise<PublishedTable[]> {
+    const { parts } = this
+    if (parts.later !== undefined) return [parts.later]
+    const { config, events, includes, publications, sql } = parts
+    const included = (await publishedTables(sql, publications)).filter(({ path }) => includes(path))
+    return [...inSnapshotOrder(included.filter(snapshotFilter(config, events)), config)]
+  }
+
+  /** Begins with a table. It may have changed since the snapshot was taken, but not while it is read. Returns null if it is left out, or tried again. */
+  private async open(chosen: PublishedTable): Promise<OpenTable | null> {
+    const { config, events, sql, present, bufferBytes, log } = this.parts
+    const published = await this.locked(chosen)
+    if (published === null) {
+      log.warn({ table: chosen.path.join('.') }, 'the snapshot leaves out a table that was dropped since it began')
+      return null
+    }
+    // The statement of the user names the table, and would read another one now, or none.
+    if (nameOf(published) !== nameOf(chosen) && overriddenRows(this.parts.properties, chosen.path) !== null) {
+      log.warn(
+        { table: chosen.path.join('.') },
+        'the snapshot leaves out a table with its own SELECT that was renamed since it began',
+      )
+      return null
+    }
+    // The rows belong to the name that the table had at the moment of the snapshot. A later name gets them when the log has come to it.
+    const { path } = chosen
+    this.status = `snapshot: reading ${path.join('.')} after ${this.marked.count} rows`
+    const described = await describedTable(present, chosen)
+    const table = await readableTable(present, config, described)
+    const own = events.table(table)
+    // PostgreSQL shows no old snapshot the rows of a table that was rewritten. The log repeats what has changed in them since.
+    const isRewritten = (await filesOf(sql, published)) !== (await filesOf(present, published))
+    const reading = isRewritten ? await presentReader(config, published) : null
+    if (isRewritten && reading === null) {
+      this.tables?.unshift(chosen)
+      return null
+    }
+    const copy = new CopyReader(this.statement(published, described.columns), bufferBytes)
+    ;(reading ?? sql).query(copy)
+    return { path, events: own, rows: new RowReader(table, own, ''), copy, own: reading }
+  }
+
+  /** Keeps others from changing the columns of a table while it is read. Returns it with its present name, and null if it was dropped. */
+  private async locked(chosen: PublishedTable): Promise<PublishedTable | null> {
+    const { sql, present } = this.parts
+    await sql.query('SAVEPOINT one_table')
+    for (;;) {
+      const { rows } = await present.query<{ schema: string; name: string }>(
+        'SELECT nspname AS schema, relname AS name FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace WHERE pg_class.oid = $1',
+        [chosen.id],
+      )
+      const [row] = rows
+      if (row === undefined) return null
+      const table: PublishedTable = { ...chosen, path: [row.schema, row.name] }
+      try {
+        await sql.query(`LOCK TABLE ${rowsOf(table)} IN ACCESS SHARE MODE`)
+        if (await hasName(present, table)) return table
+      } catch (error) {
+        if (!isMissing(error)) throw error
+      }
+      // It was renamed or dropped meanwhile.
+      await sql.query('ROLLBACK TO SAVEPOINT one_table')
+    }
+  }
+
+  private statement(published: PublishedTable, columns: readonly LoggedColumn[]): string {
+    const { path } = published
+    const names = columns.map(({ name }) => escapeIdentifier(name)).join(', ')
+    const rows = `${rowsOf(published)} WHERE ${conditionOf(published)}`
+    return `COPY (SELECT ${names} FROM ${overriddenRows(this.parts.properties, path) ?? rows}) TO STDOUT`
+  }
+
+  private recordsOf(marked: MarkedRow<OpenTable> | null): readonly SourceRecord[] {
+    if (marked === null) return []
+    const { table, row, mark } = marked
+    return this.attempt(() => this.records(table, { operation: 'r', after: row, snapshot: mark })) ?? []
+  }
+
+  private records(
+    { path, events }: OpenTable,
+    { operation, after, snapshot }: Pick<Change, 'operation' | 'after'> & { readonly snapshot: string },
+  ): readonly SourceRecord[] {
+    const { info, moment, parts } = this
+    const { offset } = parts
+    const source = info.at(moment, { path, committed: null, lsn: parts.position.committed, snapshot })
+    const place = { sourcePartition: parts.partition, sourceOffset: offset, previousOffset: offset }
+    return events.records({ operation, before: null, after, source, ...place })
+  }
+}
+
+/** Rows that a policy would hide are an error, as for pg_dump: the log has their changes. */
+export const ALL_ROWS = 'SET row_security = off'
+
+/** Begins a transaction that sees what an exported snapshot has. */
+export function beginWith(snapshot: string): string {
+  return `BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET TRANSACTION SNAPSHOT '${snapshot}'; ${ALL_ROWS}`
+}
+
+/** A connection that sees a table as it is now; null if a migration waits for the lock of the snapshot, so that it would wait behind it for ever. */
+async function presentReader(config: PostgresConfig, table: PublishedTable): Promise<Client | null> {
+  const reader = await connect(config, 'sql')
+  try {
+    await reader.query(`${ALL_ROWS}; BEGIN; ${SHORT_LOCKS}; LOCK TABLE ${rowsOf(table)} IN ACCESS SHARE MODE`)
+    return reader
+  } catch (error) {
+    await closed(reader)
+    if (isLocked(error) || isMissing(error)) return null
+    throw error
+  }
+}
+
+/** Undefined table, and undefined schema. */
+function isMissing(error: unknown): boolean {
+  return error instanceof DatabaseError && (error.code === '42P01' || error.code === '3F000')
+}
+
+/** The files of a table and its partitions, as the connection sees them. A table that is rewritten gets new ones. */
+async function filesOf(sql: Client, { id }: PublishedTable): Promise<string> {
+  const { rows } = await sql.query<{ files: string }>(
+    `SELECT string_agg(oid || ':' || relfilenode, ' ' ORDER BY oid) AS files FROM pg_class
+     WHERE oid = $1 OR oid IN (${leavesOf('$1::oid')})`,
+    [id],
+  )
+  return rows[0]?.files ?? ''
+}

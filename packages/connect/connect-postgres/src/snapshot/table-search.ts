@@ -1,0 +1,120 @@
+import type { ChangeEvents } from '@millrace/cdc'
+import type { SourceContext } from '@millrace/connect'
+import { type Client, escapeIdentifier } from 'pg'
+import type { ChangeReader } from '../changes/change-reader.ts'
+import type { PostgresConfig } from '../config.ts'
+import type { OwnPublications, Placement, Publications } from '../publications/own-publications.ts'
+import { quick } from '../server/connection.ts'
+import { unlessLocked } from '../server/locks.ts'
+import { capturedOf, hasTruncations } from '../tables/chosen-tables.ts'
+import { filledPartitions, type PresentTable, presentTables } from '../tables/present-tables.ts'
+import { rowsOf } from '../tables/published-tables.ts'
+import type { TableWarnings } from '../tables/table-warnings.ts'
+import { keyOf, type PartitionRules, type TopicTables } from '../tables/topic-tables.ts'
+import type { TableRequest } from './table-snapshot.ts'
+
+export interface SearchParts {
+  readonly context: SourceContext<PostgresConfig>
+  readonly events: ChangeEvents
+  readonly publications: Publications
+  readonly warnings: TableWarnings
+  readonly sql: Client
+  readonly log: ChangeReader
+}
+
+/** What the catalog had at one moment. */
+export interface Findings {
+  readonly all: readonly PresentTable[]
+  /** Those that the settings choose. */
+  readonly tables: readonly PresentTable[]
+  readonly rules: PartitionRules
+  /** What the connector's own publications lack. */
+  readonly misplaced: readonly Placement[]
+}
+
+/** A table whose rows are to be read. */
+export type UnreadTable = Pick<TableRequest, 'table' | 'publish'>
+
+/** Compares the tables of the database with those that the topics follow, and says whose rows are missing. */
+export class TableSearch {
+  private readonly parts: SearchParts
+  private readonly topics: TopicTables
+
+  constructor(parts: SearchParts) {
+    this.parts = parts
+    this.topics = parts.log.tables.topics
+  }
+
+  /** Returns null if a lock keeps the catalog from being read. */
+  find(): Promise<Findings | null> {
+    const { context, events, publications, sql } = this.parts
+    return unlessLocked(sql, async () => {
+      const all = await presentTables(sql, context.config['slot.name'], publications.names)
+      const tables = capturedOf(all, context.config, events)
+      const filled = await filledPartitions(sql, this.topics.newPartitions(tables))
+      const misplaced = (await publications.own?.misplaced(sql)) ?? []
+      return { all, tables, rules: { filled, hasTruncations: hasTruncations(context.config) }, misplaced }
+    })
+  }
+
+  /** Whether names and tables belong together in another way than the reader of the log knows. */
+  isNews({ all, tables, rules }: Findings): boolean {
+    return this.topics.differs(tables, rules) || this.parts.log.tables.hasOldSchemas(all)
+  }
+
+  /** Takes findings when the log was read up to their moment. */
+  async apply({ all, tables, rules }: Findings): Promise<void> {
+    const { log, warnings } = this.parts
+    for (const name of this.topics.compare(tables, rules)) warnings.lostPartition(name)
+    await log.tables.renameSchemas(all)
+    log.noteTables()
+  }
+
+  /** The tables whose topics lack rows, and those of `wanted`. Warns of those that cannot be read because they are not published. */
+  unread({ tables }: Findings, wanted: readonly Placement[]): readonly UnreadTable[] {
+    const { publications, warnings } = this.parts
+    const lacking = tables.filter(({ id, path }) => this.topics.lacksRows(keyOf(path)) && !wanted.some(is(id)))
+    const { own } = publications
+    if (own !== null) {
+      // The others are wanted now, or published by the next search.
+      const published = lacking.filter(({ isPublished }) => isPublished)
+      return [...published, ...wanted].map((table) => this.ofOwn(own, table))
+    }
+    const isReadable = (table: PresentTable): boolean => table.isPublished || this.mayPublish(table)
+    const left = lacking.filter((table) => !isReadable(table) && this.topics.hasOther(keyOf(table.path), table.id))
+    warnings.unpublished(left.map(({ path }) => keyOf(path)))
+    return lacking
+      .filter(isReadable)
+      .map((table) => ({ table, publish: table.isPublished ? null : () => this.add(table) }))
+  }
+
+  private ofOwn(own: OwnPublications, table: Placement | PresentTable): UnreadTable {
+    const { context, events, sql, warnings } = this.parts
+    const misplaced = 'wanted' in table ? [table] : []
+    const [whole, inserts] = own.names
+    const hasNewKey = misplaced.some(({ present, wanted }) => present === inserts && wanted === whole)
+    const publish = async (): Promise<void> => {
+      await own.publish(sql, table.id, misplaced)
+      if (hasNewKey && !hasTruncations(context.config) && !events.signals.has(table.path))
+        warnings.missedDeletions(keyOf(table.path))
+    }
+    return { table, publish }
+  }
+
+  /** With `filtered` the connector adds tables, but while it runs none whose rows programs could not update then. */
+  private mayPublish({ hasIdentity, isPartitioned }: PresentTable): boolean {
+    const { config } = this.parts.context
+    const isLogged = !isPartitioned || config['publish.via.partition.root']
+    return config['publication.autocreate.mode'] === 'filtered' && hasIdentity && isLogged
+  }
+
+  private async add(table: PresentTable): Promise<void> {
+    const { context, sql } = this.parts
+    const publication = escapeIdentifier(context.config['publication.name'])
+    await sql.query(quick(`ALTER PUBLICATION ${publication} ADD TABLE ${rowsOf(table)}`))
+  }
+}
+
+function is(id: number): (table: { readonly id: number }) => boolean {
+  return (table) => table.id === id
+}

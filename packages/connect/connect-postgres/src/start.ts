@@ -1,0 +1,333 @@
+import { type ChangeEvents, overriddenRows, snapshotFilter } from '@millrace/cdc'
+import { type Logger, pause, type SourceContext, type SourceMap } from '@millrace/connect'
+import type { Client } from 'pg'
+import { NO_OVERLAP, type Overlap } from './changes/logged-tables.ts'
+import type { PostgresConfig } from './config.ts'
+import type { Publications } from './publications/own-publications.ts'
+import {
+  type Identity,
+  isPartOfSnapshot,
+  lsnText,
+  type Position,
+  positionOf,
+  snapshotOffset,
+  tablesIn,
+} from './replication/position.ts'
+import {
+  blockersOf,
+  type CreatedSlot,
+  createSlot,
+  findSlot,
+  gapAfter,
+  identify,
+  type Server,
+  type Slot,
+} from './replication/slot.ts'
+import { closed, connect, pidOf } from './server/connection.ts'
+import { batchBytes } from './server/copy-reader.ts'
+import { LostConnection } from './server/errors.ts'
+import { beginWith, Snapshot } from './snapshot/snapshot.ts'
+import { capturedOf, hasTruncations, tableFilter } from './tables/chosen-tables.ts'
+import { type PresentTable, presentTables } from './tables/present-tables.ts'
+import { publishedTables } from './tables/published-tables.ts'
+import { RememberedKeys } from './tables/table-keys.ts'
+import type { TableWarnings } from './tables/table-warnings.ts'
+import { keyOf, TopicTables } from './tables/topic-tables.ts'
+
+export interface StartParts {
+  readonly context: SourceContext<PostgresConfig>
+  readonly events: ChangeEvents
+  readonly partition: SourceMap
+  readonly publications: Publications
+  readonly warnings: TableWarnings
+  /** A connection for questions about the database. */
+  readonly sql: Client
+  /** What this task has read before its connection was lost; null at the start. */
+  readonly last: Position | null
+}
+
+export interface Start {
+  /** Where to read the log from. */
+  readonly position: Position
+  /** What to read before; null if the rows are in the topics. */
+  readonly snapshot: Snapshot | null
+  readonly overlap: Overlap
+}
+
+const BLOCKERS_MS = 1_000
+
+/** Decides between a snapshot and the log, and prepares the publication and the slot. */
+export async function prepareStart(parts: StartParts): Promise<Start> {
+  const { config, offset: committedOffset } = parts.context
+  const replication = await connect(config, 'replication')
+  const end = (): void => void closed(replication)
+  parts.context.signal.addEventListener('abort', end, { once: true })
+  try {
+    const server = await identify(replication)
+    const slot = await findSlot(parts.sql, config['slot.name'])
+    checkSlot(config, slot)
+    if (slot?.isPending === true) throw await stillPending(parts, slot)
+    const offset = parts.last === null ? await committedOffset(parts.partition) : null
+    const before = parts.last ?? knownPosition(offset, slot, parts.context)
+    const position = before === null ? null : await usablePosition(before, slot, { parts, server, replication })
+    const isWanted = parts.last === null ? isSnapshotWanted(config['snapshot.mode'], position) : position === null
+    // The changes from here on belong to the present timeline, also after a failover.
+    if (position !== null && !isWanted)
+      return {
+        position: { ...position, identity: identityOf(server), keys: await keysAt(parts, position) },
+        snapshot: null,
+        overlap: NO_OVERLAP,
+      }
+    const tables = parts.last?.tables ?? tablesIn(offset)
+    const hasGap = before !== null && position === null
+    return await freshStart({ ...parts, server, replication, tables, hasGap }, { slot, isWanted, position })
+  } finally {
+    parts.context.signal.removeEventListener('abort', end)
+    await closed(replication)
+  }
+}
+
+function checkSlot(config: PostgresConfig, slot: Slot | null): void {
+  const name = config['slot.name']
+  if (slot === null) return
+  if (slot.plugin !== 'pgoutput')
+    throw new Error(
+      `The replication slot ${name} has the plugin ${slot.plugin} instead of pgoutput. Set another slot.name.`,
+    )
+  if (slot.database !== config['database.dbname'])
+    throw new Error(`The replication slot ${name} belongs to the database ${slot.database}. Set another slot.name.`)
+}
+
+/** A start that was interrupted has left the creation of the slot behind. The next attempt finds the slot complete, or gone. */
+async function stillPending({ context, sql }: StartParts, { activePid }: Slot): Promise<Error> {
+  const blockers = await blockersOf(sql, activePid ?? 0)
+  return new LostConnection(
+    `The replication slot ${context.config['slot.name']} is still being created for an earlier connection (pid ${activePid})${blockers === null ? '' : `, which is ${blockers}`}.`,
+  )
+}
+
+/** The keys of all tables whose changes do not tell them. Keys in the offset count before those in the catalog, because they were valid at its position. */
+async function keysAt({ publications, sql }: StartParts, position: Position | null): Promise<string | null> {
+  const keys = new RememberedKeys(position?.keys ?? null)
+  const tables = await publishedTables(sql, publications)
+  await keys.add(
+    sql,
+    tables.map(({ id }) => id),
+  )
+  return keys.text
+}
+
+interface Link {
+  readonly server: Server
+  readonly replication: Client
+}
+
+/** The position of the last run; null if its snapshot was not finished, or if there was none. */
+function knownPosition(
+  offset: SourceMap | null,
+  slot: Slot | null,
+  { config, log }: StartParts['context'],
+): Position | null {
+  if (offset !== null && !isPartOfSnapshot(offset)) return atMessageEnd(positionOf(offset), slot, log)
+  if (offset !== null && slot?.isLost === true) throw doomed(config, slot)
+  return null
+}
+
+/** Earlier versions stored the end of a logical message plus 1, which skips a commit that begins there. Records begin at multiples of 8. */
+function atMessageEnd(position: Position, slot: Slot | null, log: Logger): Position {
+  const { committed, done, identity, transaction } = position
+  if (identity === null || slot === null || committed % 8 !== 1) return position
+  if (slot.confirmed < committed) return { ...position, committed: committed - 1 }
+  if (done !== 0)
+    log.warn(
+      { transaction, lsn: lsnText(committed) },
+      'an earlier version has moved the slot behind a logical message, and may have skipped the rest of a transaction; read its tables again with a signal',
+    )
+  return position
+}
+
+/** The position, or null if changes after it are missing and the configuration allows a new snapshot. Throws if it does not. */
+async function usablePosition(
+  position: Position,
+  slot: Slot | null,
+  { parts, ...link }: Link & { readonly parts: StartParts },
+): Promise<Position | null> {
+  const { config, log } = parts.context
+  const mode = config['snapshot.mode']
+  if (mode === 'initial_only') return position
+  const gap = (await gapAfter(position, slot, link)) ?? unpublishedAfter(position, slot, parts.publications)
+  if (gap === null) return position
+  if (mode !== 'when_needed' && (mode !== 'always' || parts.last !== null))
+    throw new Error(
+      `Changes are missing: ${gap}. Read all rows again with snapshot.mode=when_needed, or reset the offsets of the connector.`,
+    )
+  log.warn({ gap }, 'changes are missing, all rows are read again')
+  return null
+}
+
+/** Says that changes after a position were made before the publication; null if not. */
+function unpublishedAfter({ committed }: Position, slot: Slot | null, { names, since }: Publications): string | null {
+  // After a snapshot of Debezium, the slot alone knows where the log goes on.
+  const next = Math.max(committed, slot?.confirmed ?? 0)
+  if (next >= since) return null
+  return `the publication ${names[0]} was created at ${lsnText(since)}, after the offset ${lsnText(next)}, and PostgreSQL cannot send earlier changes through it`
+}
+
+/** The same snapshot would lose its slot again. */
+export function doomed(config: PostgresConfig, { limit }: Slot): Error {
+  const name = config['slot.name']
+  return new Error(
+    `The snapshot took so long that PostgreSQL has deleted the changes since its start. Raise ${limit}, then run SELECT pg_drop_replication_slot('${name}').`,
+  )
+}
+
+function isSnapshotWanted(mode: PostgresConfig['snapshot.mode'], position: Position | null): boolean {
+  if (mode === 'always') return true
+  return position === null && mode !== 'no_data' && mode !== 'never'
+}
+
+interface FreshParts extends StartParts, Link {
+  /** What the last offset says about the tables of the topics. */
+  readonly tables: string | null
+  /** The topics have missed changes, so they may have rows that were deleted. */
+  readonly hasGap: boolean
+}
+
+/**
+ * A new slot tells where its snapshot was taken, so that the log goes on without a gap. A slot that is there already stays where it is until the snapshot is
+ * in the topics; a temporary slot gives the snapshot then. The changes that the old slot has follow the rows, because the topics may have rows of an
+ * interrupted snapshot that were deleted since.
+ */
+async function freshStart(
+  parts: FreshParts,
+  {
+    slot,
+    isWanted,
+    position: last,
+  }: { readonly slot: Slot | null; readonly isWanted: boolean; readonly position: Position | null },
+): Promise<Start> {
+  const { context, publications, replication, sql } = parts
+  const { config } = context
+  // The first snapshot finds empty topics.
+  const isAgain = isWanted && !publications.isNew
+  const added = (await publications.own?.placeAll(sql, isAgain)) ?? []
+  const keys = await keysAt(parts, last)
+  // The log has changes from before the snapshot, if PostgreSQL can send them: it does not know publications that were made later, perhaps by a start that was interrupted.
+  const isUsable = slot !== null && !slot.isLost
+  const hasChanges = isUsable && (last?.committed ?? slot.confirmed) >= publications.since
+  if (hasChanges && !isWanted)
+    return { position: { ...startAt(parts, slot.confirmed), keys }, snapshot: null, overlap: NO_OVERLAP }
+  if (slot?.isLost === true) await sql.query('SELECT pg_drop_replication_slot($1)', [config['slot.name']])
+  if (isWanted) await pause(config['snapshot.delay.ms'], { signal: context.signal })
+  context.signal.throwIfAborted()
+  // Nobody would read the slot of a connector without changes, and PostgreSQL would keep its log for ever.
+  const isTemporary = isUsable || config['snapshot.mode'] === 'initial_only'
+  const created = await whileWaiting(parts, () => createSlot(replication, config, isTemporary))
+  const { rows } = await sql.query<{ next: string }>(
+    'SELECT txid_snapshot_xmax(txid_current_snapshot()) % (2^32)::bigint AS next',
+  )
+  const start = hasChanges ? (last?.committed ?? slot.confirmed) : created.start
+  if (isUsable && !hasChanges)
+    await sql.query('SELECT pg_replication_slot_advance($1, $2)', [config['slot.name'], lsnText(start)])
+  const position = { ...startAt(parts, start), transaction: Number(rows[0]?.next), keys }
+  if (!isWanted) return withoutRows(parts, position)
+  return beginSnapshot(parts, created, { position, newTables: isAgain ? added.map(({ id }) => id) : [] })
+}
+
+async function withoutRows(parts: FreshParts, position: Position): Promise<Start> {
+  const { after } = await topicsAt(parts.sql, parts, () => false)
+  return { position: { ...position, tables: after }, snapshot: null, overlap: NO_OVERLAP }
+}
+
+interface SnapshotTopics {
+  /** What offsets say about the tables until the last row, and behind it. */
+  readonly during: string
+  readonly after: string
+  /** The tables whose topics have rows of others, or have missed deletions. */
+  readonly replaced: readonly { readonly id: number; readonly name: string }[]
+}
+
+/** Lets the topics follow the tables that a connection sees. A replaced table for which `isRead` is false comes later. */
+async function topicsAt(
+  sql: Client,
+  { context, events, publications, tables, hasGap }: FreshParts,
+  isRead: (table: PresentTable) => boolean,
+): Promise<SnapshotTopics> {
+  const { config } = context
+  const captured = capturedOf(await presentTables(sql, config['slot.name'], publications.names), config, events)
+  const published = captured.filter(({ isPublished }) => isPublished)
+  const topics = new TopicTables(tables)
+  topics.compare(published, { filled: new Set(), hasTruncations: true })
+  for (const table of published.filter(({ path }) => !topics.hasFormerRows(keyOf(path)))) {
+    topics.follow(table)
+    // A truncation is only right if all rows follow it.
+    if (hasGap && isRead(table) && overriddenRows(context.properties, table.path) === null)
+      topics.release(keyOf(table.path))
+  }
+  const replaced = published.filter(({ path }) => topics.hasFormerRows(keyOf(path)))
+  const during = topics.text
+  const read = replaced.filter(isRead)
+  for (const table of read) topics.follow(table)
+  return { during, after: topics.text, replaced: read.map(({ id, path }) => ({ id, name: keyOf(path) })) }
+}
+
+function startAt({ server }: FreshParts, committed: number): Position {
+  const timeMicros = Date.now() * 1000
+  return {
+    committed,
+    transaction: null,
+    change: committed,
+    done: 0,
+    identity: identityOf(server),
+    timeMicros,
+    progress: {},
+  }
+}
+
+function identityOf({ systemId, timeline }: Server): Identity {
+  return { systemId, timeline }
+}
+
+/** Tells people whose transactions the creation of a slot waits for. */
+async function whileWaiting(
+  { context, replication, sql }: FreshParts,
+  create: () => Promise<CreatedSlot>,
+): Promise<CreatedSlot> {
+  const timer = setInterval(() => {
+    blockersOf(sql, pidOf(replication)).then(
+      (blockers) => blockers !== null && context.status(blockers),
+      () => undefined,
+    )
+  }, BLOCKERS_MS)
+  try {
+    return await create()
+  } finally {
+    clearInterval(timer)
+  }
+}
+
+async function beginSnapshot(
+  parts: FreshParts,
+  created: CreatedSlot,
+  { position: start, newTables }: Pick<Start, 'position'> & Pick<Overlap, 'newTables'>,
+): Promise<Start> {
+  const { context, events, partition, publications, sql: present, warnings } = parts
+  const { config, properties, log } = context
+  const sql = await connect(config, 'sql')
+  try {
+    await sql.query(beginWith(created.snapshot))
+    const { during, after, replaced } = await topicsAt(sql, parts, snapshotFilter(config, events))
+    if (!hasTruncations(config))
+      for (const { name } of replaced) warnings[parts.hasGap ? 'missedDeletions' : 'replaced'](name)
+    const position = { ...start, tables: after }
+    const offset = snapshotOffset({ ...start, tables: during })
+    const truncated = [...newTables, ...replaced.map(({ id }) => id)]
+    const about = { config, properties, events, partition, publications, position, offset, truncated, log }
+    const includes = tableFilter(config, events)
+    const snapshot = new Snapshot({ ...about, includes, sql, present, bufferBytes: batchBytes(context) })
+    return { position, snapshot, overlap: { lsn: created.start, newTables } }
+  } catch (error) {
+    await closed(sql)
+    throw error
+  }
+}

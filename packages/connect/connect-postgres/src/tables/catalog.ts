@@ -1,0 +1,190 @@
+import type { Column, Table } from '@millrace/cdc'
+import type { Client } from 'pg'
+import type { PostgresConfig } from '../config.ts'
+import { type ColumnType, columnType, type PostgresType } from './column-types.ts'
+import { defaultOf } from './defaults.ts'
+import { type CatalogKey, keysOf } from './table-keys.ts'
+
+/** A column as the log of the database describes it. */
+export interface LoggedColumn {
+  readonly name: string
+  /** It is part of the replica identity. */
+  readonly isIdentity: boolean
+  readonly typeId: number
+  readonly modifier: number
+  /** What the log calls a type that is not built in; for a domain its base type. */
+  readonly typeName?: string | undefined
+}
+
+/** A table as the log describes it before its first change, and again after each change of its shape. */
+export interface LoggedTable {
+  readonly id: number
+  readonly path: readonly [string, string]
+  /** Which old values the log has: `d` those of the primary key, `i` of an index, `f` all, `n` none. */
+  readonly identity: string
+  readonly columns: readonly LoggedColumn[]
+}
+
+/** The key that a table had at the last position. */
+export interface EarlierKey {
+  readonly columns: readonly string[]
+  /** The transaction whose change is read now. */
+  readonly transaction: number
+  /** The log has not described the table since. */
+  readonly isFirst: boolean
+}
+
+/** A table with everything that reading its rows needs. */
+export interface ReadableTable extends Table {
+  /** In the order of the columns. */
+  readonly types: readonly ColumnType[]
+}
+
+/** Tables that can be published, and are not those of PostgreSQL itself. */
+export const IS_USER_TABLE = "relpersistence = 'p' AND nspname !~ '^pg_' AND nspname <> 'information_schema'"
+
+interface ColumnRow {
+  readonly name: string
+  readonly type: number
+  readonly required: boolean
+  readonly generated: boolean
+  readonly default: string | null
+}
+
+/** With the id of the table, `pg_get_expr` would wait behind a migration, which may wait for a snapshot of the connector. Defaults name no columns. */
+const COLUMNS = `
+  SELECT attname AS name, atttypid AS type, attnotnull AS required, attgenerated <> '' AS generated,
+    CASE attgenerated WHEN '' THEN pg_get_expr(adbin, 0) END AS default
+  FROM pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
+  WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped
+  ORDER BY attnum`
+
+/** Domains stand for their base types, arrays have the types of their elements. Types such as `int2vector` have elements, too, but not the text of an array. */
+const TYPES = `
+  WITH RECURSIVE needed AS (
+    SELECT oid, typname, typdelim, typinput, typelem, typbasetype, typtypmod FROM pg_type WHERE oid = ANY ($1)
+    UNION
+    SELECT t.oid, t.typname, t.typdelim, t.typinput, t.typelem, t.typbasetype, t.typtypmod
+    FROM pg_type t JOIN needed ON t.oid = needed.typbasetype OR t.oid = needed.typelem
+  )
+  SELECT oid AS id, typname AS name, typbasetype AS base, typtypmod AS modifier, typdelim AS delimiter,
+    CASE WHEN typinput = 'array_in'::regproc THEN typelem ELSE 0::oid END AS element,
+    (SELECT array_agg(enumlabel::text ORDER BY enumsortorder) FROM pg_enum WHERE enumtypid = needed.oid) AS labels
+  FROM needed`
+
+interface TypeRow {
+  readonly id: number
+  readonly name: string
+  readonly base: number
+  readonly modifier: number
+  readonly element: number
+  /** What stands between two values of the type in an array. */
+  readonly delimiter: string
+  readonly labels: readonly string[] | null
+}
+
+/**
+ * Completes what the log tells about a table by what the catalog knows now: which columns may be null, their defaults and the order of the key. Columns that
+ * have changed since may be null and have no default.
+ */
+export async function readableTable(
+  sql: Client,
+  config: PostgresConfig,
+  logged: LoggedTable,
+  earlier?: EarlierKey,
+): Promise<ReadableTable> {
+  const [columns, keys, types] = [
+    await sql.query<ColumnRow>(COLUMNS, [logged.id]),
+    await keysOf(sql, [logged.id]),
+    await sql.query<TypeRow>(TYPES, [logged.columns.map(({ typeId }) => typeId)]),
+  ]
+  const typesById = new Map(types.rows.map((row) => [row.id, row]))
+  const generated = columns.rows.filter((row) => row.generated).map(({ name }) => name)
+  const now = { key: keys.get(logged.id), generated, isGone: columns.rows.length === 0 }
+  const known = new Map(columns.rows.map((row) => [row.name, row]))
+  const key = keyOf(logged, now, earlier)
+  const made = logged.columns.map((column) => {
+    const row = known.get(column.name)
+    const same = row?.type === column.typeId ? row : undefined
+    const { type, modifier } = resolved(typesById, column)
+    const own = columnType(config, type, modifier)
+    return { type: own, column: columnOf(column.name, type, own, { now: same, isKey: key.includes(column.name) }) }
+  })
+  return { path: logged.path, key, columns: made.map(({ column }) => column), types: made.map(({ type }) => type) }
+}
+
+interface Known {
+  readonly now: ColumnRow | undefined
+  readonly isKey: boolean
+}
+
+function columnOf(name: string, type: PostgresType, own: ColumnType, { now, isKey }: Known): Column {
+  const given = now?.default === undefined || now.default === null ? undefined : defaultOf(now.default, type, own)
+  const isOptional = !isKey && now?.required !== true
+  const schema = Object.freeze({
+    ...own.schema,
+    ...(isOptional && { optional: true }),
+    ...(given !== undefined && { default: given }),
+  })
+  const { length, scale } = own
+  return {
+    name,
+    schema,
+    type: { name: type.name, ...(length !== undefined && { length }), ...(scale !== undefined && { scale }) },
+  }
+}
+
+/** Whether the log marks the columns of the key as it was. It marks all columns if it has whole old rows. */
+export function marksKey({ identity, columns }: LoggedTable): boolean {
+  return (identity === 'd' || identity === 'i') && columns.some(({ isIdentity }) => isIdentity)
+}
+
+interface Present {
+  readonly key: CatalogKey | undefined
+  /** The names of the generated columns. */
+  readonly generated: readonly string[]
+  /** The table was dropped. */
+  readonly isGone: boolean
+}
+
+/** Where the log marks the key, only the order of its columns comes from the catalog. */
+function keyOf(table: LoggedTable, present: Present, earlier: EarlierKey | undefined): readonly string[] {
+  const now = present.key?.columns ?? []
+  const names = new Set(table.columns.map(({ name }) => name))
+  if (marksKey(table)) {
+    const marked = table.columns.filter(({ isIdentity }) => isIdentity).map(({ name }) => name)
+    const published = now.filter((name) => names.has(name) || !present.generated.includes(name))
+    const isSame = marked.length === published.length && marked.every((name) => published.includes(name))
+    if (!isSame) return marked
+    // Without its generated columns, a key would be the same for different rows.
+    return published.length === now.length ? now : []
+  }
+  // A column of the key may have been renamed since.
+  const keys = earlier === undefined ? [now] : isValid(earlier, present) ? [earlier.columns] : [now, earlier.columns]
+  return keys.find((key) => key.every((name) => names.has(name))) ?? []
+}
+
+/** Whether a change was made before the table got its present key, or lost it. Ids of transactions begin again after 32 bits. */
+function isValid({ transaction, isFirst }: EarlierKey, { key, isGone }: Present): boolean {
+  if (isGone || key === undefined) return isGone || isFirst
+  // A transaction that changes the key describes the table again afterwards.
+  if (key.since === transaction) return isFirst
+  return key.since !== null && ((transaction - key.since) | 0) < 0
+}
+
+function resolved(
+  types: ReadonlyMap<number, TypeRow>,
+  column: Pick<LoggedColumn, 'typeId' | 'modifier' | 'typeName'>,
+): { readonly type: PostgresType; readonly modifier: number } {
+  const row = types.get(column.typeId)
+  // The type was dropped since.
+  if (row === undefined) return { type: { name: column.typeName ?? 'text' }, modifier: -1 }
+  if (row.base !== 0) return resolved(types, { typeId: row.base, modifier: row.modifier })
+  if (row.element === 0) {
+    const type = { name: row.name, ...(row.labels !== null && { labels: row.labels }) }
+    return { type, modifier: column.modifier }
+  }
+  const element = resolved(types, { typeId: row.element, modifier: column.modifier })
+  const delimiter = types.get(row.element)?.delimiter ?? ','
+  return { type: { name: row.name, element: element.type, delimiter }, modifier: element.modifier }
+}

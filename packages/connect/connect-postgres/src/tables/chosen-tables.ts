@@ -1,0 +1,60 @@
+import { type ChangeEvents, filterOf, MissingTables, type NamesOf } from '@millrace/cdc'
+import type { Client } from 'pg'
+import type { PostgresConfig } from '../config.ts'
+import { quick } from '../server/connection.ts'
+import { IS_USER_TABLE } from './catalog.ts'
+import type { PresentTable } from './present-tables.ts'
+
+/** Whether the settings choose a table. */
+export function tableFilter(
+  config: PostgresConfig,
+  events: ChangeEvents,
+): (path: readonly [string, string]) => boolean {
+  const includesSchema = filterOf(config['schema.include.list'], config['schema.exclude.list'])
+  return (path) => events.includes(path) && (includesSchema(path[0]) || events.signals.has(path))
+}
+
+/** The tables that the settings choose, without the one for signals. */
+export function capturedOf(
+  tables: readonly PresentTable[],
+  config: PostgresConfig,
+  events: ChangeEvents,
+): readonly PresentTable[] {
+  const includes = tableFilter(config, events)
+  return tables.filter(({ path }) => includes(path) && !events.signals.has(path))
+}
+
+/** Whether topics get truncations. */
+export function hasTruncations(config: PostgresConfig): boolean {
+  return !config['skipped.operations'].includes('t')
+}
+
+/** The lists, by what their regular expressions match. */
+const LISTS = {
+  schema: ['schema.include.list', 'schema.exclude.list'],
+  table: ['table.include.list', 'table.exclude.list'],
+  column: ['column.include.list', 'column.exclude.list'],
+} as const
+
+const FROM = `FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace`
+const WHERE = `WHERE relkind IN ('r', 'p') AND ${IS_USER_TABLE}`
+const NAMES = {
+  schema: `SELECT DISTINCT nspname AS name ${FROM} ${WHERE} ORDER BY 1`,
+  table: `SELECT nspname || '.' || relname AS name ${FROM} ${WHERE} ORDER BY 1`,
+  column: `SELECT nspname || '.' || relname || '.' || attname AS name ${FROM} JOIN pg_attribute ON attrelid = pg_class.oid
+    ${WHERE} AND attnum > 0 AND NOT attisdropped ORDER BY 1`,
+}
+
+export function missingTables(config: PostgresConfig): MissingTables<keyof typeof LISTS> {
+  // The database may stand before the name.
+  const signals = config['signal.data.collection']?.split('.').slice(-2).join('.') ?? null
+  return new MissingTables({ config, lists: LISTS, signals })
+}
+
+/** The whole names of schemas, tables or columns, such as `public.orders.total`. */
+export function namesIn(sql: Client): NamesOf<keyof typeof LISTS> {
+  return async (kind, most) => {
+    const { rows } = await sql.query<{ name: string }>(quick(`${NAMES[kind]} LIMIT ${most}`))
+    return rows.map(({ name }) => name)
+  }
+}

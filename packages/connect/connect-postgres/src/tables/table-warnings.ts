@@ -1,0 +1,68 @@
+import type { Logger } from '@millrace/connect'
+
+/** So many tables are named in the status. */
+const MAX_NAMES = 10
+
+/** Says in the log and in the status which topics do not rebuild their tables. */
+export class TableWarnings {
+  private readonly log: Logger
+  private former: readonly string[] = []
+  private deleted: readonly string[] = []
+  private missing: readonly string[] = []
+
+  constructor(log: Logger) {
+    this.log = log
+  }
+
+  /** The end of a status; empty if all is well. */
+  get status(): string {
+    const { former, deleted, missing } = this
+    const parts = [
+      former.length > 0 &&
+        `rows of a former table or partition stay in the topic of ${listed(former)}, because skipped.operations contains t`,
+      deleted.length > 0 &&
+        `deleted rows may stay in the topic of ${listed(deleted)}, because skipped.operations contains t`,
+      missing.length > 0 &&
+        `${listed(missing)} was replaced by a table that is not in the publication, and is not read`,
+    ]
+    return parts.map((part) => (part === false ? '' : `; warning: ${part}`)).join('')
+  }
+
+  /** A name has got another table, and its topic gets no truncation. */
+  replaced(table: string): void {
+    this.former = this.stay(this.former, table, 'a table was replaced, and rows of the former table stay in the topic')
+  }
+
+  lostPartition(table: string): void {
+    this.former = this.stay(this.former, table, 'a partition was detached or dropped, and its rows stay in the topic')
+  }
+
+  /** A table is read again after a time whose deletions the log lacks, and its topic gets no truncation. */
+  missedDeletions(table: string): void {
+    this.deleted = this.stay(
+      this.deleted,
+      table,
+      'changes of a table are missing, and rows that were deleted meanwhile stay in the topic',
+    )
+  }
+
+  /** All names whose new tables are not published now. */
+  unpublished(tables: readonly string[]): void {
+    const known = new Set(this.missing)
+    for (const table of tables.filter((one) => !known.has(one)))
+      this.log.warn(
+        { table },
+        'a table was replaced by one that is not in the publication; its rows and changes come after ALTER PUBLICATION … ADD TABLE',
+      )
+    this.missing = tables
+  }
+
+  private stay(names: readonly string[], table: string, what: string): readonly string[] {
+    this.log.warn({ table }, `${what}; with skipped.operations=none the topic gets a truncation in such a case`)
+    return [table, ...names.filter((one) => one !== table).slice(0, MAX_NAMES)]
+  }
+}
+
+function listed(names: readonly string[]): string {
+  return names.slice(0, MAX_NAMES).join(', ') + (names.length > MAX_NAMES ? ' and others' : '')
+}

@@ -1,0 +1,290 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { ChangeEvents, isOver, readNextChunk, runHeartbeatQuery, type SourceItem } from '@millrace/cdc'
+import type { SourceContext, SourceMap, SourcePosition, SourceTask } from '@millrace/connect'
+import { type Client, DatabaseError } from 'pg'
+import { ChangeReader, type ReaderParts } from './changes/change-reader.ts'
+import { NO_OVERLAP, type Overlap } from './changes/logged-tables.ts'
+import { SOURCE } from './changes/source-info.ts'
+import type { PostgresConfig } from './config.ts'
+import type { Publications } from './publications/own-publications.ts'
+import { preparePublications } from './publications/publication.ts'
+import { type Identity, lsnText, type Position } from './replication/position.ts'
+import { Replication } from './replication/replication.ts'
+import { SlotWatch } from './replication/slot-watch.ts'
+import { findSlot, keepSlot } from './replication/slot.ts'
+import { closed, connect, quick } from './server/connection.ts'
+import { batchBytes } from './server/copy-reader.ts'
+import { asked, asLostConnection, LostConnection } from './server/errors.ts'
+import { committingTransactions, untilVisible } from './server/visibility.ts'
+import { PostgresChunks } from './snapshot/chunk-source.ts'
+import { LaterTables } from './snapshot/later-tables.ts'
+import type { Snapshot } from './snapshot/snapshot.ts'
+import { doomed, prepareStart } from './start.ts'
+import { readableTable } from './tables/catalog.ts'
+import { missingTables, namesIn, tableFilter } from './tables/chosen-tables.ts'
+import { wasMovedTo } from './tables/present-tables.ts'
+import { publishedTables } from './tables/published-tables.ts'
+import { setIdentities } from './tables/replica-identity.ts'
+import { TableWarnings } from './tables/table-warnings.ts'
+
+/** How long `poll` waits for changes, so that heartbeats and the offsets of idle tables go out. */
+const IDLE_MS = 1_000
+const RETRY_MS = 1_000
+/** So many reports without an answer are strange. */
+const UNANSWERED = 6
+const OBJECT_IN_USE = '55006'
+const UNDEFINED_OBJECT = '42704'
+
+/** Reads one database: all rows first if that is needed, then the log. A lost connection is opened again, and the log goes on where it ended. */
+export class PostgresTask implements SourceTask<PostgresConfig> {
+  private context!: SourceContext<PostgresConfig>
+  private events!: ChangeEvents
+  private watch!: SlotWatch
+  private warnings!: TableWarnings
+  private missing!: ReturnType<typeof missingTables>
+  private partition: SourceMap = {}
+  private sql: Client | null = null
+  private isPrepared = false
+  private snapshot: Snapshot | null = null
+  /** Up to here all changes were returned; null before the rows were. */
+  private position: Position | null = null
+  private identity: Identity | null = null
+  /** Up to here all changes are in the topics. */
+  private safe = 0
+  private replication: Replication | null = null
+  private log: ChangeReader | null = null
+  private chunks: PostgresChunks | null = null
+  private publications: Publications = { names: [], own: null, isNew: false, since: 0 }
+  private later: LaterTables | null = null
+  private overlap: Overlap = NO_OVERLAP
+  private lastIdleMs = 0
+  /** Where the slot was when the task found another reader there; null if it did not have to wait. */
+  private waitedAt: number | null = null
+
+  start(context: SourceContext<PostgresConfig>): void {
+    const { config, properties, log } = context
+    this.context = context
+    this.events = new ChangeEvents({ config, properties, source: SOURCE, log })
+    this.watch = new SlotWatch(context)
+    this.warnings = new TableWarnings(log)
+    this.missing = missingTables(config)
+    this.partition = { server: config['topic.prefix'] }
+    context.signal.addEventListener('abort', () => void this.disconnect(), { once: true })
+  }
+
+  async poll(): Promise<readonly SourceItem[]> {
+    try {
+      this.sql ??= await connect(this.context.config, 'sql')
+      if (!this.isPrepared) await this.prepare(this.sql)
+      if (this.snapshot !== null) return await this.nextRows(this.snapshot, this.sql)
+      if (this.context.config['snapshot.mode'] === 'initial_only') return await this.rest(this.sql)
+      return await this.nextChanges(this.sql)
+    } catch (error) {
+      await this.disconnect()
+      throw asLostConnection(withRepair(error, this.context.config))
+    } finally {
+      // A connection may have opened after the end of the task. It would keep the slot from the next one.
+      if (this.context.signal.aborted) await this.disconnect()
+    }
+  }
+
+  committed(positions: readonly SourcePosition[]): void {
+    for (const { sourceOffset } of positions) {
+      const { lsn_commit: committed, system_id: systemId, timeline } = sourceOffset
+      // After a restored database has taken the place of the old one, old positions say nothing about its log.
+      const isOfServer = systemId === this.identity?.systemId && timeline === this.identity?.timeline
+      if (isOfServer && typeof committed === 'number') this.safe = Math.max(this.safe, committed)
+    }
+    this.replication?.acknowledge(this.safe)
+  }
+
+  async stop(): Promise<void> {
+    await this.disconnect()
+  }
+
+  private async prepare(sql: Client): Promise<void> {
+    const { context, events, partition, position: last, warnings } = this
+    const includes = tableFilter(context.config, events)
+    await setIdentities(sql, context.config, includes)
+    const publications = await preparePublications(sql, context, includes)
+    const start = { context, events, partition, publications, warnings, sql, last }
+    const { position, snapshot, overlap } = await prepareStart(start)
+    this.publications = publications
+    this.identity = position.identity
+    this.safe = 0
+    this.snapshot = snapshot
+    this.overlap = overlap
+    this.position = snapshot === null ? position : null
+    this.isPrepared = true
+  }
+
+  private async nextRows(snapshot: Snapshot, sql: Client): Promise<readonly SourceItem[]> {
+    const { config } = this.context
+    const slot = config['snapshot.mode'] === 'initial_only' ? undefined : await this.watch.look(sql)
+    if (slot?.isLost === true) throw doomed(config, slot)
+    if (slot === null) throw new Error(`The replication slot ${config['slot.name']} was dropped during the snapshot.`)
+    if (slot !== undefined) await keepSlot(sql, config['slot.name'])
+    const items = await snapshot.next(IDLE_MS)
+    // The last records have an offset from which the log is read on, so they must not be returned if the slot is lost.
+    const last = snapshot.isComplete ? await findSlot(sql, config['slot.name']) : null
+    if (last?.isLost === true) throw doomed(config, last)
+    this.context.status(snapshot.status)
+    if (items !== null) return items
+    this.snapshot = null
+    this.position = snapshot.position
+    await snapshot.close()
+    return []
+  }
+
+  private async rest(sql: Client): Promise<readonly SourceItem[]> {
+    this.context.status(`the snapshot is complete${await this.missing.status(namesIn(sql))}`)
+    await sleep(IDLE_MS, undefined, { signal: this.context.signal })
+    return []
+  }
+
+  private async nextChanges(sql: Client): Promise<readonly SourceItem[]> {
+    if (this.replication === null || this.log === null) return this.beginLog()
+    await this.watch.look(sql)
+    const { log, replication } = this
+    const rows = await this.later?.next(this.safe)
+    if (rows) {
+      this.position = log.position
+      return rows
+    }
+    if (this.chunks !== null) await readNextChunk(log.snapshot, this.chunks, this.context)
+    await this.chunks?.checkWatermarks(log.snapshot, log.position.committed)
+    const hasNext = log.hasWaiting || log.isAtLimit
+    const chunks = hasNext ? [] : await replication.next(IDLE_MS)
+    if (!hasNext && chunks.length === 0) await this.checkSilence(replication, sql)
+    const items = [...(await log.read(chunks))]
+    // The records before a change that cannot be converted are still written.
+    if (log.failure !== null && items.length === 0) throw log.failure.error
+    if (log.isAsked) replication.report()
+    log.isAsked = false
+    items.push(...(await this.idleItems(log, sql)))
+    this.position = log.position
+    return items
+  }
+
+  /** The position of changes that have no records, and heartbeats. */
+  private async idleItems(log: ChangeReader, sql: Client): Promise<readonly SourceItem[]> {
+    const items: SourceItem[] = []
+    if (isOver(this.lastIdleMs + IDLE_MS, IDLE_MS)) {
+      this.lastIdleMs = Date.now()
+      const rows = log.snapshot.table === null ? '' : `, and the rows of ${log.snapshot.table}`
+      const more = `${rows}${this.warnings.status}${this.later?.waiting ?? ''}${await this.missing.status(namesIn(sql))}`
+      this.context.status(`reading changes at ${lsnText(log.position.committed)}${more}`)
+      const idle = log.idlePosition()
+      if (idle !== null) items.push(idle)
+    }
+    const beats = log.heartbeat()
+    if (beats.length > 0) await runHeartbeatQuery(this.context, (query) => asked(sql.query(query)))
+    return [...items, ...beats]
+  }
+
+  /** Connects to the slot. After a crash the server may still hold it for the old connection: then this waits until it is free. */
+  private async beginLog(): Promise<readonly SourceItem[]> {
+    const { context, events, overlap, partition, position, publications, warnings } = this
+    if (position === null) throw new Error('The log has no position to begin at.')
+    const sql = this.sql as Client
+    this.replication = await this.openSlot(sql, position)
+    if (this.replication === null) return []
+    const log = this.changeReader(position)
+    this.log = log
+    await log.tables.keys.findGone(sql)
+    const earlier = await committingTransactions(sql)
+    const items = await this.nextChanges(sql)
+    if (events.signals.path !== null) this.chunks = new PostgresChunks({ context, events, publications, sql, earlier })
+    const { transaction } = position
+    this.later = new LaterTables({ context, events, partition, publications, warnings, sql, log, overlap, transaction })
+    return items
+  }
+
+  /** Returns null if another program reads the slot, or has read it meanwhile. Then the start is prepared again, and finds out whether changes are missing. */
+  private async openSlot(sql: Client, { committed }: Position): Promise<Replication | null> {
+    const { context, waitedAt } = this
+    const { config } = context
+    const client = await connect(config, 'replication')
+    const publications = this.publications.names
+    const options = { publications, from: committed, acknowledged: this.safe, bufferBytes: batchBytes(context) }
+    try {
+      const replication = await Replication.start(client, config, options)
+      this.waitedAt = null
+      const isMoved = waitedAt !== null && (await this.confirmed(sql)) > Math.max(waitedAt, committed)
+      if (!isMoved) return replication
+      this.isPrepared = false
+      await replication.close()
+    } catch (error) {
+      await closed(client)
+      if (!(error instanceof DatabaseError) || error.code !== OBJECT_IN_USE) throw error
+      context.status(`waiting for the slot: ${error.message}`)
+      this.waitedAt = waitedAt ?? (await this.confirmed(sql))
+      await sleep(RETRY_MS, undefined, { signal: context.signal })
+    }
+    return null
+  }
+
+  /** What the readers of the slot have confirmed. */
+  private async confirmed(sql: Client): Promise<number> {
+    return (await findSlot(sql, this.context.config['slot.name']))?.confirmed ?? 0
+  }
+
+  private changeReader(position: Position): ChangeReader {
+    const { context, events, overlap, partition } = this
+    const { config, log } = context
+    const describe: ReaderParts['describe'] = async (table, transaction, earlier) => {
+      if (transaction !== null) await untilVisible(this.sql as Client, transaction, table.id)
+      return readableTable(this.sql as Client, config, table, earlier)
+    }
+    const wasMoved: ReaderParts['wasMoved'] = (table) => wasMovedTo(this.sql as Client, config['slot.name'], table)
+    const includes = tableFilter(config, events)
+    const tables = async (): Promise<readonly string[]> => {
+      const published = await publishedTables(this.sql as Client, this.publications)
+      return published
+        .filter(({ path }) => includes(path) && !events.signals.has(path))
+        .map(({ path }) => path.join('.'))
+    }
+    return new ChangeReader({ config, events, partition, position, overlap, describe, wasMoved, includes, tables, log })
+  }
+
+  /** The server answers each report, unless it is lost or decodes a very large transaction. */
+  private async checkSilence(replication: Replication, sql: Client): Promise<void> {
+    if (replication.silenceMs < UNANSWERED * this.context.config['status.update.interval.ms']) return
+    const seconds = Math.round(replication.silenceMs / 1000)
+    const { rowCount } = await sql.query(quick('SELECT 1 FROM pg_stat_activity WHERE pid = $1', [replication.pid]))
+    if (rowCount === 0)
+      throw new LostConnection(
+        `PostgreSQL has ended the replication without an error message. Its last message came ${seconds} s ago.`,
+      )
+    this.context.status(`no message from PostgreSQL for ${seconds} s`)
+    this.lastIdleMs = Date.now()
+  }
+
+  private async endLog(): Promise<void> {
+    const { later, replication } = this
+    this.replication = null
+    this.log = null
+    this.chunks = null
+    this.later = null
+    await Promise.all([later?.close(), replication?.close()])
+  }
+
+  private async disconnect(): Promise<void> {
+    const { snapshot, sql } = this
+    this.isPrepared = false
+    this.snapshot = null
+    this.sql = null
+    await Promise.all([this.endLog(), snapshot?.close(), closed(sql)])
+  }
+}
+
+/** PostgreSQL looks for publications as they were when the changes were made. */
+function withRepair(error: unknown, config: PostgresConfig): unknown {
+  const isMissing =
+    error instanceof DatabaseError && error.code === UNDEFINED_OBJECT && error.message.startsWith('publication')
+  if (!isMissing) return error
+  return new Error(
+    `PostgreSQL cannot send the next changes: ${error.message} at their place in the log. If it was created since, run SELECT pg_drop_replication_slot('${config['slot.name']}'), and read all rows again with snapshot.mode=when_needed.`,
+    { cause: error },
+  )
+}

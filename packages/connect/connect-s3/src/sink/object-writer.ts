@@ -1,0 +1,272 @@
+import {
+  AbortMultipartUploadCommand,
+  CompleteMultipartUploadCommand,
+  type CompletedPart,
+  CreateMultipartUploadCommand,
+  HeadObjectCommand,
+  PutObjectCommand,
+  PutObjectTaggingCommand,
+  UploadPartCommand,
+} from '@aws-sdk/client-s3'
+import type { Data } from '@millrace/connect'
+import type { Encoder } from '../formats/format.ts'
+import { OFFSETS, TOPIC_ID } from '../object-names.ts'
+import { RecordOffsets } from '../record-offsets.ts'
+import type { Patience, Uploads } from './uploads.ts'
+
+/** S3 takes no smaller parts, except the last one of an object. */
+export const MIN_PART_BYTES = 5 << 20
+const MAX_PARTS = 10_000
+const LAST_PARTS = 10
+
+/** What all objects of a task have in common. */
+export interface ObjectSettings {
+  readonly bucket: string
+  /** The size of parts for the next upload, because the memory of the task changes. */
+  readonly partBytes: number
+  readonly tagsObjects: boolean
+  /** Parameters of the requests that create an object, for example for encryption. */
+  readonly creation: Readonly<Record<string, string>>
+}
+
+export interface ObjectParts {
+  readonly key: string
+  readonly encoder: Encoder
+  readonly uploads: Uploads
+  readonly patience: Patience
+  readonly settings: ObjectSettings
+  readonly topicId: string
+  /** Whether other objects are open beside it, whose records take turns with its own. */
+  readonly isBesideOthers: () => boolean
+}
+
+/** The longest text of offsets in the metadata of an object, which has 2 KB at most. */
+const MAX_METADATA = 1_500
+
+/** An object while it is written. It is not visible before `finish`. */
+export class ObjectWriter {
+  private readonly parts: ObjectParts
+  private readonly place: { readonly Bucket: string; readonly Key: string }
+  private records = 0
+  private firstOffset = -1
+  private lastOffset = -1
+  private offsets: RecordOffsets | null = null
+  private hasHead = false
+  /** What is encoded and not sent yet. */
+  private chunks: Uint8Array[] = []
+  private chunkBytes = 0
+  private upload: Promise<string> | null = null
+  private readonly sent: Promise<CompletedPart>[] = []
+  /** The size of all parts but the last one: some services, such as Cloudflare R2, complete no other uploads. Null before the first part. */
+  private partBytes: number | null = null
+  private sentBytes = 0
+
+  constructor(parts: ObjectParts) {
+    this.parts = parts
+    this.place = { Bucket: parts.settings.bucket, Key: parts.key }
+  }
+
+  /** The memory that it needs, without what is being sent. */
+  get bytes(): number {
+    return this.parts.encoder.heldBytes + this.chunkBytes
+  }
+
+  /** An object cannot have more parts than those that the rest of it may need. */
+  get isFull(): boolean {
+    return this.sent.length >= MAX_PARTS - LAST_PARTS
+  }
+
+  /** Throws if the record does not fit the format. The returned function adds it. */
+  prepare(data: Data): (offset: number) => void {
+    const add = this.parts.encoder.prepare(data)
+    return (offset) => this.add(add, offset)
+  }
+
+  /** Makes its memory smaller. Returns false if that is not possible. */
+  shrink(): boolean {
+    const before = this.bytes
+    this.take(() => this.parts.encoder.encode())
+    this.sendParts(this.partBytes ?? MIN_PART_BYTES)
+    return this.bytes < before
+  }
+
+  /** Sends the rest. `mayAppear` resolves when the object may become visible. */
+  async finish(mayAppear: Promise<void> | null): Promise<void> {
+    const { uploads, patience, settings, encoder } = this.parts
+    const offsets = this.toldOffsets()
+    this.take(() => encoder.end(offsets))
+    if (this.upload === null) {
+      await mayAppear
+      this.addHead()
+      const Body = this.joined(this.chunkBytes)
+      const isInMetadata = encoder.tellsOffsets !== true && (offsets?.length ?? 0) <= MAX_METADATA
+      const put = new PutObjectCommand({ ...this.place, ...this.creation(isInMetadata ? offsets : null), Body })
+      await uploads.send(Body.length, (client, signal) => client.send(put, signal), patience)
+    } else {
+      this.sendParts(this.partBytes ?? settings.partBytes)
+      if (this.chunkBytes > 0) this.sendPart(this.chunkBytes)
+      const [UploadId, Parts] = await Promise.all([this.upload, Promise.all(this.sent)])
+      await mayAppear
+      await this.complete(UploadId, Parts)
+    }
+    this.upload = null
+    if (settings.tagsObjects) await this.tag()
+  }
+
+  /** Forgets the object. It does not appear in the bucket if it is not complete. */
+  async abandon(): Promise<void> {
+    const { uploads, patience } = this.parts
+    uploads.heldBytes -= this.bytes
+    this.chunks = []
+    const UploadId = await this.upload?.catch(() => undefined)
+    await Promise.allSettled(this.sent)
+    if (UploadId === undefined) return
+    const abort = new AbortMultipartUploadCommand({ ...this.place, UploadId })
+    await uploads.send(0, (client, signal) => client.send(abort, signal), patience)
+  }
+
+  private add(add: () => void, offset: number): void {
+    const { encoder, settings } = this.parts
+    this.counted(add)
+    if (this.records === 0) this.firstOffset = offset
+    this.offsets ??= new RecordOffsets(offset)
+    this.offsets.add(offset)
+    this.lastOffset = offset
+    this.records++
+    if (encoder.heldBytes < encoder.blockBytes) return
+    this.take(() => encoder.encode())
+    this.sendParts(this.partBytes ?? settings.partBytes)
+  }
+
+  /** Sends what fills parts of this size. */
+  private sendParts(size: number): void {
+    while (this.chunkBytes >= size) {
+      this.partBytes = size
+      this.sendPart(size)
+    }
+  }
+
+  private take(encoded: () => readonly Uint8Array[]): void {
+    this.counted(() => {
+      for (const chunk of encoded()) {
+        this.chunks.push(chunk)
+        this.chunkBytes += chunk.length
+      }
+    })
+  }
+
+  /** Tells the task how much memory a step has taken or freed. */
+  private counted(step: () => void): void {
+    const before = this.bytes
+    step()
+    this.parts.uploads.heldBytes += this.bytes - before
+  }
+
+  /** Null if they follow each other, or if that does not matter. */
+  private toldOffsets(): string | null {
+    const { offsets } = this
+    return offsets === null || offsets.isWhole || !this.parts.isBesideOthers() ? null : String(offsets)
+  }
+
+  private addHead(): void {
+    if (this.hasHead) return
+    this.hasHead = true
+    this.counted(() => {
+      const head = this.parts.encoder.head?.(this.toldOffsets()) ?? []
+      this.chunks.unshift(...head)
+      for (const { length } of head) this.chunkBytes += length
+    })
+  }
+
+  /** The parameters of the request that creates the object. */
+  private creation(offsets: string | null) {
+    const { settings, topicId } = this.parts
+    return { ...settings.creation, Metadata: { [TOPIC_ID]: topicId, ...(offsets !== null && { [OFFSETS]: offsets }) } }
+  }
+
+  private sendPart(bytes: number): void {
+    this.addHead()
+    const upload = this.upload ?? this.begin()
+    // An error is that of the parts, which wait for it.
+    upload.catch(() => undefined)
+    this.upload = upload
+    const { uploads, patience } = this.parts
+    const [PartNumber, Body] = [this.sent.length + 1, this.joined(bytes)]
+    this.sentBytes += bytes
+    const sending = uploads.send(
+      bytes,
+      async (client, signal) => {
+        const part = new UploadPartCommand({ ...this.place, UploadId: await upload, PartNumber, Body })
+        const { ETag, ChecksumCRC32 } = await client.send(part, signal)
+        return { ETag, PartNumber, ...(ChecksumCRC32 !== undefined && { ChecksumCRC32 }) }
+      },
+      patience,
+    )
+    // `finish` waits for it. Until then `Uploads` knows of an error.
+    sending.catch(() => undefined)
+    this.sent.push(sending)
+  }
+
+  private async begin(): Promise<string> {
+    const { uploads, patience } = this.parts
+    const { UploadId = '' } = await uploads.send(
+      0,
+      async (client, signal) => {
+        // The parts get this checksum then. AWS's own uploader names it, and some rules of buckets ask for it.
+        const hasChecksums = (await client.config.requestChecksumCalculation()) === 'WHEN_SUPPORTED'
+        const checksum = hasChecksums && ({ ChecksumAlgorithm: 'CRC32' } as const)
+        return client.send(
+          new CreateMultipartUploadCommand({ ...this.place, ...this.creation(null), ...checksum }),
+          signal,
+        )
+      },
+      patience,
+    )
+    return UploadId
+  }
+
+  private async complete(UploadId: string, Parts: CompletedPart[]): Promise<void> {
+    const { uploads, patience } = this.parts
+    const complete = new CompleteMultipartUploadCommand({ ...this.place, UploadId, MultipartUpload: { Parts } })
+    await uploads.send(
+      0,
+      async (client, signal) => {
+        try {
+          await client.send(complete, signal)
+        } catch (error) {
+          // An earlier attempt may have succeeded without an answer.
+          if ((error as Error).name !== 'NoSuchUpload') throw error
+          const { ContentLength } = await client.send(new HeadObjectCommand(this.place), signal)
+          if (ContentLength !== this.sentBytes) throw error
+        }
+      },
+      patience,
+    )
+  }
+
+  private async tag(): Promise<void> {
+    const { uploads, patience } = this.parts
+    const { firstOffset: startOffset, lastOffset: endOffset, records: recordCount } = this
+    const TagSet = Object.entries({ startOffset, endOffset, recordCount }).map(([Key, value]) => ({
+      Key,
+      Value: String(value),
+    }))
+    const tag = new PutObjectTaggingCommand({ ...this.place, Tagging: { TagSet } })
+    await uploads.send(0, (client, signal) => client.send(tag, signal), patience)
+  }
+
+  /** Takes the next bytes out of the chunks. */
+  private joined(bytes: number): Buffer {
+    const taken: Uint8Array[] = []
+    let missing = bytes
+    while (missing > 0) {
+      const chunk = this.chunks.shift() as Uint8Array
+      taken.push(chunk.subarray(0, missing))
+      if (chunk.length > missing) this.chunks.unshift(chunk.subarray(missing))
+      missing -= Math.min(missing, chunk.length)
+    }
+    this.chunkBytes -= bytes
+    this.parts.uploads.heldBytes -= bytes
+    return Buffer.concat(taken)
+  }
+}

@@ -1,0 +1,182 @@
+import { type ConfigProblem, type Schema, type SinkRecord, timeOf } from '@millrace/connect'
+import type { SinkConfig } from './sink-config.ts'
+import { pathFormat, zoneOffset } from './path-format.ts'
+
+/** The folder of a record, below that of its topic. */
+export interface Folder {
+  readonly path: string
+  /** The beginning of its time, for folders by time. */
+  readonly fromMs?: number
+}
+
+/** Chooses the folder of a record. Throws if the record lacks what decides it. */
+export type Partitioner = (record: SinkRecord, timeMs: number) => Folder
+
+const HOUR_MS = 3_600_000
+const DAY_MS = 24 * HOUR_MS
+const MAX_KNOWN = 10_000
+
+/** Throws an error with the key of the setting that is wrong. */
+export function partitionerOf(config: SinkConfig): Partitioner {
+  const name = config['partitioner.class'].split('.').at(-1) ?? ''
+  const delimiter = config['directory.delim']
+  switch (name) {
+    case 'DefaultPartitioner':
+      return byNumber()
+    case 'FieldPartitioner':
+      return byFields(config, delimiter)
+    case 'TimeBasedPartitioner':
+      return byTime(config, config['path.format'], config['partition.duration.ms'])
+    case 'DailyPartitioner':
+      return byTime(config, ["'year'=YYYY", "'month'=MM", "'day'=dd"].join(delimiter), DAY_MS)
+    case 'HourlyPartitioner':
+      return byTime(config, ["'year'=YYYY", "'month'=MM", "'day'=dd", "'hour'=HH"].join(delimiter), HOUR_MS)
+    default:
+      throw new SettingError(
+        'partitioner.class',
+        `There is no partitioner ${name}. Choose DefaultPartitioner, FieldPartitioner, TimeBasedPartitioner, DailyPartitioner or HourlyPartitioner.`,
+      )
+  }
+}
+
+/** A setting that is wrong, as `validate` reports it. */
+export class SettingError extends Error implements ConfigProblem {
+  readonly key: string
+
+  constructor(key: string, message: string) {
+    super(message)
+    this.key = key
+  }
+}
+
+function byNumber(): Partitioner {
+  const folders: Folder[] = []
+  return ({ partition }) => (folders[partition] ??= { path: `partition=${partition}` })
+}
+
+function byFields(config: SinkConfig, delimiter: string): Partitioner {
+  const fields = config['partition.field.name']
+  if (fields.length === 0)
+    throw new SettingError(
+      'partition.field.name',
+      'FieldPartitioner needs partition.field.name, the fields of the folders.',
+    )
+  const isNamed = config['partition.field.format.path']
+  return ({ value: { value } }) => ({
+    path: fields.map((name) => (isNamed ? `${name}=` : '') + folderName(name, value)).join(delimiter),
+  })
+}
+
+function folderName(name: string, record: unknown): string {
+  const value = fieldOf(record, name)
+  if (
+    typeof value === 'string' ||
+    typeof value === 'boolean' ||
+    typeof value === 'bigint' ||
+    Number.isSafeInteger(value)
+  )
+    return String(value)
+  throw new Error(
+    `The field "${name}" chooses the folder, but it is ${value === undefined ? 'missing' : JSON.stringify(value)}.`,
+  )
+}
+
+/** A field, or with points a field of a field. */
+function fieldOf(record: unknown, name: string): unknown {
+  const of = (value: unknown, part: string): unknown =>
+    value instanceof Map ? value.get(part) : (value as Record<string, unknown> | null | undefined)?.[part]
+  return of(record, name) ?? name.split('.').reduce(of, record)
+}
+
+/** The schema of a field, which is found as its value is. */
+function schemaOf(record: Schema | null, name: string): Schema | undefined {
+  const of = (schema: Schema | undefined, part: string): Schema | undefined =>
+    schema?.fields?.find((one) => one.name === part)?.schema ?? schema?.values
+  const whole = record?.fields?.find((one) => one.name === name)?.schema
+  return whole ?? name.split('.').reduce(of, record ?? undefined)
+}
+
+function byTime(config: SinkConfig, pattern: string | null, durationMs: number): Partitioner {
+  if (pattern === null)
+    throw new SettingError(
+      'path.format',
+      "TimeBasedPartitioner needs path.format, such as 'year'=YYYY/'month'=MM/'day'=dd.",
+    )
+  if (durationMs <= 0)
+    throw new SettingError(
+      'partition.duration.ms',
+      'TimeBasedPartitioner needs partition.duration.ms, the time in a folder.',
+    )
+  const [format, offset] = [formatOf(pattern, config.locale), offsetOf(config.timezone)]
+  const folders = new Map<number, Folder>()
+  return (_record, timeMs) => {
+    const fromMs = Math.floor((timeMs + offset(timeMs)) / durationMs) * durationMs
+    const folder = folders.get(fromMs) ?? { path: format(fromMs), fromMs }
+    if (folders.size >= MAX_KNOWN) folders.clear()
+    folders.set(fromMs, folder)
+    return folder
+  }
+}
+
+function formatOf(pattern: string, locale: string): ReturnType<typeof pathFormat> {
+  try {
+    // Java also writes en_US.
+    const format = pathFormat(pattern, locale.replaceAll('_', '-'))
+    format(0)
+    return format
+  } catch (error) {
+    const key = error instanceof RangeError ? 'locale' : 'path.format'
+    throw new SettingError(
+      key,
+      error instanceof RangeError ? `There is no locale ${locale}.` : (error as Error).message,
+    )
+  }
+}
+
+export function offsetOf(timezone: string): (utcMs: number) => number {
+  try {
+    return zoneOffset(timezone)
+  } catch {
+    throw new SettingError('timezone', `There is no time zone ${timezone}. Examples are UTC and Europe/Rome.`)
+  }
+}
+
+/** The time of a record, in milliseconds since 1970. Throws if it has none. */
+export type TimestampExtractor = (record: SinkRecord) => number
+
+export function timestampExtractor(config: SinkConfig): TimestampExtractor {
+  const name = config['timestamp.extractor']
+    .split('.')
+    .at(-1)
+    ?.replace(/TimestampExtractor$/, '')
+    .toLowerCase()
+  if (name === 'wallclock') return () => Date.now()
+  if (name === 'record') return ({ timestamp }) => timestamp
+  if (name === 'recordfield') return byField(config['timestamp.field'])
+  throw new SettingError(
+    'timestamp.extractor',
+    `There is no timestamp.extractor ${config['timestamp.extractor']}. Choose Wallclock, Record or RecordField.`,
+  )
+}
+
+/** Text without a zone is in UTC, wherever the worker runs. */
+function utcOf(text: string): number {
+  const isLocal = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)?$/.test(text)
+  return Date.parse(isLocal ? `${text.replace(' ', 'T')}Z` : text)
+}
+
+function byField(field: string): TimestampExtractor {
+  return ({ value: { schema, value }, timestamp }) => {
+    // A record without a value has no fields.
+    if (value === null || value === undefined) return timestamp
+    const found = fieldOf(value, field)
+    const ms =
+      typeof found === 'string'
+        ? utcOf(found)
+        : (timeOf(schemaOf(schema, field), found) ?? Math.floor(Number(found ?? Number.NaN)))
+    if (Number.isFinite(ms)) return ms
+    throw new Error(
+      `The field "${field}" of timestamp.field must be a time, as text such as 2024-05-01T12:00:00Z or in milliseconds, but it is ${found === undefined ? 'missing' : JSON.stringify(found)}.`,
+    )
+  }
+}

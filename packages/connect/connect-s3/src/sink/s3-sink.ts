@@ -1,0 +1,277 @@
+import type { S3Client } from '@aws-sdk/client-s3'
+import {
+  COPIED_FROM,
+  headerText,
+  type SinkClosing,
+  type SinkConnector,
+  type SinkContext,
+  type SinkOffset,
+  type SinkRecord,
+  type SinkTask,
+  type TopicPartition,
+} from '@millrace/connect'
+import { bucketProblems, isTemporary, reasonOf, s3Client } from '../connection.ts'
+import { placeOf } from '../object-names.ts'
+import { findArchive } from './archive.ts'
+import { formatNamed, SINK_CONFIG, type SinkConfig } from './sink-config.ts'
+import { removeLeftovers } from './leftovers.ts'
+import { MIN_PART_BYTES } from './object-writer.ts'
+import { type FilesParts, PartitionFiles } from './partition-files.ts'
+import { partitionerOf, timestampExtractor } from './partitioner.ts'
+import { storedParts } from './record-parts.ts'
+import { Rotation } from './rotation.ts'
+import { KnownSchemas } from './schema-choice.ts'
+import { Uploads } from './uploads.ts'
+import { sinkProblems } from './validation.ts'
+
+/** Stores records in files in S3, and in services that speak its protocol. */
+export const s3Sink: SinkConnector<typeof SINK_CONFIG> = {
+  kind: 'sink',
+  name: 's3-sink',
+  aliases: ['S3SinkConnector', 'S3Sink', 'io.confluent.connect.s3.S3SinkConnector'],
+  version: '0.1.0',
+  config: SINK_CONFIG,
+  async validate(config, { signal }) {
+    const problems = sinkProblems(config)
+    return problems.length > 0 ? problems : bucketProblems(config, signal)
+  },
+  createTask: () => new S3SinkTask(),
+}
+
+class S3SinkTask implements SinkTask<SinkConfig> {
+  private context!: SinkContext<SinkConfig>
+  private client: S3Client | null = null
+  private uploads!: Uploads
+  private parts!: FilesParts
+  private readonly files = new Map<TopicPartition, PartitionFiles>()
+  /** Where all objects of the sink are, as the source tells it in the records that it copies. */
+  private folder = ''
+  private hasCopies = false
+  /** Partitions whose earlier task may have left unfinished uploads. */
+  private readonly opened = new Set<TopicPartition>()
+  /** Records of a `put` that has failed, which the worker hands over again. Offsets do not tell them: those also come again after a truncation. */
+  private taken = new WeakSet<SinkRecord>()
+
+  start(context: SinkContext<SinkConfig>): void {
+    const { config } = context
+    const client = s3Client(config)
+    const { 's3.bucket.name': bucket, 'topics.dir': root, 'directory.delim': slash } = config
+    const place = placeOf(bucket, root)
+    this.folder = root === '' ? place : place + slash
+    this.context = context
+    this.client = client
+    this.uploads = new Uploads({
+      client,
+      failed: (reason) => context.status(`waiting for ${place}: ${reason}`),
+      recovered: () => context.status(`writing to ${place}`),
+      certainty: () => context.certainty(),
+    })
+    this.parts = {
+      config,
+      format: formatNamed('format.class', config),
+      beside: storedParts(config),
+      partitioner: partitionerOf(config),
+      timeOf: timestampExtractor(config),
+      rotation: new Rotation(config),
+      schemas: new KnownSchemas(),
+      uploads: this.uploads,
+      objects: objectSettings(context),
+      stored: () => context.requestCommit(),
+    }
+    context.status(`writing to ${place}`)
+  }
+
+  open(partitions: readonly TopicPartition[]): void {
+    for (const source of partitions) {
+      this.files.set(source, new PartitionFiles(source, this.parts, this.context.signal))
+      this.opened.add(source)
+    }
+  }
+
+  async put(records: readonly SinkRecord[]): Promise<void> {
+    this.throwFailure()
+    await this.clean()
+    await this.makeRoom()
+    await this.findAll(records)
+    for (const record of records) {
+      const files = this.files.get(record.source)
+      if (files === undefined || this.taken.has(record)) continue
+      if (record.offset < files.next) this.rewind(record, files)
+      if (!this.isCopy(record)) {
+        if (files.archive === null) await this.find(record, files)
+        const problem = this.add(record, files)
+        if (problem !== null) await this.context.reject(record, problem)
+      }
+      files.next = record.offset + 1
+      this.taken.add(record)
+      if (this.uploads.bytes > this.context.bufferBytes) await this.makeRoom()
+    }
+    this.taken = new WeakSet()
+  }
+
+  flush(): readonly SinkOffset[] {
+    this.throwFailure()
+    const nowMs = Date.now()
+    for (const files of this.files.values()) files.endIfDue(nowMs)
+    this.context.gauge('buffered_bytes', this.uploads.bytes)
+    return Array.from(this.files, ([source, { stored: offset }]) => ({ ...source, offset }))
+  }
+
+  committed(offsets: readonly SinkOffset[]): void {
+    for (const { topic, partition, offset } of offsets)
+      for (const [source, files] of this.files)
+        if (source.topic === topic && source.partition === partition) files.commit(offset)
+  }
+
+  async close(
+    partitions: readonly TopicPartition[],
+    { isLate, isDeleted = false }: SinkClosing,
+  ): Promise<readonly SinkOffset[]> {
+    const closing = partitions.map(async (source) => {
+      const files = this.files.get(source)
+      this.files.delete(source)
+      this.opened.delete(source)
+      // The records of a deleted topic are neither committed nor read again, so nothing has to wait for their commit.
+      if (isDeleted) files?.commit(Number.POSITIVE_INFINITY)
+      if (isLate) await files?.abandon()
+      return { ...source, offset: isLate ? 0 : ((await files?.close()) ?? 0) }
+    })
+    return Promise.all(closing)
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(Array.from(this.files.values(), (files) => files.abandon()))
+    this.client?.destroy()
+  }
+
+  /** The partition was truncated, and other records have the offsets of those that the sink has taken. */
+  private rewind({ source, offset }: SinkRecord, files: PartitionFiles): void {
+    const fields = { ...source, from: files.next, to: offset }
+    if (!files.rewind(offset)) throw retriable('the partition was truncated, and its older records are being stored')
+    this.context.log.warn(fields, 'partition was truncated: objects may have records that the topic has lost')
+  }
+
+  /** Whether the source has read the record in the folder of this sink. Otherwise the two would copy records round and round. */
+  private isCopy({ headers, source }: SinkRecord): boolean {
+    const header = headers.find(({ key }) => key === COPIED_FROM)
+    if (header === undefined || headerText(header)?.startsWith(this.folder) !== true) return false
+    if (!this.hasCopies)
+      this.context.log.info(
+        { ...source, place: this.folder },
+        'records that were copied from the folder of the sink are left out',
+      )
+    this.hasCopies = true
+    return true
+  }
+
+  /** At the start there can be hundreds of partitions, which need not wait for each other. */
+  private async findAll(records: readonly SinkRecord[]): Promise<void> {
+    if (Array.from(this.files.values()).every(({ archive }) => archive !== null)) return
+    const first = new Map<PartitionFiles, SinkRecord>()
+    for (const record of records) {
+      const files = this.files.get(record.source)
+      if (files?.archive === null && !first.has(files) && !this.isCopy(record)) first.set(files, record)
+    }
+    await Promise.all(Array.from(first, ([files, record]) => this.find(record, files)))
+  }
+
+  /** Finds out which names the objects of the partition have. Does nothing if the record cannot be stored, which `add` tells. */
+  private async find(record: SinkRecord, files: PartitionFiles): Promise<void> {
+    let folder: string
+    try {
+      folder = files.folderOf(record).path
+    } catch {
+      return
+    }
+    const { config, log } = this.context
+    const { id } = await this.context.topic(record.source.topic)
+    files.archive = await findArchive(id, { record, folder }, { client: this.client as S3Client, config, log })
+  }
+
+  /** Returns why the record cannot be stored, or null. */
+  private add(record: SinkRecord, files: PartitionFiles): Error | null {
+    const { value } = record.value
+    const { 'behavior.on.null.values': behavior } = this.context.config
+    const isTombstone = value === null || value === undefined
+    if (isTombstone && behavior === 'ignore') return null
+    if (isTombstone && behavior === 'fail')
+      return new Error(
+        'The record has no value. Set behavior.on.null.values=ignore to leave such records out, or write to store their keys.',
+      )
+    try {
+      files.add(record)
+      return null
+    } catch (error) {
+      return error as Error
+    }
+  }
+
+  /** Sends the largest buffers until the memory of the task is below its limit. */
+  private async makeRoom(): Promise<void> {
+    const { uploads, context } = this
+    while (uploads.bytes > context.bufferBytes) {
+      this.throwFailure()
+      // The worker calls again soon. Meanwhile it can commit offsets, or give partitions to other tasks.
+      if (uploads.trouble !== null) throw retriable(uploads.trouble.message)
+      if (uploads.sendingBytes < context.bufferBytes / 2 && this.sendLargest()) continue
+      if (uploads.sendingBytes === 0) throw retriable('the memory is full until offsets are committed')
+      await uploads.change()
+    }
+  }
+
+  /** Returns false if no buffer can be sent now. */
+  private sendLargest(): boolean {
+    const all = [...this.files.values()]
+    const objects = all.flatMap(({ openObjects }) => openObjects).filter(({ bytes }) => bytes >= MIN_PART_BYTES)
+    if (objects.toSorted((a, b) => b.bytes - a.bytes).some((one) => one.shrink())) return true
+    // Buffers that are too small for a part can only be sent as whole objects.
+    const bytesOf = (files: PartitionFiles): number => files.openObjects.reduce((sum, { bytes }) => sum + bytes, 0)
+    const ready = all.filter((files) => files.isCommitted && files.openObjects.length > 0)
+    const [fullest] = ready.toSorted((a, b) => bytesOf(b) - bytesOf(a))
+    fullest?.end()
+    return fullest !== undefined
+  }
+
+  private async clean(): Promise<void> {
+    const { client, opened } = this
+    if (client === null || opened.size === 0) return
+    const { format, beside } = this.parts
+    const endings = [format.extension, ...beside.map((part) => part.suffix + part.format.extension)]
+    try {
+      await removeLeftovers([...opened], { client, config: this.context.config, log: this.context.log, endings })
+    } catch (error) {
+      if (isTemporary(error)) throw retriable(`S3 cannot be reached: ${reasonOf(error)}`)
+      // The rights for this are not needed for anything else.
+      this.context.log.warn({ error }, 'unfinished uploads of earlier tasks cannot be removed')
+    }
+    opened.clear()
+  }
+
+  private throwFailure(): void {
+    if (this.uploads.failure !== null) throw this.uploads.failure
+  }
+}
+
+function retriable(message: string): Error {
+  return Object.assign(new Error(message), { retriable: true })
+}
+
+/** So many objects can be open at least before the memory is full of buffers that are too small for a part. */
+const OPEN_OBJECTS = 32
+
+function objectSettings(context: SinkContext<SinkConfig>): FilesParts['objects'] {
+  const { config } = context
+  const { 's3.ssea.name': encryption, 's3.sse.kms.key.id': key, 's3.acl.canned': acl } = config
+  return {
+    bucket: config['s3.bucket.name'],
+    get partBytes() {
+      return Math.max(MIN_PART_BYTES, Math.min(config['s3.part.size'], Math.floor(context.bufferBytes / OPEN_OBJECTS)))
+    },
+    tagsObjects: config['s3.object.tagging'],
+    creation: {
+      ...(encryption !== '' && { ServerSideEncryption: encryption }),
+      ...(key !== '' && { SSEKMSKeyId: key }),
+      ...(acl !== null && { ACL: acl }),
+    },
+  }
+}

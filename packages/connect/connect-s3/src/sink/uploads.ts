@@ -1,0 +1,99 @@
+import { doubled } from '@millrace/base'
+import type { S3Client } from '@aws-sdk/client-s3'
+import { pause } from '@millrace/connect'
+import { isTemporary, reasonOf } from '../connection.ts'
+
+const MAX_REQUESTS = 8
+const PAUSE_MS = { first: 100, longest: 10_000 }
+
+/** How long a request may take. */
+export interface Patience {
+  /** After its end a failed request is not repeated any more. */
+  readonly retries: AbortSignal
+  /** Ends requests that are under way. */
+  readonly requests: AbortSignal
+}
+
+/** What the task says about S3. */
+export interface UploadsParts {
+  readonly client: S3Client
+  readonly failed: (reason: string) => void
+  readonly recovered: () => void
+  /** See `SinkContext`. */
+  readonly certainty: () => Promise<void>
+}
+
+/** The requests of a task: a few at once, and repeated for as long as S3 cannot be reached. It also counts the memory of everything that is not in S3 yet. */
+export class Uploads {
+  /** The bytes of objects, without what is being sent. */
+  heldBytes = 0
+  sendingBytes = 0
+  /** Why requests are being repeated at the moment. */
+  trouble: Error | null = null
+  /** An error that no repetition can help. */
+  failure: Error | null = null
+  private readonly parts: UploadsParts
+  private running = 0
+  private waiting: (() => void)[] = []
+  private watching: (() => void)[] = []
+
+  constructor(parts: UploadsParts) {
+    this.parts = parts
+  }
+
+  get bytes(): number {
+    return this.heldBytes + this.sendingBytes
+  }
+
+  /** Resolves when a request has ended, or has begun to fail. */
+  change(): Promise<void> {
+    return new Promise((resolve) => this.watching.push(resolve))
+  }
+
+  /** Sends bytes. They count as memory until the request has ended. */
+  async send<T>(
+    bytes: number,
+    request: (client: S3Client, signal: { readonly abortSignal: AbortSignal }) => Promise<T>,
+    patience: Patience,
+  ): Promise<T> {
+    this.sendingBytes += bytes
+    if (this.running >= MAX_REQUESTS) await new Promise<void>((resolve) => this.waiting.push(resolve))
+    else this.running++
+    try {
+      return await this.repeated(() => request(this.parts.client, { abortSignal: patience.requests }), patience)
+    } finally {
+      this.sendingBytes -= bytes
+      const next = this.waiting.shift()
+      if (next === undefined) this.running--
+      else next()
+      this.changed()
+    }
+  }
+
+  private async repeated<T>(request: () => Promise<T>, { retries }: Patience): Promise<T> {
+    for (let failures = 0; ; failures++)
+      try {
+        await this.parts.certainty()
+        const result = await request()
+        if (this.trouble !== null) this.parts.recovered()
+        this.trouble = null
+        return result
+      } catch (error) {
+        // Other requests that are still repeated tell of their trouble again.
+        if (retries.aborted) this.trouble = null
+        if (retries.aborted) throw error
+        if (!isTemporary(error)) {
+          this.failure ??= new Error(`S3 has refused a request: ${reasonOf(error)}`, { cause: error })
+          throw error
+        }
+        this.trouble = new Error(`S3 cannot be reached: ${reasonOf(error)}`, { cause: error })
+        this.parts.failed(this.trouble.message)
+        this.changed()
+        await pause(doubled(PAUSE_MS, failures), { signal: retries })
+      }
+  }
+
+  private changed(): void {
+    for (const resolve of this.watching.splice(0)) resolve()
+  }
+}

@@ -1,0 +1,71 @@
+import { type Data, OPTIONAL_STRING, type Schema } from '@millrace/connect'
+
+/** Columns that rows have values in, and the schema of such rows. */
+interface Columns {
+  readonly names: readonly string[]
+  /** Where the fields of these names are in a row. */
+  readonly places: readonly number[]
+  readonly schema: Schema
+}
+
+/** Files have one column without a name, or two. */
+const MAX_KNOWN = 16
+
+/** Makes structs of texts from the rows of a CSV file. */
+export class CsvTable {
+  private readonly names: readonly string[]
+  /** By the column without a name that has a value, which is the index in the files of some programs. */
+  private readonly columns = new Map<number | undefined, Columns>()
+
+  constructor(header: readonly string[]) {
+    this.names = columnNames(header.map((name) => name.trim()))
+  }
+
+  /** Null for a row without any value, as spreadsheets leave them below a table. Throws if the fields of the row are not those of the header. */
+  dataOf(row: readonly string[], line: number): Data | null {
+    const { length } = this.names
+    if ((length > 1 || row.length > 1) && row.every(isBlank)) return null
+    if (row.length < length || !row.slice(length).every(isBlank))
+      throw new Error(
+        `line ${line} has ${row.length} field${row.length === 1 ? '' : 's'}, but the line with the names has ${length}`,
+      )
+    const unnamed = this.names.flatMap((name, at) => (name === '' && !isBlank(row[at] as string) ? at : []))
+    if (unnamed.length > 1)
+      throw new Error(
+        `line ${line} has values in columns without a name (${unnamed.map((at) => at + 1).join(', ')}). Remove what is above the line with the names`,
+      )
+    const { names, places, schema } = this.columnsWith(unnamed[0])
+    return { schema, value: Object.fromEntries(names.map((name, at) => [name, row[places[at] as number]])) }
+  }
+
+  private columnsWith(unnamed: number | undefined): Columns {
+    const known = this.columns.get(unnamed)
+    if (known !== undefined) return known
+    const places = this.names.flatMap((name, at) => (name !== '' || at === unnamed ? at : []))
+    const names = places.map((at) => this.names[at] as string)
+    const fields = names.map((name) => ({ name, schema: OPTIONAL_STRING }))
+    const columns = { names, places, schema: Object.freeze({ type: 'struct', fields } as const) }
+    if (this.columns.size === MAX_KNOWN) this.columns.clear()
+    this.columns.set(unnamed, columns)
+    return columns
+  }
+}
+
+function isBlank(field: string): boolean {
+  return field.trim() === ''
+}
+
+/** The second `name` is `name_1`, so that no value is lost. */
+function columnNames(header: readonly string[]): readonly string[] {
+  const used = new Set(header)
+  const seen = new Set<string>()
+  const counts = new Map<string, number>()
+  return header.map((name) => {
+    let own = name
+    let count = counts.get(name) ?? 1
+    for (; own !== '' && (seen.has(own) || (own !== name && used.has(own))); count++) own = `${name}_${count}`
+    counts.set(name, count)
+    seen.add(own)
+    return own
+  })
+}

@@ -1,0 +1,64 @@
+import { ThriftReader } from './thrift.ts'
+
+/** Where a list of runs begins, and what is in it. */
+export interface Runs {
+  readonly at: number
+  /** How many bits a value has. */
+  readonly width: number
+  readonly count: number
+  /** Of the runs, in bytes; null if it stands before them. */
+  readonly length: number | null
+  /** The value to count. */
+  readonly wanted?: number
+}
+
+/** Writers may pad the last run with so many values. */
+const MAX_FILLED = 512
+
+/**
+ * Reads the runs of levels or of places in a dictionary, and tells where they end and how many values are the wanted one. Throws if a run has more values
+ * than the page: hyparquet would make room for all of them.
+ */
+export function checkRuns(bytes: Uint8Array, { at, width, count, length, wanted = -1 }: Runs) {
+  const reader = new ThriftReader(bytes, at)
+  const size = length ?? reader.byte() + reader.byte() * 2 ** 8 + reader.byte() * 2 ** 16 + reader.byte() * 2 ** 24
+  const end = reader.at + size
+  let found = 0
+  for (let seen = 0; seen < count;) {
+    const head = reader.varint()
+    const isPacked = (head & 1) === 1
+    const run = isPacked ? (head >> 1) << 3 : head >>> 1
+    // Such a run has the same few bytes for any number of values.
+    const isUnlimited = !isPacked || width === 0
+    if (run < 0 || (isUnlimited && run > count - seen + MAX_FILLED))
+      throw new Error('a run of equal values is longer than its page')
+    const used = Math.min(run, count - seen)
+    if (isPacked) {
+      if (wanted >= 0) found += countPacked(bytes.subarray(reader.at), { width, used, wanted })
+      reader.at += Math.ceil((run * width) / 8)
+    } else if (valueOf(reader, width) === wanted) found += used
+    seen += used
+  }
+  return { end, found }
+}
+
+function valueOf(reader: ThriftReader, width: number): number {
+  let value = 0
+  for (let shift = 0; shift < width; shift += 8) value |= reader.byte() << shift
+  return value
+}
+
+function countPacked(
+  bytes: Uint8Array,
+  { width, used, wanted }: { width: number; used: number; wanted: number },
+): number {
+  const mask = 2 ** width - 1
+  let [found, bits, left, at] = [0, 0, 0, 0]
+  for (let value = 0; value < used; value++) {
+    for (; left < width; left += 8) bits |= (bytes[at++] ?? 0) << left
+    if ((bits & mask) === wanted) found++
+    bits >>>= width
+    left -= width
+  }
+  return found
+}

@@ -1,0 +1,300 @@
+import { isDeepStrictEqual } from 'node:util'
+import type { S3Client } from '@aws-sdk/client-s3'
+import {
+  pause,
+  type SourceConnector,
+  type SourceContext,
+  type SourceMap,
+  type SourcePosition,
+  type SourceRecord,
+  type SourceRemoval,
+  type SourceTask,
+} from '@millrace/connect'
+import { bucketProblems, isTemporary, reasonOf, s3Client } from '../connection.ts'
+import { SOURCE_CONFIG, type SourceConfig, sourceProblems } from './source-config.ts'
+import { ObjectFiles } from './object-files.ts'
+import { type FoundObject, inOrder, listObjects, type Share } from './object-list.ts'
+import type { ObjectOffset, OpenObject } from './open-object.ts'
+import type { StoredRecord } from './record-reader.ts'
+import { RemovedObjects } from './removed-objects.ts'
+
+/** The setting of a task that tells its share, as NUMBER/COUNT. */
+const SHARE = 'task.share'
+
+/** Reads what the S3 sink has written back into topics, and other files of S3. */
+export const s3Source: SourceConnector<typeof SOURCE_CONFIG> = {
+  kind: 'source',
+  name: 's3-source',
+  aliases: ['S3SourceConnector', 'S3Source', 'io.confluent.connect.s3.source.S3SourceConnector'],
+  version: '0.1.0',
+  config: SOURCE_CONFIG,
+  async validate(config, { signal }) {
+    const problems = sourceProblems(config)
+    return problems.length > 0 ? problems : bucketProblems(config, signal)
+  },
+  taskConfigs: (_config, { most }) => Array.from({ length: most }, (_, at) => ({ [SHARE]: `${at}/${most}` })),
+  exactlyOnce: () => true,
+  checkPosition({ sourcePartition: { bucket, key }, sourceOffset: { etag, record } }) {
+    if (typeof bucket !== 'string' || typeof key !== 'string')
+      throw new Error('A partition of this connector is { "bucket": NAME, "key": KEY }.')
+    if (typeof etag !== 'string' || typeof record !== 'number' || !Number.isSafeInteger(record) || record < 0)
+      throw new Error('An offset of this connector is { "etag": ETAG, "record": COUNT, "complete": true or false }.')
+  },
+  createTask: () => new S3SourceTask(),
+}
+
+/** Restoring takes hours, and each attempt costs a request. */
+const ARCHIVE_MS = 600_000
+/** A batch ends when its records have so many bytes, however many there may be. */
+const MAX_BATCH_BYTES = 16 * 2 ** 20
+/** More objects than these are read one after the other, even if their records took turns. */
+const MAX_OPEN = 16
+
+class S3SourceTask implements SourceTask<SourceConfig> {
+  private context!: SourceContext<SourceConfig>
+  private client: S3Client | null = null
+  private files!: ObjectFiles
+  private removed!: RemovedObjects
+  private share: Share = { number: 0, count: 1 }
+  private queue: FoundObject[] = []
+  /** The first ones of the queue, of one partition. There are several while their records take turns. */
+  private open: OpenObject[] = []
+  /** What an error is about. */
+  private reading: FoundObject | undefined
+  private removals: readonly SourceRemoval[] = []
+  /** The offsets that were handed over and are not committed yet. */
+  private readonly read = new Map<string, ObjectOffset>()
+  private nextSearchMs = 0
+  /** When objects are tried again that are in an archive. */
+  private readonly archived = new Map<string, number>()
+  /** What has ended the last batch before its time. */
+  private problem: { readonly error: unknown } | null = null
+
+  start(context: SourceContext<SourceConfig>): void {
+    const [number = 0, count = 1] = (context.properties[SHARE] ?? '0/1').split('/').map(Number)
+    this.context = context
+    this.client = s3Client(context.config)
+    this.files = new ObjectFiles(this.client, context)
+    this.share = { number, count }
+    this.removed = new RemovedObjects(context, this.share)
+  }
+
+  async poll(): Promise<readonly (SourceRecord | SourcePosition | SourceRemoval)[]> {
+    const { problem } = this
+    this.problem = null
+    if (problem !== null) return this.failed(problem.error)
+    try {
+      if (this.open.length === 0) await this.next()
+    } catch (error) {
+      return this.failed(error)
+    }
+    const { removals } = this
+    this.removals = []
+    if (removals.length > 0) return removals
+    return this.open.length === 0 ? [] : this.batch()
+  }
+
+  committed(positions: readonly SourcePosition[]): void {
+    for (const { sourcePartition, sourceOffset } of positions) {
+      const key = String(sourcePartition['key'])
+      if (isDeepStrictEqual(this.read.get(key), sourceOffset)) this.read.delete(key)
+    }
+  }
+
+  async stop(): Promise<void> {
+    await this.closeAll()
+    this.client?.destroy()
+  }
+
+  /** Opens the next object, when there is one. */
+  private async next(): Promise<void> {
+    const { config, signal } = this.context
+    if (this.queue.length === 0) {
+      const waitMs = this.nextSearchMs - performance.now()
+      if (waitMs > 0) await pause(waitMs, { signal })
+      if (signal.aborted) return
+      this.reading = undefined
+      this.queue = await this.search()
+      this.nextSearchMs = performance.now() + config['s3.poll.interval.ms']
+    }
+    const [object] = this.queue
+    if (object !== undefined) return this.begin(object)
+    this.context.status(`waiting for new objects in s3://${config['s3.bucket.name']}/${config['topics.dir']}`)
+  }
+
+  private async begin(object: FoundObject): Promise<void> {
+    this.reading = object
+    this.context.status(`reading s3://${this.context.config['s3.bucket.name']}/${object.key}`)
+    this.open.push(await this.files.open(object, await this.offsetOf(object.key)))
+  }
+
+  /** The objects that are not read completely, in their order. */
+  private async search(): Promise<FoundObject[]> {
+    const found: FoundObject[] = []
+    const keys = new Set<string>()
+    const search = { share: this.share, seen: (key: string) => void keys.add(key) }
+    for await (const page of listObjects(this.client as S3Client, this.context.config, search))
+      for (const object of page) {
+        const offset = await this.offsetOf(object.key)
+        const isArchived = (this.archived.get(object.key) ?? 0) > performance.now()
+        if (!isArchived && (offset?.complete !== true || offset.etag !== object.etag)) found.push(object)
+      }
+    this.removals = await this.removed.after(keys)
+    return inOrder(found)
+  }
+
+  private async offsetOf(key: string): Promise<ObjectOffset | null> {
+    return this.read.get(key) ?? ((await this.context.offset(this.partitionOf(key))) as ObjectOffset | null)
+  }
+
+  private partitionOf(key: string): SourceMap {
+    return { bucket: this.context.config['s3.bucket.name'], key }
+  }
+
+  /** The next records. Those before a problem are handed over, too. */
+  private async batch(): Promise<readonly (SourceRecord | SourcePosition)[]> {
+    const { 'record.batch.max.size': most } = this.context.config
+    const batch: (SourceRecord | SourcePosition)[] = []
+    let bytes = 0
+    try {
+      for (let isComplete = false; batch.length < most && bytes < MAX_BATCH_BYTES && !isComplete;) {
+        const open = await this.earliest()
+        const next = await open.peek()
+        isComplete = next.done === true
+        const record = next.done === true ? null : this.decoded(next.value, open)
+        if (!isComplete) open.pass()
+        bytes += sizeOf(record?.value?.value)
+        batch.push(this.itemOf(open, record, isComplete))
+        if (isComplete) this.close(open.found)
+      }
+    } catch (error) {
+      this.problem = { error }
+    }
+    return batch
+  }
+
+  /** The open object with the next record of the partition. Objects that begin before that record are opened first. */
+  private async earliest(): Promise<OpenObject> {
+    for (;;) {
+      let first = this.open[0] as OpenObject
+      for (const one of this.open) {
+        this.reading = one.found
+        await one.peek()
+        if (one.offset < first.offset) first = one
+      }
+      this.reading = first.found
+      const next = this.queue[this.open.length]
+      if (next === undefined || this.open.length === MAX_OPEN || !beginsBefore(next, first)) return first
+      await this.begin(next)
+    }
+  }
+
+  private itemOf(open: OpenObject, record: StoredRecord | null, complete: boolean): SourceRecord | SourcePosition {
+    const { topic, key, origin } = open.found
+    const sourceOffset = open.sourceOffset({ complete })
+    this.read.set(key, sourceOffset)
+    const position = { sourcePartition: this.partitionOf(key), sourceOffset }
+    if (record === null) return position
+    return {
+      ...position,
+      topic,
+      ...record,
+      copiedFrom: open.place,
+      ...(origin !== null && { partition: origin.partition }),
+    }
+  }
+
+  /** Null for a row that is no record, and for a damaged record that is left out. */
+  private decoded(decode: () => StoredRecord | null, { found: { key }, record }: OpenObject): StoredRecord | null {
+    try {
+      return decode()
+    } catch (error) {
+      const problem = new Error(`record ${record + 1} of ${key} cannot be read: ${(error as Error).message}`, {
+        cause: error,
+      })
+      if (this.context.config['behavior.on.error'] === 'fail') throw problem
+      this.context.log.warn({ error: problem }, 'record left out')
+      return null
+    }
+  }
+
+  private close(object: FoundObject): void {
+    this.open = this.open.filter(({ found }) => found !== object)
+    this.queue.splice(this.queue.indexOf(object), 1)
+  }
+
+  private async closeAll(): Promise<void> {
+    const { open } = this
+    this.open = []
+    await Promise.all(open.map((one) => one.close()))
+  }
+
+  /** The objects are opened again after a failure of the network. */
+  private async failed(error: unknown): Promise<readonly SourcePosition[]> {
+    const { reading: object } = this
+    const reached = this.open.find(({ found }) => found === object)?.sourceOffset({ complete: true })
+    await this.closeAll()
+    if ((error as Error).name === 'InvalidObjectState' && object !== undefined) return this.leaveArchived(object)
+    if (isOfNetwork(error)) {
+      if (isTemporary(error))
+        throw Object.assign(new Error(`S3 cannot be reached: ${reasonOf(error)}`, { cause: error }), {
+          retriable: true,
+        })
+      if (!isGone(error) || object === undefined)
+        throw new Error(`S3 has refused a request: ${reasonOf(error)}`, { cause: error })
+      // The next search finds what has replaced it.
+      this.context.log.info({ key: object.key }, 'object was deleted or replaced while it was read')
+      this.close(object)
+      return []
+    }
+    if (this.context.config['behavior.on.error'] === 'fail' || object === undefined) throw named(error, object)
+    this.context.log.warn({ error: named(error, object) }, 'object left out')
+    this.close(object)
+    const offset = reached ?? { etag: object.etag, record: 0, complete: true }
+    this.read.set(object.key, offset)
+    return [{ sourcePartition: this.partitionOf(object.key), sourceOffset: offset }]
+  }
+
+  /** The object does not count as read, because somebody can restore it later. */
+  private leaveArchived(object: FoundObject): readonly SourcePosition[] {
+    const problem = `${object.key} is in an archive of S3, such as the storage class GLACIER`
+    if (this.context.config['behavior.on.error'] === 'fail')
+      throw new Error(`${problem}. Restore it, or leave such objects out with behavior.on.error=log.`)
+    if (!this.archived.has(object.key))
+      this.context.log.warn({ key: object.key }, `${problem}; it is read when it was restored`)
+    this.archived.set(object.key, performance.now() + ARCHIVE_MS)
+    this.close(object)
+    return []
+  }
+}
+
+/** About how many bytes the texts and bytes of a value have. */
+function sizeOf(value: unknown): number {
+  if (typeof value === 'string' || value instanceof Uint8Array) return value.length
+  if (typeof value !== 'object' || value === null) return 1
+  let size = 1
+  for (const part of value instanceof Map ? value.values() : Object.values(value)) size += sizeOf(part)
+  return size
+}
+
+/** Whether an object has a record before the next one of an object that is read. */
+function beginsBefore({ origin }: FoundObject, { found, offset }: OpenObject): boolean {
+  const before = found.origin
+  if (origin === null || before === null || origin.offset >= offset) return false
+  return origin.topic === before.topic && origin.partition === before.partition && origin.mark === before.mark
+}
+
+/** Other errors come from the content of an object. */
+function isOfNetwork(error: unknown): boolean {
+  const { $metadata, code, name } = error as { $metadata?: object; code?: string; name?: string }
+  return $metadata !== undefined || name === 'TimeoutError' || /^(E[A-Z]+|ERR_STREAM_PREMATURE_CLOSE)$/.test(code ?? '')
+}
+
+function isGone(error: unknown): boolean {
+  const status = (error as { $metadata?: { httpStatusCode?: number } }).$metadata?.httpStatusCode
+  return status === 412 || (status === 404 && (error as Error).name === 'NoSuchKey')
+}
+
+function named(error: unknown, object: FoundObject | undefined): Error {
+  return new Error(`${object?.key ?? 'an object'} cannot be read: ${(error as Error).message}`, { cause: error })
+}

@@ -1,0 +1,86 @@
+import { decimal } from '@millrace/base'
+import { DECIMAL, type Schema } from '../schema.ts'
+import { DataError } from './data-error.ts'
+
+/** PostgreSQL, whose numbers are the longest, has at most 131,072 digits before the point. */
+const MAX_DIGITS = 131_072 + decimal.MAX_SCALE
+const MAX_BYTES = Math.ceil((MAX_DIGITS * Math.log2(10) + 1) / 8)
+
+/** Whether the values of a schema are decimals, which the program has as text. */
+export function isDecimal({ name, type }: Schema): boolean {
+  return name === DECIMAL && type === 'bytes'
+}
+
+export function scaleOf({ parameters }: Schema): number {
+  const scale = Number(parameters?.['scale'])
+  if (!Number.isSafeInteger(scale)) throw new DataError('the schema of a decimal lacks the parameter "scale"')
+  return checkedScale(scale)
+}
+
+/** The number that digits stand for. Time for it grows faster than their count. */
+export function wholeNumber(digits: string): bigint {
+  if (digits.length > MAX_DIGITS + 1) throw tooLong()
+  return BigInt(digits)
+}
+
+function checkedScale(scale: number): number {
+  const problem = decimal.scaleProblem(scale)
+  if (problem === null) return scale
+  throw new DataError(problem)
+}
+
+function tooLong(): DataError {
+  return new DataError(`a number has more than ${MAX_DIGITS} digits, which is the most that PostgreSQL has`)
+}
+
+const DECIMAL_TEXT = /^([+-]?)(\d*)(?:\.(\d*))?$/
+/** How Java and JavaScript write small and large numbers, such as `1.0E-7`. */
+const WITH_EXPONENT = /^([+-]?)(\d+)(?:\.(\d*))?e([+-]?\d{1,4})$/i
+
+/** The number without its point, in the two's complement that Java's `BigInteger` writes. */
+export function decimalBytes(text: string, scale: number): Uint8Array {
+  checkedScale(scale)
+  if (text.length > MAX_DIGITS + '-.'.length) throw tooLong()
+  const [, sign = '', whole = '', fraction = ''] = DECIMAL_TEXT.exec(withoutExponent(text)) ?? []
+  const kept = withoutLastZeros(fraction)
+  const digits = whole + kept.padEnd(Math.max(scale, 0), '0')
+  if (whole + fraction === '') throw new DataError(`"${text}" is not a decimal number`)
+  if (kept.length > Math.max(scale, 0))
+    throw new DataError(`${text} has more than ${scale} digits after the point, which is the scale of its schema`)
+  const unscaled = BigInt(digits) / (scale < 0 ? 10n ** BigInt(-scale) : 1n)
+  return bytesOfInteger(sign === '-' ? -unscaled : unscaled)
+}
+
+/** A regular expression for zeros at the end would look at each run of zeros once for each of them. */
+function withoutLastZeros(digits: string): string {
+  let end = digits.length
+  while (digits.charAt(end - 1) === '0') end--
+  return digits.slice(0, end)
+}
+
+function withoutExponent(text: string): string {
+  const [, sign, whole = '', fraction = '', exponent] = WITH_EXPONENT.exec(text) ?? []
+  if (exponent === undefined) return text
+  const scale = fraction.length - Number(exponent)
+  return `${sign}${unscaledText(BigInt(whole + fraction), scale)}`
+}
+
+export function decimalText(bytes: Uint8Array, scale: number): string {
+  if (bytes.length > MAX_BYTES) throw tooLong()
+  const unscaled =
+    bytes.length === 0 ? 0n : BigInt.asIntN(bytes.length * 8, BigInt(`0x${Buffer.from(bytes).toString('hex')}`))
+  return unscaledText(unscaled, scale)
+}
+
+/** The text of `unscaled` × 10^-`scale`. Throws `DataError` if the scale is beyond those of all databases. */
+export function unscaledText(unscaled: bigint, scale: number): string {
+  return decimal.textOf(unscaled, scale, (problem) => new DataError(problem))
+}
+
+function bytesOfInteger(value: bigint): Uint8Array {
+  // As many bytes as the digits need, or one more for the sign.
+  let length = Math.max(1, Math.ceil((value < 0n ? -value : value).toString(16).length / 2) - 1)
+  while (BigInt.asIntN(length * 8, value) !== value) length++
+  const hex = BigInt.asUintN(length * 8, value).toString(16)
+  return Buffer.from(hex.padStart(length * 2, '0'), 'hex')
+}

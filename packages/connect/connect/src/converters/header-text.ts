@@ -1,0 +1,110 @@
+import { type Data, NOTHING } from '../record.ts'
+import { DATE, DECIMAL, type Schema, type SchemaType, STRING, TIME, TIMESTAMP } from '../schema.ts'
+import { textOf } from '../transforms/cast.ts'
+import type { Converter } from './converter.ts'
+import { isDecimal } from './decimal.ts'
+import { floatJson, textJson } from './json-text.ts'
+
+const NUMBER = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?$/
+/** A longer number remains text. It would take long to convert, and no database has such numbers. */
+const MAX_DIGITS = 131_072
+const DAY_MS = 86_400_000
+
+/** Texts that are times, with the logical type and its value. */
+const TIMES: readonly (readonly [RegExp, Schema, (text: string) => number])[] = [
+  [/^\d{4}-\d\d-\d\d$/, { type: 'int32', name: DATE, version: 1 }, (text) => Date.parse(text) / DAY_MS],
+  [/^\d\d:\d\d:\d\d\.\d{3}Z$/, { type: 'int32', name: TIME, version: 1 }, (text) => Date.parse(`1970-01-01T${text}`)],
+  [
+    /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/,
+    { type: 'int64', name: TIMESTAMP, version: 1 },
+    (text) => Date.parse(text),
+  ],
+]
+
+/** Finds the type of a text, as Kafka Connect does for headers. What it would cut off or round remains text or a larger number. */
+export function headerOfText(text: string): Data {
+  if (text === 'null') return NOTHING
+  if (text === 'true' || text === 'false') return { schema: { type: 'boolean' }, value: text === 'true' }
+  if (text.length <= MAX_DIGITS && NUMBER.test(text)) return numberOfText(text)
+  for (const [pattern, schema, read] of TIMES) if (pattern.test(text)) return { schema, value: read(text) }
+  if (!/^[[{]/.test(text)) return { schema: STRING, value: text }
+  try {
+    return dataOfJson(JSON.parse(text))
+  } catch {
+    return { schema: STRING, value: text }
+  }
+}
+
+const INTEGERS: readonly (readonly [SchemaType, number])[] = [
+  ['int8', 8],
+  ['int16', 16],
+  ['int32', 32],
+  ['int64', 64],
+]
+
+function numberOfText(text: string): Data {
+  const number = Number(text)
+  const isWhole = /^[+-]?\d+$/.test(text)
+  // Beyond the range of floating-point numbers, such as 1e400.
+  if (!isWhole && !Number.isFinite(number)) return { schema: STRING, value: text }
+  if (!isWhole && !Number.isInteger(number)) {
+    const isShort = Number(floatJson(number).replaceAll('"', '')) === number
+    return { schema: { type: isShort ? 'float32' : 'float64' }, value: number }
+  }
+  const whole = isWhole ? BigInt(text.replace('+', '')) : BigInt(number)
+  const type = INTEGERS.find(([, bits]) => BigInt.asIntN(bits, whole) === whole)?.[0]
+  if (type === undefined)
+    return { schema: { type: 'bytes', name: DECIMAL, version: 1, parameters: { scale: '0' } }, value: String(whole) }
+  return { schema: { type }, value: Number.isSafeInteger(Number(whole)) ? Number(whole) : whole }
+}
+
+/** Lists and maps whose elements have one type get a schema. */
+function dataOfJson(json: unknown): Data {
+  if (typeof json === 'string') return { schema: STRING, value: json }
+  if (typeof json !== 'object' || json === null) return headerOfText(String(json))
+  const parts = Object.values(json).map(dataOfJson)
+  const values = commonSchema(parts.map(({ schema }) => schema))
+  if (values === null) return { schema: null, value: json }
+  if (Array.isArray(json)) return { schema: { type: 'array', values }, value: parts.map(({ value }) => value) }
+  const entries = Object.keys(json).map((key, at) => [key, parts[at]?.value] as const)
+  return { schema: { type: 'map', keys: STRING, values }, value: new Map(entries) }
+}
+
+const NUMBERS: readonly SchemaType[] = ['int8', 'int16', 'int32', 'int64', 'float32', 'float64']
+
+/** Null if there is none. */
+function commonSchema(schemas: readonly (Schema | null)[]): Schema | null {
+  const types = new Set(schemas.map((schema) => (schema?.name === undefined ? schema?.type : undefined)))
+  const [first = null] = schemas
+  if (types.size === 1 && first !== null && !types.has(undefined) && first.values === undefined) return first
+  const ranks = [...types].map((type) => (type === undefined ? -1 : NUMBERS.indexOf(type)))
+  if (ranks.length === 0 || ranks.includes(-1)) return null
+  return { type: NUMBERS[Math.max(...ranks)] as SchemaType }
+}
+
+/** The text of a header, as `SimpleHeaderConverter` writes it. */
+export function headerText({ schema, value }: Data): string | null {
+  if (value === null || value === undefined) return null
+  return typeof value === 'string' ? value : partText(schema, value)
+}
+
+/** `SimpleHeaderConverter`: text whose type is found when it is read. */
+export const headerConverter: Converter = {
+  encode: (_topic, data) => headerText(data),
+  decode: (_topic, bytes) =>
+    bytes === null ? NOTHING : headerOfText(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString()),
+}
+
+/** A value, or a part of one: like JSON, with Java's numbers and the keys of maps as they are. */
+function partText(schema: Schema | null, value: unknown): string {
+  if (value === null || value === undefined) return 'null'
+  if (typeof value === 'string') return schema !== null && isDecimal(schema) ? value : textJson(value)
+  if (typeof value !== 'object' || value instanceof Uint8Array) return textOf(value, schema)
+  if (Array.isArray(value)) return `[${value.map((one) => partText(schema?.values ?? null, one)).join()}]`
+  const entries = value instanceof Map ? [...(value as Map<unknown, unknown>)] : Object.entries(value)
+  const schemaOf = (key: unknown): Schema | null =>
+    schema?.type === 'struct'
+      ? (schema.fields?.find(({ name }) => name === key)?.schema ?? null)
+      : (schema?.values ?? null)
+  return `{${entries.map(([key, one]) => `${partText(schema?.keys ?? null, key)}:${partText(schemaOf(key), one)}`).join()}}`
+}

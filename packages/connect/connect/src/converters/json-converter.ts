@@ -1,0 +1,124 @@
+import type { ConfigKeys, ConfigOf } from '../config.ts'
+import { type Data, NOTHING } from '../record.ts'
+import type { Schema } from '../schema.ts'
+import type { Converter, Encoded } from './converter.ts'
+import { DataError } from './data-error.ts'
+import { schemaFromJson, schemaJson } from './json-schema.ts'
+import { parseExactly } from './json-text.ts'
+import { decodeValue, encodeValue, type ValueRules } from './json-values.ts'
+
+export const JSON_CONFIG = {
+  'schemas.enable': {
+    type: 'BOOLEAN',
+    default: true,
+    importance: 'HIGH',
+    group: 'Schemas',
+    doc: 'Include schemas within each of the serialized values and keys.',
+  },
+  'schemas.cache.size': {
+    type: 'INT',
+    default: 1000,
+    doc: 'It has no effect: schemas are kept as long as they are used.',
+  },
+  'decimal.format': {
+    type: 'STRING',
+    default: 'BASE64',
+    oneOf: ['BASE64', 'NUMERIC'],
+    doc: 'Write decimals as the Base64 of their bytes, or as numbers.',
+  },
+  'replace.null.with.default': {
+    type: 'BOOLEAN',
+    default: true,
+    doc: 'Write the default of a field instead of a null.',
+  },
+} as const satisfies ConfigKeys
+
+const PREFIX = '{"schema":'
+const MIDDLE = ',"payload":'
+const MAX_PREFIXES = 32
+
+/** Everything in a record before its payload. It is the same for all records with one schema, so that only the first is parsed whole. */
+interface KnownPrefix {
+  readonly text: string
+  readonly schema: Schema
+}
+
+/** JSON as Kafka Connect's `JsonConverter` writes it, with or without `{ "schema": …, "payload": … }` around each value. */
+export class JsonConverter implements Converter {
+  private readonly hasSchemas: boolean
+  private readonly rules: ValueRules
+  private prefixes: KnownPrefix[] = []
+
+  constructor(config: ConfigOf<typeof JSON_CONFIG>) {
+    this.hasSchemas = config['schemas.enable']
+    this.rules = {
+      numericDecimals: config['decimal.format'] === 'NUMERIC',
+      nullIsDefault: config['replace.null.with.default'],
+    }
+  }
+
+  encode(_topic: string, { schema, value }: Data): Encoded {
+    if (schema === null && (value === null || value === undefined)) return null
+    const payload = encodeValue(schema, value, this.rules)
+    if (!this.hasSchemas) return payload
+    return `${PREFIX}${schema === null ? 'null' : schemaJson(schema)}${MIDDLE}${payload}}`
+  }
+
+  decode(_topic: string, bytes: Uint8Array | null): Data {
+    if (bytes === null) return NOTHING
+    const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString()
+    if (!this.hasSchemas) return text === '' ? NOTHING : { schema: null, value: decodeValue(null, parse(text)) }
+    return this.decodeKnown(text) ?? this.decodeWhole(text)
+  }
+
+  private decodeKnown(text: string): Data | null {
+    const known = this.prefixes.find((one) => text.startsWith(one.text))
+    if (known === undefined) return null
+    let payload: unknown
+    try {
+      payload = parseExactly(text.slice(known.text.length, -1))
+    } catch {
+      return null
+    }
+    return { schema: known.schema, value: decodeValue(known.schema, payload, this.rules) }
+  }
+
+  private decodeWhole(text: string): Data {
+    const json = parse(text)
+    if (!isEnvelope(json))
+      throw new DataError(
+        'JsonConverter with schemas.enable requires "schema" and "payload" fields and may not contain additional fields. For plain JSON set schemas.enable=false.',
+      )
+    if (json.schema === null) return { schema: null, value: decodeValue(null, json.payload) }
+    const schema = schemaFromJson(json.schema)
+    this.remember(text, schema)
+    return { schema, value: decodeValue(schema, json.payload, this.rules) }
+  }
+
+  private remember(text: string, schema: Schema): void {
+    const end = text.indexOf(MIDDLE)
+    if (end < 0 || !text.startsWith(PREFIX)) return
+    try {
+      // The words may also be inside of the schema, for example in a comment.
+      JSON.parse(text.slice(PREFIX.length, end))
+    } catch {
+      return
+    }
+    this.prefixes = [{ text: text.slice(0, end + MIDDLE.length), schema }, ...this.prefixes].slice(0, MAX_PREFIXES)
+  }
+}
+
+function parse(text: string): unknown {
+  try {
+    return parseExactly(text)
+  } catch (error) {
+    throw new DataError(
+      `it is not JSON: ${(error as Error).message}. For text use org.apache.kafka.connect.storage.StringConverter.`,
+    )
+  }
+}
+
+function isEnvelope(json: unknown): json is { readonly schema: unknown; readonly payload: unknown } {
+  if (typeof json !== 'object' || json === null || Array.isArray(json)) return false
+  return 'schema' in json && 'payload' in json && Object.keys(json).length === 2
+}

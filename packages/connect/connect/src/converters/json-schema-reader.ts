@@ -1,0 +1,180 @@
+import { DECIMAL, type Field, type NullRule, type Schema, type SchemaType } from '../schema.ts'
+import { DataError } from './data-error.ts'
+import { type JsonDocument, type JsonPart, type JsonPlace, partOf, resolved } from './json-documents.ts'
+import { ANY_JSON, JSON_ENUM, JSON_ONE_OF } from './json-schema-names.ts'
+import { type JsonReader, readerOf } from './json-schema-values.ts'
+
+export interface ReadRules extends NullRule {
+  /** Whether properties that are not in `required` may be null. */
+  readonly optionalForNonRequired: boolean
+}
+
+/** The schema of a connector for a JSON schema, and the function that reads its values. */
+export function jsonReader(document: JsonDocument, rules: ReadRules): JsonReader {
+  return readerOf(new PartReader(rules).schema({ document, part: document.content }), rules)
+}
+
+const CONNECT_TYPES = new Set(['int8', 'int16', 'int32', 'int64', 'float32', 'float64', 'bytes'])
+const TYPES: Readonly<Record<string, SchemaType>> = {
+  integer: 'int64',
+  number: 'float64',
+  string: 'string',
+  boolean: 'boolean',
+}
+
+/** Parts that refer to each other can stand for any number of values. */
+const MAX_PARTS = 100_000
+
+class PartReader {
+  private readonly rules: ReadRules
+  /** The parts around the present one, to notice one that contains itself. */
+  private readonly around: JsonPart[] = []
+  private count = 0
+
+  constructor(rules: ReadRules) {
+    this.rules = rules
+  }
+
+  schema(place: JsonPlace): Schema {
+    if (++this.count > MAX_PARTS) throw new DataError(`a JSON schema describes more than ${MAX_PARTS} values`)
+    const { origin, ...whole } = merged(place)
+    if (this.around.includes(origin)) return ANY_JSON
+    this.around.push(origin)
+    const schema = this.described(whole)
+    this.around.pop()
+    return Object.freeze(schema)
+  }
+
+  private described({ document, part }: JsonPlace): Schema {
+    const options = part['oneOf'] ?? part['anyOf']
+    if (Array.isArray(options)) return this.choice(document, part, options.map(partOf))
+    const types = [part['type']].flat().filter((type) => type !== undefined)
+    const others = types.filter((type) => type !== 'null')
+    if (others.length > 1) {
+      const { type: _, ...rest } = part
+      return this.choice(
+        document,
+        {},
+        types.map((type) => ({ ...rest, type })),
+      )
+    }
+    const isNullable = others.length < types.length
+    const schema = this.plain(document, part, others[0])
+    return { ...schema, ...metadataOf(part, schema), ...(isNullable && { optional: true }) }
+  }
+
+  /** With null, the only other type may be null; several types become a struct with a field for each. */
+  private choice(document: JsonDocument, around: JsonPart, options: readonly JsonPart[]): Schema {
+    const others = options.filter(({ type }) => type !== 'null')
+    const optional = others.length < options.length && { optional: true }
+    const schemas = others.map((part) => this.schema({ document, part }))
+    const [only] = schemas
+    if (schemas.length === 1 && only !== undefined) return { ...only, ...metadataOf(around, only), ...optional }
+    const fields = schemas.map((schema, at): Field => ({
+      name: `${JSON_ONE_OF}.field.${at}`,
+      schema: Object.freeze({ ...schema, optional: true }),
+    }))
+    return { type: 'struct', name: JSON_ONE_OF, fields, ...optional }
+  }
+
+  private plain(document: JsonDocument, part: JsonPart, type: unknown): Schema {
+    const own = part['connect.type']
+    if (type === 'object' || (type === undefined && 'properties' in part)) return this.object(document, part)
+    if (type === 'array' || (type === undefined && 'items' in part)) return this.list(document, part)
+    if (Array.isArray(part['enum']) && part['enum'].every((one) => typeof one === 'string')) return enumOf(part['enum'])
+    if (type === 'number' && part['title'] === DECIMAL) return { type: 'bytes' }
+    const known = TYPES[String(type)]
+    if (known === undefined) return ANY_JSON
+    return { type: CONNECT_TYPES.has(String(own)) ? (own as SchemaType) : known }
+  }
+
+  private object(document: JsonDocument, part: JsonPart): Schema {
+    const properties = Object.entries(partOf(part['properties']))
+    const further = part['additionalProperties']
+    if (properties.length === 0 && typeof further === 'object' && further !== null)
+      return { type: 'map', keys: { type: 'string' }, values: this.schema({ document, part: partOf(further) }) }
+    if (!('properties' in part)) return ANY_JSON
+    const required = new Set(Array.isArray(part['required']) ? (part['required'] as string[]) : [])
+    const fields = properties
+      .map(([name, property], at) => ({ name, property: partOf(property), at }))
+      .sort((a, b) => indexOf(a.property, a.at) - indexOf(b.property, b.at))
+      .map(({ name, property }): Field => {
+        const schema = this.schema({ document, part: property })
+        const isOptional = this.rules.optionalForNonRequired && !required.has(name)
+        return { name, schema: isOptional ? Object.freeze({ ...schema, optional: true }) : schema }
+      })
+    return { type: 'struct', fields }
+  }
+
+  private list(document: JsonDocument, part: JsonPart): Schema {
+    const items = part['items']
+    const values =
+      typeof items === 'object' && !Array.isArray(items) ? this.schema({ document, part: partOf(items) }) : ANY_JSON
+    if (part['connect.type'] !== 'map') return { type: 'array', values }
+    const [keys, value] = values.fields ?? []
+    return keys === undefined || value === undefined
+      ? { type: 'array', values }
+      : { type: 'map', keys: keys.schema, values: value.schema }
+  }
+}
+
+/** Converters number the properties, because JSON objects have no order. */
+function indexOf(property: JsonPart, at: number): number {
+  const index = property['connect.index']
+  return typeof index === 'number' ? index : at
+}
+
+function enumOf(symbols: readonly string[]): Schema {
+  const each = symbols.map((symbol) => [`${JSON_ENUM}.${symbol}`, symbol])
+  return { type: 'string', parameters: { [JSON_ENUM]: '', ...(Object.fromEntries(each) as Record<string, string>) } }
+}
+
+interface MergedPart extends JsonPlace {
+  /** What the part refers to, or the part itself. */
+  readonly origin: JsonPart
+}
+
+/** A part with what it refers to, and with all of `allOf`. */
+function merged(place: JsonPlace): MergedPart {
+  let { document, part } = place
+  let origin = part
+  const seen = new Set<JsonPart>()
+  while (typeof part['$ref'] === 'string' && !seen.has(part)) {
+    seen.add(part)
+    const { $ref, ...beside } = part as JsonPart & { readonly $ref: string }
+    const target = resolved(document, $ref)
+    document = target.document
+    origin = target.part
+    part = { ...target.part, ...beside }
+  }
+  const all = part['allOf']
+  if (!Array.isArray(all)) return { document, part, origin }
+  const { allOf: _, ...rest } = part
+  const parts = [...all.map((one) => merged({ document, part: partOf(one) }).part), rest]
+  const properties = Object.assign({}, ...parts.map((one) => partOf(one['properties']))) as JsonPart
+  const required = parts.flatMap((one) => (Array.isArray(one['required']) ? (one['required'] as string[]) : []))
+  const whole = Object.assign({}, ...parts) as JsonPart
+  const hasProperties = Object.keys(properties).length > 0
+  return {
+    document,
+    origin,
+    part: { ...whole, ...(hasProperties && { properties }), ...(required.length > 0 && { required }) },
+  }
+}
+
+function metadataOf(part: JsonPart, schema: Schema): Partial<Schema> {
+  const { title, description, default: given, 'connect.version': version, 'connect.parameters': parameters } = part
+  const named: Schema = {
+    ...schema,
+    ...(typeof title === 'string' && { name: title }),
+    ...(typeof parameters === 'object' && {
+      parameters: { ...schema.parameters, ...(parameters as Record<string, string>) },
+    }),
+  }
+  return {
+    ...named,
+    ...(typeof version === 'number' && { version }),
+    ...(typeof description === 'string' && { doc: description }),
+    ...(given !== undefined && given !== null && { default: readerOf(named, { nullIsDefault: true }).read(given) }),
+  }
+}

@@ -1,0 +1,258 @@
+import { hostname } from 'node:os'
+import { addressText, HTTP_CHALLENGE, MillraceError } from '@millrace/base'
+import { KafkaError } from '@millrace/client'
+import {
+  answerBadAddress,
+  answerUnknownPaths,
+  type ClusterLogins,
+  type KnownNames,
+  localDomains,
+  strangerIn,
+} from '@millrace/http-auth'
+import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify'
+import { parseExactly } from '../converters/json-text.ts'
+import { anyJson, decodeValue } from '../converters/json-values.ts'
+import type { RestWorker } from './rest-worker.ts'
+import { addConnectorRoutes } from './connector-routes.ts'
+import { addLoggerRoutes } from './logger-routes.ts'
+import { addOffsetRoutes } from './offset-routes.ts'
+import { addPluginRoutes } from './plugin-routes.ts'
+import { RestError } from './rest-error.ts'
+import { addVerifyRoutes } from './verify-routes.ts'
+import { addWorkerRoutes } from './worker-routes.ts'
+
+/** Marks a request that another worker has passed on, so that it does not go round in circles. */
+const FORWARDED = 'x-millrace-forwarded'
+const MAX_BODY_BYTES = 16 << 20
+/** A request that has not arrived completely after this time is answered with 408, within half a minute. Fastify's default is to wait for ever. */
+const REQUEST_MS = 30_000
+const FORWARD_TIMEOUT_MS = 90_000
+const LEADER_TIMEOUT_MS = 30_000
+
+const ADVICE = {
+  name: 'If programs call it so, add the name to rest.allowed.hosts of the workers.',
+  origin: 'If they should, set access.control.allow.origin of the workers.',
+}
+
+export type Handler = (request: FastifyRequest, reply: FastifyReply) => unknown
+
+/** Kafka Connect's REST API. Every worker answers all requests: it asks the leader, or the worker that has a task, where it cannot know or decide itself. */
+export class RestServer {
+  private readonly worker: RestWorker
+  private readonly logins: ClusterLogins | null
+  private readonly domains = localDomains()
+  private readonly listeners: readonly Listener[]
+  private readonly servers: readonly FastifyInstance[]
+
+  /** Without `logins` everybody who reaches the worker may use it. */
+  constructor(worker: RestWorker, logins: ClusterLogins | null) {
+    this.worker = worker
+    this.logins = logins
+    this.listeners = listenersOf(worker.config)
+    this.servers = this.listeners.map(({ routes }) => this.create(routes))
+  }
+
+  /** Resolves with the address that other workers use. */
+  async listen(): Promise<string> {
+    const { 'rest.advertised.host.name': name, 'rest.advertised.port': port } = this.worker.config
+    const places = this.listeners.map(({ address }) => placeOf(address))
+    const bound = await Promise.all(
+      this.servers.map(async (server, at) => {
+        const { host, port: wanted } = places[at] as ReturnType<typeof placeOf>
+        await server.listen({ host, port: wanted }).catch((error: NodeJS.ErrnoException) => {
+          throw error.code === 'EADDRINUSE' ? portTaken(host, wanted, error) : error
+        })
+        const [address] = server.addresses()
+        return typeof address === 'object' ? address.port : wanted
+      }),
+    )
+    const host = name ?? reachable(places[0]?.host ?? '127.0.0.1')
+    return `http://${addressText({ host, port: port ?? bound[0] ?? 0 })}`
+  }
+
+  private async checkLogin({ headers, url }: FastifyRequest, reply: FastifyReply): Promise<void> {
+    if (isProbe(url) || this.logins === null) return
+    const login = await this.logins.check(headers.authorization)
+    if ('user' in login) {
+      if (this.worker.config['rest.users'].includes(login.user)) return
+      throw new RestError(403, 'This user is not in rest.users of the workers.')
+    }
+    if (login.problem === 'busy')
+      throw new RestError(503, 'Too many users log in at the same time. Try again in a second.')
+    reply.header('www-authenticate', HTTP_CHALLENGE)
+    throw new RestError(401, 'Log in as a user of the cluster: HTTP Basic with its password, or a bearer token.')
+  }
+
+  private get knownNames(): KnownNames {
+    const { config } = this.worker
+    const hosts = this.listeners.map(({ address }) => placeOf(address).host)
+    return {
+      own: [...hosts, hostname(), config['rest.advertised.host.name'] ?? ''],
+      domains: this.domains,
+      further: config['rest.allowed.hosts'],
+      origin: config['access.control.allow.origin'],
+      advice: ADVICE,
+    }
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.servers.map((server) => server.close()))
+  }
+
+  /** Lets the leader divide the work of a connector again. */
+  requestPlan(connector: string): void {
+    const { assignments, configs, log } = this.worker
+    if (assignments.isLeader) return this.worker.plan(connector)
+    // Over the topic, because the worker has no login at the REST API of the leader.
+    configs
+      .requestRestart({ connector, includeTasks: false, onlyFailed: false })
+      .catch((error: unknown) => log.warn({ connector, error }, 'the leader could not be asked for new tasks'))
+  }
+
+  /** The handler runs on the leader of the workers, which alone changes connectors. */
+  onLeader(handler: Handler): Handler {
+    return async (request, reply) => {
+      const { assignments } = this.worker
+      // While the group divides its tasks anew there may be no leader for a moment.
+      await assignments.untilLed(LEADER_TIMEOUT_MS)
+      return assignments.isLeader ? handler(request, reply) : this.forward(assignments.leaderUrl, request, reply)
+    }
+  }
+
+  /** Passes a request on to another worker, and its answer back. */
+  async forward(url: string | null, request: FastifyRequest, reply: FastifyReply): Promise<unknown> {
+    if (url === null || request.headers[FORWARDED] !== undefined) throw busy()
+    const { method, url: path, body, headers } = request
+    const { authorization } = headers
+    const answer = await fetch(url + path, {
+      method,
+      headers: {
+        [FORWARDED]: 'true',
+        ...(authorization !== undefined && { authorization }),
+        ...(body !== undefined && { 'content-type': 'application/json' }),
+      },
+      signal: AbortSignal.timeout(FORWARD_TIMEOUT_MS),
+      ...(body !== undefined && { body: anyJson(body) }),
+    }).catch((error: unknown) => {
+      throw new RestError(500, `IO Error trying to forward REST request: ${(error as Error).message}`)
+    })
+    const location = answer.headers.get('location')
+    if (location !== null) reply.header('location', location)
+    const text = await answer.text()
+    // The next answer of this worker must have the change.
+    if (method !== 'GET' && answer.ok) await this.worker.configs.topic.readToEnd().catch(() => undefined)
+    reply.code(answer.status)
+    return text === '' ? reply.send() : reply.type('application/json').send(text)
+  }
+
+  private create(routes: Listener['routes']): FastifyInstance {
+    const server = fastify({
+      bodyLimit: MAX_BODY_BYTES,
+      forceCloseConnections: true,
+      frameworkErrors: answerBadAddress,
+      requestTimeout: REQUEST_MS,
+      // Debezium's tutorial sends connectors to /connectors/.
+      routerOptions: { ignoreTrailingSlash: true },
+    })
+    server.addHook('onRequest', async ({ headers, url }) => {
+      const problem = isProbe(url) ? null : strangerIn(headers, this.knownNames)
+      if (problem !== null) throw new RestError(403, problem)
+    })
+    if (this.logins !== null) server.addHook('onRequest', (request, reply) => this.checkLogin(request, reply))
+    const { 'access.control.allow.origin': origin, 'access.control.allow.methods': methods } = this.worker.config
+    if (origin !== '')
+      server.addHook('onRequest', async (_, reply) => {
+        reply.header('access-control-allow-origin', origin)
+        if (methods !== '') reply.header('access-control-allow-methods', methods)
+      })
+    server.addHook('onRequest', async () => {
+      if (!this.worker.isReady) throw new RestError(503, 'The worker is still starting')
+    })
+    // Tools send the content type also without a body. Numbers keep all their digits, because offsets can have more than JavaScript's.
+    server.addContentTypeParser('application/json', { parseAs: 'string' }, (_, body, done) => {
+      try {
+        done(null, body === '' ? undefined : decodeValue(null, parseExactly(body.toString())))
+      } catch (error) {
+        done(new RestError(400, `The body of the request is not JSON: ${(error as Error).message}`))
+      }
+    })
+    server.setErrorHandler(async (error, _, reply) => {
+      const { status, message } = answerOf(error)
+      if (status >= 500) this.worker.log.error({ error }, 'request to the REST API failed')
+      return reply.code(status).send({ error_code: status, message: this.worker.secrets.hideIn(message) })
+    })
+    answerUnknownPaths(server)
+    const place = { server, worker: this.worker, rest: this }
+    for (const add of routes) add(place)
+    return server
+  }
+}
+
+/** What the functions that add routes get. */
+export interface RoutePlace {
+  readonly server: FastifyInstance
+  readonly worker: RestWorker
+  readonly rest: RestServer
+}
+
+/** An address of the REST API, and the requests that it answers. */
+interface Listener {
+  readonly address: string
+  readonly routes: readonly ((place: RoutePlace) => void)[]
+}
+
+const ROUTES = [addWorkerRoutes, addPluginRoutes, addConnectorRoutes, addOffsetRoutes, addVerifyRoutes]
+
+/** As in Kafka Connect, log levels are only at `admin.listeners` if the settings have these. */
+function listenersOf({ listeners, 'admin.listeners': admin }: RestWorker['config']): readonly Listener[] {
+  const own = listeners.map((address) => {
+    const hasLevels = admin === null || admin.includes(address)
+    return { address, routes: hasLevels ? [...ROUTES, addLoggerRoutes] : ROUTES }
+  })
+  const others = (admin ?? []).filter((address) => !listeners.includes(address))
+  return [...own, ...others.map((address) => ({ address, routes: [addLoggerRoutes] }))]
+}
+
+/** Probes have no credentials, and load balancers send them with any name. */
+function isProbe(url: string): boolean {
+  return /^\/health\/?(?:\?|$)/.test(url)
+}
+
+function answerOf(error: unknown): { readonly status: number; readonly message: string } {
+  if (error instanceof RestError) return error
+  const { statusCode, message } = error as { readonly statusCode?: number; readonly message?: string }
+  // A secret that a configuration refers to is missing.
+  if (error instanceof MillraceError && error.code === 'CONFIG_INVALID') return { status: 400, message: error.message }
+  if (error instanceof KafkaError || error instanceof MillraceError) return { status: 500, message: error.message }
+  return { status: statusCode ?? 500, message: message ?? String(error) }
+}
+
+function busy(): RestError {
+  return new RestError(409, 'Cannot complete request because of a conflicting operation (e.g. worker rebalance)')
+}
+
+function placeOf(address: string): { readonly host: string; readonly port: number } {
+  const [, scheme = 'http', host = '', port = '8083'] =
+    /^(?:(\w+):\/\/)?(?:\[?([^\]/]*?)\]?)?(?::(\d+))?\/?$/.exec(address) ?? []
+  if (scheme.toLowerCase() !== 'http')
+    throw new MillraceError('CONFIG_INVALID', `The listener ${address} cannot be served, only http.`, {
+      fix: 'Put a proxy with TLS in front of the worker.',
+    })
+  return { host: host === '' ? '::' : host, port: Number(port) }
+}
+
+/** Other workers cannot connect to an address such as 0.0.0.0, on which a worker listens on all interfaces. */
+function reachable(host: string): string {
+  return host === '::' || host === '0.0.0.0' ? hostname() : host
+}
+
+function portTaken(host: string, port: number, cause: unknown): MillraceError {
+  return new MillraceError(
+    'PORT_TAKEN',
+    `The REST API cannot listen on ${addressText({ host, port })}, because the port is in use.`,
+    {
+      cause,
+      fix: 'Stop the other program, or choose another port with listeners=http://127.0.0.1:PORT.',
+    },
+  )
+}

@@ -1,0 +1,25 @@
+import { byLikeness } from '@millrace/base'
+
+/** A status names at most so many entries, so that it remains readable. */
+const MOST = 3
+/** The nearest name is searched among the first names only, because a search among all would take long. */
+const MAX_NAMES = 10_000
+
+/**
+ * What a status says about the entries of a setting that match nothing: each with the nearest of the names that there are. Empty if there are no such entries. `names`
+ * may have parts with dots between them, some of which people leave out.
+ */
+export function missingNames(key: string, missing: readonly string[], names: readonly string[]): string {
+  if (missing.length === 0) return ''
+  const each = missing.slice(0, MOST).map((entry) => {
+    const nearest = nearestOf(entry.replaceAll(/\\(.)/g, '$1').toLowerCase(), names)
+    return nearest === null ? entry : `${entry} (the nearest name is ${nearest})`
+  })
+  const more = missing.length > MOST ? ` and ${missing.length - MOST} more` : ''
+  return `; ${key} has entries that match nothing: ${each.join(', ')}${more}`
+}
+
+function nearestOf(entry: string, names: readonly string[]): string | null {
+  const isPart = (name: string): boolean => name.endsWith(`.${entry}`) || entry.endsWith(`.${name}`)
+  return names.find((name) => isPart(name.toLowerCase())) ?? byLikeness(entry, names.slice(0, MAX_NAMES))[0] ?? null
+}

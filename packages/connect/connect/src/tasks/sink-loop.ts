@@ -1,0 +1,288 @@
+import {
+  type Client,
+  type ConsumedRecord,
+  type GroupConsumer,
+  type GroupConsumerOptions,
+  KafkaError,
+  type RebalanceEvent,
+} from '@millrace/client'
+import type { SinkContext, SinkTask, TaskContext } from '../connector.ts'
+import { pause } from '../pause.ts'
+import type { SinkOffset, SinkRecord, TopicPartition } from '../record.ts'
+import { placeKey } from '../settings/map-key.ts'
+import type { DeadLetters } from './dead-letters.ts'
+import type { SinkConversion } from './sink-conversion.ts'
+import { type SinkItem, SinkDelivery } from './sink-delivery.ts'
+
+/** What a sink task reads: the group, the topics and what the settings say about it. */
+export type SinkReading = Pick<GroupConsumerOptions, 'group' | 'topics'> & Partial<GroupConsumerOptions>
+
+export interface SinkLoopParts<Config> {
+  readonly client: Client
+  readonly task: SinkTask<Config>
+  readonly context: TaskContext<Config>
+  /** Aborts the signal of the context. */
+  readonly abort: () => void
+  readonly conversion: SinkConversion
+  readonly deadLetters: DeadLetters
+  readonly reading: SinkReading
+  readonly flushIntervalMs: number
+  /** How long a method of the task may go on when the signal was aborted. */
+  readonly graceMs: number
+  /** How many records `put` gets at most. */
+  readonly mostRecords: number
+  /** Called for each topic once. */
+  readonly used: (topic: string) => void
+  readonly started: () => void
+  /** Records were stored. */
+  readonly stored: (records: number) => void
+}
+
+/** Runs a sink task: reads its share of the topics, hands the records over in batches, and commits what is stored. */
+export class SinkLoop<Config> {
+  private readonly parts: SinkLoopParts<Config>
+  private readonly delivery: SinkDelivery<Config>
+  private readonly consumer: GroupConsumer
+  /** The partitions of this task, as records name them. */
+  private readonly sources = new Map<string, TopicPartition>()
+  private readonly pausedByTask = new Set<string>()
+  /** Partitions with a seek that has not ended yet. Records that are read from them meanwhile are dropped. */
+  private readonly seeking = new Set<string>()
+  private readonly usedTopics = new Set<string>()
+  private inbox: SinkItem[] = []
+  private inboxBytes = 0
+  private isFull = false
+  /** How often the group has taken all partitions away. */
+  private exclusions = 0
+  private wake: (() => void) | null = null
+  private commitRequest = new AbortController()
+  private failure: { readonly error: unknown } | null = null
+
+  constructor(parts: SinkLoopParts<Config>) {
+    this.parts = parts
+    this.delivery = new SinkDelivery(parts.task, this.context(), {
+      graceMs: parts.graceMs,
+      doubt: () => this.consumer.doubt,
+    })
+    this.consumer = parts.client.consumer({
+      ...parts.reading,
+      commit: 'manual',
+      onRebalance: (event) => this.rebalanced(event),
+      onRevoke: (partitions) => this.revoke(partitions),
+      onRecreated: (partition) => this.recreated(partition),
+    })
+    parts.context.signal.addEventListener('abort', () => this.end(), { once: true })
+    if (parts.context.signal.aborted) this.end()
+  }
+
+  /** Resolves when the signal of the task was aborted, and everything that is stored is committed. Rejects with the error that ended the task. */
+  async run(): Promise<void> {
+    try {
+      await this.delivery.start()
+      this.parts.started()
+      const loops = [this.read(), this.putAll(), this.flushRegularly()]
+      for (const loop of loops) loop.catch((error: unknown) => this.fail(error))
+      await Promise.allSettled(loops)
+    } catch (error) {
+      this.fail(error)
+    }
+    await this.closeConsumer()
+    await this.delivery.stop().catch((error: unknown) => this.fail(error))
+    if (this.failure !== null) throw this.failure.error
+  }
+
+  private async read(): Promise<void> {
+    for await (const records of this.consumer.batches()) {
+      const [first] = records
+      if (first !== undefined && !this.seeking.has(placeKey(first))) await this.accept(records, this.sourceOf(first))
+    }
+  }
+
+  private async accept(records: readonly ConsumedRecord[], source: TopicPartition): Promise<void> {
+    for (const record of records) {
+      const converted = this.parts.conversion.convert(record, source)
+      const ready = converted instanceof Promise ? await converted : converted
+      this.inboxBytes += RECORD_BYTES + (record.key?.length ?? 0) + (record.value?.length ?? 0)
+      this.inbox.push({ record: ready, source, next: record.offset + 1 })
+    }
+    if (this.inboxBytes > Math.min(MAX_INBOX_BYTES, this.parts.context.bufferBytes)) this.pauseAll()
+    this.notify()
+  }
+
+  private async putAll(): Promise<void> {
+    const { mostRecords } = this.parts
+    const { signal } = this.parts.context
+    while (!signal.aborted) {
+      const items = this.inbox.splice(0)
+      this.inboxBytes = 0
+      for (let at = 0; at < items.length && !signal.aborted; at += mostRecords) {
+        const part = items.slice(at, at + mostRecords)
+        await this.delivery.put(part)
+        this.parts.stored(part.length)
+      }
+      this.resumeAll()
+      if (this.inbox.length === 0 && !signal.aborted) await new Promise<void>((resolve) => (this.wake = resolve))
+    }
+  }
+
+  private async flushRegularly(): Promise<void> {
+    const { signal } = this.parts.context
+    while (!signal.aborted) {
+      const early = AbortSignal.any([signal, this.commitRequest.signal])
+      await pause(this.parts.flushIntervalMs, { signal: early })
+      this.commitRequest = new AbortController()
+      if (!signal.aborted) await this.commit(() => this.delivery.flush())
+    }
+  }
+
+  private async commit(store: () => Promise<readonly SinkOffset[]>): Promise<void> {
+    const sources = new Map(this.sources)
+    const stored = await store()
+    await this.parts.deadLetters.flush()
+    // A topic may have been deleted and created again meanwhile. The offsets are not valid in the new one.
+    const offsets = stored.filter((one) => this.sources.get(placeKey(one)) === sources.get(placeKey(one)))
+    if (offsets.length === 0) return
+    try {
+      await this.consumer.commit(offsets)
+      // The same can happen during the commit.
+      const isReplaced = (key: string): boolean => this.sources.has(key) && this.sources.get(key) !== sources.get(key)
+      this.delivery.committed(offsets.filter((one) => !isReplaced(placeKey(one))))
+    } catch (error) {
+      // The group is changing, or its coordinator is away. What is not committed by then is read again.
+      this.parts.context.log.warn({ error }, 'offsets cannot be committed now')
+    }
+  }
+
+  /** The group waits until everything that can be stored is stored and committed. */
+  private async revoke(partitions: readonly TopicPartition[]): Promise<void> {
+    await this.consumer.doubt
+    const lost = this.forget(partitions)
+    const { exclusions } = this
+    if (lost.length > 0) await this.commit(() => this.delivery.revoke(lost, () => this.exclusions > exclusions))
+  }
+
+  private rebalanced({ assigned, revoked, reason }: RebalanceEvent): void {
+    if (reason === 'fenced') {
+      this.exclusions++
+      this.delivery.exclude(this.forget(revoked)).catch((error: unknown) => this.fail(error))
+    }
+    for (const place of assigned) this.sourceOf(place)
+  }
+
+  /** The topic was deleted and created again. Its partition is another one, although it has the name of the one before. */
+  private recreated(partition: TopicPartition): void {
+    const lost = this.forget([partition])
+    if (lost.length === 0) return
+    this.delivery.close(lost, { isLate: false, isDeleted: true }).catch((error: unknown) => this.fail(error))
+    this.setPaused(this.sourceOf(partition), this.isFull)
+  }
+
+  private forget(partitions: readonly TopicPartition[]): readonly TopicPartition[] {
+    return partitions.flatMap((place) => {
+      const source = this.sources.get(placeKey(place))
+      this.sources.delete(placeKey(place))
+      this.pausedByTask.delete(placeKey(place))
+      return source === undefined ? [] : [source]
+    })
+  }
+
+  /** Opens the partition when it is new. */
+  private sourceOf({ topic, partition }: TopicPartition): TopicPartition {
+    const known = this.sources.get(placeKey({ topic, partition }))
+    if (known !== undefined) return known
+    const source = { topic, partition }
+    this.sources.set(placeKey(source), source)
+    this.delivery.open(source).catch((error: unknown) => this.fail(error))
+    if (!this.usedTopics.has(topic)) this.parts.used(topic)
+    this.usedTopics.add(topic)
+    return source
+  }
+
+  /** A slow sink pauses its topics. The consumer itself goes on, so that the task stays in its group. */
+  private pauseAll(): void {
+    this.isFull = true
+    for (const source of this.sources.values()) this.setPaused(source, true)
+  }
+
+  private resumeAll(): void {
+    if (!this.isFull) return
+    this.isFull = false
+    for (const [name, source] of this.sources) if (!this.pausedByTask.has(name)) this.setPaused(source, false)
+  }
+
+  private setPaused(place: TopicPartition, isPaused: boolean): void {
+    try {
+      if (isPaused) this.consumer.pause(place)
+      else this.consumer.resume(place)
+    } catch (error) {
+      // Nothing is read from a partition whose start is still being looked up.
+      if (!(error instanceof KafkaError)) throw error
+    }
+  }
+
+  private context(): SinkContext<Config> {
+    const { context, conversion, client } = this.parts
+    const each = (partitions: readonly TopicPartition[], change: (place: TopicPartition, name: string) => void): void =>
+      partitions.forEach((place) => this.sources.has(placeKey(place)) && change(place, placeKey(place)))
+    return Object.assign(Object.create(context) as TaskContext<Config>, {
+      pause: (partitions: readonly TopicPartition[]) =>
+        each(partitions, (place, name) => {
+          this.pausedByTask.add(name)
+          this.setPaused(place, true)
+        }),
+      resume: (partitions: readonly TopicPartition[]) =>
+        each(partitions, (place, name) => {
+          this.pausedByTask.delete(name)
+          if (!this.isFull) this.setPaused(place, false)
+        }),
+      seek: (position: SinkOffset) => this.seek(position),
+      reject: (record: SinkRecord, error: Error) => conversion.reject(record, error),
+      topic: async (name: string) => {
+        const { topicId: id, partitions } = await client.admin.describeTopic(name)
+        return { id, partitions: partitions.length }
+      },
+      requestCommit: () => this.commitRequest.abort(),
+      certainty: () => this.delivery.certainty(),
+    })
+  }
+
+  /** Records that were read before are dropped, because they have another `source`. */
+  private seek({ topic, partition, offset }: SinkOffset): void {
+    const place = { topic, partition }
+    if (!this.sources.has(placeKey(place))) return
+    this.sources.set(placeKey(place), place)
+    void this.delivery.restart(place)
+    this.seeking.add(placeKey(place))
+    this.consumer.seek(place, { offset }).then(
+      () => this.seeking.delete(placeKey(place)),
+      (error: unknown) => this.fail(error),
+    )
+  }
+
+  private fail(error: unknown): void {
+    if (!this.parts.context.signal.aborted) this.failure ??= { error }
+    this.parts.abort()
+  }
+
+  private end(): void {
+    void this.closeConsumer()
+    this.notify()
+  }
+
+  /** The task has the time in the settings to store its last records. */
+  private closeConsumer(): Promise<void> {
+    return this.consumer.close({ timeoutMs: CLOSE_MS + this.parts.graceMs })
+  }
+
+  private notify(): void {
+    this.wake?.()
+    this.wake = null
+  }
+}
+
+/** How much longer than the end of the task the end of the consumer may take. */
+const CLOSE_MS = 30_000
+/** Enough for the next call of `put`. Converted records need several times as much memory. */
+const MAX_INBOX_BYTES = 16 << 20
+/** What a record needs besides its bytes. */
+const RECORD_BYTES = 200

@@ -1,0 +1,217 @@
+import type { RowChange } from '../verifier.ts'
+import type { RecordPlace } from './key-history.ts'
+import { type TableReport, Tally } from './report.ts'
+import { type Judged, Round, RowCodec, type TableRow } from './round.ts'
+import { Lines, type SpillOptions } from './spill.ts'
+
+export interface TopicChange {
+  readonly change: RowChange
+  readonly at: RecordPlace
+}
+
+/** The topics and tables of a connector. The waits resolve with null, or with the reason why they were given up. */
+export interface Sides {
+  readonly copy: 'topic' | 'table'
+  /** The records from where the last call has ended to the present end of the topics. */
+  records(): AsyncIterable<readonly TopicChange[]>
+  tables(): readonly string[]
+  /** Waits until the tables show what was read from the topics. */
+  tablesCaughtUp(): Promise<string | null>
+  /** `wants` tells which rows are needed; others may come, too. */
+  rows(table: string, wants: (key: string) => boolean): AsyncIterable<readonly TableRow[]>
+  /** Waits until the topics have what was read from the tables. */
+  topicsCaughtUp(): Promise<string | null>
+  /** Why a table cannot be compared at all; null if it can. */
+  problemOf(table: string): string | null
+  /** Why a difference may be none; null if it is one. */
+  doubtOf(judged: Judged): string | null
+  /** A key as people read it. */
+  shown(table: string, key: string): string
+}
+
+/** A key that is not known to be equal. */
+export interface Suspect extends Pick<Judged, 'table' | 'key' | 'place'> {
+  /** The topic certainly has a row that the table does not have. */
+  readonly isOnlyInTopic: boolean
+}
+
+interface TableState {
+  rows: number
+  tally: Tally
+  suspects: number
+  /** The suspects, unless they are too many: then all rows are spilled again. */
+  keys: Set<string> | null
+  readonly early: Map<number, RecordPlace>
+  readonly late: Map<number, RecordPlace>
+  readonly newColumns: Map<string, number>
+}
+
+const MAX_ROUNDS = 4
+const MAX_KEYS_IN_MEMORY = 50_000
+
+/**
+ * Compares topics and tables while both change. It has no clock and no I/O of its own. A round reads the topics to their end, the tables, and what the topics have got
+ * meanwhile, and waits for the connector in between. The first round judges all keys, each further one the suspects of the one before.
+ */
+export class Comparison {
+  private readonly sides: Sides
+  private readonly options: SpillOptions
+  private readonly codec = new RowCodec()
+  private readonly states = new Map<string, TableState>()
+  private round: Round
+  private suspectLines: Lines
+  private isFirst = true
+
+  constructor(sides: Sides, options: SpillOptions) {
+    this.sides = sides
+    this.options = options
+    this.round = new Round(this.codec, options)
+    this.suspectLines = new Lines(options)
+  }
+
+  /** Runs rounds until each difference was seen again and no key is changing. Another call looks at the suspects again. */
+  async run(): Promise<void> {
+    for (let rounds = 1; ; rounds++) {
+      const { isFirst } = this
+      const found = await this.runRound()
+      const isOpen = found.has('changing') || (isFirst && found.has('different'))
+      if (!isOpen || rounds === MAX_ROUNDS) return
+    }
+  }
+
+  /** Reads the topics to their end. `changed` hears of the records, with null for a truncation. */
+  async follow(changed: (table: string, key: string | null) => void): Promise<void> {
+    await this.readRecords('early', changed)
+  }
+
+  /** The suspects of the last round. */
+  async *suspects(): AsyncGenerator<readonly Suspect[]> {
+    for await (const lines of this.suspectLines.read()) yield lines.map((line) => JSON.parse(line) as Suspect)
+  }
+
+  report(): readonly TableReport[] {
+    return this.sides.tables().map((table) => {
+      const { rows, tally, newColumns } = this.stateOf(table)
+      const reason = this.sides.problemOf(table)
+      const unverified = [...(reason === null ? [] : [{ reason }]), ...tally.unverified.values()]
+      return { table, rows, differences: tally.differences, unverified, newColumns: Object.fromEntries(newColumns) }
+    })
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([this.round.close(), this.suspectLines.close()])
+  }
+
+  private async runRound(): Promise<ReadonlySet<Finding>> {
+    const { sides } = this
+    await this.readRecords('early')
+    const before = await sides.tablesCaughtUp()
+    for (const table of sides.tables()) await this.readRows(table)
+    const after = await sides.topicsCaughtUp()
+    await this.readRecords('late')
+    const { round } = this
+    await this.suspectLines.close()
+    this.suspectLines = new Lines(this.options)
+    this.round = new Round(this.codec, this.options)
+    try {
+      return await this.judge(round, before ?? after)
+    } finally {
+      await round.close()
+    }
+  }
+
+  private async readRecords(when: 'early' | 'late', changed?: Parameters<Comparison['follow']>[0]): Promise<void> {
+    for await (const records of this.sides.records()) {
+      for (const { change, at } of records) {
+        const state = this.stateOf(change.table)
+        changed?.(change.table, change.kind === 'truncate' ? null : change.key)
+        if (change.kind === 'truncate') state[when].set(at.stream, at)
+        else if (this.wants(state, change.key))
+          this.round.record(when, change, { ...at, row: change.kind === 'write' ? change.row : null })
+      }
+      await this.round.drain()
+    }
+  }
+
+  private async readRows(table: string): Promise<void> {
+    const state = this.stateOf(table)
+    if (this.sides.problemOf(table) !== null || (!this.isFirst && state.suspects === 0)) return
+    const wants = (key: string): boolean => this.wants(state, key)
+    for await (const rows of this.sides.rows(table, wants)) {
+      if (this.isFirst) state.rows += rows.length
+      for (const row of rows) if (wants(row.key)) this.round.row(table, row)
+      await this.round.drain()
+    }
+  }
+
+  private wants({ keys }: TableState, key: string): boolean {
+    return this.isFirst || keys === null || keys.has(key)
+  }
+
+  private async judge(round: Round, standstill: string | null): Promise<ReadonlySet<Finding>> {
+    const found = new Set<Finding>()
+    for (const state of this.states.values()) Object.assign(state, { tally: new Tally(), suspects: 0, keys: new Set() })
+    const truncationsOf = (table: string) => {
+      const { early, late } = this.stateOf(table)
+      return { early: [...early.values()], late: [...late.values()] }
+    }
+    let kept = 0
+    for await (const all of round.judge(truncationsOf, this.isFirst ? 'all' : 'suspects')) {
+      for (const judged of all) {
+        if (this.sides.problemOf(judged.table) !== null) continue
+        const finding = this.count(judged, standstill)
+        found.add(finding)
+        if (finding !== 'equal') this.keep(judged, finding, kept++)
+      }
+      await this.round.drain()
+      if (this.suspectLines.size > this.options.bufferSize) await this.suspectLines.flush()
+    }
+    for (const { early, late } of this.states.values()) {
+      for (const [stream, at] of late) early.set(stream, at)
+      late.clear()
+    }
+    this.isFirst = false
+    return found
+  }
+
+  private count(judged: Judged, standstill: string | null): Finding {
+    const { table, verdict } = judged
+    const { tally, newColumns } = this.stateOf(table)
+    if (verdict.kind === 'equal') {
+      for (const name of verdict.newColumns) newColumns.set(name, (newColumns.get(name) ?? 0) + 1)
+      return 'equal'
+    }
+    const key = this.sides.shown(table, judged.key)
+    const reason = standstill ?? (verdict.kind === 'doubtful' ? verdict.reason : this.sides.doubtOf(judged))
+    if (reason !== null || verdict.kind === 'changing') {
+      tally.doubts(key, reason ?? 'the rows kept changing')
+      return reason === null ? 'changing' : 'doubtful'
+    }
+    const isInCopy = (verdict.kind === 'onlyInTopic') === (this.sides.copy === 'topic')
+    if (verdict.kind === 'changed') tally.differs({ kind: 'changed', key, columns: verdict.columns })
+    else tally.differs({ kind: isInCopy ? 'surplus' : 'missing', key })
+    return 'different'
+  }
+
+  private keep(judged: Judged, finding: Finding, kept: number): void {
+    const { table, key, place, verdict } = judged
+    const state = this.stateOf(table)
+    state.suspects++
+    if (kept >= MAX_KEYS_IN_MEMORY) state.keys = null
+    state.keys?.add(key)
+    this.round.suspect(judged)
+    const isOnlyInTopic = finding === 'different' && verdict.kind === 'onlyInTopic'
+    this.suspectLines.add(JSON.stringify({ table, key, place, isOnlyInTopic } satisfies Suspect))
+  }
+
+  private stateOf(table: string): TableState {
+    const known = this.states.get(table)
+    if (known !== undefined) return known
+    const maps = { early: new Map(), late: new Map(), newColumns: new Map() }
+    const state: TableState = { rows: 0, tally: new Tally(), suspects: 0, keys: new Set(), ...maps }
+    this.states.set(table, state)
+    return state
+  }
+}
+
+type Finding = 'equal' | 'different' | 'changing' | 'doubtful'

@@ -1,0 +1,85 @@
+/** `missing`: the copy lacks the row. `surplus`: only the copy has it. The copy is the topic of a source, or the table of a sink. */
+export type DifferenceKind = 'missing' | 'surplus' | 'changed'
+
+/** A key whose rows differ. */
+export interface Difference {
+  readonly kind: DifferenceKind
+  /** As JSON, in text so that large numbers keep their digits. */
+  readonly key: string
+  readonly columns?: readonly string[]
+}
+
+/** Differences with their full counts, and the first keys of each kind. */
+export interface Differences extends Readonly<Record<DifferenceKind, number>> {
+  readonly keys: readonly Difference[]
+}
+
+/** What could not be compared. Without `count` it is the whole table. */
+export interface Unverified {
+  readonly reason: string
+  readonly count?: number
+  readonly keys?: readonly string[]
+}
+
+/** What a verification has found out about a table. */
+export interface TableReport {
+  readonly table: string
+  /** How many rows were read from it. */
+  readonly rows: number
+  readonly differences: Differences
+  /** What differed before a repair. */
+  readonly beforeRepair?: Differences
+  readonly unverified: readonly Unverified[]
+  /** Columns that were not compared in so many rows, because the last record of the row does not have them. */
+  readonly newColumns: Readonly<Record<string, number>>
+}
+
+/** The result of a verification. */
+export interface VerifyReport {
+  readonly connector: string
+  readonly kind: 'source' | 'sink'
+  /** `different` if any key differs, else `incomplete` if anything is not verified. */
+  readonly result: 'equal' | 'different' | 'incomplete'
+  readonly tables: readonly TableReport[]
+  /** Why a repair has left something undone, and what to do. */
+  readonly advice: readonly string[]
+}
+
+/** What a verification does now, and how many records and rows it has read. */
+export interface VerifyProgress {
+  readonly step: string
+  readonly records: number
+  readonly rows: number
+}
+
+/** A line of the answer to `POST /connectors/NAME/verify`. The last one has the report or an error. */
+export type VerifyLine =
+  | { readonly progress: VerifyProgress }
+  | { readonly report: VerifyReport }
+  | { readonly error: string }
+
+/** So many keys of a table are named for each kind of difference, and for each reason. */
+const NAMED_KEYS = 100
+const MAX_REASONS = 20
+
+/** Counts what one round finds in a table. */
+export class Tally {
+  readonly differences = { missing: 0, surplus: 0, changed: 0, keys: [] as Difference[] }
+  readonly unverified = new Map<string, { readonly reason: string; count: number; readonly keys: string[] }>()
+
+  differs(difference: Difference): void {
+    if (this.differences[difference.kind]++ < NAMED_KEYS) this.differences.keys.push(difference)
+  }
+
+  doubts(key: string, why: string): void {
+    const reason = this.unverified.has(why) || this.unverified.size < MAX_REASONS ? why : 'there are further reasons'
+    const entry = this.unverified.get(reason) ?? { reason, count: 0, keys: [] }
+    this.unverified.set(reason, entry)
+    if (entry.count++ < NAMED_KEYS) entry.keys.push(key)
+  }
+}
+
+export function resultOf(tables: readonly TableReport[]): VerifyReport['result'] {
+  if (tables.some(({ differences }) => differences.keys.length > 0)) return 'different'
+  return tables.length === 0 || tables.some(({ unverified }) => unverified.length > 0) ? 'incomplete' : 'equal'
+}

@@ -1,0 +1,77 @@
+import type { ConfigKeys, ConfigOf } from '../config.ts'
+import type { SinkConnector, TaskContext } from '../connector.ts'
+import { consumerOptions, groupOf, mostRecords, producerOptions } from '../settings/client-options.ts'
+import { SINK_KEYS, type SinkSettings } from '../settings/common-keys.ts'
+import { validConfig } from '../settings/config-values.ts'
+import { conversionParts } from '../tasks/conversion-parts.ts'
+import { DeadLetters } from '../tasks/dead-letters.ts'
+import { SinkConversion } from '../tasks/sink-conversion.ts'
+import { SinkLoop, type SinkReading } from '../tasks/sink-loop.ts'
+import { javaRegex } from '../transforms/java-regex.ts'
+import type { TaskResources, TaskRunParts } from './task-context.ts'
+
+const MAX_PREFETCH_BYTES = 32 << 20
+
+/** A run of a sink task: from its topics to the task. */
+export class SinkRun<Keys extends ConfigKeys> {
+  private readonly parts: TaskRunParts
+  private readonly resources: TaskResources
+  private readonly context: TaskContext<ConfigOf<Keys>>
+  private readonly settings: SinkSettings
+
+  constructor(parts: TaskRunParts, resources: TaskResources, context: TaskContext<ConfigOf<Keys>>) {
+    this.parts = parts
+    this.resources = resources
+    this.context = context
+    this.settings = validConfig(SINK_KEYS, context.properties)
+  }
+
+  async run(connector: SinkConnector<Keys>): Promise<void> {
+    const { connector: name, task, ending, counts, log, started, usedTopic } = this.parts
+    const { signal } = ending
+    const { clients, config, secrets } = this.resources
+    const { context, settings } = this
+    const { properties } = context
+    const conversion = conversionParts({ log, signal, counts }, settings, { properties, worker: config.properties })
+    const producer = clients.producer.producer(producerOptions(config.properties, properties))
+    const deadLetters = new DeadLetters({ connector: name, task, client: clients.admin, producer, settings, secrets })
+    const loop = new SinkLoop({
+      client: clients.consumer,
+      context,
+      deadLetters,
+      task: connector.createTask(),
+      abort: () => ending.abort(),
+      conversion: new SinkConversion({ ...conversion, deadLetters }),
+      reading: this.reading(),
+      flushIntervalMs: config['offset.flush.interval.ms'],
+      graceMs: config['task.shutdown.graceful.timeout.ms'],
+      mostRecords: mostRecords(config.properties, properties),
+      used: usedTopic,
+      started,
+      stored: (records) => void (counts.records += records),
+    })
+    try {
+      await loop.run()
+    } finally {
+      await producer.close()
+    }
+  }
+
+  private reading(): SinkReading {
+    const { config } = this.resources
+    const { bufferBytes, properties } = this.context
+    return {
+      // With the newer protocol the brokers would keep the partitions of a killed worker for 45 s.
+      protocol: 'classic',
+      sessionTimeoutMs: config['session.timeout.ms'],
+      ...consumerOptions(config.properties, properties),
+      group: groupOf(this.parts.connector, properties),
+      topics: topicsOf(this.settings),
+      prefetchBytes: Math.min(MAX_PREFETCH_BYTES, bufferBytes),
+    }
+  }
+}
+
+function topicsOf(settings: SinkSettings): readonly (string | RegExp)[] {
+  return settings['topics.regex'] === '' ? settings.topics : [javaRegex(settings['topics.regex'], 'topics.regex')]
+}

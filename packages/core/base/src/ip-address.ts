@@ -1,0 +1,65 @@
+/** Rules and quotas are compared again and again, and reading an address takes some microseconds. */
+const KNOWN = new Map<string, string>()
+const MAX_KNOWN = 10_000
+/** Longer text is no address, also with a zone. */
+const LONGEST = 100
+
+/**
+ * An IP address as the system writes those of connections: `::1` for `0:0:0:0:0:0:0:1`, which is how Java writes it, and `10.0.0.7` for
+ * `::ffff:10.0.0.7`. Other text is returned as it is.
+ */
+export function plainAddress(text: string): string {
+  if (!text.includes(':') || text.length > LONGEST) return text
+  let plain = KNOWN.get(text)
+  if (plain !== undefined) return plain
+  plain = rewritten(text)
+  if (KNOWN.size >= MAX_KNOWN) KNOWN.clear()
+  KNOWN.set(text, plain)
+  return plain
+}
+
+function rewritten(text: string): string {
+  const groups = groupsOf(text.trim().toLowerCase())
+  if (groups === null) return text
+  const [sixth, high = 0, low = 0] = groups.slice(5)
+  if (sixth === 0xffff && groups.slice(0, 5).every((one) => one === 0))
+    return [high >> 8, high & 255, low >> 8, low & 255].join('.')
+  const written = groups.map((one) => one.toString(16)).join(':')
+  // The longest run of zeros is left out, the first one of those.
+  const runs = [...written.matchAll(/\b0(:0)+\b/g)].sort((a, b) => b[0].length - a[0].length)
+  const [run] = runs
+  if (run === undefined) return written
+  return `${written.slice(0, run.index).replace(/:$/, '')}::${written.slice(run.index + run[0].length).replace(/^:/, '')}`
+}
+
+/** The plain address of the other side of a connection, whose `remote` is `address:port` or `[address]:port`. */
+export function remoteAddress(remote: string): string {
+  const colon = remote.lastIndexOf(':')
+  return plainAddress(colon < 0 ? remote : remote.slice(0, colon))
+}
+
+/** Whether two texts are the same IP address, in any notation. */
+export function sameAddress(a: string, b: string): boolean {
+  return a === b || plainAddress(a) === plainAddress(b)
+}
+
+/** The eight numbers of an IPv6 address, without brackets and zone; null if it is none. */
+function groupsOf(text: string): readonly number[] | null {
+  const address = text
+    .replace(/^\[(.*)\]$/, '$1')
+    .replace(/%.*$/, '')
+    .replace(/(\d+)\.(\d+)\.(\d+)\.(\d+)$/, (_, ...parts: readonly string[]) => {
+      const [a = 0, b = 0, c = 0, d = 0] = parts.slice(0, 4).map(Number)
+      return `${(a * 256 + b).toString(16)}:${(c * 256 + d).toString(16)}`
+    })
+  const [before = [], after, ...others] = address.split('::').map((part) => (part === '' ? [] : part.split(':')))
+  const missing = 8 - before.length - (after?.length ?? 0)
+  if (others.length > 0 || (after === undefined ? missing !== 0 : missing < 1)) return null
+  const groups = [...before, ...Array<string>(missing).fill('0'), ...(after ?? [])]
+  return groups.every((one) => /^[0-9a-f]{1,4}$/.test(one)) ? groups.map((one) => Number.parseInt(one, 16)) : null
+}
+
+/** Whether only programs on this machine can be at the other end. The host may be that of a URL. */
+export function isLoopback(host: string): boolean {
+  return /^(?:localhost|127\.\d+\.\d+\.\d+|::1)$/i.test(plainAddress(host))
+}

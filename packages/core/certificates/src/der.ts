@@ -1,0 +1,116 @@
+/**
+ * A value of ASN.1 as certificates and key stores have it (X.690). The tag is the first byte: 0x30 is a SEQUENCE, and 0xa0 the part [0] of one.
+ */
+export interface DerValue {
+  readonly tag: number
+  readonly content: Buffer
+  /** The whole value with its tag and length. */
+  readonly raw: Buffer
+}
+
+export const TAG = {
+  boolean: 0x01,
+  integer: 0x02,
+  bitString: 0x03,
+  octetString: 0x04,
+  null: 0x05,
+  objectId: 0x06,
+  utf8String: 0x0c,
+  bmpString: 0x1e,
+  sequence: 0x30,
+  set: 0x31,
+} as const
+
+/** The bit of values that consist of others. */
+const CONSTRUCTED = 0x20
+/** Files of other programs are not nested deeper. */
+const MAX_LEVELS = 50
+
+/** Reads the value at the start. Older programs write values without a length, which end with two zeros. Throws `RangeError` for other bytes. */
+export function readDer(bytes: Uint8Array, level = 0): DerValue {
+  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+  const [tag, first] = buffer
+  if (tag === undefined || first === undefined || (tag & 0x1f) === 0x1f || level > MAX_LEVELS) throw notDer()
+  if (first === 0x80) return withoutLength(buffer, tag, level)
+  const more = first < 0x80 ? 0 : first - 0x80
+  if (more > 4 || buffer.length < 2 + more) throw notDer()
+  const length = more === 0 ? first : buffer.readUIntBE(2, more)
+  const end = 2 + more + length
+  if (end > buffer.length) throw notDer()
+  return { tag, content: buffer.subarray(2 + more, end), raw: buffer.subarray(0, end) }
+}
+
+function withoutLength(buffer: Buffer, tag: number, level: number): DerValue {
+  if ((tag & CONSTRUCTED) === 0) throw notDer()
+  let at = 2
+  while (buffer[at] !== 0 || buffer[at + 1] !== 0) at += readDer(buffer.subarray(at), level + 1).raw.length
+  return { tag, content: buffer.subarray(2, at), raw: buffer.subarray(0, at + 2) }
+}
+
+function notDer(): RangeError {
+  return new RangeError('it is damaged, or has another format')
+}
+
+/** The parts of a SEQUENCE, a SET or a value with a number. */
+export function partsOf({ tag, content }: DerValue): readonly DerValue[] {
+  if ((tag & CONSTRUCTED) === 0) throw notDer()
+  const parts: DerValue[] = []
+  for (let at = 0; at < content.length; at += (parts.at(-1) as DerValue).raw.length)
+    parts.push(readDer(content.subarray(at)))
+  return parts
+}
+
+/** The bytes of an OCTET STRING. Older programs write it in several parts. */
+export function octetsOf(value: DerValue): Buffer {
+  return (value.tag & CONSTRUCTED) === 0 ? value.content : Buffer.concat(partsOf(value).map(octetsOf))
+}
+
+/** The value of an INTEGER that is not negative. */
+export function numberOf({ tag, content }: DerValue): number {
+  if (tag !== TAG.integer || content.length > 6) throw new RangeError('it has a number that is too large')
+  return content.readUIntBE(0, content.length)
+}
+
+/** An object identifier as text: `2.5.4.3`. */
+export function objectIdOf({ tag, content }: DerValue): string {
+  if (tag !== TAG.objectId) throw notDer()
+  const numbers: number[] = []
+  let number = 0
+  for (const byte of content) {
+    number = number * 128 + (byte & 0x7f)
+    if (byte >= 0x80) continue
+    numbers.push(number)
+    number = 0
+  }
+  const [first = 0, ...others] = numbers
+  const root = Math.min(2, Math.floor(first / 40))
+  return [root, first - 40 * root, ...others].join('.')
+}
+
+/** Writes a value from its parts. */
+export function der(tag: number, ...parts: readonly Uint8Array[]): Buffer {
+  const content = Buffer.concat(parts)
+  if (content.length < 0x80) return Buffer.concat([Buffer.of(tag, content.length), content])
+  const length = Buffer.alloc(4)
+  length.writeUInt32BE(content.length)
+  const used = length.subarray(length.findIndex((byte) => byte !== 0))
+  return Buffer.concat([Buffer.of(tag, 0x80 + used.length), used, content])
+}
+
+/** Writes an object identifier. */
+export function objectId(text: string): Buffer {
+  const [first = 0, second = 0, ...others] = text.split('.').map(Number)
+  return der(TAG.objectId, ...[40 * first + second, ...others].map(base128))
+}
+
+function base128(number: number): Buffer {
+  const digits = [number % 128]
+  for (let rest = Math.floor(number / 128); rest > 0; rest = Math.floor(rest / 128)) digits.unshift(128 + (rest % 128))
+  return Buffer.from(digits)
+}
+
+/** Binary content as PEM text. */
+export function pem(label: string, content: Buffer): string {
+  const lines = content.toString('base64').replace(/(.{64})(?=.)/g, '$1\n')
+  return `-----BEGIN ${label}-----\n${lines}\n-----END ${label}-----\n`
+}

@@ -1,0 +1,134 @@
+import { ErrorCode } from '@millrace/base'
+import { decodeFrom, EncodeError, encodeTo, Reader, TooManyElementsError, Writer } from '@millrace/codec'
+import type { DecodeError, DecodeLimits } from '@millrace/codec'
+import type { Api } from './api.ts'
+import { readRequestHeader, readResponseHeader, writeRequestHeader, writeResponseHeader } from './header.ts'
+import type { RequestHeader } from './header.ts'
+import { ApiVersionsApi } from './messages/18-api-versions.ts'
+import type { ApiVersionsResponse } from './messages/18-api-versions.ts'
+
+/** Higher than for requests: a response may list every partition of a large cluster, and a client trusts the broker that it chose. */
+const RESPONSE_LIMITS: DecodeLimits = { maxElements: 10_000_000 }
+
+/**
+ * The most list elements of a request, nested ones included. Kafka's tools name all groups or topics that a broker has in one request. Every element
+ * keeps the broker busy for some microseconds.
+ */
+export const MAX_REQUEST_ELEMENTS = 100_000
+const REQUEST_LIMITS: DecodeLimits = { maxElements: MAX_REQUEST_ELEMENTS }
+
+/** A received request. The value has the type of `header.api.request`. */
+export interface DecodedRequest {
+  readonly header: RequestHeader
+  /** Null when `header.supported` is false, and with a `refusal`. */
+  readonly value: unknown
+  /** Set if the request is valid so far, but has more than {@link MAX_REQUEST_ELEMENTS}. */
+  readonly refusal: DecodeError | null
+  /** The end of the body in the frame. */
+  readonly bodyEnd: number
+}
+
+/**
+ * Decodes a whole request frame, without the four bytes of its length. Byte fields are views of the frame. Throws `DecodeError` if it does
+ * not begin with a request of a supported version: the connection is then closed without an answer. Bytes after the request are ignored,
+ * as in Kafka, because librdkafka 2.16 sends three of them after a Metadata request for all topics.
+ */
+export function decodeRequest(frame: Uint8Array): DecodedRequest {
+  const reader = new Reader(frame, REQUEST_LIMITS)
+  const header = readRequestHeader(reader)
+  if (!header.supported) return { header, value: null, refusal: null, bodyEnd: frame.length }
+  try {
+    const value = decodeFrom(header.api.request, header.apiVersion, reader)
+    return { header, value, refusal: null, bodyEnd: reader.at }
+  } catch (error) {
+    if (!(error instanceof TooManyElementsError)) throw error
+    return { header, value: null, refusal: error, bodyEnd: frame.length }
+  }
+}
+
+/**
+ * Encodes a response as the parts of one vectored write, which begin with the four bytes of its length. Long record and byte fields are not
+ * copied and must not change until they are sent. Throws `EncodeError` if the version cannot represent the value.
+ */
+export function encodeResponse<R>(
+  api: Api<unknown, R>,
+  version: number,
+  correlationId: number,
+  value: R,
+): Uint8Array[] {
+  const writer = new Writer()
+  writer.int32(0)
+  writeResponseHeader(writer, api, version, correlationId)
+  encodeTo(api.response, version, value, writer)
+  return framed(writer)
+}
+
+/** Encodes a request as parts, like {@link encodeResponse}. */
+export function encodeRequest<Q>(
+  api: Api<Q>,
+  version: number,
+  correlationId: number,
+  clientId: string | null,
+  value: Q,
+): Uint8Array[] {
+  const writer = new Writer()
+  writer.int32(0)
+  writeRequestHeader(writer, api, { version, correlationId, clientId })
+  encodeTo(api.request, version, value, writer)
+  return framed(writer)
+}
+
+/** The correlation id at the start of a response frame, which identifies the request. Throws `DecodeError` if the frame is too short. */
+export function responseCorrelationId(frame: Uint8Array): number {
+  return new Reader(frame).int32()
+}
+
+/**
+ * Decodes a whole response frame, without the four bytes of its length, to a request sent in `version`. A broker that knows ApiVersions
+ * only in older versions answers in version 0 with UNSUPPORTED_VERSION (KIP-511), which is decoded too. Throws `DecodeError`.
+ */
+export function decodeResponse<R>(
+  api: Api<unknown, R>,
+  version: number,
+  frame: Uint8Array,
+): { readonly correlationId: number; readonly value: R } {
+  const reader = new Reader(frame, RESPONSE_LIMITS)
+  const correlationId = readResponseHeader(reader, api, version)
+  const value = decodeFrom(api.response, answeredVersion(api, version, frame), reader)
+  reader.expectEnd()
+  return { correlationId, value }
+}
+
+/** Encodes the answer to ApiVersions in an unsupported version: it has version 0 and lists only the versions of ApiVersions (KIP-511). */
+export function encodeUnsupportedApiVersions(correlationId: number): Uint8Array[] {
+  const [minVersion, maxVersion] = ApiVersionsApi.advertised
+  const value: ApiVersionsResponse = {
+    errorCode: ErrorCode.UNSUPPORTED_VERSION,
+    apiKeys: [{ apiKey: ApiVersionsApi.key, minVersion, maxVersion }],
+    throttleTimeMs: 0,
+    supportedFeatures: [],
+    finalizedFeaturesEpoch: -1,
+    finalizedFeatures: [],
+    zkMigrationReady: false,
+  }
+  return encodeResponse(ApiVersionsApi, 0, correlationId, value)
+}
+
+function answeredVersion(api: Api, version: number, frame: Uint8Array): number {
+  if (api.key !== ApiVersionsApi.key || frame.length < 6) return version
+  const errorCode = (((frame[4] as number) << 24) | ((frame[5] as number) << 16)) >> 16
+  return errorCode === ErrorCode.UNSUPPORTED_VERSION ? 0 : version
+}
+
+/** The parts of a writer that began with four bytes for the length of the frame, which are filled in. */
+export function framed(writer: Writer): Uint8Array[] {
+  const length = writer.size - 4
+  if (length > 0x7fff_ffff) throw new EncodeError(`a frame of ${length} bytes is longer than the protocol allows`)
+  const parts = writer.parts()
+  const first = parts[0] as Uint8Array
+  first[0] = length >>> 24
+  first[1] = length >>> 16
+  first[2] = length >>> 8
+  first[3] = length
+  return parts
+}

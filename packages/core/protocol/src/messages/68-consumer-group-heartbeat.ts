@@ -1,0 +1,62 @@
+import {
+  array,
+  int16,
+  int32,
+  message,
+  nullableArray,
+  nullableString,
+  nullableStruct,
+  since,
+  string,
+  struct,
+  uuid,
+} from '@millrace/codec'
+import type { TypeOf } from '@millrace/codec'
+import { api } from '../api.ts'
+
+const topicPartitions = struct({ topicId: uuid, partitions: array(int32) })
+
+/**
+ * Keeps a member of a consumer group alive and reports its changes (KIP-848). Null, or -1 for the timeout, means "as before". A member epoch of
+ * 0 joins, -1 leaves, -2 leaves temporarily as a static member. From version 1 on a subscription can be a pattern, and the member chooses its id.
+ */
+export const ConsumerGroupHeartbeatRequest = message({
+  key: 68,
+  name: 'ConsumerGroupHeartbeatRequest',
+  versions: [0, 1],
+  flexible: 0,
+  fields: {
+    groupId: string,
+    memberId: string,
+    memberEpoch: int32,
+    instanceId: nullableString,
+    rackId: nullableString,
+    rebalanceTimeoutMs: int32,
+    subscribedTopicNames: nullableArray(string),
+    subscribedTopicRegex: since(1, nullableString, null),
+    serverAssignor: nullableString,
+    topicPartitions: nullableArray(topicPartitions),
+  },
+})
+export type ConsumerGroupHeartbeatRequest = TypeOf<typeof ConsumerGroupHeartbeatRequest>
+
+/** The response to {@link ConsumerGroupHeartbeatRequest}, in the same version. A null assignment means "as before". */
+export const ConsumerGroupHeartbeatResponse = message({
+  key: 68,
+  name: 'ConsumerGroupHeartbeatResponse',
+  versions: [0, 1],
+  flexible: 0,
+  fields: {
+    throttleTimeMs: int32,
+    errorCode: int16,
+    errorMessage: nullableString,
+    memberId: nullableString,
+    memberEpoch: int32,
+    heartbeatIntervalMs: int32,
+    assignment: nullableStruct({ topicPartitions: array(topicPartitions) }),
+  },
+})
+export type ConsumerGroupHeartbeatResponse = TypeOf<typeof ConsumerGroupHeartbeatResponse>
+
+/** The API of {@link ConsumerGroupHeartbeatRequest} and {@link ConsumerGroupHeartbeatResponse}. */
+export const ConsumerGroupHeartbeatApi = api(ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse)

@@ -1,0 +1,13 @@
+import { array, int32, nullableString, string, struct, tagged } from '@millrace/codec'
+
+/** The value of an authorized-operations field if the request did not ask for it (0 would mean that no operation is allowed). */
+export const OPERATIONS_NOT_ASKED = -2_147_483_648
+
+/** The present leader of a partition (KIP-951), which saves clients a metadata request. */
+export const leaderIdAndEpoch = struct({ leaderId: int32, leaderEpoch: int32 })
+/** No new leader. Use this object itself, because it is encoded faster than an equal one. */
+export const NO_LEADER = { leaderId: -1, leaderEpoch: -1 } as const
+
+/** The addresses of the leaders named in a response (KIP-951). */
+export const nodeEndpoints = (since: number) =>
+  tagged(0, since, array(struct({ nodeId: int32, host: string, port: int32, rack: nullableString })), [])

@@ -1,0 +1,90 @@
+import { plainAddress } from '@millrace/base'
+import type { ClientQuota, QuotaName } from '../quotas.ts'
+import { ClientLimits } from './client-limits.ts'
+
+/** A meter that was not used for this long is removed. */
+const IDLE_MS = 3_600_000
+/** Clients choose their ids, so there can be any number of them. With more meters than this the oldest one is removed. */
+const MAX_METERS = 10_000
+
+/** What the clients that share a limit have used. */
+export interface ClientMeter<Usage> {
+  /** The address in place of the user for `connection_creation_rate`. Null: all users together. */
+  readonly user: string | null
+  /** Null: all client ids together. */
+  readonly clientId: string | null
+  readonly usage: Usage
+  limit: number
+  lastUseMs: number
+  /** For how long clients were told to wait, all waits together. */
+  throttledMs: number
+}
+
+/** The meters of one kind of quota. */
+export class ClientMeters<Usage> {
+  /** Changes when `find` may return another meter for the same client. */
+  version = 0
+  readonly quota: QuotaName
+  private readonly createUsage: (nowMs: number) => Usage
+  private readonly meters = new Map<string, ClientMeter<Usage>>()
+  private limits = new ClientLimits()
+
+  constructor(quota: QuotaName, createUsage: (nowMs: number) => Usage) {
+    this.quota = quota
+    this.createUsage = createUsage
+  }
+
+  /** Whether any client has a limit. */
+  get isLimited(): boolean {
+    return !this.limits.isEmpty
+  }
+
+  get all(): Iterable<ClientMeter<Usage>> {
+    return this.meters.values()
+  }
+
+  /** The quotas have changed. What clients have used before still counts, if they still have a limit. */
+  setQuotas(quotas: Iterable<ClientQuota>): void {
+    this.version++
+    this.limits = new ClientLimits()
+    for (const { entity, limits } of quotas) {
+      const value = limits.get(this.quota)
+      const user = typeof entity.ip === 'string' ? plainAddress(entity.ip) : entity.ip === null ? null : entity.user
+      if (value !== undefined) this.limits.set(user, entity.clientId, value)
+    }
+    for (const [key, meter] of this.meters) if (!this.limits.has(meter)) this.remove(key)
+  }
+
+  /** The meter that counts for a client; null if the client has no limit. */
+  find(user: string, clientId: string, nowMs: number): ClientMeter<Usage> | null {
+    const limit = this.limits.find(user, clientId)
+    if (limit === null) return null
+    const key = JSON.stringify([limit.user, limit.clientId])
+    const known = this.meters.get(key)
+    if (known !== undefined) {
+      known.limit = limit.value
+      known.lastUseMs = nowMs
+      return known
+    }
+    if (this.meters.size >= MAX_METERS) this.remove(this.meters.keys().next().value as string)
+    const meter = {
+      user: limit.user,
+      clientId: limit.clientId,
+      usage: this.createUsage(nowMs),
+      limit: limit.value,
+      lastUseMs: nowMs,
+      throttledMs: 0,
+    }
+    this.meters.set(key, meter)
+    return meter
+  }
+
+  removeIdle(nowMs: number): void {
+    for (const [key, { lastUseMs }] of this.meters) if (nowMs - lastUseMs >= IDLE_MS) this.remove(key)
+  }
+
+  private remove(key: string): void {
+    this.meters.delete(key)
+    this.version++
+  }
+}

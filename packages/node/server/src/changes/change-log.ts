@@ -1,0 +1,169 @@
+import { CHANGES_TOPIC, isRetriable, MillraceError, RateLimitedLog, type World } from '@millrace/base'
+import { type BrokerContext, InternalTopic } from '@millrace/broker'
+import type { Client, Producer } from '@millrace/client'
+import type { ChangeRecord } from '@millrace/kafka-api'
+import { brokerConfigValue } from '@millrace/settings'
+import type { NodeCluster } from '../cluster/node-cluster.ts'
+import { recordsOf, surplusOf, type WrittenChange } from './change-records.ts'
+
+const BATCH = 500
+const USUAL_FAILURES = 3
+const RETRY_US = 1_000_000
+const REQUEST_TIMEOUT_MS = 5_000
+const DELIVERY_TIMEOUT_MS = 10_000
+/** What the node has just been told should be written before it ends, but must not keep it from ending. */
+const LONGEST_END_US = 1_000_000
+const SEGMENT_BYTES = 100 * 1024 * 1024
+/** Clients of nodes have it for internal topics, as Kafka's own tools have. */
+const CLIENT_ID = '__admin_client'
+
+export interface ChangeLogParts {
+  readonly world: World
+  readonly broker: BrokerContext
+  readonly openCluster: () => Promise<NodeCluster>
+}
+
+/**
+ * Writes who has changed what into the topic `__changes`. The topic is created with the first change. While it cannot be written, the changes wait in memory;
+ * the oldest are dropped when there are too many.
+ */
+export class ChangeLog {
+  private readonly parts: ChangeLogParts
+  private readonly topic: InternalTopic
+  private waiting: readonly WrittenChange[] = []
+  private writing: Promise<void> | null = null
+  private client: Client | null = null
+  private producer: Promise<Producer> | null = null
+  private failures = 0
+  private dropped = { ...NONE_DROPPED }
+  private readonly log: RateLimitedLog
+  private isStopped = false
+
+  constructor(parts: ChangeLogParts) {
+    this.parts = parts
+    this.log = new RateLimitedLog(parts.world.log, parts.world.clock)
+    const { properties } = parts.broker.config
+    const number = (name: string): number => Number(brokerConfigValue(properties, name))
+    this.topic = new InternalTopic(parts.broker, {
+      name: CHANGES_TOPIC,
+      partitions: 1,
+      replicas: number('changes.topic.replication.factor'),
+      retentionMs: number('changes.topic.retention.ms'),
+      segmentBytes: SEGMENT_BYTES,
+    })
+  }
+
+  /** Null if the settings of the node turn it off. */
+  static of(parts: ChangeLogParts): ChangeLog | null {
+    const isOn = brokerConfigValue(parts.broker.config.properties, 'changes.topic.enable')
+    return isOn?.trim().toLowerCase() === 'true' ? new ChangeLog(parts) : null
+  }
+
+  add(record: ChangeRecord): void {
+    this.keep([...this.waiting, ...recordsOf(record)])
+    if (!this.isStopped) this.writing ??= this.write()
+  }
+
+  /** Gives what waits a moment to be written. */
+  async stop(): Promise<void> {
+    await Promise.race([this.writing, this.pause(LONGEST_END_US)])
+    this.isStopped = true
+    await this.client?.close({ timeoutMs: 0 })
+    this.keep(this.waiting)
+  }
+
+  private async write(): Promise<void> {
+    const { broker } = this.parts
+    while (this.waiting.length > 0 && !this.isStopped) {
+      if (broker.image.topicByName(CHANGES_TOPIC) === null) this.topic.create()
+      else if (await this.writeBatch()) continue
+      this.failures++
+      await this.pause(this.retryUs)
+    }
+    // At once, because the next change may come before anybody learns that this promise is resolved.
+    this.writing = null
+  }
+
+  /** Returns whether all records were written. */
+  private async writeBatch(): Promise<boolean> {
+    const batch = this.waiting.slice(0, BATCH)
+    this.waiting = this.waiting.slice(BATCH)
+    const outcomes = await Promise.allSettled(batch.map((record) => this.send(record)))
+    const errors = outcomes.map((outcome) => (outcome.status === 'rejected' ? (outcome.reason as Error) : null))
+    const error = errors.find((one) => one !== null)
+    if (error === undefined) {
+      this.reportDropped()
+      return true
+    }
+    // A new topic has no leader for a moment, as one whose leader has ended.
+    if (this.failures >= USUAL_FAILURES)
+      this.log.warn('failed', { topic: CHANGES_TOPIC, error }, 'cannot write who has changed what; trying again')
+    // Without a client nothing was sent, so no record was refused.
+    const isSent = this.client !== null
+    if (!isSent) this.producer = null
+    const isRefused = (one: Error | null | undefined): boolean => isSent && !isRetriable(one)
+    this.drop(batch.filter((_, at) => errors[at] !== null && isRefused(errors[at])))
+    this.keep([...batch.filter((_, at) => errors[at] !== null && !isRefused(errors[at])), ...this.waiting])
+    return false
+  }
+
+  private async send({ key, value }: WrittenChange): Promise<void> {
+    this.producer ??= this.open()
+    const producer = await this.producer
+    await producer.send({ topic: CHANGES_TOPIC, key, value })
+  }
+
+  private async open(): Promise<Producer> {
+    const cluster = await this.parts.openCluster()
+    if (this.isStopped) throw new MillraceError('UNREACHABLE', 'The node ends.')
+    this.client = cluster.client({ clientId: CLIENT_ID })
+    return this.client.producer({ deliveryTimeoutMs: DELIVERY_TIMEOUT_MS, requestTimeoutMs: REQUEST_TIMEOUT_MS })
+  }
+
+  /** Lets these changes wait, as far as there is room. A node that has ended writes none of them. */
+  private keep(changes: readonly WrittenChange[]): void {
+    const surplus = this.isStopped ? changes.length : surplusOf(changes)
+    this.waiting = changes.slice(surplus)
+    this.drop(changes.slice(0, surplus))
+    if (this.isStopped) this.reportDropped()
+  }
+
+  /** A new topic appears within milliseconds. When it takes longer, the cluster has a problem, and need not be asked as often. */
+  private get retryUs(): number {
+    return Math.min(RETRY_US, 20_000 * 2 ** Math.min(this.failures, 10))
+  }
+
+  private drop(records: readonly WrittenChange[]): void {
+    const [first] = records
+    if (first === undefined) return
+    this.dropped.count += records.length
+    this.dropped.from ??= first.time
+    this.dropped.to = records.at(-1)?.time ?? null
+    this.log.warn(
+      'dropped',
+      { ...this.dropped, change: first.key, user: first.user },
+      'changes are missing in __changes, because it could not be written',
+    )
+  }
+
+  /** The lines before were limited. This one has all. */
+  private reportDropped(): void {
+    this.failures = 0
+    if (this.dropped.count === 0) return
+    this.parts.world.log.warn({ ...this.dropped }, 'so many changes of this time are missing in __changes')
+    this.dropped = { ...NONE_DROPPED }
+  }
+
+  private pause(forUs: number): Promise<void> {
+    return new Promise((resolve) => void this.parts.world.timers.after(forUs, resolve))
+  }
+}
+
+interface Dropped {
+  count: number
+  /** The times of the first and the last one. */
+  from: string | null
+  to: string | null
+}
+
+const NONE_DROPPED: Dropped = { count: 0, from: null, to: null }

@@ -1,0 +1,77 @@
+import { addressText, MillraceError, type World } from '@millrace/base'
+import type { Broker, NodeConnector } from '@millrace/broker'
+import type { Client, ClientOptions } from '@millrace/client'
+import type { ListenerSecurity } from '@millrace/kafka-api'
+import { ANONYMOUS, type Caller } from '@millrace/security'
+import { HttpLogins, type HttpProtection } from '../http/access.ts'
+import { NodeClientWorld } from './node-client.ts'
+import { readFrom } from './node-request.ts'
+
+export interface NodeClusterParts {
+  readonly world: World
+  readonly broker: Broker
+  /** What protects the HTTP servers of this node. */
+  readonly protection: HttpProtection
+  /** The same with its files opened, and the logins prepared. */
+  readonly security: ListenerSecurity
+}
+
+/**
+ * The cluster for what runs inside of a node, such as the schema registry. It is reached over the connections between nodes, so that neither the address of a
+ * listener nor a login is needed. Whoever gets a client must close it.
+ */
+export class NodeCluster {
+  readonly broker: Broker
+  readonly protection: HttpProtection
+  readonly security: ListenerSecurity
+  /** Finds out who sends a request over HTTP, by passwords, tokens and certificates as on the Kafka listener. */
+  readonly logins: HttpLogins
+  private readonly world: World
+
+  constructor({ world, broker, protection, security }: NodeClusterParts) {
+    this.world = world
+    this.broker = broker
+    this.protection = protection
+    this.security = security
+    this.logins = new HttpLogins(security, protection.needsCertificate)
+  }
+
+  /** A client with the rights of a node: it may do everything, without quotas. */
+  client(options: Partial<ClientOptions> = {}): Client {
+    return this.clientOver(this.broker.nodeStreams, options)
+  }
+
+  /** A client with the rights and quotas of a user. The audit logs of all nodes name this user. Nodes of older releases refuse its connections. */
+  clientAs({ principal, host }: Caller, options: Partial<ClientOptions> = {}): Client {
+    const name = principal === ANONYMOUS ? null : principal.name
+    return this.clientOver(this.broker.nodeStreams.as({ name, host }), options)
+  }
+
+  /**
+   * Reads a path of another node's HTTP endpoint, or of this one's, such as `/metrics`. The other node needs no `http.listener`. Rejects with a `NodeRefusal`
+   * if it answers with an error, and with `UNREACHABLE` if it does not answer.
+   */
+  async get(node: number, path: string): Promise<string> {
+    const { nodeStreams } = this.broker
+    const address = nodeStreams.addressOf(node)
+    if (address === null) throw new MillraceError('UNREACHABLE', `This node knows no node ${node}.`)
+    return readFrom(nodeStreams.http, address, path).catch((error: unknown) => {
+      if (error instanceof MillraceError) throw error
+      const { message } = error as Error
+      throw new MillraceError('UNREACHABLE', `Node ${node} does not answer: ${message}`, {
+        retriable: true,
+        cause: error,
+      })
+    })
+  }
+
+  /** The clock and the timers of the node, for what works beside its clients. */
+  get clock(): NodeClientWorld {
+    return new NodeClientWorld(this.world, this.broker.nodeStreams)
+  }
+
+  private clientOver(streams: NodeConnector, options: Partial<ClientOptions>): Client {
+    const bootstrap = [addressText(this.broker.context.config.peerAddress)]
+    return new NodeClientWorld(this.world, streams).client({ bootstrap, ...options })
+  }
+}

@@ -1,0 +1,73 @@
+import type { IncomingMessage, Server, ServerResponse } from 'node:http'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { type Address, addressText, type Logger, type World } from '@millrace/base'
+import { type Console, startConsole } from '@millrace/console'
+import { ClusterWatch } from '@millrace/diagnostics'
+import type { NodeCluster } from '../cluster/node-cluster.ts'
+import { HttpConnections, type HttpLimits } from '../http/connections.ts'
+import { StreamServer } from '../http/stream-server.ts'
+import type { StreamSocket } from '../http/stream-socket.ts'
+import type { NodeService, ServiceParts } from '../node-services.ts'
+import { promised } from '../promised.ts'
+import { clusterFor } from './node-entrance.ts'
+import { openSchemas, type OwnSchemas } from './own-schemas.ts'
+
+/** A browser has up to six connections. */
+const LIMITS: HttpLimits = { connections: 600, answers: 100 }
+/** A page that waits for the cluster must not keep the node from ending. */
+const LONGEST_END_MS = 1_000
+
+/** The console of a node. It uses the cluster over the connections between nodes, with the rights of the people who have logged in. */
+export class NodeConsole implements NodeService {
+  private readonly parts: { readonly console: Console; readonly schemas: OwnSchemas; readonly log: Logger }
+
+  private constructor(parts: NodeConsole['parts']) {
+    this.parts = parts
+  }
+
+  /** Rejects if it cannot listen, or if nobody could log in. */
+  static async start({ world, at, openCluster }: ServiceParts): Promise<NodeConsole> {
+    const inside = await openCluster()
+    const own = await openSchemas(world, inside)
+    const { log } = world
+    try {
+      const reached = clusterFor(inside)
+      const place = { ...at, cluster: { ...reached, schemas: own.schemas }, watch: new ClusterWatch(reached), log }
+      const console = await startConsole({ ...place, serve: (...to) => serve(world, inside, ...to) })
+      log.info({ url: console.url }, 'console ready')
+      return new NodeConsole({ console, schemas: own, log })
+    } catch (error) {
+      await own.close()
+      throw error
+    }
+  }
+
+  async stop(): Promise<void> {
+    const { console, schemas, log } = this.parts
+    const end = Promise.all([console.close(), schemas.close()]).catch((error: unknown) => {
+      log.warn({ error }, 'the console ended with an error')
+    })
+    await Promise.race([end, sleep(LONGEST_END_MS, undefined, { ref: false })])
+  }
+}
+
+/** Serves on the streams of the node, which have the encryption of its Kafka listener. */
+async function serve(
+  world: World,
+  { protection, security: { streams } }: NodeCluster,
+  server: Server,
+  at: Address,
+): Promise<{ readonly url: string; close(): Promise<void> }> {
+  const connections = new HttpConnections(world, LIMITS)
+  server.keepAliveTimeout = 0
+  server.prependListener('request', (request: IncomingMessage, response: ServerResponse) => {
+    const socket = request.socket as unknown as StreamSocket
+    socket.encrypted = protection.tls !== null
+    connections.begin(socket, false)
+    response.once('close', () => connections.answered(socket, false))
+  })
+  const listener = new StreamServer({ streams, server, connections })
+  const bound = await promised<Address>((done) => listener.listen(at, done))
+  const scheme = protection.tls === null ? 'http' : 'https'
+  return { url: `${scheme}://${addressText(bound)}`, close: () => listener.close() }
+}

@@ -1,0 +1,338 @@
+import {
+  adviceOnDisk,
+  type DirEntry,
+  type Disk,
+  type Done,
+  IoError,
+  type IoErrorCode,
+  makeRoomToStart,
+  MillraceError,
+  parentOf,
+  randomUuid,
+  untilRoom,
+  type Uuid,
+  type World,
+  ZERO_UUID,
+} from '@millrace/base'
+import { FOLDER_LOCK, SYSTEM_FILES } from '@millrace/runtime'
+import { foreign, type KnownDirectory, META, type MetaProperties, readMeta, writeMeta } from './meta-properties.ts'
+import { METADATA_LOG } from './metadata-log.ts'
+import { promised } from './promised.ts'
+
+/** A folder of `log.dirs` with the ids in its `meta.properties`. */
+export interface FormattedDirectory {
+  readonly path: string
+  /** A new id is created whenever a folder is formatted, so a wiped folder never keeps its id. Sixteen zero bytes if the id cannot be read. */
+  readonly directoryId: Uuid
+  /** Null until the node has joined or formed its cluster. */
+  readonly clusterId: Uuid | null
+  /** Why the directory cannot be used; null if it can. */
+  readonly failure: IoError | null
+}
+
+/** Locks a folder against other processes, or rejects with a `MillraceError` DIRECTORY_LOCKED. */
+export type LockFolder = (path: string) => Promise<unknown>
+
+/** Rejects with an `IoError` if work on a folder takes too long. */
+export type LimitWait = <T>(path: string, work: Promise<T>) => Promise<T>
+
+/** Files that a folder may have before it is formatted. `nodes` has the folders of further nodes of `millrace server --nodes`. */
+const IGNORED_FILES: readonly string[] = ['nodes', `${META}.tmp`, FOLDER_LOCK, ...SYSTEM_FILES]
+/** With these errors the sync of a folder shows that this process cannot have created anything in it. */
+const NOT_WRITABLE: ReadonlySet<IoErrorCode> = new Set<IoErrorCode>(['EACCES', 'EROFS', 'ENOENT'])
+/** Errors that concern the process, which has too many open files or too little memory, and not a directory. */
+const PROCESS_ERRORS: ReadonlySet<IoErrorCode> = new Set<IoErrorCode>(['EMFILE', 'ENOMEM'])
+
+const WITH_SLASHES = String.raw`It begins an escape there. Write C:/data/millrace or C:\\data\\millrace.`
+
+/** Names that nobody gives a folder, each with the part that is a mistake. */
+const MISTAKEN: readonly (readonly [name: RegExp, what: string, fix?: string])[] = [
+  // What is left of `C:\data` and of `data\n1`.
+  [/^[a-z]:(?![\\/]|$)|[\t\n\r\f]/i, 'a single backslash', WITH_SLASHES],
+  [/^["'“”‘’]|["'“”‘’]$/, 'a quotation mark'],
+  [/^~(\/|$)/, '~'],
+  [/\$(\{|\(|[A-Z_]+\b)/, '$'],
+  [/\s#/, 'a comment after a value'],
+]
+
+/** What is known of a folder of `log.dirs` during the start. */
+interface Folder {
+  readonly path: string
+  readonly meta: MetaProperties | null
+  /** Why its meta.properties must be written: the folder is new, or the file was damaged and is restored from the other directories. */
+  readonly unwritten: 'new' | 'restored' | null
+  readonly mountPoint: string | null
+  readonly failure: IoError | null
+}
+
+type Step = (folder: Folder) => Promise<Partial<Folder>>
+
+/**
+ * Reads and locks all folders, and formats the empty ones. A folder that cannot be read or written is returned with its failure. Rejects if all of
+ * them failed, or if a folder belongs to Apache Kafka, to another node or to another cluster, or contains other files.
+ */
+export async function openDirectories(
+  world: World,
+  paths: readonly string[],
+  nodeId: number,
+  lock: LockFolder = async () => undefined,
+  limit: LimitWait = (_, work) => work,
+): Promise<readonly FormattedDirectory[]> {
+  return new DirectoryStart(world, nodeId, { lock, limit }).run(paths)
+}
+
+class DirectoryStart {
+  private readonly world: World
+  private readonly disk: Disk
+  private readonly nodeId: number
+  private readonly lock: LockFolder
+  private readonly limit: LimitWait
+  /** The directories of the last start, from the meta.properties of the readable ones. */
+  private known: readonly KnownDirectory[] = []
+  private clusterId: Uuid | null = null
+  /** Another folder says which node this is. Then the metadata log may have been moved into a new one. */
+  private isFormatted = false
+
+  constructor(world: World, nodeId: number, { lock, limit }: { lock: LockFolder; limit: LimitWait }) {
+    this.world = world
+    this.disk = world.disk
+    this.nodeId = nodeId
+    this.lock = lock
+    this.limit = limit
+  }
+
+  async run(paths: readonly string[]): Promise<readonly FormattedDirectory[]> {
+    const folders = paths.map((path) => ({ path, meta: null, unwritten: null, mountPoint: null, failure: null }))
+    const seen = await this.each(folders, async ({ path }) => ({ meta: await readMeta(this.disk, path, this.nodeId) }))
+    this.isFormatted = seen.some(({ meta }) => meta !== null)
+    this.known = seen.flatMap(({ meta }) => meta?.known ?? [])
+    this.clusterId = seen.find(({ meta }) => meta !== null && meta.clusterId !== null)?.meta?.clusterId ?? null
+    const restored = seen.map((folder) => this.restoreDamaged(folder))
+    const identified = await this.each(restored, async ({ path, meta }) =>
+      meta === null ? this.checkUnformatted(path) : {},
+    )
+    const opened = await this.each(identified, (folder) => this.open(folder))
+    checkTogether(opened)
+    const known = this.knownDirectories(opened)
+    const written = await this.each(opened, (folder) => this.write(folder, known))
+    const broken = written.filter(({ failure }) => failure !== null)
+    if (broken.length === written.length) throw noneUsable(written)
+    for (const folder of broken) this.report(folder)
+    return written.map(({ path, meta, failure }) => ({
+      path,
+      directoryId: meta?.directoryId ?? this.knownAt(path)?.directoryId ?? ZERO_UUID,
+      clusterId: meta?.clusterId ?? null,
+      failure,
+    }))
+  }
+
+  /** Runs a step for all folders that have not failed. A disk that fails or hangs concerns only its folder; any other error ends the start. */
+  private async each(folders: readonly Folder[], step: Step): Promise<readonly Folder[]> {
+    const next: Folder[] = []
+    for (const folder of folders)
+      try {
+        next.push(folder.failure === null ? { ...folder, ...(await this.limit(folder.path, step(folder))) } : folder)
+      } catch (error) {
+        next.push({ ...folder, failure: diskFailure(folder.path, error) })
+      }
+    return next
+  }
+
+  private restoreDamaged(folder: Folder): Folder {
+    const damage = folder.failure?.cause
+    const meta = damage instanceof MillraceError && damage.code === 'STORE_DAMAGED' ? this.knownMeta(folder.path) : null
+    return meta === null ? folder : { ...folder, failure: null, meta, unwritten: 'restored' }
+  }
+
+  /** The ids of a folder according to the other directories; null if they do not know it. */
+  private knownMeta(path: string): MetaProperties | null {
+    const before = this.knownAt(path)
+    return before === undefined ? null : { directoryId: before.directoryId, clusterId: this.clusterId, known: [] }
+  }
+
+  private async open({ path, meta }: Folder): Promise<Partial<Folder>> {
+    if (meta !== null) await new Promise<void>((ready) => makeRoomToStart(this.disk, path, ready))
+    await this.lock(path)
+    const mountPoint = await this.mountPointOf(path)
+    // The process that held the lock before may have formatted the folder.
+    const formatted = meta ?? (await readMeta(this.disk, path, this.nodeId))
+    if (formatted === null) {
+      // Before meta.properties is written, so that a power cut cannot remove a formatted folder.
+      await syncNames(this.disk, path)
+      const fresh = { directoryId: randomUuid(this.world.random), clusterId: null, known: [] }
+      return { meta: fresh, unwritten: 'new', mountPoint }
+    }
+    // The process that wrote meta.properties may have been killed before the sync. Without it a power cut could still remove the file.
+    await promised<void>((done) => this.disk.syncDir(path, done))
+    return { meta: formatted, mountPoint }
+  }
+
+  /** Checks whether a folder without meta.properties may be formatted. Creates it if it does not exist; changes nothing if it is refused. */
+  private async checkUnformatted(path: string): Promise<Partial<Folder>> {
+    const before = this.knownAt(path)
+    if (before !== undefined) await this.checkMounted(before)
+    else await this.checkName(path)
+    const ignored = this.isFormatted ? [...IGNORED_FILES, METADATA_LOG] : IGNORED_FILES
+    const [foreignFile] = (await listOrCreate(this.disk, path)).filter(({ name }) => !ignored.includes(name))
+    const meta = this.knownMeta(path)
+    if (foreignFile !== undefined && meta !== null) return { meta, unwritten: 'restored' }
+    if (foreignFile !== undefined)
+      throw foreign(
+        `The folder ${path} has no ${META}, but it is not empty (${foreignFile.name}).`,
+        `Set an empty folder in log.dirs, or restore ${META} if it was lost.`,
+      )
+    const fields = { directory: path, directoryId: before?.directoryId }
+    const event = `log directory ${path} was emptied since the last start; its replicas are copied from other brokers`
+    if (before !== undefined) this.world.log.warn(fields, event)
+    return {}
+  }
+
+  /** Refuses to create a folder whose name has something in it that shells and other files of settings read, but properties files do not. */
+  private async checkName(path: string): Promise<void> {
+    const [, what, fix] = MISTAKEN.find(([name]) => name.test(path)) ?? []
+    if (what === undefined || (await exists(this.disk, path))) return
+    throw foreign(
+      `There is no folder ${path}, and ${what} has no meaning in log.dirs.`,
+      fix ?? 'Write the plain path. If this is its name, create the folder first.',
+    )
+  }
+
+  /**
+   * Fails if the folder's disk is not mounted. The folder is empty then, and must not be
+   * formatted and filled with copies of the replicas on the disk.
+   */
+  private async checkMounted({ path, mountPoint }: KnownDirectory): Promise<void> {
+    if (mountPoint === null) return
+    const now = await this.mountPointOf(path)
+    if (now !== null && now.length < mountPoint.length)
+      throw new IoError('ENOENT', path, `no disk is mounted on ${mountPoint}`)
+  }
+
+  private knownAt(path: string): KnownDirectory | undefined {
+    return this.known.find((one) => one.path === path)
+  }
+
+  private async mountPointOf(path: string): Promise<string | null> {
+    const { disk } = this
+    return disk.mountPoint === undefined ? null : promised<string>((done) => disk.mountPoint?.(path, done))
+  }
+
+  /** The list of all directories, which each of them stores so that one can be recognised when it is missing. Empty if there is only one. */
+  private knownDirectories(folders: readonly Folder[]): readonly KnownDirectory[] {
+    if (folders.length === 1) return []
+    return folders.flatMap(({ path, meta, mountPoint, failure }) => {
+      if (failure === null && meta !== null) return [{ path, directoryId: meta.directoryId, mountPoint }]
+      return this.knownAt(path) ?? []
+    })
+  }
+
+  private async write({ path, meta, unwritten }: Folder, known: readonly KnownDirectory[]): Promise<Partial<Folder>> {
+    const next = { ...(meta as MetaProperties), known }
+    if (unwritten === null && JSON.stringify(meta?.known) === JSON.stringify(known)) return {}
+    try {
+      await writeMeta(this.disk, path, this.nodeId, next)
+    } catch (error) {
+      // On a full disk the existing file is good enough.
+      if (unwritten !== null || !(error instanceof IoError) || error.code !== 'ENOSPC') throw error
+    }
+    const fields = { directory: path, directoryId: next.directoryId }
+    if (unwritten === 'new') this.world.log.info(fields, `formatted the new log directory ${path}`)
+    if (unwritten === 'restored')
+      this.world.log.warn(
+        fields,
+        `the ${META} of log directory ${path} was missing or damaged; it was restored from the other log directories`,
+      )
+    return { meta: next }
+  }
+
+  private report({ path, failure }: Folder): void {
+    const error = failure as IoError
+    this.world.log.error({ directory: path, error }, `log directory ${path} is offline: ${adviceOnDisk(error)}`)
+  }
+}
+
+/** Returns an error that concerns only this directory; throws any other. */
+function diskFailure(path: string, error: unknown): IoError {
+  if (error instanceof IoError && !PROCESS_ERRORS.has(error.code)) return error
+  if (error instanceof MillraceError && (error.code === 'IO_FAILED' || error.code === 'STORE_DAMAGED'))
+    return new IoError('EIO', path, error.message, error)
+  throw error
+}
+
+function noneUsable(folders: readonly Folder[]): MillraceError {
+  const [first] = folders
+  const cause = first?.failure as IoError
+  if (folders.length === 1 && cause.cause instanceof MillraceError) return cause.cause
+  if (folders.length === 1)
+    return new MillraceError('IO_FAILED', `The log directory ${first?.path} cannot be used: ${cause.message}`, {
+      cause,
+      fix: `Reason: ${adviceOnDisk(cause)}.`,
+    })
+  const details = folders.map(({ path, failure }) => `${path}: ${failure?.message}`).join('\n')
+  return new MillraceError('IO_FAILED', `None of the log directories can be used.\n${details}`, {
+    cause,
+    fix: 'Repair one of the disks, or set another folder in log.dirs.',
+  })
+}
+
+/** Refuses folders that cannot belong to the same node. */
+function checkTogether(folders: readonly Folder[]): void {
+  const found = folders.flatMap(({ meta, failure }) => (meta === null || failure !== null ? [] : [meta]))
+  const paths = folders.map(({ path }) => path).join(', ')
+  const clusters = new Set(found.flatMap(({ clusterId }) => clusterId ?? []))
+  if (clusters.size > 1)
+    throw foreign(
+      `The folders ${paths} belong to different clusters (${[...clusters].join(', ')}).`,
+      'Set only folders of the same cluster in log.dirs.',
+    )
+  const ids = new Set(found.map(({ directoryId }) => directoryId))
+  if (ids.size < found.length)
+    throw foreign(
+      `Two of the folders ${paths} have the same directory.id.`,
+      'One is a copy of the other. Remove the copy from log.dirs.',
+    )
+}
+
+/**
+ * Writes the cluster id into a folder's meta.properties, synced. While the disk is full it tries again, as long as `goesOn` returns true.
+ * Rejects if the folder belongs to another cluster, whose data would be lost with its id.
+ */
+export async function writeClusterId(
+  { disk, timers }: World,
+  { path, nodeId, clusterId }: { readonly path: string; readonly nodeId: number; readonly clusterId: Uuid },
+  goesOn: () => boolean,
+): Promise<void> {
+  const meta = await readMeta(disk, path, nodeId)
+  if (meta === null || meta.clusterId === clusterId) return
+  if (meta.clusterId !== null)
+    throw foreign(
+      `The folder ${path} belongs to cluster ${meta.clusterId}, but this node to cluster ${clusterId}.`,
+      'Set only folders of the same cluster in log.dirs.',
+    )
+  const write = (done: Done<void>): void =>
+    void writeMeta(disk, path, nodeId, { ...meta, clusterId }).then(() => done(null), done)
+  await promised(untilRoom(timers, goesOn, write))
+}
+
+/**
+ * Syncs all folders above `path`. A power cut could otherwise remove a new folder with everything in it, even if its files were synced. Folders
+ * that this process may not open or that are read-only are skipped, because it cannot have created anything in them.
+ */
+async function syncNames(disk: Disk, path: string): Promise<void> {
+  for (let folder = path; parentOf(folder) !== folder; folder = parentOf(folder)) {
+    const parent = parentOf(folder)
+    await promised<void>((done) =>
+      disk.syncDir(parent, (error) => done(error !== null && NOT_WRITABLE.has(error.code) ? null : error)),
+    )
+  }
+}
+
+async function exists(disk: Disk, path: string): Promise<boolean> {
+  return new Promise((resolve) => disk.list(path, (error) => resolve(error?.code !== 'ENOENT')))
+}
+
+/** Creates the folder if it does not exist, and returns its entries. */
+async function listOrCreate(disk: Disk, path: string): Promise<readonly DirEntry[]> {
+  await promised<void>((done) => disk.mkdir(path, done))
+  return promised<readonly DirEntry[]>((done) => disk.list(path, done))
+}

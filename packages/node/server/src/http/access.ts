@@ -1,0 +1,154 @@
+import type { IncomingHttpHeaders } from 'node:http'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { HTTP_CHALLENGE, type HttpLogin, readHttpLogin, type TlsSettings } from '@millrace/base'
+import type { Authenticator, ListenerSecurity } from '@millrace/kafka-api'
+import { ANONYMOUS, type Caller } from '@millrace/security'
+import type { NodeConfig } from '../node-config.ts'
+import type { ListenerProtection } from '../security/node-security.ts'
+import { type Answer, problem } from './answers.ts'
+
+const LISTENER = 'HTTP'
+
+/** Whether a path is for probes, which have no credentials and must always get an answer. */
+export function isProbe(path: string): boolean {
+  return path === '/livez' || path === '/readyz'
+}
+
+/** Who sent a request, as far as the connection and the headers tell. */
+export interface HttpCaller {
+  readonly host: string
+  readonly certificateSubject: string | undefined
+  readonly headers: IncomingHttpHeaders
+}
+
+/** What protects the HTTP endpoint. */
+export interface HttpProtection extends ListenerProtection {
+  /** Not asked for in the handshake, because probes must be able to connect. */
+  readonly needsCertificate: boolean
+}
+
+/**
+ * The protection of the HTTP endpoint: that of the first client listener that is not PLAINTEXT. A node that is only a controller asks for a certificate
+ * if nodes connect to each other with TLS.
+ */
+export function httpProtection({ security, listeners }: Pick<NodeConfig, 'security' | 'listeners'>): HttpProtection {
+  const { peers } = security
+  const first = [...security.listeners.values()].find(({ protocol }) => protocol !== 'PLAINTEXT')
+  if (first !== undefined) return { ...first, ...forHttp(first.tls) }
+  const certificates = { nameOf: (subject: string): string | null => subject }
+  if (listeners.length > 0 || peers === null)
+    return { protocol: 'PLAINTEXT', ...forHttp(null), login: null, certificates }
+  return { protocol: 'SSL', ...forHttp(peers.tls), login: null, certificates }
+}
+
+function forHttp(tls: TlsSettings | null): Pick<HttpProtection, 'tls' | 'needsCertificate'> {
+  if (tls === null || tls.clientAuth === 'none') return { tls, needsCertificate: false }
+  return {
+    tls: { ...tls, listener: LISTENER, clientAuth: 'requested' },
+    needsCertificate: tls.clientAuth === 'required',
+  }
+}
+
+/** Whether the endpoint speaks HTTPS. */
+export function usesHttps(config: Pick<NodeConfig, 'security' | 'listeners'>): boolean {
+  return httpProtection(config).tls !== null
+}
+
+/** Why the credentials of a request are refused. */
+export type RefusedEntry = 'needs certificate' | 'needs login' | 'too many logins'
+
+/** Finds out who sends a request over HTTP, by the certificates and logins of a Kafka listener. */
+export class HttpLogins {
+  private readonly security: ListenerSecurity
+  private readonly needsCertificate: boolean
+
+  constructor(security: ListenerSecurity, needsCertificate: boolean) {
+    this.security = security
+    this.needsCertificate = needsCertificate
+  }
+
+  async callerOf(request: HttpCaller): Promise<Caller | RefusedEntry> {
+    const { certificateSubject: subject, host } = request
+    const named = subject === undefined ? null : this.security.certificates.nameOf(subject)
+    if (this.needsCertificate && named === null) return 'needs certificate'
+    const { authenticator, refusedLogins } = this.security
+    if (authenticator !== null && refusedLogins.turnsAway(host)) return 'too many logins'
+    const user = authenticator === null ? named : await this.loggedIn(authenticator, request)
+    if (authenticator !== null && user === null) return 'needs login'
+    return { principal: user === null ? ANONYMOUS : { type: 'User', name: user }, host }
+  }
+
+  /** The name of the user; null if the request has no valid credentials. */
+  private async loggedIn(authenticator: Authenticator, { headers, host }: HttpCaller): Promise<string | null> {
+    const login = readHttpLogin(headers.authorization, (text) => Buffer.from(text, 'base64').toString())
+    if (login === null) return null
+    const { user, reason } = await check(authenticator, login)
+    if (reason === null) return user
+    const mechanism = login.scheme === 'other' ? login.name : login.scheme
+    this.security.refusedLogins.add({ listener: LISTENER, host, mechanism, user, reason })
+    await sleep(authenticator.settings.failureDelayMs)
+    return null
+  }
+}
+
+/** Decides who may read the HTTP endpoint: whoever could see the same on the Kafka listener with the same credentials. */
+export class HttpAccess {
+  private readonly logins: HttpLogins
+  private readonly mayRead: (caller: Caller) => boolean
+
+  /** `mayRead` decides about clients that have proved who they are. */
+  constructor(logins: HttpLogins, mayRead: (caller: Caller) => boolean) {
+    this.logins = logins
+    this.mayRead = mayRead
+  }
+
+  /** The answer to a request that is refused; null if it may be answered. */
+  async refusalOf(path: string, request: HttpCaller): Promise<Answer | null> {
+    if (isProbe(path)) return null
+    const caller = await this.logins.callerOf(request)
+    if (typeof caller === 'string') return REFUSALS[caller]
+    if (this.mayRead(caller)) return null
+    return problem(403, 'CLUSTER_AUTHORIZATION_FAILED', `${caller.principal.name} may not describe the cluster.`)
+  }
+}
+
+interface Checked {
+  readonly user: string
+  /** Why the credentials are refused; null if they are right. */
+  readonly reason: string | null
+}
+
+async function check(authenticator: Authenticator, login: HttpLogin): Promise<Checked> {
+  const { verifyToken } = authenticator.settings
+  if (login.scheme === 'basic') {
+    const { user, password } = login
+    const isRight = await authenticator.checkPassword(user, password)
+    return { user, reason: isRight ? null : 'unknown user or wrong password' }
+  }
+  if (login.scheme !== 'bearer' || verifyToken === null) return { user: '', reason: 'the listener has no such login' }
+  return verifyToken(login.token).then(
+    ({ name }) => ({ user: name, reason: null }),
+    (error: Error) => ({ user: '', reason: error.message }),
+  )
+}
+
+const REFUSALS: Readonly<Record<RefusedEntry, Answer>> = {
+  'needs certificate': problem(
+    403,
+    'CERTIFICATE_REQUIRED',
+    'This endpoint needs a client certificate, as the Kafka listener does.',
+  ),
+  // Each check of a password takes one of the few threads that also read and write the disks.
+  'too many logins': {
+    ...problem(429, 'TOO_MANY_LOGINS', 'Too many logins of this address were refused. Try again in a second.'),
+    headers: { 'retry-after': '1' },
+  },
+  'needs login': {
+    ...problem(
+      401,
+      'LOGIN_REQUIRED',
+      'Log in with a user of the Kafka listener: HTTP Basic with its password, or a bearer token.',
+    ),
+    headers: { 'www-authenticate': HTTP_CHALLENGE },
+  },
+}

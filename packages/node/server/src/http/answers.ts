@@ -1,0 +1,213 @@
+import {
+  addressText,
+  ErrorCode,
+  Exposition,
+  EXPOSITION_TYPE,
+  gauge,
+  type ListenerCertificate,
+  OFFSETS_TOPIC,
+  type MetricFamily,
+} from '@millrace/base'
+import { type Broker, httpEndpointOf } from '@millrace/broker'
+import type { Controller } from '@millrace/controller'
+import type { GroupView } from '@millrace/groups'
+import type { KafkaServer } from '@millrace/kafka-api'
+import { addBrokerMetrics } from './broker-metrics.ts'
+import { addControllerMetrics } from './controller-metrics.ts'
+import { groupDetail, groupRebalances, groupSummary, isoTime } from './group-views.ts'
+import type { MigrationView } from '../migration/migration-view.ts'
+import { addTrafficMetrics } from './traffic-metrics.ts'
+import { controllerWarnings, type Health, type HealthReason, type Readiness } from './health.ts'
+
+/** What a node tells about itself. It has at least one of the roles. */
+export interface Roles {
+  readonly nodeId: number
+  readonly broker: Broker | null
+  readonly controller: Controller | null
+  /** Null on a node that is only a controller. */
+  readonly kafka: KafkaServer | null
+  readonly services: {
+    readonly problems: readonly HealthReason[]
+    readonly migration: MigrationView | null
+    metrics(into: Exposition): void
+  }
+  /** Those of its listeners with TLS. */
+  readonly certificates: () => readonly ListenerCertificate[]
+}
+
+/** The response to a request. */
+export interface Answer {
+  readonly status: number
+  readonly type: string
+  readonly body: Iterable<string>
+  readonly headers?: Readonly<Record<string, string>>
+}
+
+const ENDPOINTS = ['/livez', '/readyz', '/metrics']
+const GROUP_ENDPOINTS = ['/groups', '/groups/NAME', '/groups/NAME/rebalances']
+const JSON_TYPE = 'application/json; charset=utf-8'
+
+/** Answers a GET request for any path. */
+export async function answerTo(roles: Roles, health: Health, path: string): Promise<Answer> {
+  const { nodeId, broker } = roles
+  // Kubernetes restarts a node that fails this. A restart repairs no other node and no disk, so only the process is checked.
+  if (path === '/livez') return json(200, { alive: true, phase: broker?.status().phase ?? 'running' })
+  if (path === '/readyz') {
+    const readiness = readinessOf(roles, health)
+    return json(readiness.ready ? 200 : 503, readiness)
+  }
+  if (path === '/metrics') return { status: 200, type: EXPOSITION_TYPE, body: await metricsOf(roles) }
+  if (path === '/') return json(200, { node: nodeId, endpoints: endpointsOf(broker) })
+  if (broker === null) return unknownPath(path, broker)
+  return path === '/migration' ? json(200, roles.services.migration ?? {}) : answerAboutGroups(broker, path)
+}
+
+function readinessOf({ broker, controller, services }: Roles, health: Health): Readiness {
+  const readiness =
+    broker === null
+      ? health.controllerReadiness((controller as Controller).status, (controller as Controller).image)
+      : health.readiness(broker.status(), broker.context.image)
+  const ofController = controller === null ? [] : controllerWarnings(controller.status)
+  const ofServices = broker === null ? [] : services.problems
+  return { ...readiness, warnings: [...readiness.warnings, ...ofController, ...ofServices] }
+}
+
+const CERTIFICATE_END = gauge(
+  'millrace_certificate_end_timestamp_seconds',
+  ['listener'],
+  'When the certificate of a listener ends, in seconds since 1970.',
+)
+
+async function metricsOf({ broker, controller, kafka, services, certificates }: Roles): Promise<Iterable<string>> {
+  const into = new Exposition()
+  if (broker !== null) await addBrokerMetrics(into, broker)
+  if (kafka !== null) {
+    addQuotaMetrics(into, kafka)
+    addTrafficMetrics(into, kafka.traffic)
+  }
+  if (controller !== null) addControllerMetrics(into, controller)
+  services.metrics(into)
+  for (const { listener, endMs } of certificates()) into.add(CERTIFICATE_END, [listener], endMs / 1000)
+  return into.texts()
+}
+
+function answerAboutGroups(broker: Broker, path: string): Answer {
+  const [first, name, what, ...rest] = path.split('/').slice(1)
+  if (first !== 'groups' || rest.length > 0 || (what !== undefined && what !== 'rebalances'))
+    return unknownPath(path, broker)
+  if (name === undefined) return json(200, listOf(broker))
+  const groupId = decoded(name)
+  if (groupId === null)
+    return problem(400, 'BAD_PATH', `"${name}" is not a valid group name: write a percent sign as %25.`)
+  // The coordinator would create the topic, which only clients that use a group need.
+  if (broker.context.image.topicByName(OFFSETS_TOPIC) === null && broker.status().serving)
+    return problem(404, 'GROUP_ID_NOT_FOUND', `There is no group "${groupId}": this cluster has no groups yet.`)
+  const view = broker.context.groups.view(groupId)
+  if (typeof view === 'number') return refusal(broker, groupId, view)
+  return json(
+    200,
+    what === undefined ? detailOf(broker, view) : groupRebalances(view, broker.lags.of(view), broker.context.image),
+  )
+}
+
+/** An error as JSON: its code, a message, and details that help to correct the request. */
+export function problem(status: number, error: string, message: string, more: object = {}): Answer {
+  return json(status, { error, message, ...more })
+}
+
+function json(status: number, value: object): Answer {
+  return { status, type: JSON_TYPE, body: [`${JSON.stringify(value, null, 2)}\n`] }
+}
+
+function unknownPath(path: string, broker: Broker | null): Answer {
+  const why = broker === null && path.startsWith('/groups') ? ' This node is only a controller: ask a broker.' : ''
+  return problem(404, 'NO_SUCH_PATH', `There is no endpoint ${path}.${why}`, { endpoints: endpointsOf(broker) })
+}
+
+/** Groups belong to brokers. */
+function endpointsOf(broker: Broker | null): readonly string[] {
+  return broker === null ? ENDPOINTS : [...ENDPOINTS, ...GROUP_ENDPOINTS, '/migration']
+}
+
+function listOf(broker: Broker): object {
+  const { config, image } = broker.context
+  return {
+    node: config.nodeId,
+    surveyedAt: isoTime(broker.lags.surveyedMs),
+    groups: Array.from(broker.lags.all(), groupSummary),
+    otherNodes: [...image.brokers.values()]
+      .filter(({ id, fenced }) => id !== config.nodeId && !fenced)
+      .map(({ id }) => ({ node: id, url: urlOf(broker, id) })),
+  }
+}
+
+function detailOf(broker: Broker, view: GroupView): object {
+  const detail = groupDetail(broker.lags.of(view), view.roster())
+  return { node: broker.context.config.nodeId, surveyedAt: isoTime(broker.lags.surveyedMs), ...detail }
+}
+
+/** The URL of another node's HTTP endpoint; null if it has none. */
+function urlOf(broker: Broker, nodeId: number): string | null {
+  const other = broker.context.image.brokers.get(nodeId)
+  const endpoint = other === undefined ? undefined : httpEndpointOf(other)
+  if (endpoint === undefined) return null
+  const scheme = endpoint.securityProtocol.endsWith('SSL') ? 'https' : 'http'
+  return `${scheme}://${addressText(endpoint)}`
+}
+
+function refusal(broker: Broker, groupId: string, error: ErrorCode): Answer {
+  if (error === ErrorCode.GROUP_ID_NOT_FOUND)
+    return problem(
+      404,
+      'GROUP_ID_NOT_FOUND',
+      `There is no group "${groupId}", of which this node would be the coordinator.`,
+    )
+  if (error === ErrorCode.NOT_COORDINATOR) return elsewhere(broker, groupId)
+  const loading = error === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
+  const why = loading ? 'Its coordinator is still loading.' : 'It has no coordinator now.'
+  const name = loading ? 'COORDINATOR_LOAD_IN_PROGRESS' : 'COORDINATOR_NOT_AVAILABLE'
+  const answer = problem(503, name, `The group "${groupId}" is not available. ${why} Try again in a second.`)
+  return { ...answer, headers: { 'retry-after': '1' } }
+}
+
+function elsewhere(broker: Broker, groupId: string): Answer {
+  const node = broker.context.groups.homeOf(groupId)?.leader ?? -1
+  const url = urlOf(broker, node)
+  const where = url === null ? 'which has no HTTP endpoint (http.listener)' : `with the endpoint ${url}`
+  const detail = node === -1 ? 'It has no coordinator now.' : `Its coordinator is node ${node}, ${where}.`
+  const coordinator = node === -1 ? null : { node, url }
+  return problem(404, 'NOT_COORDINATOR', `This node is not the coordinator of group "${groupId}". ${detail}`, {
+    coordinator,
+  })
+}
+
+function decoded(name: string): string | null {
+  try {
+    return decodeURIComponent(name)
+  } catch {
+    return null
+  }
+}
+
+const THROTTLED: MetricFamily = {
+  name: 'millrace_quota_throttled_seconds_total',
+  type: 'counter',
+  help: 'Time for which clients had to wait because of a quota. An empty user or client_id stands for all together.',
+  labels: ['quota', 'user', 'client_id'],
+}
+const CONNECTIONS = gauge('millrace_broker_connections', ['listener'], 'Number of client connections.')
+
+const REFUSED: MetricFamily = {
+  name: 'millrace_broker_refused_connections_total',
+  type: 'counter',
+  help: 'Client connections that were refused because of a limit, since the broker started.',
+  labels: ['limit'],
+}
+
+/** Adds who is throttled, and how many connections there are. */
+function addQuotaMetrics(into: Exposition, { clientQuotas, connectionQuotas }: KafkaServer): void {
+  for (const { quota, meter } of clientQuotas.throttled())
+    into.add(THROTTLED, [quota, meter.user ?? '', meter.clientId ?? ''], meter.throttledMs / 1000)
+  for (const [listener, { count }] of connectionQuotas.listeners) into.add(CONNECTIONS, [listener], count)
+  for (const [limit, count] of connectionQuotas.refused) into.add(REFUSED, [limit], count)
+}

@@ -1,0 +1,84 @@
+import type { Exposition, MetricFamily } from '@millrace/base'
+import { type ClientTraffic, REQUEST_KINDS, type Traffic, type TrafficCounts } from '@millrace/kafka-api'
+
+type Amount = keyof typeof AMOUNTS
+
+/** With the meaning of Kafka's BytesInPerSec, BytesOutPerSec and MessagesInPerSec. */
+const AMOUNTS = {
+  bytesIn: ['bytes_in', 'Bytes of records that producers wrote'],
+  bytesOut: ['bytes_out', 'Bytes of records that consumers read'],
+  recordsIn: ['records_in', 'Records that producers wrote'],
+  recordsOut: ['records_out', 'Records that consumers read'],
+} as const
+
+const TOPIC = { labels: ['topic'], of: 'by topic' }
+const CLIENT = {
+  labels: ['user', 'client_id'],
+  of: 'by user and client id. Those of quiet clients are together under empty names',
+}
+type Subject = typeof TOPIC
+
+function counter(name: string, help: string, { labels, of }: Subject): MetricFamily {
+  return { name: `millrace_traffic_${name}_total`, type: 'counter', help: `${help}, ${of}.`, labels }
+}
+
+function amountsOf(prefix: string, subject: Subject): Readonly<Record<Amount, MetricFamily>> {
+  const family = (of: Amount): MetricFamily => counter(`${prefix}_${AMOUNTS[of][0]}`, AMOUNTS[of][1], subject)
+  return {
+    bytesIn: family('bytesIn'),
+    bytesOut: family('bytesOut'),
+    recordsIn: family('recordsIn'),
+    recordsOut: family('recordsOut'),
+  }
+}
+
+function secondsOf(prefix: string, what: string, { labels, of }: Subject): MetricFamily {
+  return {
+    name: `millrace_traffic_${prefix}_request_seconds`,
+    type: 'summary',
+    help: `Time from the arrival of a request to its response, without the time in which a fetch waited for records. ${what}, ${of}.`,
+    labels: [...labels, 'request'],
+  }
+}
+
+const TOPIC_AMOUNTS = amountsOf('topic', TOPIC)
+const CLIENT_AMOUNTS = amountsOf('client', CLIENT)
+const TOPIC_SECONDS = secondsOf('topic', 'Requests that wrote or returned records', TOPIC)
+const CLIENT_SECONDS = secondsOf('client', 'All requests', CLIENT)
+const THROTTLED = counter('client_throttled_seconds', 'Time for which clients had to wait because of quotas', CLIENT)
+
+/** Adds what topics and clients read and write. Nothing is added for what did not happen, so idle topics have no series. */
+export function addTrafficMetrics(into: Exposition, traffic: Traffic): void {
+  for (const [name, counts] of traffic.topics()) {
+    addAmounts(into, TOPIC_AMOUNTS, { labels: [name], counts })
+    for (const kind of ['produce', 'fetch'] as const) addTimes(into, TOPIC_SECONDS, [name, kind], counts[kind])
+  }
+  for (const client of traffic.clients()) addClient(into, client)
+}
+
+function addClient(into: Exposition, client: ClientTraffic): void {
+  const labels = [client.user, client.clientId]
+  addAmounts(into, CLIENT_AMOUNTS, { labels, counts: client })
+  for (const kind of REQUEST_KINDS) addTimes(into, CLIENT_SECONDS, [...labels, kind], client[kind])
+  if (client.throttledMs > 0) into.add(THROTTLED, labels, client.throttledMs / 1000)
+}
+
+function addAmounts(
+  into: Exposition,
+  families: Readonly<Record<Amount, MetricFamily>>,
+  { labels, counts }: { readonly labels: readonly string[]; readonly counts: TrafficCounts },
+): void {
+  for (const amount of Object.keys(families) as Amount[])
+    if (counts[amount] > 0) into.add(families[amount], labels, counts[amount])
+}
+
+function addTimes(
+  into: Exposition,
+  family: MetricFamily,
+  labels: readonly string[],
+  { count, us }: TrafficCounts['fetch'],
+): void {
+  if (count === 0) return
+  into.add(family, labels, us / 1e6, '_sum')
+  into.add(family, labels, count, '_count')
+}

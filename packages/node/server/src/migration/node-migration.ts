@@ -1,0 +1,183 @@
+import type { Timer, World } from '@millrace/base'
+import type { BrokerContext } from '@millrace/broker'
+import type { Client } from '@millrace/client'
+import type { CopyStatus, Follower, Mirror } from '@millrace/migration'
+import { copyBytesPerSecond, layered, type MirrorSource, mirrorSource } from '@millrace/settings'
+import type { NodeCluster } from '../cluster/node-cluster.ts'
+import type { HealthReason } from '../http/health.ts'
+import { mirrorModule } from '../inside.ts'
+import { ClientActivity } from './client-activity.ts'
+import { LedPartitions } from './led-partitions.ts'
+import type { MigrationView } from './migration-view.ts'
+
+export interface NodeMigrationParts {
+  readonly world: World
+  readonly broker: BrokerContext
+  /** What was read from the logs of this broker since its start. */
+  readonly fetchedBytes: () => number
+  readonly openCluster: () => Promise<NodeCluster>
+  /** Opens a client of the cluster from which topics are copied. Null if the node does not know one. */
+  readonly openSource: (() => Promise<Client>) | null
+}
+
+const LOOK_US = 1_000_000
+/** A copy that is so far behind and fails is a warning of the node. */
+const STILL_MS = 60_000
+const WITHOUT_SOURCE =
+  'This node leads copies of topics of another cluster, but has no migration.source.config, so they stand still. Set it and restart the node.'
+
+interface Running {
+  readonly source: Client
+  readonly target: Client
+  readonly mirror: Mirror
+  readonly follower: Follower
+  readonly clients: ClientActivity
+}
+
+/** Copies topics of another cluster as long as there are any that copy. */
+export class NodeMigration {
+  private readonly parts: NodeMigrationParts
+  private readonly led: LedPartitions
+  private running: Running | null = null
+  private problem: string | null = null
+  private isStopped = false
+  private looking: Promise<void> = Promise.resolve()
+  private timer: Timer | null = null
+  private bytesPerSecond = Number.POSITIVE_INFINITY
+
+  constructor(parts: NodeMigrationParts) {
+    this.parts = parts
+    this.led = new LedPartitions(parts.broker)
+  }
+
+  start(): void {
+    if (this.parts.openSource !== null) this.look()
+  }
+
+  view(): MigrationView {
+    const { running, problem } = this
+    const copies = running?.mirror.status() ?? []
+    return { node: this.parts.broker.config.nodeId, problem: problem ?? running?.follower.problem ?? this.idle, copies }
+  }
+
+  get problems(): readonly HealthReason[] {
+    const { problem, copies } = this.view()
+    const messages = [problem, aboutCopies(copies)].filter((message) => message !== null)
+    return messages.map((message) => ({ reason: 'migration', message }))
+  }
+
+  async stop(): Promise<void> {
+    this.isStopped = true
+    this.timer?.cancel()
+    await this.looking
+    await this.end()
+  }
+
+  /** Nodes without a source look only when somebody asks. */
+  private get idle(): string | null {
+    const isNeeded = this.parts.openSource === null && this.hasCopies && [...this.led.all()].length > 0
+    return isNeeded ? WITHOUT_SOURCE : null
+  }
+
+  private get hasCopies(): boolean {
+    return this.copies.size > 0
+  }
+
+  /** What each copy copies, by its name here. */
+  private get copies(): ReadonlyMap<string, MirrorSource> {
+    const copies = new Map<string, MirrorSource>()
+    for (const [name, settings] of this.parts.broker.image.configured('topic')) {
+      const source = settings.has('mirror.source') ? mirrorSource(settings) : null
+      if (source !== null) copies.set(name, source)
+    }
+    return copies
+  }
+
+  private look(): void {
+    const { log, timers } = this.parts.world
+    this.looking = this.follow().then(
+      () => void (this.problem = null),
+      (error: Error) => {
+        const problem = `This node cannot copy topics: ${error.message}`
+        if (problem !== this.problem) log.error({ error }, 'cannot copy topics of the other cluster; trying again')
+        this.problem = problem
+      },
+    )
+    void this.looking.then(() => (this.timer = this.isStopped ? null : timers.after(LOOK_US, () => this.look())))
+  }
+
+  private async follow(): Promise<void> {
+    if (!this.hasCopies) return this.end()
+    const { image, config } = this.parts.broker
+    const changed = [String(config.nodeId), ''].map((name) => image.configs({ kind: 'broker', name }))
+    this.bytesPerSecond = copyBytesPerSecond(layered(...changed, config.properties))
+    this.running ??= await this.begin()
+    this.running.clients.look()
+  }
+
+  private async begin(): Promise<Running> {
+    const { world, broker, fetchedBytes, openCluster, openSource } = this.parts
+    const [{ Mirror, Follower }, cluster] = await Promise.all([mirrorModule.get(), openCluster()])
+    const source = await (openSource as () => Promise<Client>)()
+    const target = cluster.client({ clientId: 'migration' })
+    const { clock } = cluster
+    const bytesPerSecond = (): number => this.bytesPerSecond
+    const clients = new ClientActivity(broker, () => fetchedBytes() - this.led.reads.bytes)
+    // An operator who sets a limit has decided what the copies may take.
+    const givesWay = (): boolean => clients.isActive && !Number.isFinite(this.bytesPerSecond)
+    const partitions = (): ReturnType<LedPartitions['all']> => this.led.all()
+    const mirror = new Mirror({ source, clock, log: world.log, partitions, bytesPerSecond, givesWay })
+    const follower = new Follower({ clock, source, target, copies: () => (this.follows ? this.copies : null) })
+    return { source, target, mirror, follower, clients }
+  }
+
+  /** The leader of the first partition that has one does what only one node should do. */
+  private get follows(): boolean {
+    const { image, config } = this.parts.broker
+    for (const name of [...this.copies.keys()].toSorted())
+      for (const { leader } of image.topicByName(name)?.partitions ?? [])
+        if (leader !== -1) return leader === config.nodeId
+    return false
+  }
+
+  private async end(): Promise<void> {
+    const { running } = this
+    this.running = null
+    if (running === null) return
+    running.mirror.stop()
+    running.follower.stop()
+    await Promise.all([running.source.close({ timeoutMs: 0 }), running.target.close({ timeoutMs: 0 })])
+  }
+}
+
+/** Names one of the copies that have stopped, stand still or lack records; null if there is none. What fails for a moment is left to `/migration`. */
+export function aboutCopies(copies: readonly CopyStatus[]): string | null {
+  const troubles = copies.flatMap(troubleOf).toSorted((one, other) => one.rank - other.rank)
+  const [first] = troubles
+  if (first === undefined) return null
+  return `${first.text}${troubles.length === 1 ? '' : ' /migration shows more such copies.'}`
+}
+
+function troubleOf({
+  topic,
+  partition,
+  state,
+  behindMs,
+  problem,
+  warning,
+}: CopyStatus): { rank: number; text: string }[] {
+  const copy = `The copy of ${topic}-${partition}`
+  if (state === 'stopped') return [{ rank: 0, text: `${copy} has stopped: ${problem}.` }]
+  if (problem !== null && behindMs >= STILL_MS) return [{ rank: 1, text: `${copy} stands still: ${problem}.` }]
+  return warning === null ? [] : [{ rank: 2, text: `${copy} goes on, but ${warning}.` }]
+}
+
+/** How to open the client of the source that this file of client settings describes; null without a file. */
+export function sourceIn(file: string | undefined): (() => Promise<Client>) | null {
+  if (file === undefined || file.trim() === '') return null
+  return async () => {
+    const { clientConfig, createClient } = await import('@millrace/client')
+    const { bootstrap = [], ...config } = await clientConfig(file.trim())
+    return createClient({ clientId: 'millrace-migration', ...config, bootstrap })
+  }
+}

@@ -1,0 +1,387 @@
+import {
+  type Accepted,
+  type Address,
+  type Done,
+  type Lane,
+  type Listener,
+  MillraceError,
+  type PeerStream,
+  randomUuid,
+  type Refusal,
+  type Uuid,
+  type World,
+} from '@millrace/base'
+import { type Broker, createBroker } from '@millrace/broker'
+import { type Controller, createController, createQuorum } from '@millrace/controller'
+import { type ChangeRecord, type KafkaListener, KafkaServer, RefusedLogins } from '@millrace/kafka-api'
+import type { Client } from '@millrace/client'
+import type { ClusterImage } from '@millrace/metadata'
+import { Hello, RpcDecodeError } from '@millrace/rpc'
+import { type Caller, CLUSTER_NAME, createAuthorizer, Operation, ResourceType } from '@millrace/security'
+import { ChangeLog } from './changes/change-log.ts'
+import type { NodeCluster } from './cluster/node-cluster.ts'
+import { type FormattedDirectory, type LockFolder, writeClusterId } from './directories.ts'
+import { HttpAccess, HttpLogins, httpProtection } from './http/access.ts'
+import { type Answer, answerTo } from './http/answers.ts'
+import { HttpEndpoint } from './http/endpoint.ts'
+import { Health } from './http/health.ts'
+import { NodeHttp } from './http/node-http.ts'
+import { clusterModule } from './inside.ts'
+import { promised } from './promised.ts'
+import { type GatedStreams, gateStreams } from './gated-streams.ts'
+import { type ClusterTraces, METADATA_LOG, tracesOfCluster } from './metadata-log.ts'
+import { openNodeDirectories } from './node-directories.ts'
+import type { NodeConfig } from './node-config.ts'
+import { NodeServices } from './node-services.ts'
+import type { ListenerProtection } from './security/node-security.ts'
+import { openProtection, type ProtectionParts, withPeerSecurity } from './security/protections.ts'
+
+const TO_BROKERS: ReadonlySet<Hello['purpose']> = new Set(['replication', 'offsets', 'requests', 'kafka', 'kafkaUser'])
+
+/** A running node. */
+export interface Node {
+  readonly config: NodeConfig
+  readonly broker: Broker | null
+  readonly controller: Controller | null
+  /** Null if the settings have none. */
+  readonly http: Pick<HttpEndpoint, 'read'> | null
+  /** The cluster for what runs inside of this node. Rejects on a node that is only a controller. */
+  openCluster(): Promise<NodeCluster>
+  /** Resolves when the node serves clients; rejects if it cannot start. */
+  readonly ready: Promise<void>
+  /** Transfers its leaderships, syncs all logs and marks them as closed cleanly. Can be called several times. */
+  stop(): Promise<void>
+}
+
+/** Options of {@link startNode}. */
+export interface StartOptions {
+  /** Locks a folder. Called for every folder before anything in it is changed; not needed for folders in memory. */
+  readonly lock?: LockFolder
+  /** No other node can know this one yet. So it can create a cluster at once, and does not wait until others had time to call it. */
+  readonly isNew?: boolean
+  /** Opens a client of the cluster from which topics are copied. By default `migration.source.config` says how to reach it. */
+  readonly openSource?: () => Promise<Client>
+}
+
+/**
+ * Starts a node: checks or formats its folders, binds its listeners and starts its roles. Rejects with a
+ * `MillraceError` that says how to correct the problem; nothing is left running then.
+ */
+export async function startNode(world: World, config: NodeConfig, options: StartOptions = {}): Promise<Node> {
+  const named = { ...world, log: world.log.child({ node: config.nodeId }) }
+  const own = await withPeerSecurity(named, config.security)
+  const { directories, metadataDir } = await openNodeDirectories(own, config, options.lock)
+  const node = new RunningNode(own, { ...config, metadataDir }, directories)
+  await node.start(options)
+  return node
+}
+
+class RunningNode implements Node {
+  readonly config: NodeConfig
+  broker: Broker | null = null
+  controller: Controller | null = null
+  http: HttpEndpoint | null = null
+  ready: Promise<void> = Promise.resolve()
+  private readonly world: World
+  private directories: readonly FormattedDirectory[]
+  private peerListener: Listener | null = null
+  private kafkaServer: KafkaServer | null = null
+  private kafka: KafkaListener[] = []
+  private readonly servedNodes = new Set<Hello['purpose']>()
+  private stopping: Promise<void> | null = null
+  private closedToClients: Promise<void> | null = null
+  private readonly refusedLogins: RefusedLogins
+  private readonly services: NodeServices
+  private changes: ChangeLog | null = null
+  private cluster: Promise<NodeCluster> | null = null
+  private readonly health: Health
+  private readonly nodeHttp: NodeHttp
+
+  constructor(world: World, config: NodeConfig, directories: readonly FormattedDirectory[]) {
+    this.world = world
+    this.config = config
+    this.directories = directories
+    this.refusedLogins = new RefusedLogins(world)
+    this.services = new NodeServices(config)
+    const { nodeId, peer } = config
+    this.health = new Health(nodeId)
+    this.nodeHttp = new NodeHttp({ world, nodeId, at: peer.advertised, answer: (path) => this.answer(path) })
+  }
+
+  async start({ isNew = false, openSource }: StartOptions): Promise<void> {
+    const { config, world } = this
+    // A folder that was added to log.dirs has no id yet.
+    if (this.clusterId !== null) this.learnClusterId(this.clusterId)
+    if (config.controller) {
+      const traces = await tracesOfCluster(world.disk, this.directories)
+      this.controller = createController(world, this.controllerConfig({ ...traces, isNew }), createQuorum)
+    }
+    await this.services.load()
+    const gate = gateStreams(world)
+    if (config.broker) this.broker = createBroker({ ...world, streams: gate.streams }, this.brokerConfig())
+    this.peerListener = await this.bind('listeners', config.peer.bind, (done) =>
+      world.peers.listen(config.peer.bind, (hello, lane, stream) => this.accept(hello, lane, stream), done),
+    )
+    try {
+      await this.listenForClients(gate)
+      await this.listenForHttp()
+    } catch (error) {
+      await this.closeToClients()
+      await promised<void>((done) => (this.peerListener as Listener).close(done))
+      throw error
+    }
+    this.controller?.start()
+    const broker = this.broker
+    if (broker !== null) this.ready = started(broker).then(() => gate.open())
+    this.ready.then(
+      () => this.startServices(openSource),
+      () => undefined,
+    )
+  }
+
+  stop(): Promise<void> {
+    this.stopping ??= this.stopInOrder()
+    return this.stopping
+  }
+
+  private async stopInOrder(): Promise<void> {
+    const { broker, controller, peerListener, http } = this
+    // Closes client connections as soon as the broker stops answering, so that clients connect to
+    // the new leaders and do not wait for the logs to be closed.
+    const silent = (): void => void this.closeToClients().catch(() => undefined)
+    await this.services.stop()
+    if (this.changes !== null) await this.changes.stop()
+    if (broker !== null) await promised<void>((done) => broker.stop(done, silent))
+    await http?.stop()
+    await this.nodeHttp.stop()
+    await this.closeToClients()
+    this.refusedLogins.stop()
+    if (controller !== null) await promised<void>((done) => controller.stop(done))
+    if (peerListener !== null) await promised<void>((done) => peerListener.close(done))
+    this.world.log.info({}, 'node stopped')
+  }
+
+  private closeToClients(): Promise<void> {
+    this.closedToClients ??= (async (): Promise<void> => {
+      for (const listener of this.kafka) await promised<void>((done) => listener.stop(done))
+    })()
+    return this.closedToClients
+  }
+
+  private async listenForClients(gate: GatedStreams): Promise<void> {
+    const broker = this.broker
+    if (broker === null) return
+    const { world } = this
+    this.changes = ChangeLog.of({ world, broker: broker.context, openCluster: () => this.openCluster() })
+    const server = (this.kafkaServer = new KafkaServer(broker.context, undefined, this.changed))
+    server.sourceClusterId = () => this.services.sourceClusterId()
+    for (const listener of this.config.listeners) {
+      const protection = this.config.security.listeners.get(listener.name) as ListenerProtection
+      const security = await openProtection(protection, this.protectionParts())
+      const kafka = server.createListener(listener, { ...security, streams: gate.gated(security.streams) })
+      await this.bind('listeners', listener.bind, (done: Done<Address>) => kafka.start(done))
+      this.kafka.push(kafka)
+    }
+  }
+
+  private get changed(): ((record: ChangeRecord) => void) | null {
+    const { changes } = this
+    return changes === null ? null : (record) => changes.add(record)
+  }
+
+  /** For clients inside of nodes, such as the schema registry. Most clusters have none, so each listener begins with the first. */
+  private serveNodes(purpose: 'kafka' | 'kafkaUser'): void {
+    const { broker, kafkaServer, servedNodes } = this
+    if (servedNodes.has(purpose) || broker === null || kafkaServer === null || this.closedToClients !== null) return
+    servedNodes.add(purpose)
+    const { nodeStreams } = broker
+    const listener =
+      purpose === 'kafka'
+        ? kafkaServer.createNodeListener(nodeStreams)
+        : kafkaServer.createUserListener(nodeStreams.ofUsers)
+    listener.start(() => {})
+    this.kafka.push(listener)
+  }
+
+  /** Whoever may describe the cluster may also read the HTTP endpoint. */
+  private mayDescribeCluster(): (caller: Caller) => boolean {
+    const authorizer = createAuthorizer(this.config.properties, this.protectionParts().image().acls)
+    return (caller) => authorizer?.isAllowed(caller, Operation.DESCRIBE, ResourceType.CLUSTER, CLUSTER_NAME) ?? true
+  }
+
+  private protectionParts(): ProtectionParts {
+    const { broker, controller, world, refusedLogins } = this
+    return { world, refusedLogins, image: () => (broker?.context.image ?? controller?.image) as ClusterImage }
+  }
+
+  private startServices(openSource: StartOptions['openSource']): void {
+    const { world, broker, changed } = this
+    const openCluster = (): Promise<NodeCluster> => this.openCluster()
+    if (broker === null) return
+    const fetchedBytes = (): number => broker.status().counters.fetchedBytes
+    this.services.start({ world, openCluster, changed, broker: broker.context, fetchedBytes, openSource })
+  }
+
+  /** Most nodes have nothing inside that uses the cluster, and do not need its packages. */
+  openCluster(): Promise<NodeCluster> {
+    this.cluster ??= this.createCluster().catch((error: unknown) => {
+      // Somebody may repair the files of certificates and logins.
+      this.cluster = null
+      throw error
+    })
+    return this.cluster
+  }
+
+  private async createCluster(): Promise<NodeCluster> {
+    const { broker, world } = this
+    if (broker === null)
+      throw new MillraceError('REQUEST_REFUSED', 'This node is only a controller, and has no clients inside.')
+    const { NodeCluster } = await clusterModule.get()
+    const protection = httpProtection(this.config)
+    const security = await openProtection(protection, this.protectionParts())
+    return new NodeCluster({ world, broker, protection, security })
+  }
+
+  private answer(path: string): Promise<Answer> {
+    const { broker, controller, kafkaServer: kafka, services, world } = this
+    const certificates = () => world.tls?.certificates() ?? []
+    const roles = { nodeId: this.config.nodeId, broker, controller, kafka, services, certificates }
+    return answerTo(roles, this.health, path)
+  }
+
+  private async listenForHttp(): Promise<void> {
+    const { broker, world } = this
+    const { http } = this.config
+    if (http === null) return
+    const protection = httpProtection(this.config)
+    const security = await openProtection(protection, this.protectionParts())
+    const logins = new HttpLogins(security, protection.needsCertificate)
+    const access = new HttpAccess(logins, this.mayDescribeCluster())
+    const endpoint = new HttpEndpoint(
+      world,
+      security.streams,
+      async (path, caller) => (caller === null ? null : await access.refusalOf(path, caller)) ?? this.answer(path),
+    )
+    try {
+      await this.bind('http.listener', http.bind, (done: Done<Address>) => endpoint.start(http.bind, done))
+      this.http = endpoint
+    } catch (error) {
+      // The key once had no effect on a node that is only a controller, so its file may name the port of a broker on the same machine.
+      if (broker !== null) throw error
+      world.log.error({ error }, 'this controller runs without its HTTP endpoint')
+    }
+  }
+
+  /** Binds a listener. If the port is in use the error names the setting with the port. */
+  private async bind<T>(key: string, at: Address, call: (done: Done<T>) => void): Promise<T> {
+    try {
+      return await promised<T>(call)
+    } catch (error) {
+      if ((error as { code?: string }).code !== 'EADDRINUSE') throw error
+      throw new MillraceError('PORT_TAKEN', `Port ${at.port} on ${at.host} is in use by another program.`, {
+        cause: error,
+        fix: `Stop that program, or set another port in ${key}.`,
+      })
+    }
+  }
+
+  private accept(bytes: Uint8Array, lane: Lane, stream: PeerStream): Accepted | Refusal {
+    let hello: Hello
+    try {
+      hello = Hello.decode(bytes)
+    } catch (error) {
+      if (error instanceof RpcDecodeError) return { refused: `cannot decode the hello: ${error.message}` }
+      throw error
+    }
+    if (hello.purpose === 'http') return this.nodeHttp.accept(hello, stream, this.clusterId ?? '')
+    if (hello.purpose === 'kafka' || hello.purpose === 'kafkaUser') this.serveNodes(hello.purpose)
+    if (TO_BROKERS.has(hello.purpose))
+      return this.broker?.accept(hello, lane, stream) ?? { refused: 'this node is not a broker' }
+    return this.controller?.accept(hello, lane, stream) ?? { refused: 'this node is not a controller' }
+  }
+
+  private learnClusterId(id: Uuid): void {
+    const unmarked = this.directories.filter(({ clusterId, failure }) => clusterId !== id && failure === null)
+    if (unmarked.length === 0) return
+    this.directories = this.directories.map((directory) => ({ ...directory, clusterId: id }))
+    const { world } = this
+    const { nodeId } = this.config
+    const goesOn = (): boolean => this.stopping === null
+    for (const { path } of unmarked)
+      writeClusterId(world, { path, nodeId, clusterId: id }, goesOn).catch((error: unknown) => {
+        // In a later event, because a fatal error may throw, and nothing handles a rejection of this promise.
+        if (goesOn()) world.timers.after(0, () => this.clusterIdNotWritten(path, error))
+      })
+  }
+
+  /**
+   * A broker can continue without one of several log directories, and will detect the failure itself. The directory of the metadata log is needed.
+   */
+  private clusterIdNotWritten(path: string, error: unknown): void {
+    const { logDirs, metadataDir } = this.config
+    const isForeign = error instanceof MillraceError && error.code === 'DIRECTORY_FOREIGN'
+    if (path === metadataDir || logDirs.length === 1 || isForeign) this.world.fatal('disk-failed', error)
+    this.world.log.error({ directory: path, error }, `cannot write the cluster id to log directory ${path}`)
+  }
+
+  private directory(path: string): FormattedDirectory {
+    return this.directories.find((directory) => directory.path === path) as FormattedDirectory
+  }
+
+  /** From any folder: that of the metadata log may be new. */
+  private get clusterId(): Uuid | null {
+    return this.directories.find(({ clusterId }) => clusterId !== null)?.clusterId ?? null
+  }
+
+  private controllerConfig(start: ClusterTraces & { readonly isNew: boolean }): Parameters<typeof createController>[1] {
+    const { config } = this
+    const { directoryId, path } = this.directory(config.metadataDir)
+    return {
+      quorum: {
+        nodeId: config.nodeId,
+        directoryId,
+        address: config.peer.advertised,
+        voters: config.voters,
+        bootstrap: config.bootstrapControllers,
+        directory: `${path}/${METADATA_LOG}`,
+        clusterId: this.clusterId,
+        ...start,
+        electionTimeoutMs: config.number('controller.quorum.election.timeout.ms'),
+        heartbeatMs: 100,
+        snapshotMaxBytes: config.number('metadata.log.max.record.bytes.between.snapshots'),
+      },
+      clusterFormed: (id) => this.learnClusterId(id),
+      properties: config.properties,
+      sessionTimeoutMs: config.number('broker.session.timeout.ms'),
+    }
+  }
+
+  private brokerConfig(): Parameters<typeof createBroker>[1] {
+    const { config } = this
+    return {
+      nodeId: config.nodeId,
+      clusterId: this.clusterId,
+      clusterIdLearned: (id) => this.learnClusterId(id),
+      rack: config.rack,
+      incarnationId: randomUuid(this.world.random),
+      listeners: config.listeners,
+      peerAddress: config.peer.advertised,
+      httpAddress: config.http?.advertised ?? null,
+      httpProtocol: httpProtection(config).protocol,
+      controllers: [...config.voters, ...config.bootstrapControllers.map((address) => ({ id: -1, address }))],
+      logDirs: config.logDirs.map((path) => this.directory(path)),
+      flushMode: config.flushMode,
+      properties: config.properties,
+      heartbeatMs: config.number('broker.heartbeat.interval.ms'),
+      sessionTimeoutMs: config.number('broker.session.timeout.ms'),
+      replicaLagTimeMaxMs: config.number('replica.lag.time.max.ms'),
+      maxRequestBytes: config.number('socket.request.max.bytes'),
+      idleConnectionMs: config.number('connections.max.idle.ms'),
+      controlledShutdownTimeoutMs: config.number('controlled.shutdown.timeout.ms'),
+    }
+  }
+}
+
+function started(broker: Broker): Promise<void> {
+  return new Promise((resolve, reject) => broker.start((error) => (error === null ? resolve() : reject(error))))
+}

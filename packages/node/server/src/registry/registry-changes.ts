@@ -1,0 +1,86 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
+import type { World } from '@millrace/base'
+import type { Change, ChangeRecord } from '@millrace/kafka-api'
+import type { RegistryLog } from '@millrace/registry-server'
+
+type Decide<T> = () => { readonly records: readonly WrittenRecord[]; readonly answer: T }
+type WrittenRecord = ReturnType<Parameters<RegistryLog['write']>[0]>['records'][number]
+
+/** Who sent the request that is being answered. */
+interface Sender {
+  readonly host: string
+  readonly program: string | null
+  user: string | null
+}
+
+export interface RegistryChangesParts {
+  readonly world: World
+  readonly nodeId: number
+  readonly changed: (record: ChangeRecord) => void
+}
+
+/** Tells what requests to the schema registry of a node have changed. What they write into its topic is what has changed. */
+export class RegistryChanges {
+  private readonly parts: RegistryChangesParts
+  private readonly senders = new AsyncLocalStorage<Sender>()
+
+  constructor(parts: RegistryChangesParts) {
+    this.parts = parts
+  }
+
+  /** Everything that follows in this event, and what it causes, belongs to a request of this sender. */
+  begin(host: string, program: string | null): void {
+    this.senders.enterWith({ host, program, user: null })
+  }
+
+  loggedIn(user: string): void {
+    const sender = this.senders.getStore()
+    if (sender !== undefined) sender.user = user
+  }
+
+  /** The same log, whose writes are told. */
+  over(log: RegistryLog): RegistryLog {
+    return {
+      current: () => log.current(),
+      close: () => log.close(),
+      write: async <T>(decide: Decide<T>): Promise<T> => {
+        const sender = this.senders.getStore()
+        let written: readonly WrittenRecord[] = []
+        const answer = await log.write(() => {
+          const decision = decide()
+          written = decision.records
+          return decision
+        })
+        if (sender !== undefined) this.report(sender, written)
+        return answer
+      },
+    }
+  }
+
+  private report({ host, program, user }: Sender, written: readonly WrittenRecord[]): void {
+    const changes = written.flatMap(changesIn)
+    const { world, nodeId, changed } = this.parts
+    if (changes.length === 0) return
+    const time = new Date(world.clock.wallMs()).toISOString()
+    changed({ time, node: nodeId, user, host, clientId: program, request: 'SchemaRegistry', changes })
+  }
+}
+
+function changesIn({ key, value }: WrittenRecord): readonly Change[] {
+  if (key instanceof Uint8Array || key.keytype === 'NOOP' || key.keytype === 'CONTEXT') return []
+  const name = key.subject ?? '<default>'
+  const stored = (value ?? {}) as Readonly<Record<string, unknown>>
+  if (key.keytype === 'SCHEMA') {
+    const version = String(key.version)
+    const isDeleted = value === null || stored['deleted'] === true
+    const setting = isDeleted ? { from: version, to: null } : { from: null, to: version }
+    return [
+      { type: 'schema', name, action: isDeleted ? 'delete' : 'create', settings: [{ name: 'version', ...setting }] },
+    ]
+  }
+  if (key.keytype === 'DELETE_SUBJECT') return [{ type: 'schema', name, action: 'delete' }]
+  const settings = Object.entries(stored)
+    .filter(([member]) => member !== 'subject')
+    .map(([member, to]) => ({ name: member, from: null, to: typeof to === 'string' ? to : JSON.stringify(to) }))
+  return [{ type: 'schema', name, action: 'alter', settings }]
+}

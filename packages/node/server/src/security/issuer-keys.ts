@@ -1,0 +1,87 @@
+import { readFile } from 'node:fs/promises'
+import type { Logger } from '@millrace/base'
+import { createLocalJWKSet, type JSONWebKeySet, type JWTVerifyGetKey } from 'jose'
+
+type Key = JSONWebKeySet['keys'][number]
+
+const TIMEOUT_MS = 5_000
+/** Tokens with unknown keys, which anybody can send, do not make the node read the keys more often than this. */
+const MIN_INTERVAL_MS = 30_000
+
+/**
+ * The keys with which an issuer signs its tokens, from an HTTP URL or a file. They stay in use while the place cannot be read or has none. A key that the
+ * issuer has replaced counts until the next regular reading, because clients still have tokens that it signed.
+ */
+export class IssuerKeys {
+  private readonly url: URL
+  private readonly refreshMs: number
+  /** When each key was last at the place. */
+  private seenMs: ReadonlyMap<string, number> = new Map()
+  private find: JWTVerifyGetKey | null = null
+  private nextMs = -Infinity
+  private triedMs = -Infinity
+  private failure: Error | null = null
+  private reading: Promise<void> | null = null
+
+  /** `refreshMs`: how long keys are used before they are read again. A file is read for each token. */
+  constructor(url: URL, refreshMs: number) {
+    this.url = url
+    this.refreshMs = url.protocol === 'file:' ? 0 : refreshMs
+  }
+
+  /** Finds keys for tokens. Rejects if none were ever read. */
+  async current(log?: Logger): Promise<JWTVerifyGetKey> {
+    if (this.find === null || performance.now() >= this.nextMs) {
+      const reading = this.read(log)
+      // After a failure the old keys are used at once, so that a place that does not answer delays no login.
+      if (this.find === null || this.failure === null || this.refreshMs === 0) await reading
+    }
+    if (this.find !== null) return this.find
+    throw new Error(`the keys of the issuer cannot be read from ${this.url.href}: ${this.failure?.message}`)
+  }
+
+  /** Reads the keys again for a token that fits none. Returns false if they were read only a moment ago. */
+  async readAgain(log?: Logger): Promise<boolean> {
+    if (performance.now() - this.triedMs < MIN_INTERVAL_MS && this.reading === null) return false
+    await this.read(log)
+    return true
+  }
+
+  private read(log?: Logger): Promise<void> {
+    this.reading ??= this.readNow()
+      .catch((error: Error) => this.failed(error, log))
+      .finally(() => (this.reading = null))
+    return this.reading
+  }
+
+  private async readNow(): Promise<void> {
+    const now = performance.now()
+    this.triedMs = now
+    const { keys } = (await contentOf(this.url)) as Partial<JSONWebKeySet>
+    if (!Array.isArray(keys) || keys.length === 0) throw new Error('there are no keys')
+    const replaced = [...this.seenMs].filter(([, seenMs]) => now - seenMs < this.refreshMs)
+    const seen = new Map([...replaced, ...keys.map((key) => [JSON.stringify(key), now] as const)])
+    this.find = createLocalJWKSet({ keys: Array.from(seen.keys(), (key) => JSON.parse(key) as Key) })
+    this.seenMs = seen
+    this.nextMs = Math.min(...this.seenMs.values()) + this.refreshMs
+    this.failure = null
+  }
+
+  private failed(error: Error, log?: Logger): void {
+    if (this.failure === null && this.find !== null)
+      log?.warn(
+        { url: this.url.href, reason: error.message },
+        'the keys of the issuer of tokens cannot be read; the old ones stay in use',
+      )
+    this.failure = error
+    if (this.refreshMs > 0) this.nextMs = this.triedMs + Math.min(this.refreshMs, MIN_INTERVAL_MS)
+  }
+}
+
+async function contentOf(url: URL): Promise<unknown> {
+  if (url.protocol === 'file:') return JSON.parse(await readFile(url, 'utf8'))
+  const headers = { accept: 'application/json, application/jwk-set+json' }
+  const answer = await fetch(url, { headers, redirect: 'manual', signal: AbortSignal.timeout(TIMEOUT_MS) })
+  if (answer.status !== 200) throw new Error(`the answer has the status ${answer.status}`)
+  return answer.json()
+}

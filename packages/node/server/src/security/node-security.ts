@@ -1,0 +1,219 @@
+import { type Address, isLoopback, type NodeCertificates, type TlsSettings } from '@millrace/base'
+import { isConnectionLimit, isSecurityKey, type ListenerKey, listenerKey, nearestBrokerKey } from '@millrace/settings'
+import type { SecurityProtocol } from '@millrace/broker'
+import type { LoginSettings } from '@millrace/kafka-api'
+import { parsePrincipalMapping, type PrincipalMapping } from '@millrace/security'
+import type { Property } from '../properties.ts'
+import { ListenerSettings, type Report } from './listener-settings.ts'
+import { readLogin } from './login-settings.ts'
+import { readTls } from './tls-settings.ts'
+
+/** How a listener protects its connections. Nothing is null that its protocol needs. */
+export interface ListenerProtection {
+  readonly protocol: SecurityProtocol
+  readonly tls: TlsSettings | null
+  readonly login: LoginSettings | null
+  /** How certificates of clients become names. */
+  readonly certificates: PrincipalMapping
+}
+
+/** How nodes connect to each other with TLS. */
+export interface PeerProtection {
+  readonly tls: TlsSettings
+  readonly nodes: NodeCertificates
+}
+
+export interface NodeSecurity {
+  /** The client listeners by name. */
+  readonly listeners: ReadonlyMap<string, ListenerProtection>
+  /** Null if nodes connect in plain text. */
+  readonly peers: PeerProtection | null
+}
+
+/** What the settings say about the listeners of a node, before their security is known. */
+export interface SecurityInput {
+  /** Every setting; those of a listener have its name in lower case. */
+  readonly settings: ReadonlyMap<string, Property>
+  readonly clients: readonly { readonly name: string; readonly protocol: SecurityProtocol }[]
+  /** The listener for nodes. Its name is null if the file has none. */
+  readonly peer: { readonly name: string | null; readonly protocol: SecurityProtocol; readonly bind: Address }
+  /** The protocols of all listeners that the file names. */
+  readonly protocols: ReadonlyMap<string, SecurityProtocol>
+  /** Gets the keys that some listener uses. */
+  readonly used: Set<string>
+  /** What the file wants for connections between brokers. */
+  readonly interBroker: { readonly protocol: string; readonly source: string }
+}
+
+/** Reads all settings of encryption and authentication. Reports everything that would make the node more open than its file says. */
+export function readSecurity(input: SecurityInput, report: Report): NodeSecurity {
+  const { settings, clients, used } = input
+  const listeners = new Map(
+    clients.map(({ name, protocol }) => [
+      name,
+      readListener(new ListenerSettings(name, settings, used), protocol, report),
+    ]),
+  )
+  const peers = readPeers(input, report)
+  // A node that is only a controller has no clients, but may have the same file as the others.
+  if (clients.length > 0) checkUnused(input, report)
+  checkOpenPeers(input, report)
+  return { listeners, peers }
+}
+
+export function usesTls(protocol: SecurityProtocol): boolean {
+  return protocol === 'SSL' || protocol === 'SASL_SSL'
+}
+
+export function usesSasl(protocol: SecurityProtocol): boolean {
+  return protocol === 'SASL_PLAINTEXT' || protocol === 'SASL_SSL'
+}
+
+function readListener(settings: ListenerSettings, protocol: SecurityProtocol, report: Report): ListenerProtection {
+  if (protocol === 'SSL' && !settings.has('ssl.client.auth'))
+    report(
+      'ssl.client.auth',
+      `ssl.client.auth is missing: on listener ${settings.name}, which uses SSL, only certificates tell who a client is. Write ssl.client.auth=required, or none to let everybody in`,
+    )
+  return {
+    protocol,
+    tls: usesTls(protocol) ? readTls(settings, usesSasl(protocol) ? 'logins' : 'clients', report) : null,
+    login: usesSasl(protocol) ? readLogin(settings, report) : null,
+    certificates: usesTls(protocol) ? readMapping(settings, report) : { nameOf: () => null },
+  }
+}
+
+function readMapping(settings: ListenerSettings, report: Report): PrincipalMapping {
+  const mapping = parsePrincipalMapping(settings.text('ssl.principal.mapping.rules'))
+  if (typeof mapping !== 'string') return mapping
+  const { key } = settings.find('ssl.principal.mapping.rules') ?? { key: 'ssl.principal.mapping.rules' }
+  report(key, `${key}: ${mapping}`)
+  return { nameOf: () => null }
+}
+
+function readPeers({ settings, peer, interBroker, used }: SecurityInput, report: Report): PeerProtection | null {
+  if (usesSasl(peer.protocol)) {
+    report(
+      'listener.security.protocol.map',
+      `listener ${peer.name} is for nodes, which prove who they are with certificates, not with ${peer.protocol}: write ${peer.name}:SSL in listener.security.protocol.map`,
+    )
+    return null
+  }
+  if (peer.protocol === 'PLAINTEXT') {
+    if (interBroker.protocol !== 'PLAINTEXT' && !isLoopback(peer.bind.host))
+      reportOpenPeers(peer.name, interBroker, report)
+    return null
+  }
+  const listener = new ListenerSettings(peer.name ?? '', settings, used)
+  const tls = readTls(listener, 'nodes', report)
+  const nodes = readNodes(listener, report)
+  return tls === null || nodes === null ? null : { tls, nodes }
+}
+
+function reportOpenPeers(
+  name: string | null,
+  { protocol, source }: SecurityInput['interBroker'],
+  report: Report,
+): void {
+  const reason = `brokers copy records and metadata over it, and ${source} asks for ${protocol}`
+  if (name === null)
+    report(
+      'controller.listener.names',
+      `controller.listener.names is missing: it names the listener for nodes, which must use SSL, because ${reason}. Write controller.listener.names=CONTROLLER and CONTROLLER:SSL in listener.security.protocol.map`,
+    )
+  else
+    report(
+      'listener.security.protocol.map',
+      `listener ${name} is for nodes and uses PLAINTEXT, but ${reason}: write ${name}:SSL in listener.security.protocol.map`,
+    )
+}
+
+/** Reads `peer.principals`. A certificate belongs to a node if it has one of these names. */
+function readNodes(settings: ListenerSettings, report: Report): NodeCertificates | null {
+  const mapping = readMapping(settings, report)
+  const found = settings.find('peer.principals')
+  const names = (found?.value ?? '')
+    .split(';')
+    .map((name) => name.trim())
+    .filter((name) => name !== '')
+  const wrong = names.find((name) => !name.startsWith('User:'))
+  if (wrong !== undefined) {
+    report(
+      'peer.principals',
+      `peer.principals: "${wrong}" must begin with User:, and names are separated by semicolons`,
+    )
+    return null
+  }
+  if (names.length === 0) {
+    report(
+      'peer.principals',
+      `peer.principals is missing: it has the names in the certificates of all nodes, so that no client can act as a node on listener ${settings.name}. Write e.g. peer.principals=User:CN=node-1,O=Example;User:CN=node-2,O=Example`,
+    )
+    return null
+  }
+  const principals = new Set(names.map((name) => name.slice('User:'.length)))
+  return {
+    isNode: (subject) => principals.has(mapping.nameOf(subject) ?? ''),
+    checkHost:
+      !settings.has('ssl.endpoint.identification.algorithm') ||
+      settings.find('ssl.endpoint.identification.algorithm') !== null,
+  }
+}
+
+/** Settings that restrict clients, and by whom they are used. If no listener uses them, clients are less restricted than the file says. */
+const RESTRICTIVE: readonly (readonly [
+  key: string,
+  restricts: RegExp,
+  usedBy: (protocol: SecurityProtocol) => boolean,
+  need: string,
+])[] = [
+  ['sasl.enabled.mechanisms', /./, usesSasl, 'SASL_SSL'],
+  ['sasl.jaas.config', /./, usesSasl, 'SASL_SSL'],
+  ['ssl.client.auth', /^required$/i, usesTls, 'SSL'],
+]
+
+function checkUnused({ settings, protocols }: SecurityInput, report: Report): void {
+  const known = new Map([...protocols].map(([name, protocol]) => [name.toLowerCase(), protocol]))
+  for (const [key, { value }] of settings) {
+    const own = listenerKey(key)
+    const plain = own?.key ?? key
+    const users = own === null ? [...known.values()] : [known.get(own.listener)].flatMap((one) => one ?? [])
+    const problem = own === null || users.length > 0 ? null : noListenerProblem(key, own, { settings, protocols })
+    if (problem !== null) {
+      report(key, problem)
+      continue
+    }
+    for (const [restrictive, restricts, usedBy, need] of RESTRICTIVE)
+      if (plain === restrictive && restricts.test(value.trim()) && !users.some((protocol) => usedBy(protocol)))
+        report(
+          key,
+          `${key}: must be removed, or a listener must use ${need} in listener.security.protocol.map; now it would restrict nobody`,
+        )
+  }
+}
+
+/**
+ * What is wrong with a setting of a listener that this node does not have; null if other nodes with the same file may have it. A limit for connections is a
+ * mistake only if the listener with a similar name has none.
+ */
+function noListenerProblem(
+  key: string,
+  { listener, key: plain }: ListenerKey,
+  { settings, protocols }: Pick<SecurityInput, 'settings' | 'protocols'>,
+): string | null {
+  const nearest = nearestBrokerKey(key, [...protocols.keys()])
+  const isSecured = [...protocols.values()].some((protocol) => protocol !== 'PLAINTEXT')
+  const isProblem = isConnectionLimit(plain)
+    ? nearest !== null && !settings.has(nearest)
+    : isSecured && (isSecurityKey(plain) || /^(ssl|sasl)\./.test(plain))
+  if (!isProblem) return null
+  return `${key}: there is no listener ${listener.toUpperCase()} in listeners${nearest === null ? '' : `: did you mean "${nearest}"?`}`
+}
+
+function checkOpenPeers({ settings, peer }: SecurityInput, report: Report): void {
+  if (peer.protocol === 'PLAINTEXT' && (settings.get('peer.principals')?.value ?? '') !== '')
+    report(
+      'peer.principals',
+      `peer.principals: must be removed, or the listener for nodes must use SSL in listener.security.protocol.map; now every program could act as a node`,
+    )
+}

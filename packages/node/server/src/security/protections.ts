@@ -1,0 +1,41 @@
+import { type ByteStreams, MillraceError, type Tls, type TlsSettings, type World } from '@millrace/base'
+import { Authenticator, type ListenerSecurity, type RefusedLogins } from '@millrace/kafka-api'
+import type { ClusterImage } from '@millrace/metadata'
+import type { ListenerProtection, NodeSecurity } from './node-security.ts'
+
+/** The world of a node whose connections to other nodes are protected as its settings say. Rejects if their files cannot be used. */
+export async function withPeerSecurity(world: World, { peers }: NodeSecurity): Promise<World> {
+  return peers === null ? world : { ...world, peers: await tlsOf(world).peers(peers.tls, peers.nodes) }
+}
+
+/** What the listeners of a node need to protect their connections. */
+export interface ProtectionParts {
+  readonly world: World
+  readonly refusedLogins: RefusedLogins
+  readonly image: () => ClusterImage
+}
+
+/** Opens the files of a listener, and prepares its logins. */
+export async function openProtection(
+  { tls, login, certificates }: ListenerProtection,
+  { world, refusedLogins, image }: ProtectionParts,
+): Promise<ListenerSecurity> {
+  return {
+    streams: await streamsOf(world, tls),
+    authenticator: login === null ? null : new Authenticator(world, login, image),
+    certificates,
+    refusedLogins,
+  }
+}
+
+/** The streams of a listener, encrypted unless `tls` is null. */
+export function streamsOf(world: World, tls: TlsSettings | null): Promise<Pick<ByteStreams, 'listen'>> {
+  return tls === null ? Promise.resolve(world.streams) : tlsOf(world).streams(tls)
+}
+
+function tlsOf({ tls }: World): Tls {
+  if (tls !== undefined) return tls
+  throw new MillraceError('CONFIG_INVALID', 'This node cannot use TLS, because it runs inside another program.', {
+    fix: 'Use PLAINTEXT or SASL_PLAINTEXT in listener.security.protocol.map, or run the node with "millrace server".',
+  })
+}

@@ -1,0 +1,30 @@
+import { memoryWorld } from '@millrace/runtime'
+import { RefusedLogins } from '@millrace/kafka-api'
+import { expect, test } from 'vitest'
+import { HttpAccess, HttpLogins } from '../../src/http/access.ts'
+
+test('an address with too many wrong passwords has to wait, because each check takes a thread from the disks', async () => {
+  let checks = 0
+  const authenticator = {
+    settings: { verifyToken: null, failureDelayMs: 0 },
+    checkPassword: async (_user: string, password: string) => {
+      checks++
+      return password === 'right'
+    },
+  }
+  const clock = { monotonicUs: () => 0, wallMs: () => 0 }
+  const refusedLogins = new RefusedLogins({ ...memoryWorld({ name: 'n1' }), clock })
+  const security = { authenticator, refusedLogins, certificates: { nameOf: () => null } }
+  const access = new HttpAccess(new HttpLogins(security as never, false), () => true)
+  const ask = async (host: string, password: string, path = '/metrics') => {
+    const headers = { authorization: `Basic ${Buffer.from(`ada:${password}`).toString('base64')}` }
+    const refusal = await access.refusalOf(path, { host, certificateSubject: undefined, headers })
+    return refusal?.status ?? 200
+  }
+  const statuses: number[] = []
+  for (let at = 0; at < 60; at++) statuses.push(await ask('10.0.0.1', 'wrong'))
+  refusedLogins.stop()
+  expect([statuses.indexOf(429), checks]).toEqual([51, 51])
+  expect([await ask('10.0.0.1', 'right'), await ask('10.0.0.1', 'right', '/livez')]).toEqual([429, 200])
+  expect(await ask('10.0.0.2', 'right')).toBe(200)
+})

@@ -1,0 +1,40 @@
+import { type ClientOptions, createClient } from '@millrace/client'
+import { MemoryLogger } from '@millrace/runtime'
+import type { Node } from '@millrace/server'
+
+interface ClusterParts {
+  readonly options: ClientOptions
+  /** The address of the schema registry; empty if there is none. */
+  readonly registry: string
+  /** Returns a node that runs, which can ask the others. */
+  readonly running: () => Node
+}
+
+/** The console of a test cluster. */
+export interface ClusterConsole {
+  readonly url: string
+  close(): Promise<void>
+}
+
+/** Opens a console for the cluster. It runs beside the nodes, so that it goes on when some are killed. Its packages are loaded here, because most tests do not need them. */
+export async function openClusterConsole({ options, registry, running }: ClusterParts): Promise<ClusterConsole> {
+  const { startConsole } = await import('@millrace/console')
+  const { ClusterWatch } = await import('@millrace/diagnostics')
+  const { schemaRegistry } = await import('@millrace/registry')
+  const client = createClient({ ...options, clientId: 'test-cluster-console' })
+  const nodes = {
+    get: async (node: number, path: string): Promise<string> => (await running().openCluster()).get(node, path),
+  }
+  return startConsole({
+    cluster: {
+      client,
+      nodes,
+      schemas: registry === '' ? null : schemaRegistry({ url: registry }),
+      entrance: { kind: 'open', mayChange: true },
+    },
+    watch: new ClusterWatch({ client, nodes }),
+    log: new MemoryLogger(),
+    host: '127.0.0.1',
+    port: 0,
+  })
+}

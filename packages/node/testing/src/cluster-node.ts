@@ -1,0 +1,223 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { clearTimeout, setTimeout } from 'node:timers'
+import { type Logger, MillraceError, type RaftStoreFactory, RateLimitedLog, type Tls } from '@millrace/base'
+import {
+  type DirectNetwork,
+  MemoryDisk,
+  MemoryRaftStores,
+  memoryWorld,
+  type MortalWorld,
+  mortalWorld,
+  NodeTls,
+  Path,
+  TcpStreams,
+} from '@millrace/runtime'
+import { type Node, type NodeConfig, startNode } from '@millrace/server'
+import { DEFAULTS } from './arguments.ts'
+import { BreakableDisk } from './faults/disk.ts'
+import { ClientNetwork } from './faults/clients.ts'
+import { withPresentTimestamps } from './present-timestamps.ts'
+import type { TestClock } from './test-clock.ts'
+
+/** What the nodes of a cluster share. */
+export interface SharedWorld {
+  readonly network: DirectNetwork
+  readonly clock: TestClock
+}
+
+/** A node from one start to its end. */
+interface NodeRun {
+  readonly mortal: MortalWorld
+  /** Rejects if the node cannot start. Never settles if the node is killed before. */
+  readonly started: Promise<Node>
+  /** Null until the node has started. */
+  node: Node | null
+  /** The fatal error that ended the node, if there was one. */
+  failure: string | null
+}
+
+const POLL_INTERVAL_MS = 5
+
+/** A node with what it keeps when its process ends: its disk, and the state of its network. */
+export class ClusterNode {
+  readonly id: number
+  readonly clients = new ClientNetwork(new TcpStreams())
+  readonly paths = { network: new Path(), disk: new Path() }
+  disk: BreakableDisk
+  isPaused = false
+  /** Its disk was replaced, so the others may know it although it knows nobody. */
+  private isWiped = false
+  private raftStore: RaftStoreFactory
+  private readonly config: NodeConfig
+  private readonly log: Logger
+  private readonly shared: SharedWorld
+  /** Set as soon as the node begins to start, so that it can be killed while it starts. */
+  private running: NodeRun | null = null
+
+  constructor(config: NodeConfig, log: Logger, shared: SharedWorld) {
+    this.id = config.nodeId
+    this.config = config
+    this.log = log
+    this.shared = shared
+    this.disk = new BreakableDisk(new MemoryDisk({ clock: shared.clock }))
+    this.raftStore = new MemoryRaftStores()
+  }
+
+  /** The name of the node on the network between nodes. */
+  get name(): string {
+    return this.config.peer.advertised.host
+  }
+
+  /** Null if the node is not running. */
+  get node(): Node | null {
+    return this.running?.node ?? null
+  }
+
+  /** Resolves when the node serves clients and, if it shall be one, is a voter. */
+  async start({ wipe = false }: { readonly wipe?: boolean } = {}): Promise<void> {
+    this.refusePaused()
+    if (this.running === null) {
+      if (wipe) this.wipe()
+      this.running = this.run()
+    }
+    await this.untilReady(this.running)
+  }
+
+  kill(): void {
+    this.running?.mortal.die()
+    this.shared.network.kill(this.name)
+    this.running = null
+    this.isPaused = false
+  }
+
+  async stop(): Promise<void> {
+    this.refusePaused()
+    const { running } = this
+    if (running === null) return
+    await running.node?.stop()
+    if (this.running === running) this.kill()
+  }
+
+  pause(): void {
+    if (this.running === null) throw notRunning(this.id)
+    this.isPaused = true
+    this.running.mortal.pause()
+    this.shared.network.pause(this.name)
+  }
+
+  resume(): void {
+    if (this.running === null) throw notRunning(this.id)
+    this.isPaused = false
+    this.running.mortal.resume()
+    this.shared.network.resume(this.name)
+  }
+
+  /** Ends a pause and all delays. */
+  undisturb(): void {
+    if (this.isPaused) this.resume()
+    for (const path of Object.values(this.paths)) path.slow(0)
+  }
+
+  private refusePaused(): void {
+    if (!this.isPaused) return
+    throw new MillraceError('REQUEST_REFUSED', `Node ${this.id} is paused.`, {
+      fix: `Call cluster.resume(${this.id}) first, or cluster.kill(${this.id}).`,
+    })
+  }
+
+  private wipe(): void {
+    this.isWiped = true
+    this.disk = new BreakableDisk(new MemoryDisk({ clock: this.shared.clock }))
+    this.raftStore = new MemoryRaftStores()
+  }
+
+  private run(): NodeRun {
+    const { clock, network } = this.shared
+    const timers = clock.newTimers()
+    const world = memoryWorld({
+      name: this.name,
+      seed: `${this.id}/${process.pid}/${performance.now()}`,
+      network,
+      clock,
+      disk: this.disk.disk,
+      raftStore: this.raftStore,
+      streams: withPresentTimestamps(this.clients, clock),
+      log: this.log,
+      fatal: (_, cause) => {
+        running.failure = String(cause)
+        this.kill()
+      },
+    })
+    const mortal = mortalWorld({ ...world, timers, tls: this.tls() }, this.paths)
+    mortal.atEnd(timers.end)
+    const running: NodeRun = {
+      mortal,
+      started: startNode(mortal.world, this.config, { isNew: !this.isWiped }),
+      node: null,
+      failure: null,
+    }
+    return running
+  }
+
+  /** Encrypted connections of clients can be cut, too. Nodes reach each other in memory, where nothing is encrypted. */
+  private tls(): Tls {
+    const { clock } = this.shared
+    const inner = new NodeTls(this.log, new RateLimitedLog(this.log, clock))
+    return {
+      streams: async (settings) => withPresentTimestamps(this.clients.over(await inner.streams(settings)), clock),
+      peers: (settings, nodes) => inner.peers(settings, nodes),
+      certificates: () => inner.certificates(),
+    }
+  }
+
+  /** Whether this node is a committed voter of the controller quorum, or has read in the log that it was removed from the voters. */
+  private isInQuorum({ controller }: Node): boolean {
+    const raft = controller?.raft ?? null
+    if (controller === null || raft === null || raft.commitIndex < Math.max(1, raft.votersIndex)) return false
+    const voters = controller.controllers.length > 0 ? controller.controllers : this.config.voters
+    return raft.role !== 'learner' || voters.every(({ id }) => id !== this.id)
+  }
+
+  private async untilReady(running: NodeRun): Promise<void> {
+    const { id } = this
+    // After the world has ended, `started` and `ready` never settle.
+    const killed = new Promise<never>((_, reject) => running.mortal.atEnd(() => reject(endedBeforeReady(id, running))))
+    const orKilled = <T>(promise: Promise<T>): Promise<T> => Promise.race([promise, killed])
+    const node = await orKilled(running.started).catch((error: unknown) => {
+      if (this.running === running) this.kill()
+      throw error
+    })
+    running.node = node
+    await within(DEFAULTS.readyMs, orKilled(node.ready), `node ${id} did not become ready`)
+    const voter = async (): Promise<void> => {
+      while (this.running === running && !this.isInQuorum(node)) await sleep(POLL_INTERVAL_MS)
+    }
+    await within(DEFAULTS.readyMs, orKilled(voter()), `node ${id} did not become a voter`)
+  }
+}
+
+export function notRunning(id: number): MillraceError {
+  return new MillraceError('REQUEST_REFUSED', `Node ${id} is not running.`, {
+    fix: `Start it with cluster.start(${id}).`,
+  })
+}
+
+function endedBeforeReady(id: number, { failure }: NodeRun): MillraceError {
+  return failure === null
+    ? new MillraceError('REQUEST_REFUSED', `Node ${id} was killed or stopped before it was ready.`, {
+        fix: 'Start it again with cluster.start(id).',
+      })
+    : new MillraceError('IO_FAILED', `Node ${id} failed before it was ready: ${failure}`)
+}
+
+async function within<T>(timeoutMs: number, promise: Promise<T>, what: string): Promise<T> {
+  let timer: NodeJS.Timeout | undefined
+  const late = new Promise<never>((_, reject) => {
+    timer = setTimeout(() => reject(new MillraceError('TIMED_OUT', `${what} within ${timeoutMs} ms`)), timeoutMs)
+  })
+  try {
+    return await Promise.race([promise, late])
+  } finally {
+    clearTimeout(timer)
+  }
+}

@@ -1,0 +1,278 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { type Disk, MillraceError } from '@millrace/base'
+import {
+  type Client,
+  type ClientOptions,
+  type ConsumedRecord,
+  createClient,
+  type GroupDescription,
+  type RecordFormats,
+} from '@millrace/client'
+import { type Cut, DirectNetwork, MemoryLogger } from '@millrace/runtime'
+import type { ClusterImage } from '@millrace/metadata'
+import type { Node, NodeConfig } from '@millrace/server'
+import { check, CLUSTER, DEFAULTS } from './arguments.ts'
+import { ClusterNode, notRunning } from './cluster-node.ts'
+import { type ClusterConsole, openClusterConsole } from './cluster-console.ts'
+import { type ClusterRegistry, startClusterRegistry } from './cluster-registry.ts'
+import { ClusterStates, type ReadOptions, type StableOptions, type WaitOptions } from './cluster-states.ts'
+import type { ReservedPorts } from './ports.ts'
+import type { ListenerAccess } from './secured-listener.ts'
+import { type Duration, durationMs, steadyNow, TestClock } from './test-clock.ts'
+import type { Delays, End, TestCluster, TestClusterOptions } from './test-cluster.ts'
+import { createTopics, sendAll, type TestRecord } from './test-topics.ts'
+
+/** Short, because the nodes are killed next. */
+const CLIENT_CLOSE_TIMEOUT_MS = 5_000
+/** Less than the usual 4 s for a state, so that another node is asked if one is paused. */
+const REQUEST_TIMEOUT_MS = 1_500
+/** After the clock was moved, a node serves as soon as the controller has confirmed it. One without a controller is not waited for any longer. */
+const SERVING_TIMEOUT_MS = 1_000
+const POLL_INTERVAL_MS = 5
+
+const MECHANISMS = ['SCRAM-SHA-256', 'SCRAM-SHA-512'] as const
+
+interface InProcessOptions extends TestClusterOptions {
+  readonly access: ListenerAccess | null
+}
+
+/** The nodes of a test cluster, the connections between them, and their clock. */
+export class InProcessCluster implements TestCluster {
+  readonly bootstrap: string[]
+  readonly http: readonly string[]
+  readonly authority: string | null
+  readonly client: Client
+  readonly network = new DirectNetwork()
+  private readonly clock = new TestClock()
+  private readonly nodes: readonly ClusterNode[]
+  private readonly reserved: ReservedPorts
+  /** For the functions of the test cluster. */
+  private readonly observer: Client
+  private readonly states: ClusterStates
+  private readonly access: Pick<ClientOptions, 'tls' | 'sasl'> | undefined
+  private schemas: ClusterRegistry | null = null
+  private pages: ClusterConsole | null = null
+
+  constructor(configs: readonly NodeConfig[], reserved: ReservedPorts, options: InProcessOptions) {
+    const { access } = options
+    this.authority = access?.authority ?? null
+    this.access = access?.client
+    const scheme = access === null ? 'http' : 'https'
+    this.bootstrap = reserved.ports.slice(0, configs.length).map((port) => `127.0.0.1:${port}`)
+    this.http = configs.flatMap(({ http }) => (http === null ? [] : [`${scheme}://127.0.0.1:${http.bind.port}`]))
+    this.reserved = reserved
+    const shared = { network: this.network, clock: this.clock }
+    this.nodes = configs.map(
+      (config) => new ClusterNode(config, options.log?.(config.nodeId) ?? new MemoryLogger(), shared),
+    )
+    const { bootstrap } = this
+    this.client = createClient({ ...access?.client, bootstrap, clientId: 'test-cluster' })
+    this.observer = createClient({
+      ...access?.client,
+      bootstrap,
+      clientId: 'test-cluster-observer',
+      requestTimeoutMs: REQUEST_TIMEOUT_MS,
+    })
+    this.states = new ClusterStates(this.observer, options.timeoutMs ?? DEFAULTS.timeoutMs, {
+      image: () => this.image(),
+      isRunning: (id) => this.active().some((node) => node.id === id),
+    })
+  }
+
+  get registry(): string {
+    return this.schemas?.url ?? ''
+  }
+
+  get console(): string {
+    return this.pages?.url ?? ''
+  }
+
+  async startAll({ topics = {}, users = {}, registry = false, console = false }: TestClusterOptions): Promise<void> {
+    await Promise.all(this.nodes.map((node) => node.start()))
+    await this.client.admin.waitForBrokers(this.nodes.length)
+    // Kafka's protocol allows one mechanism of a user in a request.
+    const credentials = Object.entries(users).map(([user, password]) => ({ user, password }))
+    for (const mechanism of credentials.length === 0 ? [] : MECHANISMS)
+      await this.client.admin.scram.set(credentials.map((one) => ({ ...one, mechanism })))
+    await createTopics(this.client, topics)
+    const { access, bootstrap } = this
+    if (registry) this.schemas = await startClusterRegistry({ ...access, bootstrap }, CLIENT_CLOSE_TIMEOUT_MS)
+    const running = (): Node => this.anyNode()
+    if (console)
+      this.pages = await openClusterConsole({ options: { ...access, bootstrap }, registry: this.registry, running })
+  }
+
+  node(id: number): Node {
+    const { node } = this.member(id)
+    if (node === null) throw notRunning(id)
+    return node
+  }
+
+  disk(id: number): Disk {
+    return this.member(id).disk.disk
+  }
+
+  async send(
+    topic: string,
+    records: readonly TestRecord<unknown, unknown>[],
+    formats: RecordFormats<unknown, unknown> = {},
+  ): Promise<void> {
+    check('cluster.send', CLUSTER.send, { topic, records, formats })
+    await sendAll(this.observer, topic, records, formats)
+  }
+
+  async records<K = string, V = string>(
+    topic: string,
+    options: ReadOptions<K, V> = {},
+  ): Promise<ConsumedRecord<K, V>[]> {
+    check('cluster.records', CLUSTER.records, { topic, options })
+    return this.states.records(topic, options)
+  }
+
+  async leader(topic: string, partition = 0, options: WaitOptions = {}): Promise<number> {
+    check('cluster.leader', CLUSTER.leader, { topic, partition, options })
+    return this.states.leader(topic, partition, options)
+  }
+
+  async inSync(topic?: string, options: WaitOptions = {}): Promise<void> {
+    check('cluster.inSync', CLUSTER.inSync, { topic, options })
+    await this.states.inSync(topic, options)
+  }
+
+  async stable(group: string, options: StableOptions = {}): Promise<GroupDescription> {
+    check('cluster.stable', CLUSTER.stable, { group, options })
+    return this.states.stable(group, options)
+  }
+
+  async caughtUp(group: string, options: WaitOptions = {}): Promise<void> {
+    check('cluster.caughtUp', CLUSTER.caughtUp, { group, options })
+    await this.states.caughtUp(group, options)
+  }
+
+  kill(id: number): void {
+    this.member(id).kill()
+  }
+
+  async stop(id: number): Promise<void> {
+    await this.member(id).stop()
+  }
+
+  async start(id: number, how: { readonly wipe?: boolean } = {}): Promise<void> {
+    check('cluster.start', CLUSTER.start, how)
+    await this.member(id).start(how)
+  }
+
+  pause(id: number): void {
+    this.member(id).pause()
+  }
+
+  resume(id: number): void {
+    this.member(id).resume()
+  }
+
+  cut(one: End, other: End, how: Cut = 'silent'): void {
+    check('cluster.cut', CLUSTER.cut, { one, other, how })
+    const [near, far] = this.link(one, other)
+    if (far === null) near.clients.cut(how)
+    else this.network.cut(near.name, far.name, how)
+  }
+
+  async heal(one?: End, other?: End): Promise<void> {
+    check('cluster.heal', CLUSTER.heal, { one, other })
+    if (one !== undefined && other !== undefined) this.link(one, other)
+    const given = [one, other].filter((end) => end !== undefined)
+    const isMeant = (...ends: readonly End[]): boolean => given.every((end) => ends.includes(end))
+    for (const near of this.nodes)
+      for (const far of this.nodes)
+        if (near.id < far.id && isMeant(near.id, far.id)) this.network.heal(near.name, far.name)
+    await Promise.all(this.nodes.filter(({ id }) => isMeant(id, 'clients')).map(({ clients }) => clients.heal()))
+  }
+
+  slow(id: number, delay: number | Delays): void {
+    check('cluster.slow', CLUSTER.slow, { delay })
+    const { network, disk } = this.member(id).paths
+    const { networkMs = 0, diskMs = 0 } = typeof delay === 'number' ? { networkMs: delay } : delay
+    network.slow(networkMs)
+    disk.slow(diskMs)
+  }
+
+  breakFolder(id: number, path: string): void {
+    this.member(id).disk.break(path)
+  }
+
+  mendFolder(id: number, path: string): void {
+    this.member(id).disk.mend(path)
+  }
+
+  async advance(by: Duration): Promise<void> {
+    check('cluster.advance', CLUSTER.advance, { by })
+    const serving = this.active().filter(({ node }) => node?.broker?.status().serving === true)
+    this.clock.advance(durationMs(by))
+    // What is due runs in the next turns of the event loop.
+    await sleep(POLL_INTERVAL_MS)
+    const deadlineMs = steadyNow() + SERVING_TIMEOUT_MS
+    while (serving.some(({ node }) => node?.broker?.status().serving === false) && steadyNow() < deadlineMs)
+      await sleep(POLL_INTERVAL_MS)
+  }
+
+  now(): number {
+    return this.clock.wallMs()
+  }
+
+  async close(): Promise<void> {
+    // The clients say goodbye to the nodes, and would wait for one that a test left disturbed.
+    for (const node of this.nodes) node.undisturb()
+    await this.heal().catch(() => undefined)
+    const timeoutMs = CLIENT_CLOSE_TIMEOUT_MS
+    await Promise.all([
+      this.schemas?.close(),
+      this.pages?.close(),
+      this.client.close({ timeoutMs }),
+      this.observer.close({ timeoutMs }),
+    ])
+    for (const node of this.nodes) node.kill()
+    this.reserved.release()
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close()
+  }
+
+  private member(id: number): ClusterNode {
+    const node = this.nodes[id - 1]
+    if (node === undefined)
+      throw new MillraceError('REQUEST_REFUSED', `There is no node ${id}.`, {
+        fix: `The nodes are 1 to ${this.nodes.length}.`,
+      })
+    return node
+  }
+
+  /** The two ends of a connection; null stands for the clients. */
+  private link(one: End, other: End): readonly [ClusterNode, ClusterNode | null] {
+    if (one === other)
+      throw new MillraceError('REQUEST_REFUSED', `There is no connection between ${one} and itself.`, {
+        fix: 'Name two nodes, or a node and "clients".',
+      })
+    if (one === 'clients') return [this.member(other as number), null]
+    return [this.member(one), other === 'clients' ? null : this.member(other)]
+  }
+
+  private anyNode(): Node {
+    const node = this.active()[0]?.node ?? null
+    if (node === null) throw new MillraceError('UNREACHABLE', 'No node of the cluster runs.')
+    return node
+  }
+
+  /** The nodes that run and are not paused. */
+  private active(): readonly ClusterNode[] {
+    return this.nodes.filter(({ node, isPaused }) => node !== null && !isPaused)
+  }
+
+  /** The metadata of the active controller. Of two that believe to be active the newer one counts. */
+  private image(): ClusterImage | null {
+    const images = this.active().flatMap(({ node }) =>
+      node?.controller?.active === true ? [node.controller.image] : [],
+    )
+    return images.sort((a, b) => b.index - a.index)[0] ?? null
+  }
+}

@@ -1,0 +1,104 @@
+import type { Clock, Timer, Timers } from '@millrace/base'
+import { SystemTimers } from '@millrace/runtime'
+
+// Taken when the module is loaded: test runners can replace the global clocks by simulated ones, which would stop the nodes.
+const { now: wallNow } = Date
+/** Milliseconds of the real monotonic clock. */
+export const steadyNow = performance.now.bind(performance)
+
+const UNITS_MS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const
+
+/** A duration in milliseconds, or with a unit, such as `90s`, `10m`, `12h` or `7d`. */
+export type Duration = number | `${number}${keyof typeof UNITS_MS}`
+
+/** The milliseconds of a duration; NaN if it is not one. */
+export function durationMs(duration: unknown): number {
+  if (typeof duration === 'number') return duration >= 0 && duration < Number.POSITIVE_INFINITY ? duration : Number.NaN
+  const [, count, unit] = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(String(duration)) ?? []
+  return Number(count ?? Number.NaN) * UNITS_MS[(unit ?? 'ms') as keyof typeof UNITS_MS]
+}
+
+/** The clocks of all nodes of a cluster: real time, and what the test has added to it. */
+export class TestClock implements Clock {
+  /** By how much the nodes are ahead of real time. */
+  aheadMs = 0
+  private readonly timers = new Set<TestTimers>()
+
+  monotonicUs(): number {
+    return Math.floor((steadyNow() + this.aheadMs) * 1000)
+  }
+
+  wallMs(): number {
+    return wallNow() + this.aheadMs
+  }
+
+  /** The real time, as the clients have it. */
+  realMs(): number {
+    return wallNow()
+  }
+
+  /** The timers of one node, until `end`. */
+  newTimers(): TestTimers {
+    const timers = new TestTimers(this, () => this.timers.delete(timers))
+    this.timers.add(timers)
+    return timers
+  }
+
+  /** Moves all clocks. What is due then runs in the next turn of the event loop. */
+  advance(ms: number): void {
+    this.aheadMs += Math.round(ms)
+    for (const timers of this.timers) timers.clockMoved()
+  }
+}
+
+interface Waiting {
+  readonly dueUs: number
+  readonly run: () => void
+  timer: Timer
+}
+
+/** Timers that run out at once when the clock is moved past their end, in the order in which they are due. */
+export class TestTimers implements Timers {
+  readonly end: () => void
+  private readonly clock: TestClock
+  private readonly inner: Timers
+  private readonly waiting = new Set<Waiting>()
+
+  constructor(clock: TestClock, end: () => void) {
+    this.clock = clock
+    this.inner = new SystemTimers(clock)
+    this.end = end
+  }
+
+  after(delayUs: number, run: () => void): Timer {
+    if (delayUs <= 0) return this.inner.after(delayUs, run)
+    const ended = (): void => {
+      this.waiting.delete(entry)
+      run()
+    }
+    const entry: Waiting = {
+      dueUs: this.clock.monotonicUs() + delayUs,
+      run: ended,
+      timer: this.inner.after(delayUs, ended),
+    }
+    this.waiting.add(entry)
+    return {
+      cancel: () => {
+        this.waiting.delete(entry)
+        entry.timer.cancel()
+      },
+    }
+  }
+
+  endOfTurn(run: () => void): void {
+    this.inner.endOfTurn(run)
+  }
+
+  clockMoved(): void {
+    const nowUs = this.clock.monotonicUs()
+    for (const entry of [...this.waiting].sort((a, b) => a.dueUs - b.dueUs)) {
+      entry.timer.cancel()
+      entry.timer = this.inner.after(Math.max(0, entry.dueUs - nowUs), entry.run)
+    }
+  }
+}

@@ -1,0 +1,160 @@
+import type { Disk, Logger } from '@millrace/base'
+import type { Client, ConsumedRecord, Data, GroupDescription, RecordFormats } from '@millrace/client'
+import type { Cut, DirectNetwork } from '@millrace/runtime'
+import type { Node } from '@millrace/server'
+import { check, OPTIONS } from './arguments.ts'
+import type { ReadOptions, StableOptions, WaitOptions } from './cluster-states.ts'
+import { InProcessCluster } from './in-process-cluster.ts'
+import { configOf } from './node-settings.ts'
+import { reservePorts } from './ports.ts'
+import { securedListener } from './secured-listener.ts'
+import type { Duration } from './test-clock.ts'
+import type { TestRecord, TestTopic } from './test-topics.ts'
+
+export interface TestClusterOptions {
+  /** Default 1. Every node is controller and broker. */
+  readonly nodes?: number
+  /** Topics that exist when the cluster is ready, by name, with their first records. */
+  readonly topics?: Readonly<Record<string, TestTopic>>
+  /** Settings of every node, with Kafka's names. They override the defaults of a test cluster. */
+  readonly properties?: Readonly<Record<string, string>>
+  /** Whether every node has an HTTP endpoint, with /metrics and /groups. */
+  readonly http?: boolean
+  /** Whether the cluster has a schema registry, with the API of Confluent's. */
+  readonly registry?: boolean
+  /** Whether the cluster has a console, in which you can look at it with a browser while a test waits. */
+  readonly console?: boolean
+  /** Passwords of users. Clients then need TLS, which trusts `cluster.authority`, and must log in as one of them with PLAIN or SCRAM. */
+  readonly users?: Readonly<Record<string, string>>
+  /** Creates the logger of a node. By default, log messages are kept in memory. */
+  readonly log?: (node: number) => Logger
+  /**
+   * How long `records`, `leader`, `inSync`, `stable` and `caughtUp` wait. Default 4 s: less than the 5 s after which vitest and jest end a test, so
+   * that you see what was missing.
+   */
+  readonly timeoutMs?: number
+}
+
+/** One end of a connection: a node, or all clients. */
+export type End = number | 'clients'
+
+/** How long everything that reaches a node is late. */
+export interface Delays {
+  /** For messages of clients and other nodes. */
+  readonly networkMs?: number
+  /** For the completion of reads and writes. */
+  readonly diskMs?: number
+}
+
+/** A cluster inside this process: the same nodes as in production, on free ports, but with their data in memory. */
+export interface TestCluster extends AsyncDisposable {
+  /** `host:port` of every node, for any Kafka client. */
+  readonly bootstrap: string[]
+  /** The certificate authority of the nodes, as PEM text for the option `tls.ca`; null without `users`. */
+  readonly authority: string | null
+  /** `http://host:port` of every node's HTTP endpoint, or `https://…` with `users`; empty without the option `http`. */
+  readonly http: readonly string[]
+  /**
+   * `http://host:port` of the schema registry, whose schemas are in the topic `_schemas`; empty without the option `registry`. It goes on when nodes are killed, as
+   * long as the others can serve that topic. It asks for no login, also with `users`.
+   */
+  readonly registry: string
+  /** `http://host:port` of the console; empty without the option `console`. It goes on when nodes are killed, and asks for no login, also with `users`. */
+  readonly console: string
+  /** A client of the cluster, closed together with it. */
+  readonly client: Client
+  readonly network: DirectNetwork
+  /** The running node with this id; ids begin at 1. Throws if the node is not running. */
+  node(id: number): Node
+  /** A node's disk, with its files under `/data`. */
+  disk(id: number): Disk
+
+  /** Writes records to a topic, with the formats of a producer if they are given. Resolves when all in-sync replicas have them. */
+  send<K = Data, V = unknown>(
+    topic: string,
+    records: readonly TestRecord<NoInfer<V> | null, NoInfer<K>>[],
+    formats?: RecordFormats<K, V>,
+  ): Promise<void>
+  /** All records of a topic, sorted by partition and offset. With `count` it waits until there are at least so many. */
+  records<K = string, V = string>(topic: string, options?: ReadOptions<K, V>): Promise<ConsumedRecord<K, V>[]>
+  /** The node that leads a partition (default 0). Waits until one that runs is elected. */
+  leader(topic: string, partition?: number, options?: WaitOptions): Promise<number>
+  /** Waits until all replicas of a topic are in sync, or those of all topics. */
+  inSync(topic?: string, options?: WaitOptions): Promise<void>
+  /** Waits until a consumer group has finished its rebalance, with so many `members`. */
+  stable(group: string, options?: StableOptions): Promise<GroupDescription>
+  /** Waits until a group has committed the end of all its partitions. */
+  caughtUp(group: string, options?: WaitOptions): Promise<void>
+
+  /** Kills a node, like SIGKILL: only the data that it had written remains. */
+  kill(id: number): void
+  /** Shuts a node down cleanly. It first hands over its leaderships. */
+  stop(id: number): Promise<void>
+  /**
+   * Starts a killed or stopped node with its existing data, or with an empty disk if `wipe` is set. Resolves when
+   * the node serves clients and is a voter of the controller quorum. A node with an empty disk needs time to become
+   * a voter, and until then the cluster tolerates the loss of one node less.
+   */
+  start(id: number, how?: { readonly wipe?: boolean }): Promise<void>
+  /**
+   * Makes a node stand still, like SIGSTOP or a long garbage collection: its connections stay open, but it does nothing. Other nodes replace it
+   * after `broker.session.timeout.ms` (9 s).
+   */
+  pause(id: number): void
+  /** Lets a paused node go on. It then gets everything that was sent to it. */
+  resume(id: number): void
+  /**
+   * Interrupts the connection between two nodes, or between a node and all clients. `silent`, the default: connections stay open, but nothing
+   * arrives. `broken`: they are closed, and new ones are refused.
+   */
+  cut(one: End, other: End, how?: Cut): void
+  /** Restores a connection, or all of them. What was sent in silence then arrives. */
+  heal(one?: End, other?: End): Promise<void>
+  /**
+   * Delays what reaches a node from now on, instead of the delays before: `slow(1, 200)` everything from the network, `slow(1, { diskMs: 50 })` what
+   * its disk has done. `slow(1, 0)` ends it.
+   */
+  slow(id: number, delay: number | Delays): void
+  /** Makes all reads and writes in a folder of a node's disk fail, for example in one of several `log.dirs`. */
+  breakFolder(id: number, path: string): void
+  /** Ends the failure of a folder; its content is unchanged. A node uses a failed log directory again only after a restart. */
+  mendFolder(id: number, path: string): void
+
+  /**
+   * Moves the clocks and timers of all nodes forward, for example by `7d`. Resolves when they have done what is due, such as deleting old records.
+   * Clients keep the real time: records that they stamp with the present get that of the nodes, and a group member whose session timeout is
+   * shorter was silent for too long, so it joins again by itself.
+   */
+  advance(by: Duration): Promise<void>
+  /** The time of the nodes, in milliseconds since 1970. */
+  now(): number
+
+  /** Kills all nodes and closes the client. */
+  close(): Promise<void>
+}
+
+/** Starts a cluster. Resolves when every node serves clients. Declare it with `await using` to close it automatically. */
+export async function createTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
+  check('createTestCluster', OPTIONS, options)
+  const count = options.nodes ?? 1
+  const { users, properties = {} } = options
+  const access = users === undefined ? null : securedListener(users, properties)
+  const reserved = await reservePorts(options.http === true ? 2 * count : count)
+  const ports = reserved.ports.slice(0, count)
+  let cluster: InProcessCluster | null = null
+  try {
+    const configs = ports.map((_, at) => {
+      const httpPort = reserved.ports[count + at]
+      const http = httpPort === undefined ? {} : { 'http.listener': `127.0.0.1:${httpPort}` }
+      const own = { ...http, ...properties, ...access?.properties }
+      return configOf(at + 1, ports, own, { isSecured: access !== null })
+    })
+    cluster = new InProcessCluster(configs, reserved, { ...options, access })
+    await cluster.startAll(options)
+    return cluster
+  } catch (error) {
+    await cluster?.close().catch(() => undefined)
+    reserved.release()
+    throw error
+  }
+}

@@ -1,0 +1,125 @@
+import { readFileSync } from 'node:fs'
+import { parser } from '@prometheus-io/lezer-promql'
+import { beforeAll, describe, expect, it } from 'vitest'
+import { parse } from 'yaml'
+import { createTestCluster } from '../src/index.ts'
+import { panels, queryOf } from './dashboard.ts'
+import { eventually } from './eventually.ts'
+import { parseExposition, type Sample } from './exposition.ts'
+import { PATIENT_MEMBER, patientKafka } from './patient-kafka.ts'
+
+interface Rule {
+  readonly alert: string
+  readonly expr: string
+  readonly for?: string
+  readonly labels: Readonly<Record<string, string>>
+  readonly annotations: Readonly<Record<string, string>>
+}
+
+const file = parse(readFileSync(new URL('../../../../deploy/alerts.yaml', import.meta.url), 'utf8')) as {
+  readonly groups: readonly { readonly name: string; readonly rules: readonly Rule[] }[]
+}
+const rules = file.groups.flatMap((group) => group.rules)
+
+/** Returns the text of all syntax nodes of these types in a PromQL expression. */
+function partsOf(expr: string, ...kinds: readonly string[]): string[] {
+  const found: string[] = []
+  parser.parse(expr).iterate({
+    enter: ({ type, from, to }) => {
+      if (type.isError) throw new Error(`${expr}: invalid PromQL at ${from}`)
+      if (kinds.includes(type.name)) found.push(expr.slice(from, to))
+    },
+  })
+  return found
+}
+
+/** Collects all metrics of a cluster in which one group has rebalanced and another has lag. */
+async function scraped(): Promise<Sample[]> {
+  await using cluster = await createTestCluster({ http: true, properties: { 'group.lag.interval.ms': '50' } })
+  const { admin } = cluster.client
+  await admin.createTopic({ name: 't', partitions: 1 })
+  const producer = cluster.client.producer()
+  for (let at = 0; at < 3; at++) await producer.send({ topic: 't', partition: 0, value: 'v' })
+
+  const consumer = patientKafka(cluster).consumer({ groupId: 'g', ...PATIENT_MEMBER })
+  await consumer.connect()
+  await consumer.subscribe({ topic: 't' })
+  const joined = new Promise<void>((resolve) => void consumer.on(consumer.events.GROUP_JOIN, () => resolve()))
+  await consumer.run({ eachMessage: async () => {} })
+  await joined
+  await consumer.disconnect()
+  await admin.groups.alterOffsets('late', [{ topic: 't', partition: 0, offset: 1 }])
+  return await eventually('the lag', async () => {
+    const samples = parseExposition(await (await fetch(`${cluster.http[0]}/metrics`)).text())
+    return samples.some(({ name }) => name === 'kafka_consumergroup_group_max_lag_seconds') ? samples : null
+  })
+}
+
+/** The labels of every exported metric. */
+const labels = new Map<string, Set<string>>()
+/** Prometheus adds these to every metric. */
+const TARGET = ['job', 'instance']
+
+beforeAll(async () => {
+  for (const sample of await scraped()) labels.set(sample.name, new Set([...Object.keys(sample.labels), ...TARGET]))
+  // The metric of Prometheus itself that tells whether it could scrape a target.
+  labels.set('up', new Set(TARGET))
+  // Only nodes with TLS export it, as `node/server/test/security/secure-node.slow.test.ts` shows.
+  labels.set('millrace_certificate_end_timestamp_seconds', new Set(['listener', ...TARGET]))
+  // The alerts themselves, with the labels of what they are about.
+  labels.set('ALERTS', new Set(['alertname', ...TARGET]))
+})
+
+describe('the dashboard', () => {
+  it('uses only metrics and labels that nodes export', () => {
+    for (const { title, targets } of panels)
+      for (const { expr, legendFormat } of targets) {
+        const query = queryOf(expr)
+        const names = partsOf(query, 'VectorSelector').map((selector) => selector.replace(/[{[].*/, ''))
+        expect(names, `${title}: no metric`).not.toEqual([])
+        for (const name of names) expect([...labels.keys()], `${title}: ${name}`).toContain(name)
+        const known = new Set(names.flatMap((name) => [...(labels.get(name) ?? [])]))
+        for (const used of partsOf(query, 'LabelName')) expect(known, `${title}: ${used}`).toContain(used)
+        for (const [, used] of legendFormat.matchAll(/\{\{(\w+)\}\}/g))
+          expect(known, `${title}: ${used}`).toContain(used)
+      }
+  })
+
+  it('explains every panel', () => {
+    expect(panels.length).toBeGreaterThan(8)
+    for (const { title, description } of panels) expect(description, `${title}: description`).toMatch(/\.$/)
+  })
+})
+
+describe('the alert rules', () => {
+  it('use only metrics, labels and statuses that nodes export', () => {
+    for (const { alert, expr, annotations } of rules) {
+      const [name = '', ...others] = partsOf(expr, 'VectorSelector').map((selector) => selector.replace(/[{[].*/, ''))
+      for (const used of [name, ...others]) expect([...labels.keys()], `${alert}: ${used}`).toContain(used)
+      const known = labels.get(name) ?? new Set()
+      const usable = new Set([name, ...others].flatMap((each) => [...(labels.get(each) ?? [])]))
+      for (const matched of partsOf(expr, 'LabelName')) expect(usable, `${alert}: ${matched}`).toContain(matched)
+      for (const text of Object.values(annotations))
+        for (const [, used] of text.matchAll(/\$labels\.(\w+)/g)) expect(known, `${alert}: ${used}`).toContain(used)
+    }
+  })
+
+  it('all have a name, an expression, a severity and a description', () => {
+    expect(new Set(rules.map(({ alert }) => alert)).size).toBe(rules.length)
+    for (const { alert, expr, labels, annotations, for: pause = '0s' } of rules) {
+      expect(alert).toMatch(/^Millrace[A-Za-z]+$/)
+      expect(partsOf(expr, 'VectorSelector')).not.toEqual([])
+      expect(['warning', 'critical']).toContain(labels['severity'])
+      expect(pause).toMatch(/^\d+[smh]$/)
+      expect(Object.keys(annotations)).toEqual(['summary', 'description'])
+    }
+  })
+
+  it('cover every problem of groups: growing lag, stopped members, lost records and repeated rebalances', () => {
+    const statuses = rules.flatMap(({ expr }) => partsOf(expr, 'StringLiteral'))
+    expect(statuses).toEqual(expect.arrayContaining(['"STOP"', '"STALL"']))
+    const used = rules.map(({ expr }) => expr).join('\n')
+    for (const name of ['group_max_lag_seconds', 'seconds_to_retention', 'rebalances_total'])
+      expect(used).toContain(name)
+  })
+})

@@ -1,0 +1,185 @@
+// Renders the chart of deploy/ with Helm, on machines that have it, and starts what the pods would start.
+import { execFileSync, spawnSync } from 'node:child_process'
+import { X509Certificate } from 'node:crypto'
+import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { type NodeConfig, readNodeConfig } from '@millrace/server'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { parseAllDocuments } from 'yaml'
+
+const CHART = fileURLToPath(new URL('../../../../deploy/helm', import.meta.url))
+const CLI = fileURLToPath(new URL('../../../cli/src/main.js', import.meta.url))
+
+interface Container {
+  readonly command: readonly string[]
+  readonly args: readonly string[]
+}
+
+interface Manifest {
+  readonly kind: string
+  readonly metadata: { readonly name: string }
+  readonly data: Readonly<Record<string, string>>
+  readonly spec: {
+    readonly replicas: number
+    readonly template: { readonly spec: { readonly containers: readonly [Container] } }
+  }
+}
+
+const helm = (command: string, values: readonly string[]): ReturnType<typeof spawnSync> =>
+  spawnSync('helm', [...command.split(' '), CHART, ...values.flatMap((value) => ['--set', value])], {
+    encoding: 'utf8',
+  })
+
+function render(...values: string[]): Manifest[] {
+  const { status, stdout, stderr } = helm('template millrace', values)
+  expect({ status, stderr }).toEqual({ status: 0, stderr: '' })
+  return parseAllDocuments(String(stdout)).map((document) => document.toJS() as Manifest)
+}
+
+const find = (manifests: readonly Manifest[], kind: string): Manifest =>
+  manifests.find((each) => each.kind === kind) as Manifest
+
+describe.skipIf(spawnSync('helm', ['version']).error !== undefined)('the Helm chart', () => {
+  let folder: string
+
+  beforeAll(() => {
+    folder = mkdtempSync(join(tmpdir(), 'millrace-helm-'))
+    // The pod's shell starts this program, which prints its arguments.
+    writeFileSync(join(folder, 'millrace'), '#!/bin/sh\nprintf "%s\\n" "$@"\n')
+    chmodSync(join(folder, 'millrace'), 0o755)
+  })
+
+  afterAll(() => rmSync(folder, { recursive: true }))
+
+  /** The arguments of `millrace` in pod `index`. */
+  function argumentsOf(manifests: readonly Manifest[], index: number): string[] {
+    const [{ command, args }] = find(manifests, 'StatefulSet').spec.template.spec.containers
+    const env = { PATH: `${folder}:${process.env['PATH']}`, HOSTNAME: `millrace-${index}`, DOMAIN: 'nodes' }
+    const [shell = '', ...options] = command
+    return execFileSync(shell, [...options, ...args], { env, encoding: 'utf8' })
+      .trimEnd()
+      .split('\n')
+  }
+
+  it('has no faults that Helm knows', () => {
+    expect(helm('lint --strict', [])).toMatchObject({ status: 0 })
+  })
+
+  it.each([1, 3, 5])('gives each of %i nodes settings that it accepts, and a vote', (nodes) => {
+    const manifests = render(`nodes=${nodes}`, 'settings.log\\.retention\\.bytes=100000000000')
+    expect(find(manifests, 'StatefulSet').spec.replicas).toBe(nodes)
+    const text = find(manifests, 'ConfigMap').data['server.properties'] as string
+    expect(text).toContain('log.retention.bytes=100000000000\n')
+    for (let index = 0; index < nodes; index++) {
+      const overrides = argumentsOf(manifests, index).filter((_, at, all) => all[at - 1] === '--override')
+      const { config, problems, withoutEffect } = readNodeConfig([text, ...overrides].join('\n'), 'localhost')
+      expect({ problems, withoutEffect }).toEqual({ problems: [], withoutEffect: [] })
+      expect(config?.nodeId).toBe(index + 1)
+      expect(config?.voters.map(({ id }) => id)).toEqual(Array.from({ length: nodes }, (_, at) => at + 1))
+    }
+  })
+
+  it('gives nodes and their service a schema registry if somebody wants it', () => {
+    const manifests = render('schemaRegistryPort=8081')
+    expect(argumentsOf(manifests, 0)).toContain('schema.registry.listener=:8081')
+    const text = JSON.stringify(manifests.filter(({ kind }) => kind === 'Service'))
+    expect(text).toContain('{"name":"schemas","port":8081,"targetPort":"schemas"}')
+    expect(JSON.stringify(render())).not.toContain('schemas')
+  })
+
+  it('gives nodes a console, and a service that sends each browser to one of them', () => {
+    const manifests = render()
+    expect(argumentsOf(manifests, 0)).toContain('console.listener=:8090')
+    const service = manifests.find(({ metadata }) => metadata.name === 'millrace-console')
+    expect(service).toMatchObject({
+      spec: { sessionAffinity: 'ClientIP', ports: [{ port: 8090, targetPort: 'console' }] },
+    })
+    expect(JSON.stringify(render('consolePort=0'))).not.toContain('console')
+  })
+
+  it('passes settings whole to secured nodes, and the number of processes', () => {
+    const manifests = render('security.secret=s', 'processes=auto', "settings.broker\\.rack=it's a rack")
+    expect(argumentsOf(manifests, 2).join(' ')).toBe(
+      "server --config /etc/millrace/node-3.properties --override broker.rack=it's a rack --override num.partitions=3 --override console.listener=:8090 --nodes auto",
+    )
+  })
+
+  describe('for clients outside the Kubernetes cluster', () => {
+    const NODE_PORTS = ['external.type=NodePort', 'external.hosts={k8s.example,k8s.example,10.0.0.7}']
+    const BALANCERS = ['external.type=LoadBalancer', 'external.hosts={a.example,b.example,c.example}']
+    const OPEN = 'external.allowPlaintext=true'
+
+    const serviceOf = (manifests: readonly Manifest[], index: number): Manifest | undefined =>
+      manifests.find(({ metadata }) => metadata.name === `millrace-${index}-external`)
+
+    /** The node of pod `index`, whose file has this text. */
+    function nodeOf(manifests: readonly Manifest[], index: number, text: string): NodeConfig {
+      const overrides = argumentsOf(manifests, index).filter((_, at, all) => all[at - 1] === '--override')
+      const { config, problems, withoutEffect } = readNodeConfig([text, ...overrides].join('\n'), 'localhost')
+      expect({ problems, withoutEffect }).toEqual({ problems: [], withoutEffect: [] })
+      return config as NodeConfig
+    }
+
+    it('leads a node port to each process, which advertises it', () => {
+      const manifests = render(...NODE_PORTS, OPEN, 'processes=2')
+      const text = find(manifests, 'ConfigMap').data['server.properties'] as string
+      for (const [index, host] of ['k8s.example', 'k8s.example', '10.0.0.7'].entries()) {
+        const port = 30_094 + index
+        expect(nodeOf(manifests, index, text).listeners).toMatchObject([
+          { advertised: { host: `millrace-${index}.nodes`, port: 9092 } },
+          { bind: { port: 9094 }, advertised: { host, port } },
+        ])
+        expect(serviceOf(manifests, index)?.spec).toMatchObject({
+          type: 'NodePort',
+          publishNotReadyAddresses: true,
+          selector: { 'statefulset.kubernetes.io/pod-name': `millrace-${index}` },
+          ports: [
+            { nodePort: port, targetPort: 9094 },
+            { nodePort: port + 100, targetPort: 9194 },
+          ],
+        })
+      }
+      expect(JSON.stringify(render())).not.toMatch(/external/i)
+    })
+
+    it('gives each secured pod a load balancer, whose name is in its certificate', () => {
+      const hosts = [0, 1, 2].map((index) => `millrace-${index}.nodes`).join()
+      const secure = join(folder, 'secure')
+      const external = ['--external', 'a.example,b.example,c.example']
+      execFileSync(process.execPath, [CLI, 'security', 'init', secure, '--hosts', hosts, ...external])
+      const options = ['external.annotations.dns=to {host}', 'external.sourceRanges={10.0.0.0/8}']
+      const manifests = render(...BALANCERS, 'security.secret=s', ...options)
+      const node = nodeOf(manifests, 1, readFileSync(join(secure, 'node-2.properties'), 'utf8'))
+      expect(node.listeners).toMatchObject([
+        { securityProtocol: 'SASL_SSL', advertised: { host: 'millrace-1.nodes', port: 9092 } },
+        { securityProtocol: 'SASL_SSL', bind: { port: 9094 }, advertised: { host: 'b.example', port: 9094 } },
+      ])
+      const certificate = new X509Certificate(node.properties.get('ssl.keystore.certificate.chain') ?? '')
+      expect(certificate.checkHost('b.example')).toBe('b.example')
+      expect(serviceOf(manifests, 1)).toMatchObject({
+        metadata: { annotations: { dns: 'to b.example' } },
+        spec: {
+          type: 'LoadBalancer',
+          loadBalancerSourceRanges: ['10.0.0.0/8'],
+          ports: [{ port: 9094, targetPort: 9094 }],
+        },
+      })
+    })
+
+    it.each([
+      [NODE_PORTS, 'without a login'],
+      [[...NODE_PORTS, OPEN, 'nodes=5'], 'needs 5 hosts'],
+      [[...NODE_PORTS, OPEN, 'processes=auto'], 'set processes to a number'],
+      [[...NODE_PORTS, OPEN, 'external.type=LoadBalancer'], 'has a host twice'],
+      [[...BALANCERS, OPEN, 'external.hosts={a b,c,d}'], 'hosts'],
+    ])('refuses %j', (values, message) => {
+      expect(helm('template millrace', values).stderr).toContain(message)
+    })
+  })
+
+  it.each(['nodes=2', 'settings.node\\.id=7', 'unknown=1'])('refuses %s', (value) => {
+    expect(helm('template millrace', [value]).status).not.toBe(0)
+  })
+})

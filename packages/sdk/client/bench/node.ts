@@ -1,0 +1,31 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { fileURLToPath } from 'node:url'
+import { freePort } from '../../../cli/test/dev-ports.ts'
+
+export interface BenchNode {
+  readonly bootstrap: string
+  /** Resolves when the process has ended. */
+  readonly stop: () => Promise<void>
+}
+
+/** Runs a node in its own process, so that it does not share a thread with the measured client. Without a folder its data is in memory. */
+export async function startNode(folder?: string): Promise<BenchNode> {
+  const main = fileURLToPath(new URL('../../../cli/src/main.js', import.meta.url))
+  const data = folder === undefined ? [] : ['--data', folder]
+  const child = spawn(process.execPath, [main, 'dev', '--json', '--port', String(await freePort()), ...data], {
+    stdio: ['ignore', 'pipe', 'inherit'],
+  })
+  process.once('exit', () => child.kill('SIGKILL'))
+  const line = await new Promise<string>((resolve, reject) => {
+    child.stdout.once('data', (chunk: Buffer) => resolve(chunk.toString()))
+    child.once('exit', (code) => reject(new Error(`the node ended with exit code ${code}`)))
+  })
+  const { bootstrap } = JSON.parse(line) as { bootstrap: string }
+  return {
+    bootstrap,
+    stop: async () => {
+      if (child.exitCode === null && child.kill('SIGTERM')) await once(child, 'exit')
+    },
+  }
+}

@@ -1,0 +1,135 @@
+import type { ConsumerGroupDescribeResponse, DescribeGroupsResponse } from '@millrace/protocol'
+import { array, DecodeError, decodeFrom, int32, message, Reader, string, struct } from '@millrace/codec'
+import type { Coordinator } from '../cluster/coordinators.ts'
+import { sorted, type TopicPartition } from '../records/topic-partition.ts'
+
+/** A member of a group. */
+export interface GroupMember {
+  readonly memberId: string
+  /** The `group.instance.id` of a static member; null for others. */
+  readonly instanceId: string | null
+  readonly clientId: string
+  /** The address from which the member connected, with a slash before it as in Kafka. */
+  readonly host: string
+  readonly rack: string | null
+  /** The assigned partitions, sorted. Empty while a classic group rebalances, and for other groups than consumer groups. */
+  readonly assignment: readonly TopicPartition[]
+  /** The partitions of the target assignment, sorted; null in a classic group. */
+  readonly target: readonly TopicPartition[] | null
+  /** -1 in a classic group. */
+  readonly epoch: number
+  /** Whether the member uses the new protocol (KIP-848); null if the broker does not report it. */
+  readonly newer: boolean | null
+}
+
+/** The description of a group. */
+export interface GroupDescription {
+  readonly groupId: string
+  /** `classic`: a member assigns the partitions; `consumer`: the coordinator does (KIP-848). */
+  readonly type: 'classic' | 'consumer'
+  /** `consumer` for consumer groups, empty for a group that only has offsets. Other programs, such as Kafka Connect, have their own types. */
+  readonly protocolType: string
+  /** `Stable`, `Empty`, `PreparingRebalance`, `CompletingRebalance`, `Assigning`, `Reconciling`; `Dead` if the group does not exist. */
+  readonly state: string
+  /** The name of the assignor; empty if there is none yet. */
+  readonly assignor: string
+  /** Null in a classic group. */
+  readonly epoch: number | null
+  /** The epoch of the target assignment; null in a classic group. */
+  readonly assignmentEpoch: number | null
+  readonly coordinator: Coordinator
+  readonly members: readonly GroupMember[]
+}
+
+type ConsumerGroup = ConsumerGroupDescribeResponse['groups'][number]
+type ClassicGroup = DescribeGroupsResponse['groups'][number]
+
+const NEWER_MEMBER = 1
+
+/** A group of the new protocol (KIP-848). */
+export function fromConsumerGroup(group: ConsumerGroup, coordinator: Coordinator): GroupDescription {
+  return {
+    groupId: group.groupId,
+    type: 'consumer',
+    protocolType: CONSUMER_PROTOCOL,
+    state: group.groupState,
+    assignor: group.assignorName,
+    epoch: group.groupEpoch,
+    assignmentEpoch: group.assignmentEpoch,
+    coordinator,
+    members: group.members.map((member) => ({
+      memberId: member.memberId,
+      instanceId: member.instanceId,
+      clientId: member.clientId,
+      host: member.clientHost,
+      rack: member.rackId,
+      assignment: named(member.assignment),
+      target: named(member.targetAssignment),
+      epoch: member.memberEpoch,
+      newer: member.memberType < 0 ? null : member.memberType === NEWER_MEMBER,
+    })),
+  }
+}
+
+/** A classic group. The broker describes one that does not exist as `Dead`. */
+export function fromClassicGroup(group: ClassicGroup, coordinator: Coordinator): GroupDescription {
+  const isOfConsumers = group.protocolType === CONSUMER_PROTOCOL
+  return {
+    groupId: group.groupId,
+    type: 'classic',
+    protocolType: group.protocolType,
+    state: group.groupState,
+    assignor: group.protocolData,
+    epoch: null,
+    assignmentEpoch: null,
+    coordinator,
+    members: group.members.map((member) => ({
+      memberId: member.memberId,
+      instanceId: member.groupInstanceId,
+      clientId: member.clientId,
+      host: member.clientHost,
+      rack: null,
+      assignment: isOfConsumers ? assignedTo(member.memberAssignment) : [],
+      target: null,
+      epoch: -1,
+      newer: null,
+    })),
+  }
+}
+
+const CONSUMER_PROTOCOL = 'consumer'
+
+/** The fields with which every version of a consumer's assignment begins. */
+const Assignment = message({
+  name: 'ConsumerAssignment',
+  versions: [0, 0],
+  fields: { topics: array(struct({ topic: string, partitions: array(int32) })) },
+})
+
+/**
+ * Reads the fields that all versions have; newer versions only add fields at the end. Invalid
+ * bytes, which other clients may send, give an empty list.
+ */
+function assignedTo(bytes: Uint8Array): readonly TopicPartition[] {
+  if (bytes.length === 0) return []
+  try {
+    const reader = new Reader(bytes)
+    if (reader.int16() < 0) return []
+    return sorted(
+      decodeFrom(Assignment, 0, reader).topics.flatMap(({ topic, partitions }) =>
+        partitions.map((partition) => ({ topic, partition })),
+      ),
+    )
+  } catch (error) {
+    if (error instanceof DecodeError) return []
+    throw error
+  }
+}
+
+function named({ topicPartitions }: ConsumerGroup['members'][number]['assignment']): readonly TopicPartition[] {
+  return sorted(
+    topicPartitions.flatMap(({ topicName, partitions }) =>
+      partitions.map((partition) => ({ topic: topicName, partition })),
+    ),
+  )
+}

@@ -1,0 +1,98 @@
+import {
+  array,
+  decodeFrom,
+  encodeTo,
+  int32,
+  message,
+  nullableBytes,
+  Reader,
+  since,
+  string,
+  struct,
+  Writer,
+} from '@millrace/codec'
+import { byTopic, type TopicPartition } from '../../records/topic-partition.ts'
+
+/** The protocol type of consumers. */
+export const CONSUMER_PROTOCOL = 'consumer'
+
+const ofTopic = struct({ topic: string, partitions: array(int32) })
+
+/** What a classic member tells the leader of its group. Version 1 has the owned partitions, 2 their generation. */
+const SubscriptionMessage = message({
+  name: 'ConsumerProtocolSubscription',
+  versions: [0, 2],
+  fields: {
+    topics: array(string),
+    userData: nullableBytes,
+    owned: since(1, array(ofTopic), []),
+    generation: since(2, int32, -1),
+  },
+})
+
+const AssignmentMessage = message({
+  name: 'ConsumerProtocolAssignment',
+  versions: [0, 0],
+  fields: { topics: array(ofTopic), userData: nullableBytes },
+})
+
+export interface Subscription {
+  readonly topics: readonly string[]
+  readonly owned: readonly TopicPartition[]
+  /** The generation in which the partitions were assigned; -1 when unknown. */
+  readonly generation: number
+  /** What a program adds for the leader. */
+  readonly userData?: Uint8Array | null
+}
+
+export function encodeSubscription({ topics, owned, generation, userData = null }: Subscription): Uint8Array {
+  return encode(SubscriptionMessage, 2, { topics: [...topics], userData, owned: grouped(owned), generation })
+}
+
+export function decodeSubscription(bytes: Uint8Array): Subscription {
+  const reader = new Reader(bytes)
+  const { topics, owned, ...rest } = decodeFrom(SubscriptionMessage, Math.min(reader.int16(), 2), reader)
+  return { topics, owned: flat(owned), ...rest }
+}
+
+export interface Assignment {
+  readonly partitions: readonly TopicPartition[]
+  /** What the program of the leader adds. */
+  readonly userData: Uint8Array | null
+}
+
+export function encodeAssignment({ partitions, userData }: Assignment): Uint8Array {
+  return encode(AssignmentMessage, 0, { topics: grouped(partitions), userData })
+}
+
+/** No partitions for an empty assignment. */
+export function decodeAssignment(bytes: Uint8Array): Assignment {
+  if (bytes.length === 0) return { partitions: [], userData: null }
+  const reader = new Reader(bytes)
+  reader.int16()
+  const { topics, userData } = decodeFrom(AssignmentMessage, 0, reader)
+  return { partitions: flat(topics), userData }
+}
+
+function encode<T>(schema: Parameters<typeof encodeTo<T>>[0], version: number, value: T): Uint8Array {
+  const writer = new Writer()
+  writer.int16(version)
+  encodeTo(schema, version, value, writer)
+  return writer.bytes()
+}
+
+interface OfTopic {
+  readonly topic: string
+  readonly partitions: readonly number[]
+}
+
+function grouped(partitions: readonly TopicPartition[]): { topic: string; partitions: number[] }[] {
+  return byTopic(partitions).map(([topic, own]) => ({
+    topic,
+    partitions: own.map(({ partition }) => partition),
+  }))
+}
+
+function flat(topics: readonly OfTopic[]): readonly TopicPartition[] {
+  return topics.flatMap(({ topic, partitions }) => partitions.map((partition) => ({ topic, partition })))
+}

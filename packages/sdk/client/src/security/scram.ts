@@ -1,0 +1,57 @@
+import { createHash, createHmac, pbkdf2, randomBytes, timingSafeEqual } from 'node:crypto'
+import { promisify } from 'node:util'
+import type { SaslExchange } from './sasl.ts'
+
+const DIGESTS = { 'SCRAM-SHA-256': 'sha256', 'SCRAM-SHA-512': 'sha512' } as const
+const NONCE_BYTES = 24
+const MIN_ITERATIONS = 4_096
+/** Kafka allows 16,384. More than this would let a false broker keep the client busy. */
+const MAX_ITERATIONS = 1_000_000
+const derive = promisify(pbkdf2)
+
+export interface ScramLogin {
+  readonly mechanism: keyof typeof DIGESTS
+  readonly username: string
+  readonly password: string
+}
+
+/** SCRAM of RFC 5802 without channel binding. The broker must prove, too, that it knows the password. */
+export async function* scram(
+  { mechanism, username, password }: ScramLogin,
+  nonce = randomBytes(NONCE_BYTES).toString('base64'),
+): SaslExchange {
+  const digest = DIGESTS[mechanism]
+  const hmac = (key: Uint8Array, text: string): Buffer => createHmac(digest, key).update(text).digest()
+  const name = username.replaceAll('=', '=3D').replaceAll(',', '=2C')
+  const first = `n=${name},r=${nonce}`
+  const challenge = String(Buffer.from(yield Buffer.from(`n,,${first}`)))
+  const { salt, iterations, joined } = parseChallenge(challenge, nonce)
+
+  const salted = await derive(password, salt, iterations, createHash(digest).digest().length, digest)
+  const clientKey = hmac(salted, 'Client Key')
+  const storedKey = createHash(digest).update(clientKey).digest()
+  const final = `c=biws,r=${joined}`
+  const transcript = `${first},${challenge},${final}`
+  const signature = hmac(storedKey, transcript)
+  const proof = Buffer.from(clientKey.map((byte, at) => byte ^ (signature[at] as number)))
+  const outcome = String(Buffer.from(yield Buffer.from(`${final},p=${proof.toString('base64')}`)))
+  checkOutcome(outcome, hmac(hmac(salted, 'Server Key'), transcript))
+}
+
+function parseChallenge(text: string, nonce: string): { salt: Buffer; iterations: number; joined: string } {
+  const [, joined = '', salt = '', count = ''] = /^r=([^,]+),s=([^,]+),i=(\d+)/.exec(text) ?? []
+  const iterations = Number(count)
+  if (joined.length <= nonce.length || !joined.startsWith(nonce))
+    throw new Error('its SCRAM challenge does not belong to this login')
+  if (iterations < MIN_ITERATIONS || iterations > MAX_ITERATIONS)
+    throw new Error(
+      `it asks for ${iterations} iterations of SCRAM, which is not between ${MIN_ITERATIONS} and ${MAX_ITERATIONS}`,
+    )
+  return { salt: Buffer.from(salt, 'base64'), iterations, joined }
+}
+
+function checkOutcome(text: string, expected: Buffer): void {
+  const signature = Buffer.from(/^v=([^,]+)/.exec(text)?.[1] ?? '', 'base64')
+  if (signature.length !== expected.length || !timingSafeEqual(signature, expected))
+    throw new Error('it could not prove that it knows the password, so it may be a false broker')
+}

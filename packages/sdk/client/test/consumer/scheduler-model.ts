@@ -1,0 +1,248 @@
+import { assert } from '@millrace/base'
+import { encodeBatch, setBaseOffset, setLeaderEpoch } from '@millrace/records'
+import { FOLLOWING, type Lease, Ownership } from '../../src/consumer/lease.ts'
+import { type Manner, Scheduler, type Task } from '../../src/consumer/scheduler.ts'
+import { BatchReader, extentOf } from '../../src/records/batch-reader.ts'
+
+const TOPIC = 'orders'
+const KEYS = [null, 'a', 'a', 'b', 'c', 'd']
+const MAX_RECORDS = 5
+const MAX_VALUE_BYTES = 300
+/** No record and no batch is larger, in the log or in memory. */
+const RECORD_BYTES = MAX_VALUE_BYTES + 50
+const BATCH_BYTES = MAX_RECORDS * RECORD_BYTES
+
+interface Log {
+  readonly batches: { readonly bytes: Uint8Array; readonly next: number; readonly epoch: number }[]
+  /** The key of each record, by offset. Other offsets are gaps. */
+  readonly keys: Map<number, string | null>
+}
+
+/** What the program knows about a lease. */
+interface Known {
+  /** The offsets of the records that are not done, in order. */
+  readonly open: Set<number>
+  /** When those that were handed out may come again: never, unless they have failed. */
+  readonly dueMs: Map<number, number>
+  handled: number
+}
+
+export interface Running extends Task {
+  readonly offsets: readonly number[]
+  readonly key: string | null
+}
+
+export interface ModelShape {
+  readonly manner: Manner
+  readonly partitions: number
+  readonly prefetchBytes: number
+}
+
+/** Plays the broker and the program for a scheduler, and throws as soon as that breaks a rule. */
+export class SchedulerModel {
+  readonly scheduler: Scheduler
+  readonly owners: Ownership[]
+  readonly running: Running[] = []
+  nowMs = 0
+  private readonly shape: ModelShape
+  private readonly below: (count: number) => number
+  private readonly logs: readonly Log[]
+  private readonly known = new Map<Lease, Known>()
+  private underWay: { readonly lease: Lease; readonly from: number; readonly bytes: Uint8Array }[] = []
+
+  constructor(shape: ModelShape, below: (count: number) => number) {
+    this.shape = shape
+    this.below = below
+    this.scheduler = new Scheduler(shape.prefetchBytes, () => undefined)
+    this.scheduler.manner = shape.manner
+    this.logs = Array.from({ length: shape.partitions }, () => this.randomLog())
+    this.owners = this.logs.map((_, partition) => this.newOwner(partition))
+  }
+
+  /** Whether all records of a partition are done. */
+  isRead({ lease }: Ownership): boolean {
+    return this.of(lease).open.size === 0 && lease.queue.handled === this.logOf(lease).batches.at(-1)?.next
+  }
+
+  /** Sends a request if none is under way. The broker fills it in order, with at least one batch. */
+  ask(): void {
+    const { scheduler, nowMs } = this
+    const all = this.owners.map(({ lease }) => lease)
+    scheduler.review(all, nowMs)
+    if (this.underWay.length > 0) return
+    const wanted = all.filter((lease) => scheduler.wants(lease, nowMs))
+    const plan = scheduler.plan(wanted, all)
+    let total = 0
+    for (const lease of plan.leases) {
+      const from = lease.queue.fetched.offset
+      const most = Math.min(plan.bytes, total + plan.partitionBytes)
+      const parts: Uint8Array[] = []
+      for (const { bytes } of this.logOf(lease).batches.filter(({ next }) => next > from)) {
+        if (total > 0 && total + bytes.length > most) break
+        total += bytes.length
+        parts.push(bytes)
+      }
+      if (parts.length > 0) this.underWay.push({ lease, from, bytes: Buffer.concat(parts) })
+    }
+  }
+
+  answer(): void {
+    for (const { lease, from, bytes } of this.underWay.splice(0)) {
+      if (!lease.isLive || lease.queue.fetched.offset !== from) continue
+      const { next: offset, epoch } = extentOf(bytes)
+      const range = { topic: TOPIC, partition: lease.partition, from, below: lease.terms.end, aborted: [] }
+      lease.queue.add(new BatchReader(bytes, range), { offset, epoch })
+      this.scheduler.filled(lease)
+    }
+  }
+
+  fetch(): void {
+    this.ask()
+    this.answer()
+  }
+
+  /** False if the program is busy or gets nothing. */
+  take(): boolean {
+    if (this.running.length >= (this.shape.manner.order === 'loop' ? 1 : 4)) return false
+    const task = this.scheduler.take(this.nowMs)
+    if (task !== null) this.begin(task)
+    return task !== null
+  }
+
+  /** A loop asks for the record after that of its task. */
+  advance(task: Running): void {
+    const { order, records } = this.shape.manner
+    if (order !== 'loop' || records > 1 || !this.scheduler.advance(task)) return this.end(task)
+    this.of(task.lease).open.delete(task.offsets[0] as number)
+    this.running.pop()
+    this.begin(task)
+  }
+
+  /** With `dueMs` the task has failed. */
+  end(task: Running, dueMs: number | null = null): void {
+    const known = this.of(task.lease)
+    for (const offset of task.offsets)
+      if (dueMs === null) known.open.delete(offset)
+      else known.dueMs.set(offset, dueMs)
+    this.running.splice(this.running.indexOf(task), 1)
+    if (dueMs === null) task.lease.queue.done(task.entry)
+    this.scheduler.end(task, dueMs)
+  }
+
+  seek(owner: Ownership): void {
+    owner.renew({ start: { offset: this.below(this.logOf(owner.lease).batches.at(-1)?.next ?? 0), epoch: -1 } })
+  }
+
+  /** The partition goes, and comes back as a new one. */
+  replace(owner: Ownership, state: 'released' | 'lost'): void {
+    if (state === 'released' && !owner.isPaused) this.checkDrained(owner.lease)
+    owner.end(state)
+    this.owners[owner.partition] = this.newOwner(owner.partition)
+  }
+
+  check(): void {
+    const { bytes, openBytes } = this.scheduler.budget
+    const { prefetchBytes } = this.shape
+    const queues = this.owners.map(({ lease }) => lease.queue)
+    assert(bytes === queues.reduce((sum, queue) => sum + queue.bytes, 0), 'the budget is the sum of the live queues')
+    assert(openBytes >= 0 && openBytes <= bytes, 'open records are a part of the budget')
+    assert(openBytes <= 0.75 * prefetchBytes + RECORD_BYTES + BATCH_BYTES, 'open records stay within their limit')
+    // Records take a little more memory than their batches.
+    assert(bytes <= 1.15 * prefetchBytes + RECORD_BYTES + BATCH_BYTES, 'the memory stays within prefetchBytes')
+    for (const { lease } of this.owners) this.checkPosition(lease)
+  }
+
+  private begin(task: Task): void {
+    const offsets = task.entry.records.map(({ offset }) => offset)
+    const begun = { ...task, offsets, key: this.logOf(task.lease).keys.get(offsets[0] as number) ?? null }
+    this.checkAllowed(begun)
+    this.checkOrder(begun)
+    for (const offset of offsets) this.of(task.lease).dueMs.set(offset, Number.POSITIVE_INFINITY)
+    this.running.push(begun)
+  }
+
+  private checkPosition(lease: Lease): void {
+    const known = this.of(lease)
+    const { offset, epoch } = lease.queue.position
+    const [firstOpen = Number.POSITIVE_INFINITY] = known.open
+    assert(offset <= firstOpen, 'handled passes no record that is not done')
+    assert(offset >= known.handled, 'handled never goes back')
+    assert(!lease.queue.isEmpty || lease.queue.bytes === 0, 'an empty queue has no memory')
+    if (offset === known.handled) return
+    assert(epoch === this.logOf(lease).batches.find(({ next }) => next >= offset)?.epoch, 'the epoch is that before it')
+    known.handled = offset
+  }
+
+  private checkAllowed({ lease, offsets }: Running): void {
+    const { open, dueMs } = this.of(lease)
+    assert(lease.isLive && !lease.owner.isPaused, 'only live leases that are not paused hand out records')
+    assert(offsets.length > 0 && offsets.length <= this.shape.manner.records, 'a task has the wanted size')
+    for (const offset of offsets) {
+      assert(open.has(offset), 'a record that is done does not come again')
+      assert((dueMs.get(offset) ?? 0) <= this.nowMs, 'a record comes again only after its failure and its delay')
+      assert(lease.owner.state === 'reading' || offset < Math.max(...dueMs.keys()), 'only overtaken records drain')
+    }
+  }
+
+  /** Tasks of earlier leases count, too. */
+  private checkOrder({ lease, offsets, key }: Running): void {
+    const isByKey = this.shape.manner.order === 'key'
+    if (isByKey && key === null) return
+    const { keys } = this.logOf(lease)
+    const line = [...this.of(lease).open].filter((offset) => !isByKey || keys.get(offset) === key)
+    const isInOrder = offsets.every((offset, at) => line[at] === offset)
+    const isBusy = this.running.some((other) => other.lease.owner === lease.owner && (!isByKey || other.key === key))
+    assert(isInOrder && !isBusy, 'a record begins when those before it in its line have ended')
+  }
+
+  private checkDrained(lease: Lease): void {
+    const { open, dueMs } = this.of(lease)
+    const begun = [...dueMs.keys()]
+    if (begun.some((offset) => open.has(offset))) return
+    assert(Math.max(-1, ...begun) < lease.queue.handled, 'without a failure, no record of a drained lease comes again')
+  }
+
+  private of(lease: Lease): Known {
+    let known = this.known.get(lease)
+    if (known === undefined) {
+      const { offset: start } = lease.terms.start
+      const open = new Set([...this.logOf(lease).keys.keys()].filter((offset) => offset >= start))
+      known = { open, dueMs: new Map(), handled: start }
+      this.known.set(lease, known)
+    }
+    return known
+  }
+
+  private logOf({ partition }: Lease): Log {
+    return this.logs[partition] as Log
+  }
+
+  private newOwner(partition: number): Ownership {
+    return new Ownership(
+      { topic: TOPIC, partition },
+      { ...FOLLOWING, topicId: 'id', search: null },
+      this.scheduler.budget,
+    )
+  }
+
+  /** Compaction has left some batches empty, and has removed the last records of others. */
+  private randomLog(): Log {
+    const { below } = this
+    const log: Log = { batches: [], keys: new Map() }
+    for (let left = 4 + below(16), offset = 0, epoch = 0; left > 0; left--, epoch += Number(below(4) === 0)) {
+      const records = Array.from({ length: below(MAX_RECORDS + 1) }, (_, at) => {
+        const key = KEYS[below(KEYS.length)] ?? null
+        log.keys.set(offset + at, key)
+        const value = new Uint8Array(MAX_VALUE_BYTES - below(MAX_VALUE_BYTES / 2))
+        return { timestamp: 7, key: key === null ? null : Buffer.from(key), value }
+      })
+      const span = Math.max(1, records.length + below(2))
+      const bytes = encodeBatch(records, { lastOffsetDelta: span - 1 })
+      setBaseOffset(bytes, 0, offset)
+      setLeaderEpoch(bytes, 0, epoch)
+      offset += span
+      log.batches.push({ bytes, next: offset, epoch })
+    }
+    return log
+  }
+}

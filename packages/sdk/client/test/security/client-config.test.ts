@@ -1,0 +1,163 @@
+import { createAuthority } from '@millrace/certificates'
+import { X509Certificate } from 'node:crypto'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, expect, it } from 'vitest'
+import { clientConfig, createClient } from '../../src/index.ts'
+
+const folder = mkdtempSync(join(tmpdir(), 'millrace-config-'))
+afterAll(() => rmSync(folder, { recursive: true, force: true }))
+
+const authority = createAuthority({ name: 'Test authority' })
+const alice = authority.issue({ name: 'alice' })
+/** As many tools write a certificate into one line. */
+const oneLine = (pem: string): string => pem.trim().replaceAll('\n', ' ')
+
+it('a properties file has all that a client needs', async () => {
+  const path = join(folder, 'client.properties')
+  writeFileSync(
+    path,
+    [
+      'bootstrap.servers=kafka-1:9092, kafka-2:9092',
+      'security.protocol=SASL_SSL',
+      'sasl.mechanism=SCRAM-SHA-512',
+      String.raw`sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="alice" \ `.trimEnd(),
+      '  password="a b";',
+      `ssl.truststore.certificates=${oneLine(authority.certificate)}`,
+      'ssl.endpoint.identification.algorithm=',
+      'acks=all',
+    ].join('\n'),
+  )
+  const config = await clientConfig(path)
+  expect(config).toEqual({
+    bootstrap: ['kafka-1:9092', 'kafka-2:9092'],
+    tls: { ca: authority.certificate, checkName: false },
+    sasl: { mechanism: 'SCRAM-SHA-512', username: 'alice', password: 'a b' },
+  })
+  expect(() => createClient({ bootstrap: ['127.0.0.1:1'], ...config })).not.toThrow()
+})
+
+it('a client certificate can be in a PEM file or in the settings', async () => {
+  const path = join(folder, 'alice.pem')
+  writeFileSync(path, alice.key + alice.certificate)
+  const common = { 'security.protocol': 'SSL' }
+  const inFile = await clientConfig({ ...common, 'ssl.keystore.location': path })
+  const inside = await clientConfig({
+    ...common,
+    'ssl.keystore.key': oneLine(alice.key),
+    'ssl.keystore.certificate.chain': oneLine(alice.certificate),
+  })
+  expect(inside.tls).toEqual({ key: alice.key, cert: alice.certificate })
+  for (const config of [inFile, inside])
+    expect(() => createClient({ bootstrap: ['127.0.0.1:1'], ...config })).not.toThrow()
+})
+
+it('versions and cipher suites have the names of Java', async () => {
+  const config = await clientConfig({
+    'security.protocol': 'SSL',
+    'ssl.enabled.protocols': 'TLSv1.2',
+    'ssl.cipher.suites': 'TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256',
+  })
+  expect(config.tls).toEqual({
+    minVersion: 'TLSv1.2',
+    maxVersion: 'TLSv1.2',
+    ciphers: 'ECDHE-RSA-AES256-GCM-SHA384:ECDHE-RSA-CHACHA20-POLY1305',
+  })
+})
+
+it('a token can be in a file', async () => {
+  const path = join(folder, 'token')
+  writeFileSync(path, 'abc\n')
+  const { sasl } = await clientConfig({
+    'security.protocol': 'SASL_SSL',
+    'sasl.mechanism': 'OAUTHBEARER',
+    'sasl.oauthbearer.token.endpoint.url': `file://${path}`,
+    'sasl.jaas.config': 'OAuthBearerLoginModule required extension_logicalCluster="lkc-1";',
+  })
+  expect(sasl).toMatchObject({ mechanism: 'OAUTHBEARER', extensions: { logicalCluster: 'lkc-1' } })
+  expect(await (sasl as { token: () => Promise<string> }).token()).toBe('abc')
+})
+
+it.each([
+  [{ 'ssl.truststore.location': '/nowhere.pem' }, 'security.protocol is missing, but ssl.truststore.location is set'],
+  [{ 'security.protocol': 'TLS' }, 'security.protocol cannot be TLS'],
+  [{ 'security.protocol': 'SSL', 'ssl.truststore.location': '/nowhere.pem' }, 'cannot be read'],
+  // The client would trust nobody, and the error of the connection would ask for this setting.
+  [
+    { 'security.protocol': 'SSL', 'ssl.truststore.certificates': oneLine(alice.key) },
+    'ssl.truststore.certificates has no certificate that can be read',
+  ],
+  [{ 'security.protocol': 'SSL', 'ssl.engine.factory.class': 'X' }, 'ssl.engine.factory.class is not supported'],
+  [{ 'security.protocol': 'SASL_SSL' }, 'sasl.mechanism is missing'],
+  [{ 'security.protocol': 'SASL_SSL', 'sasl.mechanism': 'PLAIN' }, 'sasl.jaas.config is missing'],
+])('the settings %o are refused', async (settings, problem) => {
+  await expect(clientConfig(settings as Record<string, string>)).rejects.toThrow(problem)
+})
+
+it('a JKS file is refused with the command that converts it', async () => {
+  const path = join(folder, 'trust.jks')
+  writeFileSync(path, Buffer.from('feedfeed00000002', 'hex'))
+  await expect(clientConfig({ 'security.protocol': 'SSL', 'ssl.truststore.location': path })).rejects.toMatchObject({
+    fix: expect.stringContaining(`keytool -importkeystore -srckeystore ${path}`) as string,
+  })
+})
+
+it('a PKCS12 file is read with its password, and refused with another one', async () => {
+  const stores = join(import.meta.dirname, '../../../../core/certificates/test/stores')
+  const settings = { 'security.protocol': 'SSL', 'ssl.truststore.location': join(stores, 'openssl-trusted.p12') }
+  const { tls } = await clientConfig({ ...settings, 'ssl.truststore.password': 'pass-word' })
+  expect(tls).toEqual({ ca: new X509Certificate(readFileSync(join(stores, 'java.pem'))).toString() })
+  await expect(clientConfig({ ...settings, 'ssl.truststore.password': 'wrong' })).rejects.toThrow(
+    'cannot be read as PEM, and not as PKCS12 with ssl.truststore.password',
+  )
+})
+
+it('a properties file is read as editors save it', async () => {
+  const path = join(folder, 'saved.properties')
+  const login = 'required username="eva" password="Grün";'
+  const text = [
+    'client.id=shop',
+    'security.protocol=SASL_PLAINTEXT',
+    'sasl.mechanism=PLAIN',
+    `sasl.jaas.config=X ${login}`,
+  ]
+  const saved = [
+    Buffer.from(`\uFEFF${text.join('\r\n')}`),
+    Buffer.from(`\uFEFF${text.join('\n')}`, 'utf16le'),
+    Buffer.from(text.join('\n'), 'latin1'),
+  ]
+  for (const bytes of saved) {
+    writeFileSync(path, bytes)
+    expect(await clientConfig(path)).toMatchObject({ clientId: 'shop', sasl: { username: 'eva', password: 'Grün' } })
+  }
+})
+
+it('settings of servers mean nothing in the file of a client', async () => {
+  const ofServers = { 'ssl.client.auth': 'required', 'sasl.enabled.mechanisms': 'PLAIN' }
+  expect(await clientConfig({ 'security.protocol': 'SSL', ...ofServers })).toEqual({ tls: {} })
+  expect(await clientConfig(ofServers)).toEqual({})
+})
+
+it('certificates are used however their file was saved', async () => {
+  const path = join(folder, 'authorities.pem')
+  const other = createAuthority({ name: 'Other authority' })
+  const both = authority.certificate + other.certificate
+  const saved = [`\uFEFF${both}`, oneLine(both), authority.certificate.trim() + other.certificate]
+  for (const text of saved) {
+    writeFileSync(path, text)
+    const { tls } = await clientConfig({ 'security.protocol': 'SSL', 'ssl.truststore.location': path })
+    expect(tls).toEqual({ ca: both })
+  }
+  // As Windows exports a certificate.
+  writeFileSync(path, new X509Certificate(other.certificate).raw)
+  const { tls } = await clientConfig({ 'security.protocol': 'SSL', 'ssl.truststore.location': path })
+  expect(tls).toEqual({ ca: other.certificate })
+})
+
+it('a misspelled security.protocol does not mean a connection without encryption', async () => {
+  await expect(clientConfig({ 'securty.protocol': 'SSL' })).rejects.toMatchObject({
+    message: 'securty.protocol is unknown',
+    fix: 'Did you mean security.protocol?',
+  })
+})

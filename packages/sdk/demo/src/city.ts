@@ -1,0 +1,219 @@
+import { addressOf, BLOCK, DISTRICTS, districtOf, distance, drive, LAST_STREET, type Place } from './streets.ts'
+
+/** What a driver's phone sends every second. */
+export interface Position {
+  readonly driver: string
+  /** Rises by one with each position of a driver, so that a lost one would be noticed. */
+  readonly number: number
+  readonly at: Place
+  readonly district: string
+  /** Null while the driver is free. */
+  readonly trip: Trip | null
+}
+
+/** Where a driver goes for a ride: to the rider first, and then with him to his destination. */
+export interface Trip {
+  readonly ride: string
+  readonly hasRider: boolean
+  readonly goal: Place
+}
+
+/** What a rider's phone sends. */
+export interface RideRequest {
+  readonly ride: string
+  readonly from: Place
+  readonly to: Place
+  readonly district: string
+}
+
+/** The answer to a request. Without a free driver the rider asks again. */
+export interface Answer {
+  readonly ride: string
+  readonly driver: string | null
+}
+
+interface Driver {
+  readonly name: string
+  at: Place
+  goal: Place
+  ride: Ride | null
+  hasRider: boolean
+  /** Of the last position. Each driver begins with another one. */
+  number: number
+}
+
+interface Ride {
+  readonly request: RideRequest
+  readonly since: number
+  /** Whether an answer is to come. */
+  isAsked: boolean
+  driver: Driver | null
+}
+
+export interface CityOptions {
+  readonly drivers: number
+  readonly seed: number
+}
+
+/** Metres in a second. */
+export const SPEED = 10
+/** Calls of `tick` for a second of the city. */
+export const TICKS = 10
+/** So many drivers have one new rider a second. A ride takes about a minute, so a third of the drivers is busy. */
+const DRIVERS_PER_RIDER = 200
+const ASK_AGAIN_TICKS = 2 * TICKS
+const RUSH_TICKS = 30 * TICKS
+const FARTHEST_BLOCKS = 5
+const MAX_WAITS = 200
+
+/** A city with drivers and riders. It has no clock and no input or output: the same seed and the same answers give the same city. */
+export class City {
+  /** How long the last riders waited until a driver was there, in seconds. */
+  readonly waits: number[] = []
+  /** Answers that nobody had asked for, because the request had one already. */
+  repeatedAnswers = 0
+  /** The last rider who has got a driver. */
+  latest: RideRequest | null = null
+  asked = 0
+  done = 0
+  private readonly random: () => number
+  private readonly drivers = new Map<string, Driver>()
+  private readonly inTurns: readonly Driver[]
+  private readonly rides = new Map<string, Ride>()
+  private askAgain: { readonly ride: Ride; readonly at: number }[] = []
+  private now = 0
+  private newRiders = 0
+  private rush = ''
+
+  constructor({ drivers, seed }: CityOptions) {
+    this.random = randomFrom(seed)
+    this.inTurns = Array.from({ length: drivers }, (_, at) => {
+      const place = this.corner()
+      return { name: `driver-${at + 1}`, at: place, goal: place, ride: null, hasRider: false, number: at }
+    })
+    for (const driver of this.inTurns) this.drivers.set(driver.name, driver)
+  }
+
+  /** Lets a tenth of a second pass, and returns what the phones send in it: a tenth of the drivers have moved on for a second. */
+  tick(): { readonly positions: readonly Position[]; readonly requests: readonly RideRequest[] } {
+    const positions: Position[] = []
+    for (let at = this.now % TICKS; at < this.inTurns.length; at += TICKS)
+      positions.push(this.move(this.inTurns[at] as Driver))
+    this.now++
+    return { positions, requests: [...this.repeatedRequests(), ...this.newRequests()] }
+  }
+
+  /** Tells the phones of the rider and the driver. Returns false if there is no ride now, and the rider asks again. */
+  answer({ ride: name, driver: driverName }: Answer): boolean {
+    const ride = this.rides.get(name)
+    if (ride?.isAsked !== true) {
+      this.repeatedAnswers++
+      return false
+    }
+    ride.isAsked = false
+    const driver = driverName === null ? undefined : this.drivers.get(driverName)
+    if (driver === undefined || driver.ride !== null) {
+      this.askAgain.push({ ride, at: this.now + ASK_AGAIN_TICKS })
+      return false
+    }
+    ride.driver = driver
+    driver.ride = ride
+    driver.goal = ride.request.from
+    this.latest = ride.request
+    return true
+  }
+
+  /** The rides that have not ended, by what their riders do. */
+  get present(): { readonly unanswered: number; readonly waiting: number; readonly driving: number } {
+    const rides = [...this.rides.values()]
+    const driving = rides.filter(({ driver }) => driver?.hasRider === true).length
+    return { unanswered: rides.filter(({ isAsked }) => isAsked).length, waiting: rides.length - driving, driving }
+  }
+
+  private move(driver: Driver): Position {
+    driver.at = drive(driver.at, driver.goal, SPEED)
+    if (distance(driver.at, driver.goal) === 0) this.arrive(driver)
+    const { name, at, goal, ride, hasRider } = driver
+    const trip = ride === null ? null : { ride: ride.request.ride, hasRider, goal }
+    return { driver: name, number: ++driver.number, at, district: districtOf(at), trip }
+  }
+
+  private arrive(driver: Driver): void {
+    const { ride } = driver
+    if (ride !== null && !driver.hasRider) {
+      driver.hasRider = true
+      driver.goal = ride.request.to
+      this.waits.push((this.now - ride.since) / TICKS)
+      if (this.waits.length > MAX_WAITS) this.waits.shift()
+      return
+    }
+    if (ride !== null) {
+      this.rides.delete(ride.request.ride)
+      this.done++
+    }
+    Object.assign(driver, { ride: null, hasRider: false, goal: this.cornerNear(driver.at) })
+  }
+
+  private repeatedRequests(): readonly RideRequest[] {
+    const due = this.askAgain.filter(({ at }) => at <= this.now)
+    if (due.length === 0) return []
+    this.askAgain = this.askAgain.slice(due.length)
+    return due.map(({ ride }) => {
+      ride.isAsked = true
+      return ride.request
+    })
+  }
+
+  private newRequests(): readonly RideRequest[] {
+    if (this.now % RUSH_TICKS === 1) this.rush = DISTRICTS[this.below(DISTRICTS.length)] as string
+    this.newRiders += this.inTurns.length / DRIVERS_PER_RIDER / TICKS
+    const requests: RideRequest[] = []
+    for (; this.newRiders >= 1; this.newRiders--) requests.push(this.newRequest())
+    return requests
+  }
+
+  /** Half of the riders are where a concert or a match has just ended. */
+  private newRequest(): RideRequest {
+    let from = this.corner()
+    if (this.below(2) === 0) while (districtOf(from) !== this.rush) from = this.corner()
+    const request = { ride: `ride-${++this.asked}`, from, to: this.cornerNear(from), district: districtOf(from) }
+    this.rides.set(request.ride, { request, since: this.now, isAsked: true, driver: null })
+    return request
+  }
+
+  private corner(): Place {
+    return { x: BLOCK * this.below(LAST_STREET + 1), y: BLOCK * this.below(LAST_STREET + 1) }
+  }
+
+  /** Another corner. */
+  private cornerNear({ x, y }: Place): Place {
+    const near = (metres: number): number => {
+      const street = Math.round(metres / BLOCK) + this.below(2 * FARTHEST_BLOCKS + 1) - FARTHEST_BLOCKS
+      return BLOCK * Math.min(LAST_STREET, Math.max(0, street))
+    }
+    for (;;) {
+      const corner = { x: near(x), y: near(y) }
+      if (distance(corner, { x, y }) >= BLOCK) return corner
+    }
+  }
+
+  private below(most: number): number {
+    return Math.floor(most * this.random())
+  }
+}
+
+/** The generator mulberry32: numbers from 0 to below 1. */
+function randomFrom(seed: number): () => number {
+  let state = seed
+  return () => {
+    state = (state + 0x6d2b79f5) | 0
+    let mixed = Math.imul(state ^ (state >>> 15), 1 | state)
+    mixed = (mixed + Math.imul(mixed ^ (mixed >>> 7), 61 | mixed)) ^ mixed
+    return ((mixed ^ (mixed >>> 14)) >>> 0) / 2 ** 32
+  }
+}
+
+/** The way of a rider in words. */
+export function wayOf({ from, to }: RideRequest): string {
+  return `${addressOf(from)} → ${addressOf(to)}`
+}

@@ -1,0 +1,106 @@
+import { type AvroField, type AvroType, integerOf } from '@millrace/schema-model'
+import { writeLong } from './avro-bytes.ts'
+
+/** The default of a record uses those of its fields, so a small schema can describe a huge one. */
+const MAX_STEPS = 100_000
+const END = Buffer.of(0)
+
+/**
+ * The default of a field in Avro's binary form. Null if it has none that fits its type: registries do not check defaults. That of a union belongs to the
+ * first branch that it fits, as in Avro 1.12. `floatsAs` is the type in which floats are written.
+ */
+export function defaultBytes(field: AvroField, floatsAs: 'float' | 'double'): Buffer | null {
+  return new DefaultWriter(floatsAs).defaultOf(field)
+}
+
+class DefaultWriter {
+  /** The fields whose defaults are being written. One that needs itself has no end. */
+  private readonly open = new Set<AvroField>()
+  private readonly floatsAs: 'float' | 'double'
+  private steps = 0
+
+  constructor(floatsAs: 'float' | 'double') {
+    this.floatsAs = floatsAs
+  }
+
+  defaultOf(field: AvroField): Buffer | null {
+    if (field.default === undefined || this.open.has(field)) return null
+    this.open.add(field)
+    const bytes = this.bytes(field.type, field.default)
+    this.open.delete(field)
+    return bytes
+  }
+
+  private bytes(type: AvroType, json: unknown): Buffer | null {
+    if (++this.steps > MAX_STEPS) return null
+    if (type.type === 'float') return floating(json, this.floatsAs)
+    if (type.type === 'union') return this.branch(type.branches, json)
+    if (type.type === 'array') return Array.isArray(json) ? block(json.map((one) => this.bytes(type.items, one))) : null
+    if (type.type !== 'map' && !('fields' in type)) return simple(type, json)
+    if (!isObject(json)) return null
+    if (type.type === 'map')
+      return block(Object.entries(json).map(([key, one]) => joined([text(key, 'utf8'), this.bytes(type.values, one)])))
+    return joined(
+      type.fields.map((field) =>
+        Object.hasOwn(json, field.name) ? this.bytes(field.type, json[field.name]) : this.defaultOf(field),
+      ),
+    )
+  }
+
+  private branch(branches: readonly AvroType[], json: unknown): Buffer | null {
+    for (const [index, branch] of branches.entries()) {
+      const bytes = this.bytes(branch, json)
+      if (bytes !== null) return joined([writeLong(index), bytes])
+    }
+    return null
+  }
+}
+
+function simple(type: AvroType, json: unknown): Buffer | null {
+  if (type.type === 'null') return json === null ? Buffer.alloc(0) : null
+  if (type.type === 'boolean') return typeof json === 'boolean' ? Buffer.of(Number(json)) : null
+  if (type.type === 'int' || type.type === 'long') return whole(json, type.type === 'int' ? 32 : 64)
+  if (type.type === 'double') return floating(json, type.type)
+  if (typeof json !== 'string') return null
+  if (type.type === 'enum') return type.symbols.includes(json) ? writeLong(type.symbols.indexOf(json)) : null
+  if (type.type === 'fixed') return json.length === type.size ? Buffer.from(json, 'latin1') : null
+  return text(json, type.type === 'bytes' ? 'latin1' : 'utf8')
+}
+
+function whole(json: unknown, bits: number): Buffer | null {
+  const number = numberOf(json)
+  if (number === null || (typeof number === 'number' && !Number.isInteger(number))) return null
+  return BigInt.asIntN(bits, BigInt(number)) === BigInt(number) ? writeLong(number) : null
+}
+
+/** JSON has no number for these three, so Avro for Java writes them as text. */
+function floating(json: unknown, type: 'float' | 'double'): Buffer | null {
+  const number = json === 'NaN' || json === 'Infinity' || json === '-Infinity' ? json : numberOf(json)
+  if (number === null) return null
+  const bytes = Buffer.alloc(type === 'float' ? 4 : 8)
+  if (type === 'float') bytes.writeFloatLE(Number(number))
+  else bytes.writeDoubleLE(Number(number))
+  return bytes
+}
+
+function numberOf(json: unknown): number | bigint | null {
+  const number = integerOf(json)
+  return typeof number === 'number' || typeof number === 'bigint' ? number : null
+}
+
+function text(value: string, encoding: BufferEncoding): Buffer {
+  const bytes = Buffer.from(value, encoding)
+  return Buffer.concat([writeLong(bytes.length), bytes])
+}
+
+function block(elements: readonly (Buffer | null)[]): Buffer | null {
+  return elements.length === 0 ? END : joined([writeLong(elements.length), ...elements, END])
+}
+
+function joined(parts: readonly (Buffer | null)[]): Buffer | null {
+  return parts.every((part) => part !== null) ? Buffer.concat(parts) : null
+}
+
+function isObject(json: unknown): json is Readonly<Record<string, unknown>> {
+  return typeof json === 'object' && json !== null && !Array.isArray(json) && numberOf(json) === null
+}

@@ -1,0 +1,291 @@
+import { decimal } from '@millrace/base'
+import { type KnownTypes, parseType, readAvro } from '@millrace/schema-model'
+import type * as Avsc from 'avsc'
+import { writeLong } from './avro-bytes.ts'
+import { AvroCompiler } from './avro-compiler.ts'
+import type { InnerType } from './avro-records.ts'
+import { resolverOf, type ResolverOptions } from './avro-resolvers.ts'
+import { withoutMap } from './maps.ts'
+import { resolvedReferences } from './references.ts'
+import type { Schema } from './schemas.ts'
+
+type Type = Avsc.Type
+type Registry = Record<string, Type>
+export type Library = Omit<typeof Avsc, 'default'>
+
+/** How Avro's types become those of JavaScript. */
+export interface AvroTypes {
+  newRegistry(): Registry
+  /** Named types are added to `known`. */
+  parse(schema: unknown, known: Registry): Type
+  /** The type of a schema with its references. */
+  compile(schema: Schema): Type
+}
+
+const DAY_MS = 86_400_000
+export const NUMBERS = new Set(['int', 'long', 'abstract:long', 'float', 'double'])
+
+/** Types for the logical types of Avro, by their names. */
+export type LogicalTypes = Readonly<Record<string, LogicalClass>>
+
+/**
+ * Types of avsc whose longs and decimals are exact. With `dates`, dates and timestamps are `Date`, else numbers, or what other logical types make of them.
+ * `primitives` replace the types with their names.
+ */
+export function avroTypes(
+  avsc: Library,
+  dates: boolean | LogicalTypes,
+  primitives: ReadonlyMap<unknown, Type> = new Map(),
+): AvroTypes {
+  const ofDates = typeof dates === 'object' ? dates : dates ? dateTypes(avsc) : {}
+  const compiler = new AvroCompiler(avsc, {
+    primitives: new Map([['long', exactLong(avsc)], ...primitives]),
+    logicalTypes: { decimal: decimalType(avsc), ...ofDates },
+    array: ARRAY,
+    map: MAP,
+  })
+  const declared = new WeakMap<Registry, KnownTypes>()
+  return {
+    newRegistry: () => Object.create(null) as Registry,
+    parse: (schema, registry) => {
+      const known = declared.get(registry) ?? (new Map() as KnownTypes)
+      declared.set(registry, known)
+      const type = compiler.type(parseType(schema, known))
+      for (const [name, named] of known) registry[name] = compiler.type(named)
+      return type
+    },
+    compile: (schema) => {
+      // The name of a primitive type may stand without quotes.
+      const text = /^\w+$/.test(schema.text) ? `"${schema.text}"` : schema.text
+      return compiler.type(readAvro(text, resolvedReferences(schema)).type)
+    },
+  }
+}
+
+/** The reader and writer inside of avsc. */
+export interface Tap {
+  readonly buf: Buffer
+  pos: number
+  /** How many elements of lists have needed no bytes. */
+  withoutBytes?: number
+  readLong(): number
+  skipLong(): void
+  readFloat(): number
+  readString(): string
+  skipString(): void
+  writeLong(value: number): void
+}
+
+interface Element {
+  _read(tap: Tap): unknown
+  _skip(tap: Tap): void
+}
+
+/** Elements of a type such as null need no bytes, so that a few bytes could be any number of them. */
+const MAX_WITHOUT_BYTES = 10_000
+
+/** avsc believes the number of elements that a record claims to have, and a damaged one would keep the process busy for hours. */
+function eachElement(tap: Tap, next: () => void): void {
+  for (let count = tap.readLong(); count !== 0; count = tap.readLong()) {
+    if (count < 0) {
+      count = -count
+      tap.skipLong()
+    }
+    for (; count > 0; count--) {
+      const { pos } = tap
+      if (pos >= tap.buf.length) throw new Error('a list or map has fewer elements than it claims')
+      next()
+      if (tap.pos > pos) continue
+      tap.withoutBytes = (tap.withoutBytes ?? 0) + 1
+      if (tap.withoutBytes > MAX_WITHOUT_BYTES)
+        throw new Error(`its lists have more than ${MAX_WITHOUT_BYTES} elements without any bytes`)
+    }
+  }
+}
+
+/** The method with which an array or a map reads that of a writer. */
+function updating(typeName: string, part: 'itemsType' | 'valuesType'): PropertyDescriptor {
+  type Container = Type & Element & Record<typeof part, Type>
+  return {
+    value(this: Container, resolver: Record<string, unknown>, writer: Container, options: ResolverOptions): void {
+      if (writer.typeName !== typeName) return
+      resolver[part] = resolverOf(this[part], writer[part], options)
+      resolver['_read'] = (this as { readonly _read: unknown })._read
+    },
+  }
+}
+
+const ARRAY = {
+  _update: updating('array', 'itemsType'),
+  _read: {
+    value(this: { readonly itemsType: Element }, tap: Tap): unknown[] {
+      const list: unknown[] = []
+      eachElement(tap, () => list.push(this.itemsType._read(tap)))
+      return list
+    },
+  },
+  _skip: {
+    value(this: { readonly itemsType: Element }, tap: Tap): void {
+      eachElement(tap, () => this.itemsType._skip(tap))
+    },
+  },
+}
+
+const MAP = {
+  _update: updating('map', 'valuesType'),
+  _check: {
+    value(this: InnerType, ...[value, ...rest]: Parameters<InnerType['_check']>): boolean {
+      return (Object.getPrototypeOf(this) as InnerType)._check(withoutMap(value), ...rest)
+    },
+  },
+  _write: {
+    value(this: InnerType, tap: Tap, value: unknown): void {
+      ;(Object.getPrototypeOf(this) as InnerType)._write(tap, withoutMap(value))
+    },
+  },
+  _read: {
+    value(this: { readonly valuesType: Element }, tap: Tap): object {
+      const map: Record<string, unknown> = {}
+      eachElement(tap, () => {
+        const key = tap.readString()
+        const value = this.valuesType._read(tap)
+        if (key !== '__proto__') map[key] = value
+        else Object.defineProperty(map, key, { value, enumerable: true, writable: true, configurable: true })
+      })
+      return map
+    },
+  },
+  _skip: {
+    value(this: { readonly valuesType: Element }, tap: Tap): void {
+      eachElement(tap, () => {
+        tap.skipString()
+        this.valuesType._skip(tap)
+      })
+    },
+  },
+}
+
+interface LongType extends Type {
+  _read(tap: Tap): number | bigint
+  _write(tap: Tap, value: unknown): void
+}
+
+/** So far avsc's own numbers are exact. */
+const EXACT = 2 ** 51
+
+/** Longs are numbers where these are exact, else bigints. */
+function exactLong(avsc: Library): Type {
+  const methods = {
+    fromBuffer: readLong,
+    toBuffer: writeLong,
+    fromJSON: (value: unknown) => value,
+    toJSON: (value: unknown) => value,
+    isValid: (value: unknown) =>
+      Number.isSafeInteger(value) || (typeof value === 'bigint' && BigInt.asIntN(64, value) === value),
+    compare: (a: number | bigint, b: number | bigint) => Number(a > b) - Number(a < b),
+  }
+  const exact = avsc.types.LongType.__with(methods, true) as unknown as LongType
+  // Without these two, which only save time, each number would go through a buffer of its own.
+  const read = (tap: Tap): number | bigint => {
+    const { pos } = tap
+    const value = tap.readLong()
+    if (value < EXACT && value > -EXACT) return value
+    tap.pos = pos
+    return exact._read(tap)
+  }
+  const write = (tap: Tap, value: unknown): void => {
+    if (Number.isInteger(value) && (value as number) < EXACT && (value as number) > -EXACT)
+      tap.writeLong(value as number)
+    else exact._write(tap, value)
+  }
+  return Object.create(exact, { _read: { value: read }, _write: { value: write } }) as Type
+}
+
+/** Zigzag and seven bits a byte. */
+function readLong(bytes: Buffer): number | bigint {
+  let value = 0n
+  for (let at = bytes.length - 1; at >= 0; at--) value = (value << 7n) | BigInt(bytes[at]! & 0x7f)
+  const long = (value >> 1n) ^ -(value & 1n)
+  const number = Number(long)
+  return Number.isSafeInteger(number) ? number : long
+}
+
+export type LogicalClass = new (schema: Avsc.Schema, options?: object) => Avsc.types.LogicalType
+
+function dateTypes(avsc: Library): Record<string, LogicalClass> {
+  /** A `Date`, stored as a number of units since 1970. */
+  const dateType = (unitMs: number): LogicalClass =>
+    class extends avsc.types.LogicalType {
+      protected override _fromValue(value: number | bigint): Date {
+        if (typeof value === 'number') return new Date(Math.floor(unitMs < 1 ? value / 1000 : value * unitMs))
+        // As a number, the last microsecond of 9999 would be in the year 10000.
+        const ms = unitMs < 1 ? value / 1000n - (value % 1000n < 0n ? 1n : 0n) : value
+        return new Date(Number(ms))
+      }
+      protected override _toValue(date: unknown): number | bigint | undefined {
+        if (!(date instanceof Date) || Number.isNaN(date.getTime())) return undefined
+        const ms = date.getTime()
+        if (unitMs >= 1) return Math.floor(ms / unitMs)
+        return Number.isSafeInteger(ms * 1000) ? ms * 1000 : BigInt(ms) * 1000n
+      }
+      protected override _resolve(writer: Type): ((value: never) => unknown) | undefined {
+        if (writer.typeName === this.typeName) return (date: Date) => date
+        return NUMBERS.has(writer.typeName) ? (value: number) => this._fromValue(value) : undefined
+      }
+    }
+  return { date: dateType(DAY_MS), 'timestamp-millis': dateType(1), 'timestamp-micros': dateType(1 / 1000) }
+}
+
+/** Decimals are text, such as "12.50", because a number would not be exact. Numbers and bigints can be written, too. */
+export function decimalType(avsc: Library): LogicalClass {
+  return class extends avsc.types.LogicalType {
+    readonly scale: number
+    readonly precision: number
+
+    constructor(schema: Avsc.Schema, options?: object) {
+      super(schema, options)
+      const { scale = 0, precision } = schema as unknown as { scale?: number; precision: number }
+      this.scale = scale
+      this.precision = precision
+    }
+
+    protected override _fromValue(bytes: Buffer): string {
+      const unscaled = bytes.length === 0 ? 0n : BigInt.asIntN(8 * bytes.length, BigInt(`0x${bytes.toString('hex')}`))
+      return decimal.textOf(unscaled, this.scale, (problem) => new Error(problem))
+    }
+
+    protected override _toValue(value: unknown): Buffer | undefined {
+      if (!['string', 'number', 'bigint'].includes(typeof value)) return undefined
+      const [, sign = '', whole = '', fraction = ''] = /^([+-]?)(\d+)(?:\.(\d*))?$/.exec(String(value)) ?? []
+      if (whole === '' || decimal.scaleProblem(this.scale) !== null) return undefined
+      // With a negative scale the last digits before the point are not stored either.
+      const end = Math.max(0, whole.length + this.scale)
+      const all = (whole + fraction).padEnd(end, '0')
+      if (/[^0]/.test(all.slice(end))) return undefined
+      const digits = BigInt(all.slice(0, end))
+      if (String(digits).length > this.precision) return undefined
+      return this.bytesOf(sign === '-' ? -digits : digits)
+    }
+
+    protected override _resolve(writer: Type): ((value: never) => unknown) | undefined {
+      if (writer.typeName === this.typeName) return (text: string) => text
+      return ['bytes', 'fixed'].includes(writer.typeName) ? (bytes: Buffer) => this._fromValue(bytes) : undefined
+    }
+
+    /** Two's complement: as short as possible, or as long as the `fixed` type. */
+    private bytesOf(value: bigint): Buffer | undefined {
+      const size = (this.underlyingType as { size?: number }).size
+      let length = size ?? Math.max(1, Math.ceil(value.toString(16).length / 2) - 1)
+      while (BigInt.asIntN(8 * length, value) !== value) {
+        if (size !== undefined) return undefined
+        length++
+      }
+      return Buffer.from(
+        BigInt.asUintN(8 * length, value)
+          .toString(16)
+          .padStart(2 * length, '0'),
+        'hex',
+      )
+    }
+  }
+}

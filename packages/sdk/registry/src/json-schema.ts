@@ -1,0 +1,163 @@
+import type { Ajv, ValidateFunction } from 'ajv'
+import type { FormatName } from 'ajv-formats'
+import { reason, SchemaError } from './errors.ts'
+import { parseExactly, stringifyExactly, stringifyWithMaps } from './exact-json.ts'
+import { knownDraft } from './json-drafts.ts'
+import type { Decoder, Encoder, SchemaLanguage } from './schema-format.ts'
+import { parseJson, type Schema } from './schemas.ts'
+import { Decimal } from './values/decimal.ts'
+import { PREFIX_BYTES, writePrefix } from './wire-format.ts'
+
+const MAX_PROBLEMS = 5
+const FORMATS_OF_DRAFT_4: FormatName[] = ['email', 'hostname', 'ipv4', 'ipv6', 'uri']
+
+export async function loadJsonSchema<T>(): Promise<SchemaLanguage<T>> {
+  const [{ Ajv }, { Ajv2019 }, { Ajv2020 }, { default: formats }] = await Promise.all([
+    import('ajv'),
+    import('ajv/dist/2019.js'),
+    import('ajv/dist/2020.js'),
+    import('ajv-formats'),
+  ])
+  const compile = (schema: Schema, { strictNumbers = false } = {}): ValidateFunction => {
+    const { schema: main, draft } = knownDraft(parseJson(schema))
+    const Dialect = draft === '2020' ? Ajv2020 : draft === '2019' ? Ajv2019 : Ajv
+    const ajv: Ajv = new Dialect({
+      strict: false,
+      strictNumbers,
+      logger: false,
+      validateSchema: false,
+      code: { regExp },
+    })
+    // Since draft 6 it is a word without a meaning, which ajv would refuse.
+    ajv.removeKeyword('id')
+    useExactMultiples(ajv)
+    if (draft === '4') {
+      // .NET uses further names with draft 4 for values of its own form, such as "duration" for 01:30:00, and writes dates without a time zone.
+      formats.default(ajv, FORMATS_OF_DRAFT_4)
+      ajv.addFormat('date-time', formats.default.get('iso-date-time'))
+    } else formats.default(ajv)
+    try {
+      addReferences(ajv, schema, main.$id)
+      return ajv.compile(main)
+    } catch (error) {
+      // Only the schema of schemas tells the place. Much that it refuses does no harm, so it is not asked before.
+      const [first] = ajv.validateSchema(main) === false ? (ajv.errors ?? []) : []
+      const place = first === undefined ? '' : ` (${first.instancePath} ${first.message})`
+      throw new SchemaError(
+        `the JSON schema cannot be used: ${reason(error)}${place}`,
+        'Correct the schema, and give the schema of each `$ref` in `references`. Drafts before 4 are not supported.',
+        error,
+      )
+    }
+  }
+  return {
+    recordName: (schema) => (parseJson(schema) as { title?: string }).title ?? null,
+    // NaN and the infinities are written as null, so they must not pass for numbers.
+    encoder: (schema, id) => encoder(compile(schema, { strictNumbers: true }), id),
+    decoder: (writer, reader) => {
+      try {
+        return decoder(compile(reader ?? writer))
+      } catch (error) {
+        if (reader !== null) throw error
+        // Registries accept schemas against which nothing can be checked. Their records are JSON nevertheless.
+        return decoder(null)
+      }
+    },
+  }
+}
+
+/** Patterns are written for many languages, most of which allow escapes such as `\_` that JavaScript refuses with the flag `u`. */
+function regExp(pattern: string, flags: string): RegExp {
+  try {
+    return new RegExp(pattern, flags)
+  } catch {
+    return new RegExp(pattern)
+  }
+}
+regExp.code = 'regExp'
+
+/**
+ * The name of a reference is what stands in `$ref`, which is relative to the `$id` of the schema around it. It can also be named by its own `$id`, unless that
+ * means another schema: files that were copied or generated often have the same one.
+ */
+function addReferences(ajv: Ajv, main: Schema, mainId: string | undefined): void {
+  const others: (readonly [string, Schema])[] = []
+  const add = (uri: string, schema: Schema, isName: boolean): void => {
+    const key = withoutFragment(uri)
+    if (key === '' || ajv.schemas[key] !== undefined || ajv.refs[key] !== undefined) return
+    const { $id, ...content } = knownDraft(parseJson(schema)).schema
+    ajv.addSchema(content, key)
+    if (typeof $id === 'string' && isName) others.push([URL.parse($id, key)?.href ?? $id, schema])
+    addAll(schema, key)
+  }
+  const addAll = ({ references }: Schema, base = ''): void => {
+    for (const { name, schema } of references) {
+      const isPath = !URL.canParse(name) && !URL.canParse(base)
+      add(
+        isPath
+          ? ajv.opts.uriResolver.resolve(base, name)
+          : (URL.parse(name, URL.canParse(base) ? base : undefined)?.href ?? name),
+        schema,
+        true,
+      )
+      // It may also be the path from the outermost schema.
+      if (isPath) others.push([name, schema])
+    }
+  }
+  addAll(main, mainId)
+  const taken = withoutFragment(URL.parse(mainId ?? '')?.href ?? mainId ?? '')
+  // The list grows meanwhile.
+  for (const [uri, schema] of others) if (withoutFragment(uri) !== taken) add(uri, schema, false)
+}
+
+function withoutFragment(uri: string): string {
+  return uri.replace(/#.*/, '')
+}
+
+function encoder<T>(validate: ValidateFunction, id: number): Encoder<T> {
+  return (value) => {
+    const plain = stringifyExactly(value)
+    const text = plain.includes('{}') ? stringifyWithMaps(value) : plain
+    // A value such as a Date or a Map fits only as the text that it becomes.
+    if ((text !== plain || !validate(value)) && !validate(JSON.parse(text)))
+      throw misfit('the value does not fit its', validate)
+    const bytes = Buffer.allocUnsafe(PREFIX_BYTES + Buffer.byteLength(text))
+    writePrefix(bytes, id)
+    bytes.write(text, PREFIX_BYTES)
+    return bytes
+  }
+}
+
+function decoder<T>(validate: ValidateFunction | null): Decoder<T> {
+  return (bytes) => {
+    const text = bytes.toString('utf8', PREFIX_BYTES)
+    const value: unknown = JSON.parse(text)
+    if (validate !== null && !validate(value)) throw misfit('the record does not fit the', validate)
+    return parseExactly(text, value) as T
+  }
+}
+
+function misfit(what: string, { errors }: ValidateFunction): SchemaError {
+  const problems = (errors ?? []).slice(0, MAX_PROBLEMS).map(({ instancePath, message, params }) => {
+    const field = instancePath.slice(1).replaceAll('/', '.') || 'the value'
+    const extra = (params as { additionalProperty?: string }).additionalProperty
+    return `${field} ${message ?? 'is wrong'}${extra === undefined ? '' : `: ${extra}`}`
+  })
+  return new SchemaError(`${what} JSON schema: ${problems.join('; ')}`, 'Correct the value, or change the schema.')
+}
+
+/**
+ * Makes `multipleOf` count in decimal digits. Ajv divides doubles, for which 19.99 is no multiple of 0.01. What that division allows
+ * remains valid, such as 35 * 0.01 = 0.35000000000000003, because producers that check in this way have written it.
+ */
+function useExactMultiples(ajv: Ajv): void {
+  ajv.removeKeyword('multipleOf').addKeyword({
+    keyword: 'multipleOf',
+    type: 'number',
+    schemaType: 'number',
+    errors: false,
+    error: { message: ({ schema }) => `must be multiple of ${String(schema)}` },
+    validate: (step: number, value: number) =>
+      Number.isInteger(value / step) || Decimal.of(value)?.isMultipleOf(new Decimal(String(step))) === true,
+  })
+}

@@ -1,0 +1,110 @@
+import type { FormatContext } from '@millrace/client'
+import { SchemaError } from './errors.ts'
+
+// Confluent's wire format: a zero, the id of the schema in four bytes, then the value. Protobuf has the position of the message in between.
+const MAGIC = 0
+/** The length of the zero and the id. */
+export const PREFIX_BYTES = 5
+
+/** A header may have all that instead, usually with a one and the GUID of the schema in place of the zero and the id. The record then has only the value. */
+export const SCHEMA_HEADERS = { key: '__key_schema_id', value: '__value_schema_id' } as const
+const MAGIC_OF_GUID = 1
+const GUID_PREFIX_BYTES = 17
+
+const MAX_INDEXES = 1_000
+
+/** How a record names its schema: by the id, or by the GUID. */
+export type SchemaKey = number | string
+
+type Place = Pick<FormatContext, 'part' | 'headers'>
+
+/** Writes the zero and the id of the schema to the beginning of a record. */
+export function writePrefix(bytes: Buffer, id: number): void {
+  bytes[0] = MAGIC
+  bytes.writeUInt32BE(id, 1)
+}
+
+/** Throws for bytes that were not written with a schema registry. */
+export function schemaIdOf(bytes: Buffer): number {
+  if (bytes.length >= PREFIX_BYTES && bytes[0] === MAGIC) return bytes.readUInt32BE(1)
+  throw withoutId(bytes)
+}
+
+function withoutId(bytes: Buffer): SchemaError {
+  return new SchemaError(
+    `the bytes do not begin with a schema id, but with ${bytes.length === 0 ? 'nothing' : `0x${bytes.toString('hex', 0, PREFIX_BYTES)}`}`,
+    'Read the topic with the format in which it is written.',
+  )
+}
+
+/** The schema that a key or value names, in a header or else in its first bytes; null if it names none. Numbers as keys also begin with zeros, and no schema has the id 0. */
+export function schemaKeyOf(bytes: Uint8Array, place: Place): SchemaKey | null {
+  const header = headerOf(place)
+  if (header !== null) return header.key
+  if (bytes.length < PREFIX_BYTES || bytes[0] !== MAGIC) return null
+  const id = asBuffer(bytes).readUInt32BE(1)
+  return id === 0 ? null : id
+}
+
+/** The schema that a key or value names, and its bytes as they are where no header is used: after five bytes of prefix. Throws if it names none. */
+export function framed(bytes: Uint8Array, place: Place): { readonly key: SchemaKey; readonly bytes: Buffer } {
+  const buffer = asBuffer(bytes)
+  const header = headerOf(place)
+  if (header !== null)
+    return { key: header.key, bytes: Buffer.concat([Buffer.alloc(PREFIX_BYTES), header.indexes, buffer]) }
+  const key = schemaIdOf(buffer)
+  if (key === 0) throw withoutId(buffer)
+  return { key, bytes: buffer }
+}
+
+/** The last header of its name counts, as in Confluent's deserializers. */
+function headerOf({ part, headers }: Place): { readonly key: SchemaKey; readonly indexes: Buffer } | null {
+  const value = headers?.findLast(({ key }) => key === SCHEMA_HEADERS[part])?.value ?? null
+  if (value === null) return null
+  const header = asBuffer(value)
+  if (header[0] === MAGIC && header.length >= PREFIX_BYTES)
+    return { key: header.readUInt32BE(1), indexes: header.subarray(PREFIX_BYTES) }
+  if (header[0] !== MAGIC_OF_GUID || header.length < GUID_PREFIX_BYTES) return null
+  const key = header.toString('hex', 1, GUID_PREFIX_BYTES).replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
+  return { key, indexes: header.subarray(GUID_PREFIX_BYTES) }
+}
+
+function asBuffer(bytes: Uint8Array): Buffer {
+  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+}
+
+/** The path to a message in its file, each step as an index among the messages of its level: `[2, 0]` is the first one inside the third. */
+export function writeMessageIndexes(indexes: readonly number[]): Buffer {
+  // The first message of a file is so frequent that its list `[0]` is written as an empty one.
+  const numbers = indexes.length === 1 && indexes[0] === 0 ? [0] : [indexes.length, ...indexes]
+  const bytes: number[] = []
+  for (const number of numbers) {
+    let rest = number * 2
+    for (; rest > 0x7f; rest >>>= 7) bytes.push((rest & 0x7f) | 0x80)
+    bytes.push(rest)
+  }
+  return Buffer.from(bytes)
+}
+
+/** Reads the message indexes after the schema id; `end` is where the message begins. */
+export function readMessageIndexes(bytes: Buffer): { readonly indexes: readonly number[]; readonly end: number } {
+  let at = PREFIX_BYTES
+  const next = (): number => {
+    let value = 0
+    for (let shift = 0; shift < 32; shift += 7) {
+      const byte = bytes[at++]
+      if (byte === undefined) break
+      value |= (byte & 0x7f) << shift
+      if (byte < 0x80) return (value >>> 1) ^ -(value & 1)
+    }
+    return -1
+  }
+  const count = next()
+  const indexes = count === 0 ? [0] : Array.from({ length: Math.min(Math.max(count, 0), MAX_INDEXES) }, next)
+  if (count < 0 || count > MAX_INDEXES || indexes.some((index) => index < 0))
+    throw new SchemaError(
+      'the bytes have no valid message indexes after the schema id',
+      'Check the producer: some clients leave the message indexes of Protobuf out.',
+    )
+  return { indexes, end: at }
+}

@@ -1,0 +1,247 @@
+import type { Type } from 'protobufjs'
+import type {
+  IDescriptorProto,
+  IEnumDescriptorProto,
+  IFieldDescriptorProto,
+  IFileDescriptorProto,
+  IServiceDescriptorProto,
+} from 'protobufjs/ext/descriptor.js'
+import { checkNesting } from '../limits.ts'
+import { writtenMeta } from './confluent-meta.ts'
+import { withIndexes } from './message-indexes.ts'
+import {
+  camelCase,
+  type Enum,
+  type Extension,
+  type Field,
+  isScalar,
+  LAST_FIELD,
+  LAST_VALUE,
+  type Message,
+  MAX_MESSAGES_INSIDE,
+  type Option,
+  type OptionValue,
+  type ProtoFile,
+  type Service,
+} from './syntax.ts'
+import { textValue } from './tokens.ts'
+
+/** Reads a compiled file, which some clients register in Base64 instead of its text. Null if the text is no such file. */
+export function fromBase64(text: string, descriptor: () => Type): ProtoFile | null {
+  if (!/^[A-Za-z\d+/]+={0,2}$/.test(text)) return null
+  try {
+    const message = descriptor().decode(Buffer.from(text, 'base64'))
+    const file = descriptor().toObject(message, {
+      enums: String,
+      longs: String,
+    }) as IFileDescriptorProto
+    const { messageType, enumType, extension, service, dependency } = file
+    return (messageType ?? enumType ?? extension ?? service ?? dependency) === undefined ? null : fileOf(file)
+  } catch {
+    return null
+  }
+}
+
+function fileOf(file: IFileDescriptorProto): ProtoFile {
+  const { syntax } = file
+  // `toObject` was told to return enums as names.
+  const edition = file.edition as unknown as string | undefined
+  const publics = new Set(file.publicDependency as number[] | undefined)
+  const weak = new Set(file.weakDependency as number[] | undefined)
+  const kindOf = (index: number): string => (publics.has(index) ? 'public' : weak.has(index) ? 'weak' : '')
+  const reader = new Reader(syntax !== 'proto3' && syntax !== 'editions')
+  return {
+    syntax: syntax === 'editions' ? null : (syntax ?? 'proto2'),
+    edition: edition === undefined ? null : edition.replace('EDITION_', ''),
+    package: file.package ?? '',
+    imports: ((file.dependency ?? []) as string[]).map((path, index) => ({ path, kind: kindOf(index) })),
+    options: optionsOf(file.options),
+    types: reader.types(file.messageType, file.enumType, 1),
+    extensions: reader.extensions(file.extension),
+    services: (file.service ?? []).map(serviceOf),
+  }
+}
+
+type Some<T> = readonly T[] | undefined | null
+
+class Reader {
+  /** Whether optional fields have the label `optional`, as in proto2. */
+  private readonly hasLabels: boolean
+
+  constructor(hasLabels: boolean) {
+    this.hasLabels = hasLabels
+  }
+
+  types(
+    messages: Some<IDescriptorProto>,
+    enums: Some<IEnumDescriptorProto>,
+    depth: number,
+  ): readonly (Message | Enum)[] {
+    checkNesting(depth, MAX_MESSAGES_INSIDE)
+    return [...(messages ?? []).map((message) => this.message(message, depth)), ...(enums ?? []).map(enumOf)]
+  }
+
+  extensions(fields: Some<IFieldDescriptorProto>): readonly Extension[] {
+    const byName = Map.groupBy(fields ?? [], ({ extendee }) => extendee ?? '')
+    return Array.from(byName, ([name, fields]) => ({
+      name,
+      comment: '',
+      fields: fields.map((field) => this.field(field, null)),
+    }))
+  }
+
+  private message(message: IDescriptorProto, depth: number): Message {
+    const types = withIndexes(this.types(message.nestedType, message.enumType, depth + 1))
+    const byName = new Map(types.map((type) => [type.name, type]))
+    const groups = new Set<Message | Enum>()
+    const read = (field: IFieldDescriptorProto): Field => {
+      const group =
+        String(field.type) === 'TYPE_GROUP' ? byName.get(field.typeName?.split('.').at(-1) ?? '') : undefined
+      if (group?.kind !== 'message') return this.field(field, null)
+      groups.add(group)
+      return this.field(field, group)
+    }
+    const inOneofs = new Map<number | null, IFieldDescriptorProto[]>()
+    const after = new Map<number | null, number>()
+    for (const field of message.field ?? []) {
+      const index = field.proto3Optional === true ? null : (field.oneofIndex ?? null)
+      if (!inOneofs.has(index)) {
+        after.set(index, inOneofs.get(null)?.length ?? 0)
+        inOneofs.set(index, [])
+      }
+      inOneofs.get(index)?.push(field)
+    }
+    const oneofs = (message.oneofDecl ?? []).map(({ name, options }, index) => ({
+      name: name ?? '',
+      comment: '',
+      options: optionsOf(options),
+      fields: (inOneofs.get(index) ?? []).map(read),
+      after: after.get(index) ?? 0,
+    }))
+    return {
+      kind: 'message',
+      name: message.name ?? '',
+      comment: '',
+      options: optionsOf(message.options),
+      reserved: [...rangesOf(message.reservedRange, 1, LAST_FIELD), ...quoted(message.reservedName)],
+      ranges: rangesOf(message.extensionRange, 1, LAST_FIELD),
+      fields: (inOneofs.get(null) ?? []).map(read),
+      oneofs: oneofs.filter(({ fields }) => fields.length > 0),
+      types: types.filter((type) => !groups.has(type)),
+      extensions: this.extensions(message.extension),
+    }
+  }
+
+  private field(field: IFieldDescriptorProto, group: Message | null): Field {
+    const { name = '', number = 0, oneofIndex, proto3Optional, typeName, jsonName } = field
+    const label = String(field.label ?? 'LABEL_OPTIONAL')
+      .replace('LABEL_', '')
+      .toLowerCase() as 'optional'
+    const hasLabel =
+      label !== 'optional' || proto3Optional === true || (this.hasLabels && typeof oneofIndex !== 'number')
+    const scalar = String(field.type).replace('TYPE_', '').toLowerCase()
+    return {
+      name: group?.name ?? name,
+      comment: '',
+      label: hasLabel ? label : null,
+      type: isScalar(scalar) ? scalar : (group?.name ?? typeName ?? ''),
+      number,
+      options: [...ownOptions(field, scalar), ...optionsOf(field.options)],
+      group,
+      ...(typeof jsonName === 'string' && jsonName !== '' && { compiledName: jsonName }),
+    }
+  }
+}
+
+/** What is written as options, but has fields of its own in the compiled form. */
+function ownOptions({ name, defaultValue, jsonName }: IFieldDescriptorProto, scalar: string): readonly Option[] {
+  const options: Option[] = []
+  if (typeof defaultValue === 'string') {
+    const plain: OptionValue = { kind: scalar === 'string' ? 'text' : 'word', text: defaultValue }
+    options.push({ name: 'default', value: scalar === 'bytes' ? textValue([defaultValue]) : plain })
+  }
+  if (typeof jsonName === 'string' && jsonName !== camelCase(name ?? ''))
+    options.push({ name: 'json_name', value: { kind: 'text', text: jsonName } })
+  return options
+}
+
+function quoted(names: Some<string>): readonly string[] {
+  return (names ?? []).map((name) => JSON.stringify(name))
+}
+
+function enumOf(type: IEnumDescriptorProto & ReservedInEnum): Enum {
+  return {
+    kind: 'enum',
+    name: type.name ?? '',
+    comment: '',
+    options: optionsOf(type.options),
+    reserved: [...rangesOf(type.reservedRange, 0, LAST_VALUE), ...quoted(type.reservedName)],
+    values: (type.value ?? []).map(({ name, number, options }) => ({
+      name: name ?? '',
+      comment: '',
+      options: optionsOf(options),
+      number: number ?? 0,
+    })),
+  }
+}
+
+/** What the types of protobufjs lack. */
+export interface ReservedInEnum {
+  readonly reservedRange?: readonly Range[]
+  readonly reservedName?: readonly string[]
+}
+
+interface Range {
+  readonly start?: number | null
+  readonly end?: number | null
+}
+
+/** `excess` is 1 where `end` is the first number after the range, and 0 where it is the last one in it. */
+function rangesOf(ranges: Some<Range>, excess: number, max: number): readonly string[] {
+  return (ranges ?? []).map(({ start, end }) => {
+    const [first, last] = [start ?? 0, (end ?? 0) - excess]
+    return first === last ? String(first) : `${first} to ${last === max ? 'max' : last}`
+  })
+}
+
+function serviceOf({ name, options, method }: IServiceDescriptorProto): Service {
+  return {
+    name: name ?? '',
+    comment: '',
+    options: optionsOf(options),
+    methods: (method ?? []).map((one) => ({
+      name: one.name ?? '',
+      comment: '',
+      options: optionsOf(one.options),
+      input: one.inputType ?? '',
+      output: one.outputType ?? '',
+      isInputStream: one.clientStreaming === true,
+      isOutputStream: one.serverStreaming === true,
+    })),
+  }
+}
+
+/** Options whose values are names, not text. */
+const WITH_NAMES = new Set(['optimizeFor', 'ctype', 'jstype', 'retention', 'targets', 'idempotencyLevel', 'features'])
+
+function optionsOf(options: object | undefined | null, around = '', areNames = false): readonly Option[] {
+  return Object.entries(options ?? {}).flatMap(([key, value]: [string, unknown]) => {
+    const meta = writtenMeta(key, value)
+    if (meta !== null) return [meta]
+    const name = `${around}${snakeCase(key)}`
+    const isName = areNames || WITH_NAMES.has(key)
+    // An option for a list is given once for each value.
+    if (Array.isArray(value)) return value.map((one) => ({ name, value: valueOf(one, isName) }))
+    if (typeof value === 'object' && value !== null) return optionsOf(value, `${name}.`, isName)
+    return [{ name, value: valueOf(value, isName) }]
+  })
+}
+
+function valueOf(value: unknown, isName: boolean): OptionValue {
+  if (typeof value === 'object' && value !== null) return { kind: 'message', members: optionsOf(value, '', isName) }
+  return { kind: typeof value === 'string' && !isName ? 'text' : 'word', text: String(value) }
+}
+
+function snakeCase(name: string): string {
+  return name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)
+}

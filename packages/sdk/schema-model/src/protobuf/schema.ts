@@ -1,0 +1,113 @@
+import { checkNameLength } from '../limits.ts'
+import { type Enum, type Extension, fieldsOf, type Message, type ProtoFile } from './syntax.ts'
+
+/** A message or an enum with the place where it was found. */
+export interface Declared {
+  readonly type: Message | Enum
+  /** With its package: `shop.Order.Item`. */
+  readonly fullName: string
+  /** Without its package: `Order.Item`. */
+  readonly name: string
+  /** Whether it comes from another file. */
+  readonly isImported: boolean
+  readonly file: ProtoFile
+  readonly schema: ProtoSchema
+}
+
+/** An `extend`, and the package or message in which it stands. */
+export interface DeclaredExtension {
+  readonly extension: Extension
+  readonly scope: string
+}
+
+/** Each level of a package is searched for each name, so only the outer ones are. */
+const MAX_PACKAGE_LEVELS = 12
+
+/** A file and what it imports. */
+export class ProtoSchema {
+  readonly file: ProtoFile
+  private readonly declared = new Map<string, Declared>()
+  /** By the full name of their first field, because one file may be imported under two paths. */
+  private readonly extended = new Map<string, DeclaredExtension>()
+  /** The packages and messages that have types, or packages with types. */
+  private readonly withTypes = new Set<string>()
+  private readonly scopes = new Map<string, readonly string[]>()
+
+  constructor(file: ProtoFile, imported: readonly ProtoFile[]) {
+    this.file = file
+    // The types of the file itself are declared last, because they count where others have the same name.
+    for (const one of imported) this.addFile(one, true)
+    this.addFile(file, false)
+  }
+
+  /** The type that a name means within the message `scope`: names are looked up from the inside to the outside. Null if it is unknown. */
+  resolve(name: string, scope: string): Declared | null {
+    if (name.startsWith('.')) return this.declared.get(name.slice(1)) ?? null
+    for (const around of this.around(scope)) {
+      const found = this.declared.get(join(around, name))
+      if (found !== undefined) return found
+    }
+    return null
+  }
+
+  /** The packages and messages around a scope that have types, from the inside to the outside, and the scope itself. */
+  private around(scope: string): readonly string[] {
+    const known = this.scopes.get(scope)
+    if (known !== undefined) return known
+    const found: string[] = []
+    for (let end = scope.length; end > 0; end = scope.lastIndexOf('.', end - 1)) {
+      const around = scope.slice(0, end)
+      if (this.withTypes.has(around)) found.push(around)
+    }
+    found.push('')
+    this.scopes.set(scope, found)
+    return found
+  }
+
+  /** The types of the file itself, with those inside of them. */
+  *own(): Iterable<Declared> {
+    for (const declared of this.declared.values()) if (!declared.isImported) yield declared
+  }
+
+  all(): Iterable<Declared> {
+    return this.declared.values()
+  }
+
+  get extensions(): Iterable<DeclaredExtension> {
+    return this.extended.values()
+  }
+
+  named(name: string): Declared | null {
+    return this.declared.get(join(this.file.package, name)) ?? null
+  }
+
+  private addFile(file: ProtoFile, isImported: boolean): void {
+    const add = (type: Message | Enum, around: string): void => {
+      const name = join(around, type.name)
+      const fullName = join(file.package, name)
+      checkNameLength(fullName)
+      this.declared.delete(fullName)
+      this.withTypes.add(around === '' ? file.package : join(file.package, around))
+      this.declared.set(fullName, { type, fullName, name, isImported, file, schema: this })
+      if (type.kind === 'enum') return
+      addContent(type, name)
+      for (const { group } of fieldsOf(type)) if (group !== null) add(group, name)
+    }
+    const addContent = ({ types, extensions }: Message | ProtoFile, around: string): void => {
+      for (const type of types) add(type, around)
+      const scope = around === '' ? file.package : join(file.package, around)
+      for (const extension of extensions) {
+        this.extended.set(join(scope, extension.fields[0]?.name ?? ''), { extension, scope })
+        for (const { group } of extension.fields) if (group !== null) add(group, around)
+      }
+    }
+    addContent(file, '')
+    // In the package `com.shop.orders`, `common.Money` means `com.shop.common.Money`.
+    const levels = file.package.split('.', MAX_PACKAGE_LEVELS)
+    for (let count = 1; count <= levels.length; count++) this.withTypes.add(levels.slice(0, count).join('.'))
+  }
+}
+
+export function join(around: string, name: string): string {
+  return around === '' ? name : `${around}.${name}`
+}

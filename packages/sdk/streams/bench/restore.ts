@@ -1,0 +1,153 @@
+// How long a worker needs that has lost its disk: with a snapshot, and with the changelog alone. `node packages/sdk/streams/bench/restore.ts --megabytes 100 --folder /tmp`
+import { randomBytes } from 'node:crypto'
+import { rmSync } from 'node:fs'
+import { mkdir, mkdtemp, readdir, rm, stat } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { parseArgs } from 'node:util'
+import { type Client, createClient } from '@millrace/client'
+import { type App, bytes, type RunOptions, type Stream, streams, type Worker } from '@millrace/streams'
+import { startNode } from '../../client/bench/node.ts'
+
+const { values: given } = parseArgs({
+  options: { megabytes: { type: 'string', default: '100' }, folder: { type: 'string', default: tmpdir() } },
+})
+const PARTITIONS = 4
+const VALUE_BYTES = 1000
+const RECORDS = Math.ceil((Number(given.megabytes) * 1e6) / VALUE_BYTES)
+/** So many records are processed before the others are in the changelog, and as many after the snapshot. */
+const PROCESSED = Math.ceil(RECORDS / 100)
+const AT_ONCE = 2000
+/** So many keys are looked up after each restore. */
+const CHECKED = 100
+/** Slices of it cannot be compressed. */
+const NOISE = randomBytes(16 << 20)
+
+/** The latest value of each key. */
+function latest(): App {
+  const app = streams('latest')
+  const values = app.stream('values', { value: bytes }) as Stream<string, Uint8Array>
+  values.toTable('by-key')
+  return app
+}
+
+const startedAt = performance.now()
+
+function say(text: string): void {
+  process.stdout.write(`${((performance.now() - startedAt) / 1000).toFixed().padStart(4)} s  ${text}\n`)
+}
+
+const keyOf = (number: number): string => `key ${number}`
+
+async function write(client: Client, topic: string, [from, to]: readonly [number, number]): Promise<void> {
+  await using producer = client.producer()
+  for (let at = from; at < to; at += AT_ONCE)
+    await producer.sendAll(
+      Array.from({ length: Math.min(AT_ONCE, to - at) }, (_, index) => {
+        const start = Math.floor(Math.random() * (NOISE.length - VALUE_BYTES))
+        return { topic, key: keyOf(at + index), value: NOISE.subarray(start, start + VALUE_BYTES) }
+      }),
+    )
+}
+
+function isRunning({ tasks }: Worker): boolean {
+  return tasks.length === PARTITIONS && tasks.every(({ state }) => state === 'running')
+}
+
+/** Starts a worker. Returns the seconds until it has restored its state, and ends it after `then`. */
+async function runWorker(options: RunOptions, then: (worker: Worker) => Promise<void>): Promise<number> {
+  const start = performance.now()
+  await using worker = await latest().run(options)
+  while (!isRunning(worker)) await sleep(20)
+  const seconds = (performance.now() - start) / 1000
+  await then(worker)
+  return seconds
+}
+
+/** Resolves when the worker has processed everything. */
+async function caughtUp(worker: Worker): Promise<void> {
+  while ((await worker.metrics()).tasks.some(({ inputs }) => inputs.some(({ lag }) => lag !== 0))) await sleep(200)
+}
+
+/** Throws if a key is missing. The last one was written after the snapshot. */
+async function check(worker: Worker): Promise<void> {
+  const last = RECORDS + PROCESSED - 1
+  const store = worker.store<Uint8Array>('by-key')
+  for (let count = 0; count <= CHECKED; count++) {
+    const key = keyOf(Math.floor((last * count) / CHECKED))
+    if ((await store.get(key))?.length !== VALUE_BYTES) throw new Error(`${key} is missing in the restored state`)
+  }
+}
+
+async function sizeOf(folder: string): Promise<number> {
+  const names = await readdir(folder, { recursive: true })
+  const sizes = await Promise.all(names.map(async (name) => (await stat(join(folder, name))).size))
+  return sizes.reduce((sum, size) => sum + size, 0)
+}
+
+/** Hears what the log of the workers says about snapshots, and prints errors. */
+class Events {
+  snapshots = 0
+  longestPauseMs = 0
+  readonly log: NonNullable<RunOptions['log']>
+
+  constructor() {
+    const hear = (fields: Readonly<Record<string, unknown>>, event: string): void => this.hear(fields, event)
+    this.log = { debug: hear, info: hear, warn: hear, error: hear, child: () => this.log }
+  }
+
+  private hear({ error, pauseMs }: Readonly<Record<string, unknown>>, event: string): void {
+    if (error !== undefined) say(`${event}: ${(error as Error).message}`)
+    if (event === 'snapshot made') this.snapshots++
+    if (typeof pauseMs === 'number') this.longestPauseMs = Math.max(this.longestPauseMs, pauseMs)
+  }
+}
+
+/**
+ * Writes the changelog itself, with the records that a worker would have written: it would need most of the time for processing them. A first worker creates the
+ * topics, and the offsets of the group.
+ */
+async function fill(client: Client, options: RunOptions): Promise<void> {
+  await client.admin.createTopic({ name: 'values', partitions: PARTITIONS })
+  await write(client, 'values', [0, PROCESSED])
+  await runWorker(options, caughtUp)
+  await write(client, 'latest-by-key-changelog', [PROCESSED, RECORDS])
+  await rm(options.stateDir, { recursive: true })
+}
+
+async function measure(folder: string, bootstrap: string): Promise<void> {
+  const events = new Events()
+  const stateDir = join(folder, 'state')
+  const snapshots = { to: join(folder, 'snapshots'), every: '12h' } as const
+  const options: RunOptions = { brokers: [bootstrap], stateDir, log: events.log }
+  await using client = createClient({ bootstrap: [bootstrap] })
+  await fill(client, options)
+  say(`${RECORDS} records are in the changelog`)
+
+  const whole = await runWorker({ ...options, snapshots }, async (worker) => {
+    say('state restored from the changelog')
+    while (events.snapshots < PARTITIONS) await sleep(20)
+    say(`snapshots made; each task stood still for ${events.longestPauseMs} ms at most`)
+    await write(client, 'values', [RECORDS, RECORDS + PROCESSED])
+    await caughtUp(worker)
+    await check(worker)
+  })
+  const megabytes = (await sizeOf(stateDir)) / 1e6
+  await rm(stateDir, { recursive: true })
+  const short = await runWorker({ ...options, snapshots }, check)
+  say(`${megabytes.toFixed()} MB of state in ${PARTITIONS} tasks are back after the loss of the disk:`)
+  say(`with the whole changelog after ${whole.toFixed(1)} s`)
+  say(`with a snapshot and the last 1 % of the changelog after ${short.toFixed(1)} s`)
+}
+
+await mkdir(given.folder, { recursive: true })
+const folder = await mkdtemp(join(given.folder, 'millrace-restore-'))
+const node = await startNode(join(folder, 'broker'))
+for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1))
+process.once('exit', () => rmSync(folder, { recursive: true, force: true }))
+try {
+  await measure(folder, node.bootstrap)
+} finally {
+  await node.stop()
+}

@@ -1,0 +1,174 @@
+import { createHash } from 'node:crypto'
+import type { Description, NodeDescription } from './describe.ts'
+import { programOf } from './difference.ts'
+import { Lineage, topicsIn } from './lineage.ts'
+import { nameOfPart, type Part, type Topology } from './topology.ts'
+
+/** What the versions of a program have left behind, beside the description of the last one. */
+export interface History {
+  /** By step that the first version did not have: the version with which its state began. What an earlier one has committed is of another step. */
+  readonly since: Readonly<Record<string, number>>
+  /** The steps that a version has given up. */
+  readonly dropped: Readonly<Record<string, DroppedStep>>
+  /** By topic: the name of the part that has read it last. */
+  readonly readers: Readonly<Record<string, string>>
+  /** By topic: the other part that has read it before that one. */
+  readonly formerReaders: Readonly<Record<string, string>>
+  /** The oldest version that gives each topic to the same tasks as this one. The tasks of older ones must not run at the same time. */
+  readonly sharesTasksFrom: number
+}
+
+interface DroppedStep {
+  /** The first one without it. */
+  readonly version: number
+  readonly since: number
+  /** The topics that it has read. */
+  readonly sides: string
+}
+
+export const NO_HISTORY: History = { since: {}, dropped: {}, readers: {}, formerReaders: {}, sharesTasksFrom: 0 }
+
+/** The last version of a program that was started. */
+export interface StoredVersion {
+  readonly description: Description
+  readonly history: History
+}
+
+/** The newest version that may have processed records of these topics. */
+export type LastAtWork = (topics: readonly string[]) => number
+
+const MAX_EARLIER = 20
+/** Of the steps and topics that a program had once. */
+const MAX_REMEMBERED = 1000
+
+export function versionOf({ description }: StoredVersion): number {
+  return description.version ?? 1
+}
+
+/** The number that a program had before it was replaced, if it has run. */
+export function earlierVersionOf(program: Description, { description }: StoredVersion): number | undefined {
+  return idOf(program) === idOf(description) ? undefined : description.earlier?.[idOf(program)]
+}
+
+/** The history for a worker of an earlier version that starts again. */
+export function historyUntil(version: number, history: History): History {
+  return {
+    ...history,
+    since: Object.fromEntries(Object.entries(history.since).filter(([, first]) => first <= version)),
+    sharesTasksFrom: history.sharesTasksFrom <= version ? history.sharesTasksFrom : 0,
+  }
+}
+
+/** What is stored when a program replaces another one.  */
+export function nextVersion(program: Description, stored: StoredVersion | null, lastAtWork: LastAtWork): StoredVersion {
+  if (stored === null) return { description: { ...program, version: 1, earlier: {} }, history: NO_HISTORY }
+  const { description: before, history } = stored
+  const version = versionOf(stored) + 1
+  const known = [...Object.entries(before.earlier ?? {}), [idOf(before), version - 1] as const]
+  const [old, next] = [{ ...history.readers, ...readersOf(before) }, readersOf(program)]
+  const moved = Object.entries(old).filter(([topic, part]) => (next[topic] ?? part) !== part)
+  return {
+    description: { ...program, version, earlier: Object.fromEntries(known.slice(-MAX_EARLIER)) },
+    history: {
+      ...nextSteps(program, stored, lastAtWork),
+      readers: latest(Object.entries(old)),
+      formerReaders: latest([...Object.entries(history.formerReaders), ...moved]),
+      sharesTasksFrom: moved.length > 0 ? version : history.sharesTasksFrom,
+    },
+  }
+}
+
+function nextSteps(
+  program: Description,
+  stored: StoredVersion,
+  lastAtWork: LastAtWork,
+): Pick<History, 'since' | 'dropped'> {
+  const { since, dropped } = stored.history
+  const version = versionOf(stored) + 1
+  const [old, next] = [new Lineage(stored.description), new Lineage(program)]
+  const sinceOf = (step: NodeDescription): number => {
+    if (old.steps.has(step.name)) return since[step.name] ?? 0
+    const last = dropped[step.name]
+    const topics = [next.sidesOf(step), next.originsOf(step)].flat(2)
+    // No version without it has processed a record of its inputs, such as one that was taken back in time.
+    const isIntact =
+      last !== undefined && last.sides === String(next.sidesOf(step)) && lastAtWork(topics) < last.version
+    return isIntact ? last.since : version
+  }
+  const begun = Array.from(next.steps.values(), (step) => [step.name, sinceOf(step)] as const)
+  const had = Array.from(old.steps.values(), (step) => {
+    const { name } = step
+    return [name, { version, since: since[name] ?? 0, sides: String(old.sidesOf(step)) }] as const
+  })
+  return {
+    since: Object.fromEntries(begun.filter(([, first]) => first > 0)),
+    dropped: latest([...Object.entries(dropped), ...had].filter(([name]) => !next.steps.has(name))),
+  }
+}
+
+function latest<T>(entries: readonly (readonly [string, T])[]): Record<string, T> {
+  return Object.fromEntries(entries.slice(-MAX_REMEMBERED))
+}
+
+/** By topic: the name of the part that reads it. */
+export function readersOf(description: Description): Record<string, string> {
+  return Object.fromEntries(
+    namedTopics(description).flatMap(({ name, topics }) => topics.map((topic) => [topic, name] as const)),
+  )
+}
+
+function idOf(description: Description): string {
+  return createHash('sha256').update(programOf(description)).digest('base64url').slice(0, 12)
+}
+
+interface NamedTopics {
+  readonly name: string
+  readonly topics: readonly string[]
+}
+
+function namedTopics({ parts }: Description): NamedTopics[] {
+  return parts.map(({ name, nodes }) => {
+    const topics = topicsIn(nodes)
+    return { name: name ?? topics[0] ?? '', topics }
+  })
+}
+
+/** A part that reads a topic which an earlier one has read is the same: it has its tasks, their state and their transactions. */
+export function withNames(topology: Topology, stored: Description | undefined): Topology {
+  const before = stored === undefined ? [] : namedTopics(stored)
+  const inherited = namesFrom(before, topology.parts, new Set())
+  // If a new version divides a part, one half can inherit a name that the other half has by itself, and only one of them would run. Then such a name stays with the half that has it.
+  const isUnique = new Set(inherited).size === inherited.length
+  const names = isUnique ? inherited : namesFrom(before, topology.parts, new Set(topology.parts.map(nameOfPart)))
+  return { ...topology, parts: topology.parts.map((part, at) => ({ ...part, name: names[at] })) }
+}
+
+/** The name of each part: that of an earlier one with a common topic, or else its own. A name in `reserved` is not inherited by parts that have another name of their own. */
+function namesFrom(before: readonly NamedTopics[], parts: readonly Part[], reserved: ReadonlySet<string>): string[] {
+  const taken = new Set<string>()
+  return parts.map((part) => {
+    const topics = new Set(part.sources.map((source) => source.topic))
+    const own = nameOfPart(part)
+    const same = before.filter(({ name, topics: earlier }) => {
+      const isFree = !taken.has(name) && (name === own || !reserved.has(name))
+      return isFree && earlier.some((one) => topics.has(one))
+    })
+    const name = same.some((one) => one.name === own) ? own : (same[0]?.name ?? own)
+    taken.add(name)
+    return name
+  })
+}
+
+/** Adds the values of `late` that timers in the state can have been set with. */
+export function withLates(present: Description, stored: Description | undefined): Description {
+  const before = new Map((stored?.parts ?? []).flatMap(({ nodes }) => nodes.map((node) => [node.name, node] as const)))
+  const parts = present.parts.map((part) => ({
+    ...part,
+    nodes: part.nodes.map((node) => {
+      const { settings, lates = [settings['late']] } = before.get(node.name) ?? node
+      const all = [...new Set([...lates, node.settings['late']])].filter((late) => typeof late === 'string')
+      return all.length > 1 ? { ...node, lates: all } : node
+    }),
+  }))
+  return { ...present, parts }
+}

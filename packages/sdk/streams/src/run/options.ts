@@ -1,0 +1,154 @@
+import { type Logger, MillraceError } from '@millrace/base'
+import { any, anyOr, checkOptions, optionsOf } from '../arguments.ts'
+import { type Duration, durationMs, positiveMs } from '../duration.ts'
+import { FolderStorage, type SnapshotStorage } from './snapshot-storage.ts'
+
+/** Copies of the state, so that a worker without it reads only the rest of the changelog. */
+export interface SnapshotOptions {
+  /** A folder that all workers see, or another storage, such as S3 with `@millrace/streams-s3`. */
+  readonly to: string | SnapshotStorage
+  /** How often each task makes one. At most 12 hours, because changelogs forget deletions after a day. Default: 10 minutes. */
+  readonly every?: Duration
+}
+
+/** Options of `app.run`. */
+export interface RunOptions {
+  /** `host:port` of one or more brokers of the cluster. */
+  readonly brokers: readonly string[]
+  /** The folder for the state. Each task has a folder in it. Workers on one machine can share it. */
+  readonly stateDir: string
+  /**
+   * - `exactlyOnce`, the default: results, state and progress are committed in one transaction. Consumers must read committed records only.
+   * - `atLeastOnce`: results are visible earlier. After a crash, the records since the last commit are processed again, and count again.
+   */
+  readonly guarantee?: 'exactlyOnce' | 'atLeastOnce'
+  /** How long results wait for a commit. Default: 100 ms. */
+  readonly commitInterval?: Duration
+  /**
+   * What happens to a record, window or timer that cannot be decoded, processed or written. `fail`, the default, stops the worker. `skip` goes on with the next one. With
+   * `{ deadLetter: 'topic' }` the record is written there as it was read, with the error in its headers.
+   */
+  readonly onError?: 'fail' | 'skip' | { readonly deadLetter: string }
+  /** Where to continue when the next records of an input were deleted before they were processed. Default: `fail`. */
+  readonly onOutOfRange?: 'fail' | 'earliest' | 'latest'
+  /** Steps of an earlier version whose state is no longer needed. Without them here, a version that does not have them is refused. */
+  readonly dropState?: readonly string[]
+  /**
+   * How many other workers keep a copy of the state of each task, so that one of them can take it over at once. Each copy needs the space and the processor time
+   * of writing it. Default: 0.
+   */
+  readonly standbys?: number
+  readonly snapshots?: SnapshotOptions
+  /** Where other processes can reach this one, such as `http://10.0.0.5:8080`. `worker.locate` tells it to all workers. */
+  readonly address?: string
+  /** How long a query waits for a task that starts or moves. With 0 it does not wait. Default: 30 s. */
+  readonly queryTimeout?: Duration
+  /** Others take over the tasks of a worker that was not heard of for so long. Default: 10 s. */
+  readonly sessionTimeout?: Duration
+  /**
+   * How long a task that has to end waits while no call of `mapAsync` or `predict` answers. Then it ends without a commit, and the records are processed again where it
+   * begins next. Default: 20 s.
+   */
+  readonly closeTimeout?: Duration
+  /** Receives what happens to the worker, such as errors after which it tries again. A logger of pino fits. */
+  readonly log?: Logger
+}
+
+/** Options of `app.check`. It takes the others of `app.run`, too, and ignores them. */
+export type CheckOptions = Pick<RunOptions, 'brokers' | 'dropState'>
+
+export interface RunSettings extends Required<
+  Omit<RunOptions, 'commitInterval' | 'sessionTimeout' | 'closeTimeout' | 'queryTimeout' | 'snapshots'>
+> {
+  readonly snapshots: { readonly storage: SnapshotStorage; readonly everyMs: number } | null
+  readonly commitMs: number
+  readonly sessionTimeoutMs: number
+  readonly closeTimeoutMs: number
+  readonly queryTimeoutMs: number
+}
+
+const RUN = optionsOf<RunOptions>(
+  {
+    brokers: any,
+    stateDir: any,
+    guarantee: any,
+    commitInterval: any,
+    onError: anyOr(optionsOf<{ readonly deadLetter: string }>({ deadLetter: any })),
+    onOutOfRange: any,
+    dropState: any,
+    standbys: any,
+    snapshots: anyOr(optionsOf<SnapshotOptions>({ to: any, every: any })),
+    address: any,
+    queryTimeout: any,
+    sessionTimeout: any,
+    closeTimeout: any,
+    log: any,
+  },
+  { instead: { bootstrap: 'use brokers', signal: 'call close() of the worker' } },
+)
+
+const CHOICES = {
+  guarantee: ['exactlyOnce', 'atLeastOnce'],
+  onOutOfRange: ['fail', 'earliest', 'latest'],
+} as const
+
+/** Throws `MillraceError` CONFIG_INVALID for options that are invalid. */
+export function runSettings(options: RunOptions): RunSettings {
+  const { brokers, dropState } = checkSettings(options, 'app.run')
+  const { stateDir, commitInterval = 100, sessionTimeout = '10s', closeTimeout = '20s' } = options
+  if (typeof stateDir !== 'string' || stateDir === '') throw invalid('stateDir', 'the path of a folder', stateDir)
+  const settings = {
+    brokers,
+    stateDir,
+    guarantee: options.guarantee ?? 'exactlyOnce',
+    onError: options.onError ?? 'fail',
+    onOutOfRange: options.onOutOfRange ?? 'fail',
+    dropState,
+    standbys: options.standbys ?? 0,
+    snapshots: options.snapshots === undefined ? null : snapshotSettings(options.snapshots),
+    address: options.address ?? '',
+    log: options.log ?? SILENT,
+    commitMs: positiveMs(commitInterval, 'commitInterval'),
+    sessionTimeoutMs: positiveMs(sessionTimeout, 'sessionTimeout'),
+    closeTimeoutMs: positiveMs(closeTimeout, 'closeTimeout'),
+    queryTimeoutMs: durationMs(options.queryTimeout ?? '30s', 'queryTimeout'),
+  }
+  for (const name of ['guarantee', 'onOutOfRange'] as const)
+    if (!(CHOICES[name] as readonly string[]).includes(settings[name]))
+      throw invalid(name, CHOICES[name].join(' or '), settings[name])
+  const { onError, standbys } = settings
+  if (!Number.isSafeInteger(standbys) || standbys < 0) throw invalid('standbys', 'a number of workers', standbys)
+  if (typeof settings.address !== 'string') throw invalid('address', 'a text', settings.address)
+  if (onError !== 'fail' && onError !== 'skip' && typeof onError?.deadLetter !== 'string')
+    throw invalid('onError', "fail, skip or { deadLetter: 'topic' }", onError)
+  return settings
+}
+
+/** Throws as `runSettings` does. */
+export function checkSettings(options: CheckOptions, call = 'app.check'): Required<CheckOptions> {
+  checkOptions(call, RUN, options)
+  const { brokers, dropState = [] } = options
+  if (!Array.isArray(brokers) || brokers.length === 0)
+    throw invalid('brokers', "a list of addresses, such as ['localhost:9092']", brokers, call)
+  return { brokers, dropState: [dropState].flat() }
+}
+
+const MAX_BETWEEN_SNAPSHOTS_MS = 12 * 3_600_000
+
+function snapshotSettings(given: SnapshotOptions): NonNullable<RunSettings['snapshots']> {
+  if (typeof given !== 'object' || given === null)
+    throw invalid('snapshots', "an object such as { to: '/mnt/snapshots' }", given)
+  const { to, every = '10m' } = given
+  const isStorage = typeof to === 'object' && to !== null && typeof to.put === 'function'
+  if (!isStorage && (typeof to !== 'string' || to === '')) throw invalid('snapshots.to', 'a folder or a storage', to)
+  const everyMs = positiveMs(every, 'snapshots.every')
+  if (everyMs > MAX_BETWEEN_SNAPSHOTS_MS) throw invalid('snapshots.every', 'at most 12h', every)
+  return { storage: typeof to === 'string' ? new FolderStorage(to) : to, everyMs }
+}
+
+function invalid(name: string, expected: string, given: unknown, call = 'app.run'): MillraceError {
+  return new MillraceError('CONFIG_INVALID', `${call}: ${name} must be ${expected}, not ${JSON.stringify(given)}`)
+}
+
+const ignore = (): void => undefined
+const SILENT: Logger = { debug: ignore, info: ignore, warn: ignore, error: ignore, child: () => SILENT }

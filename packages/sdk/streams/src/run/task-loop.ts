@@ -1,0 +1,389 @@
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import { MillraceError } from '@millrace/base'
+import { type Client, type ConsumedRecord, partitionOfKey, type SentRecord } from '@millrace/client'
+import { changelogOf, type Part, type Topology, writersOf } from '../graph/topology.ts'
+import { NO_HEADERS } from '../row.ts'
+import { markerHeaders } from '../task/event-time.ts'
+import { preparation } from '../task/source.ts'
+import { inOrder, type Store, type StoreChange } from '../task/store.ts'
+import type { Lates, OutputRecord, TaskHost } from '../task/task-options.ts'
+import { Task } from '../task/task.ts'
+import { refusal, timestampOf, withAnyTime } from '../task/topic-rules.ts'
+import { Failures } from './failures.ts'
+import type { InputPlace } from './input.ts'
+import { Inputs } from './inputs.ts'
+import type { RunSettings } from './options.ts'
+import type { CommitRecord, Outputs } from './outputs.ts'
+import { committable, type Progress } from './progress.ts'
+import type { State } from './state.ts'
+import { type PartitionCounts, tasksOf } from './topics.ts'
+import { WrittenTopics } from './written-topics.ts'
+
+/** What the tasks of a worker share. */
+export interface TaskSurroundings {
+  readonly client: Client
+  readonly topology: Topology
+  readonly counts: PartitionCounts
+  readonly settings: RunSettings
+  readonly idleMs: number
+  /** A store of a global table. */
+  readonly global: (store: string) => Store<unknown, unknown>
+}
+
+export interface LoopParts extends TaskSurroundings {
+  readonly part: Part
+  readonly partition: number
+  readonly state: State
+  readonly outputs: Outputs
+  readonly progress: Progress
+  readonly lates: Lates
+  /** Default: the topics take everything. */
+  readonly written?: WrittenTopics
+  /** Makes a snapshot of the state if one is due. */
+  readonly saveState: () => Promise<void>
+  /** Aborted when the task has to end. */
+  readonly ending: AbortSignal
+  /** Aborted when it has to end without a commit. */
+  readonly dropped: AbortSignal
+}
+
+/** What a task has done since it began here. */
+export interface LoopCounts {
+  /** Records that were read and processed. */
+  records: number
+  commits: number
+  /** Records that could not be processed, and were skipped or written to the dead letter topic. */
+  failedRecords: number
+}
+
+/** Unchanged entries of each store that stay in memory. */
+const CACHED_ENTRIES = 10_000
+/** Records that are processed before sockets and other tasks have their turn, and how long they may take. Otherwise the group would think that the worker is gone. */
+const AT_ONCE = 500
+const TURN_MS = 50
+/** A transaction has about so much at most. */
+const RECORDS_IN_COMMIT = 20_000
+const BYTES_IN_COMMIT = 16 << 20
+/** How often a task without records looks whether event time has moved: more often if others wait for it. */
+const LOOK_MS = 1_000
+const LOOK_FOR_OTHERS_MS = 200
+const MIN_PAUSE_MS = 5
+/** How often the clock moves while a commit waits for asynchronous steps. */
+const CLOCK_MS = 50
+const PURGE_MS = 30_000
+
+/** Runs a task from one commit to the next. After an error it is thrown away, and another one begins with the last commit. */
+export class TaskLoop {
+  readonly counts: LoopCounts = { records: 0, commits: 0, failedRecords: 0 }
+  private readonly parts: LoopParts
+  private readonly task: Task
+  private readonly inputs: Inputs
+  private readonly written: WrittenTopics
+  private readonly failures: Failures
+  /** By topic: the store whose changelog it is. */
+  private readonly changelogs: ReadonlyMap<string, string>
+  private readonly prepare: ReturnType<typeof preparation>
+  private readonly lookMs: number
+  private records: CommitRecord[] = []
+  /** Of the values in `records`. */
+  private bytes = 0
+  private turnEndsAt = Infinity
+  private committed: string
+  private unchecked: Progress['unchecked']
+  private hasProcessed = false
+  /** No timer fires while a commit waits for asynchronous steps, or there might always be another row in them. */
+  private isSettling = false
+  private committedAt = performance.now()
+  /** The first commit deletes, too, so that a worker which often starts again leaves nothing behind. */
+  private purgedAt = -Infinity
+
+  private constructor(parts: LoopParts, timerKeys: ReadonlyMap<string, readonly Uint8Array[]>) {
+    const { client, topology, part, partition, progress, idleMs, settings } = parts
+    this.parts = parts
+    const written = (this.written = parts.written ?? new WrittenTopics(client, []))
+    this.failures = new Failures({ part, settings, written, send: (record) => this.send(record) })
+    this.changelogs = new Map(part.stores.map((store) => [changelogOf(topology.name, store), store.name]))
+    this.prepare = preparation(part.sources)
+    this.lookMs = part.sinks.some(({ role }) => role === 'repartition') ? LOOK_FOR_OTHERS_MS : LOOK_MS
+    this.task = new Task({
+      application: topology.name,
+      part,
+      partition,
+      hasSortedKeys: topology.hasSortedKeys,
+      mayRepeat: settings.guarantee === 'atLeastOnce',
+      host: this.host(timerKeys),
+      now: Date.now(),
+      idleMs,
+      commitMs: settings.commitMs,
+      cachedEntries: CACHED_ENTRIES,
+      writers: writersOfInputs(parts),
+      lates: parts.lates,
+      checksState: written.checksState,
+      times: progress.times,
+    })
+    this.inputs = new Inputs(client, progress.offsets, idleMs / 2)
+    this.committed = JSON.stringify(progress.offsets)
+    this.unchecked = progress.unchecked
+  }
+
+  static async create(parts: LoopParts): Promise<TaskLoop> {
+    const timers = parts.part.stores.filter(({ hasTimers }) => hasTimers === true)
+    const keys = await Promise.all(timers.map(async ({ name }) => [name, await parts.state.keys(name)] as const))
+    return new TaskLoop(parts, new Map(keys))
+  }
+
+  /**
+   * Processes records that the unchecked inputs should have had. Returns whether these were all: the next commit then says that the inputs were checked. If the task has to end
+   * before, they are checked again where it begins next.
+   */
+  async add(records: AsyncIterable<ConsumedRecord>): Promise<boolean> {
+    for await (const record of records) {
+      if (this.parts.ending.aborted) return false
+      this.advance()
+      this.task.process(record)
+      this.hasProcessed = true
+      if (this.isDue || this.task.isFull) await this.commit()
+    }
+    this.unchecked = []
+    return true
+  }
+
+  /** Ends with a commit, but not if the task was dropped. */
+  async run(): Promise<void> {
+    const { inputs, task } = this
+    const { ending, dropped } = this.parts
+    const stop = (): void => inputs.changed()
+    ending.addEventListener('abort', stop, { once: true })
+    try {
+      while (!ending.aborted) {
+        this.advance()
+        const isBusy = await this.process()
+        if (this.isDue) await this.commit()
+        if ((isBusy || task.hasDue) && !task.isFull) await nextTurn()
+        else await inputs.wait(this.pauseMs)
+      }
+      if (!dropped.aborted) await this.commit()
+    } finally {
+      ending.removeEventListener('abort', stop)
+      inputs.close()
+      task.end()
+    }
+  }
+
+  /** The offsets after the records that were processed, with the event time of their topics. */
+  get positions(): readonly (InputPlace & { readonly eventTime: number })[] {
+    const times = this.task.eventTimes()
+    return this.inputs.offsets.map((place) => ({ ...place, eventTime: times.get(place.topic) ?? -Infinity }))
+  }
+
+  /** Counters of the steps, such as `late`, by step. */
+  get stepCounts(): Readonly<Record<string, Readonly<Record<string, number>>>> {
+    return this.task.counters()
+  }
+
+  /** Begins a turn. */
+  private advance(): void {
+    const { inputs } = this
+    this.turnEndsAt = performance.now() + TURN_MS
+    this.task.advance(inputs.clock(), inputs.unread, Date.now())
+  }
+
+  private get isDue(): boolean {
+    return (
+      performance.now() - this.committedAt >= this.commitMs ||
+      this.records.length >= RECORDS_IN_COMMIT ||
+      this.bytes >= BYTES_IN_COMMIT
+    )
+  }
+
+  /** Without anything to write, commits are rare: then they only find out whether event time has moved. */
+  private get commitMs(): number {
+    const { records, task, hasProcessed } = this
+    const hasWork = hasProcessed || records.length > 0 || task.pendingRows > 0
+    return hasWork ? this.parts.settings.commitMs : this.lookMs
+  }
+
+  private get pauseMs(): number {
+    const untilCommit = this.committedAt + this.commitMs - performance.now()
+    return Math.max(MIN_PAUSE_MS, Math.min(untilCommit, this.task.wakeAt() - this.inputs.clock()))
+  }
+
+  /** Returns whether there may be more records at once. */
+  private async process(): Promise<boolean> {
+    // Timers that have used up the turn must leave records theirs.
+    this.turnEndsAt = performance.now() + TURN_MS
+    for (let count = 0; count < AT_ONCE && performance.now() < this.turnEndsAt; count++) {
+      if (this.task.hasDue || this.task.isFull) return true
+      const record = this.inputs.next()
+      if (record === null) return this.task.hasDue
+      if (this.prepare !== null) await this.prepare(record)
+      this.task.process(record)
+      this.counts.records++
+      this.hasProcessed = true
+    }
+    return true
+  }
+
+  private async commit(): Promise<void> {
+    const { parts, task, inputs } = this
+    this.isSettling = true
+    await this.settled()
+    await this.failures.confirm()
+    this.isSettling = false
+    const { changes, times } = task.commit()
+    this.addMarkers()
+    const { offsets } = inputs
+    const position = JSON.stringify(offsets)
+    this.committedAt = performance.now()
+    this.hasProcessed = false
+    if (this.records.length === 0 && changes.length === 0 && position === this.committed) {
+      task.written()
+      return parts.saveState()
+    }
+    const completeAt = Date.now()
+    const { records } = this
+    this.records = []
+    this.bytes = 0
+    const sent = await parts.outputs.commit({
+      records,
+      changes: this.changelogRecords(changes),
+      offsets: committable(parts.part, { ...parts.progress, unchecked: this.unchecked, offsets, times }),
+    })
+    const byTopic = Object.fromEntries(offsets.map(({ topic, offset }) => [topic, offset]))
+    const changelogs = this.changelogPositions(sent)
+    await parts.state.write(changes, { offsets: byTopic, changelogs, completeAt })
+    task.written()
+    this.written.committed()
+    this.committed = position
+    // On a busy cluster a commit takes long. Then there is still time for records until the next one.
+    this.committedAt = performance.now()
+    this.counts.commits++
+    this.purge(offsets)
+    await parts.saveState()
+  }
+
+  /**
+   * Resolves when no row is in an asynchronous step. The clock goes on until then, because calls can have a timeout. Rejects if the task has to end and they do not
+   * answer.
+   */
+  private async settled(): Promise<void> {
+    const { task } = this
+    const { ending, dropped, settings } = this.parts
+    const settled = task.settled().then(() => true)
+    const ended = new AbortController()
+    let answered = { rows: task.pendingRows, at: performance.now(), isEnding: ending.aborted }
+    try {
+      while (!(await Promise.race([settled, sleep(CLOCK_MS, false, { signal: ended.signal })]))) {
+        this.advance()
+        task.waited(CLOCK_MS)
+        const [rows, now] = [task.pendingRows, performance.now()]
+        if (rows !== answered.rows || ending.aborted !== answered.isEnding)
+          answered = { rows, at: now, isEnding: ending.aborted }
+        if (!dropped.aborted && now - answered.at < settings.closeTimeoutMs) continue
+        if (ending.aborted) throw unanswered(rows)
+        settings.log.warn({ task: task.id, rows }, 'the commit waits for calls that do not answer: give them a timeout')
+        answered.at = now
+      }
+    } finally {
+      ended.abort()
+    }
+  }
+
+  /** In groups, as in `Commit`. */
+  private changelogRecords(changes: readonly StoreChange[]): CommitRecord[][] {
+    const topics = new Map(Array.from(this.changelogs, ([topic, store]) => [store, topic]))
+    const { part, partition } = this.parts
+    const now = Date.now()
+    const recordsOf = ({ store, key, value, timestamp }: StoreChange): CommitRecord[] => {
+      const topic = topics.get(store)
+      if (topic === undefined) return []
+      const record = { topic, partition, key, value, headers: NO_HEADERS, timestamp: timestampOf(timestamp) }
+      return [withAnyTime(record, this.written.rules(topic), now)]
+    }
+    return inOrder(part.stores, changes).map((group) => group.flatMap(recordsOf))
+  }
+
+  private changelogPositions(sent: readonly SentRecord[]): Record<string, number> {
+    const positions: Record<string, number> = {}
+    for (const { topic, offset } of sent) {
+      const store = this.changelogs.get(topic)
+      if (store !== undefined) positions[store] = Math.max(positions[store] ?? 0, offset + 1)
+    }
+    return positions
+  }
+
+  private addMarkers(): void {
+    for (const { topic, marker } of this.task.takeMarkers()) {
+      const record = { topic, key: null, value: null, headers: markerHeaders(marker), timestamp: Date.now() }
+      const problem = refusal(this.written.rules(topic), record, record.timestamp)
+      if (problem !== null) throw unusable(topic, problem)
+      for (let partition = 0; partition < (this.parts.counts.get(topic) ?? 0); partition++)
+        this.records.push({ ...record, partition })
+    }
+  }
+
+  /** Nobody else reads the records of a repartition topic, and it keeps them until they are deleted: those before the offsets that were committed. */
+  private purge(committed: readonly InputPlace[]): void {
+    if (performance.now() - this.purgedAt < PURGE_MS) return
+    this.purgedAt = performance.now()
+    const { client, part, settings } = this.parts
+    const topics = new Set(part.sources.flatMap(({ role, topic }) => (role === 'repartition' ? [topic] : [])))
+    const deletions = committed
+      .filter(({ topic }) => topics.has(topic))
+      .map(({ topic, partition, offset }) => ({ topic, partition, before: offset }))
+    if (deletions.length > 0)
+      client.admin
+        .deleteRecordsOf(deletions)
+        .catch((error: unknown) => settings.log.warn({ error }, 'processed records cannot be deleted now'))
+  }
+
+  private host(timerKeys: ReadonlyMap<string, readonly Uint8Array[]>): TaskHost {
+    const { state, global } = this.parts
+    return {
+      read: (store, key) => state.get(store, key),
+      timerKeys: (store) => timerKeys.get(store) ?? [],
+      global,
+      send: (record) => this.send(record),
+      rules: (topic) => this.written.rules(topic),
+      now: () => this.inputs.now,
+      answered: () => this.inputs.changed(),
+      mustPause: () => performance.now() >= this.turnEndsAt || this.task.isFull,
+      holdsTimers: () => this.isSettling || this.task.isFull,
+      failed: (error) => {
+        this.failures.handle(error)
+        this.counts.failedRecords++
+      },
+    }
+  }
+
+  private send({ timestamp, partitionKey, ...record }: OutputRecord): void {
+    const chosen = partitionKey && { partition: partitionOfKey(partitionKey, this.parts.counts.get(record.topic) ?? 1) }
+    this.records.push({ ...record, ...chosen, timestamp: timestampOf(timestamp) })
+    this.bytes += record.value?.length ?? 0
+  }
+}
+
+function unusable(topic: string, problem: string): MillraceError {
+  return new MillraceError('CONFIG_INVALID', `The internal topic ${topic} refuses event time: its record ${problem}.`, {
+    fix: 'Remove that setting from the topic.',
+  })
+}
+
+function unanswered(rows: number): MillraceError {
+  return new MillraceError('TIMED_OUT', `${rows} records were in calls without an answer when the task had to end`, {
+    retriable: true,
+    fix: 'They are processed again. Give `mapAsync` or `predict` a `timeout`.',
+  })
+}
+
+/** For each topic that the part reads, the ids of the tasks that write markers to it. */
+function writersOfInputs({ topology, part, counts }: LoopParts): Record<string, string[]> {
+  return Object.fromEntries(
+    part.sources.map(({ topic }) => [
+      topic,
+      writersOf(topology, topic).flatMap((writer) =>
+        Array.from({ length: tasksOf(writer, counts) }, (_, partition) => `${writer.id}_${partition}`),
+      ),
+    ]),
+  )
+}

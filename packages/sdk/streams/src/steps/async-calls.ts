@@ -1,0 +1,137 @@
+import type { Receive } from '../graph/node.ts'
+import { Row } from '../row.ts'
+import type { PendingWork, StepContext } from '../task/step-context.ts'
+
+export interface AsyncCalls {
+  /** Returns a result for each row, in their order. */
+  readonly call: (rows: readonly Row[]) => Promise<readonly unknown[]>
+  /** The most calls at the same time. */
+  readonly concurrency: number
+  /** Whether results leave in the order in which the rows came. */
+  readonly isOrdered: boolean
+  readonly timeoutMs: number
+  /** A call gets up to `maxBatch` rows, and waits for them for `maxWaitMs` at most. */
+  readonly maxBatch: number
+  readonly maxWaitMs: number
+}
+
+/** A commit waits for all calls, so only as many wait as are answered in so many rounds. */
+const MAX_ROUNDS = 16
+
+/** Rows that share a call. */
+interface Batch {
+  readonly rows: Row[]
+  readonly done: (() => void)[]
+  /** Hands on the results; null until the call has ended. */
+  finish: (() => void) | null
+}
+
+/** Calls something asynchronous for each row, or for batches of them. */
+export function asyncCalls(calls: AsyncCalls): (context: StepContext) => Receive {
+  return (context) => {
+    const operator = new AsyncOperator(context, calls)
+    return (row) => operator.receive(row)
+  }
+}
+
+class AsyncOperator {
+  private readonly calls: AsyncCalls
+  private readonly pending: PendingWork
+  private readonly emit: (row: Row) => void
+  /** Batches whose results were not handed on, in the order of their rows. */
+  private readonly batches: Batch[] = []
+  /** Those of them that wait for a free call. */
+  private readonly ready: Batch[] = []
+  /** The batch that takes the next row. */
+  private filling: Batch | null = null
+  private running = 0
+
+  constructor(context: StepContext, calls: AsyncCalls) {
+    this.calls = calls
+    this.pending = context.pending
+    this.emit = context.output()
+    this.pending.onDrain(() => this.close(this.filling))
+    this.pending.limit(() => this.ready.length >= MAX_ROUNDS * calls.concurrency)
+  }
+
+  receive(row: Row): void {
+    const batch = this.filling ?? this.open()
+    batch.rows.push(row)
+    batch.done.push(this.pending.begin(row))
+    if (batch.rows.length >= this.calls.maxBatch) this.close(batch)
+  }
+
+  private open(): Batch {
+    const batch: Batch = { rows: [], done: [], finish: null }
+    this.filling = batch
+    this.batches.push(batch)
+    if (this.calls.maxBatch > 1) this.pending.after(this.calls.maxWaitMs, () => this.close(batch))
+    return batch
+  }
+
+  /** The batch takes no more rows. */
+  private close(batch: Batch | null): void {
+    if (batch === null || batch !== this.filling) return
+    this.filling = null
+    this.ready.push(batch)
+    this.startNext()
+  }
+
+  private startNext(): void {
+    for (; this.running < this.calls.concurrency && this.ready.length > 0; this.running++)
+      void this.run(this.ready.shift() as Batch)
+  }
+
+  private async run(batch: Batch): Promise<void> {
+    const outcomes = await this.outcomes(batch.rows)
+    if (this.pending.hasEnded()) return
+    this.running--
+    batch.finish = () => {
+      for (const [index, row] of batch.rows.entries()) this.pending.resume(row, outcomes[index] as () => void)
+      for (const done of batch.done) done()
+    }
+    if (!this.calls.isOrdered) this.finish(batch)
+    else for (let first = this.batches[0]; first?.finish; first = this.batches[0]) this.finish(first)
+    this.startNext()
+  }
+
+  private finish(batch: Batch): void {
+    this.batches.splice(this.batches.indexOf(batch), 1)
+    batch.finish?.()
+  }
+
+  /** What to do for each row: hand on its result, or throw. A batch that fails is repeated row by row, so that one row cannot fail the others. */
+  private async outcomes(rows: readonly Row[]): Promise<(() => void)[]> {
+    try {
+      const results = await this.withTimeout(rows)
+      return rows.map((row, index) => () => this.emit(new Row(row.key, results[index], row)))
+    } catch (error) {
+      if (rows.length > 1) return this.oneByOne(rows)
+      return rows.map(() => () => {
+        throw error
+      })
+    }
+  }
+
+  /** Not at the same time, because there may be no more calls than `concurrency`. */
+  private async oneByOne(rows: readonly Row[]): Promise<(() => void)[]> {
+    const outcomes: (() => void)[] = []
+    for (const row of rows) if (!this.pending.hasEnded()) outcomes.push(...(await this.outcomes([row])))
+    return outcomes
+  }
+
+  private async withTimeout(rows: readonly Row[]): Promise<readonly unknown[]> {
+    const { call, timeoutMs } = this.calls
+    let unwatch: (() => void) | undefined
+    try {
+      return await new Promise((resolve, reject) => {
+        const fail = (ms: number, hint = ''): void => reject(new Error(`no result after ${ms} ms${hint}`))
+        if (timeoutMs < Infinity) this.pending.after(timeoutMs, () => fail(timeoutMs))
+        else unwatch = this.pending.watch((ms) => fail(ms, ': give the step a `timeout`, also to wait longer'))
+        call(rows).then(resolve, reject)
+      })
+    } finally {
+      unwatch?.()
+    }
+  }
+}

@@ -1,0 +1,105 @@
+import type { ConsumedRecord, Format, RecordHeader } from '@millrace/client'
+import { Row } from '../row.ts'
+import { MAX_AHEAD_MS } from '../task/event-time.ts'
+import { encodeAsRead, JSON_FORMAT } from '../task/as-read.ts'
+import type { PartKey } from '../task/keys.ts'
+import { Lists, listStore } from '../task/lists.ts'
+import { extendedJson, forState } from '../task/state-format.ts'
+import type { StepContext } from '../task/step-context.ts'
+import type { StoreSpec } from '../task/store.ts'
+
+interface Held {
+  readonly value: unknown
+  /** As in `Row`. */
+  readonly bytes?: Uint8Array | null
+  readonly headers: readonly RecordHeader[]
+  /** For `onError`, which gets the record as it was read. */
+  readonly input: ConsumedRecord | null
+}
+
+/** The store of `HeldRows`. Workers of earlier versions leave it alone, so its rows go on when a newer one has the task again. */
+export function heldStore(name: string, key: Format<unknown>, value: Format<unknown>): StoreSpec {
+  const format = forState(value)
+  const held: Format<Held> = {
+    encode: ({ value: given, bytes: read = null, ...row }, context) =>
+      extendedJson.encode({ ...row, value: given === null ? null : encodeAsRead(given, format, { read, context }) }),
+    decode: (encoded, context) => {
+      const row = extendedJson.decode(encoded) as Held
+      const bytes = row.value as Uint8Array | null
+      const value = bytes === null ? null : format.decode(bytes, context)
+      return { ...row, value, bytes: format === JSON_FORMAT ? bytes : null }
+    },
+  }
+  return { ...listStore(name, key, held), isAdded: true, hasTimers: true, writeOrder: 'last' }
+}
+
+/** Whether rows with earlier times may still come. */
+export function isEarly(row: Row, context: StepContext): boolean {
+  return context.comingTime(row) < row.timestamp && isPlausible(row, context)
+}
+
+/** A row that is too far ahead of the clock to move event time does not wait for it either. */
+export function isPlausible({ timestamp }: Row, context: StepContext): boolean {
+  return timestamp <= context.wallClock() + MAX_AHEAD_MS
+}
+
+/**
+ * Rows that have come before others with earlier times: behind an internal topic, a task first reads the records of a commit, and then how far event time was. They are state,
+ * in a list for each key and time. The step sets a timer for that time.
+ */
+export class HeldRows {
+  private readonly context: StepContext
+  private readonly lists: Lists<unknown, Held>
+  private readonly receive: (row: Row) => void
+  /** By key: how many lists there are, and a time that is not after the first of them. */
+  private readonly keys = new Map<string, { readonly first: number; readonly lists: number }>()
+  /** Those that were there when the task began. */
+  readonly stored: readonly PartKey[]
+
+  constructor(context: StepContext, store: string, receive: (row: Row) => void) {
+    this.context = context
+    this.lists = new Lists(context.store(store))
+    this.receive = receive
+    this.stored = context.storedKeys<PartKey>(store).filter(({ part }) => part === 0)
+    for (const { key, start } of this.stored) this.count(key, start, 1)
+  }
+
+  /** Whether rows of the key wait. */
+  has(key: unknown): boolean {
+    return this.keys.size > 0 && this.keys.has(this.context.keyId(key))
+  }
+
+  /** Whether a row must wait because others of its key do that are not newer. */
+  isBehind({ key, timestamp }: Row): boolean {
+    return this.keys.size > 0 && (this.keys.get(this.context.keyId(key))?.first ?? Infinity) <= timestamp
+  }
+
+  /** Returns when to call `release` for the key. */
+  add({ key, value, bytes, timestamp, headers }: Row): number {
+    const time = Math.ceil(timestamp)
+    const held = { value, bytes, headers, input: this.context.input() }
+    if (this.lists.add(key, time, { time: timestamp, value: held, mark: 0 })) this.count(key, time, 1)
+    return time
+  }
+
+  /** Hands on the rows of the key and this time. Returns whether there were some. */
+  release(time: number, key: unknown): boolean {
+    const rows: { readonly row: Row; readonly input: ConsumedRecord | null }[] = []
+    this.lists.visit(key, time, ({ time: timestamp, value: { value, bytes = null, headers, input } }) => {
+      // What is in the state cannot be changed, and a function may change its value.
+      rows.push({ row: new Row(key, value, { timestamp, headers, value, bytes }).copy(), input })
+    })
+    if (rows.length === 0) return false
+    this.lists.clear(key, time, time)
+    this.count(key, time, -1)
+    for (const { row, input } of rows) this.context.resume(row, input, this.receive)
+    return true
+  }
+
+  private count(key: unknown, time: number, change: number): void {
+    const id = this.context.keyId(key)
+    const { first, lists } = this.keys.get(id) ?? { first: Infinity, lists: 0 }
+    if (lists + change === 0) this.keys.delete(id)
+    else this.keys.set(id, { first: Math.min(first, time), lists: lists + change })
+  }
+}

@@ -1,0 +1,63 @@
+export const DAY_MS = 86_400_000
+/** Windows need few days at a time. */
+const MAX_DAYS = 1000
+
+/**
+ * The days of a time zone, with numbers from 1970-01-01 on. They have 23 or 25 hours when the clock changes. With `beginMs` they begin so long after midnight, by the
+ * clock of the zone.
+ */
+export class LocalDays {
+  private readonly format: Intl.DateTimeFormat
+  private readonly beginMs: number
+  private readonly starts = new Map<number, number>()
+  private last = 0
+
+  /** Throws a `RangeError` if there is no such zone. */
+  constructor(zone: string, beginMs = 0) {
+    this.format = new Intl.DateTimeFormat('en-US', { timeZone: zone, timeZoneName: 'longOffset' })
+    this.beginMs = beginMs
+  }
+
+  /** What the clock of the zone shows, as if it were UTC. */
+  clockAt(time: number): number {
+    return time + this.offsetAt(time)
+  }
+
+  /** The day that a time is in. */
+  of(time: number): number {
+    if (this.start(this.last) <= time && time < this.start(this.last + 1)) return this.last
+    let day = Math.floor((this.clockAt(time) - this.beginMs) / DAY_MS)
+    while (this.start(day) > time) day--
+    while (this.start(day + 1) <= time) day++
+    return (this.last = day)
+  }
+
+  start(day: number): number {
+    const known = this.starts.get(day)
+    if (known !== undefined) return known
+    if (this.starts.size >= MAX_DAYS) this.starts.clear()
+    const start = this.firstTime(day * DAY_MS + this.beginMs)
+    this.starts.set(day, start)
+    return start
+  }
+
+  /** When the clock shows `clock` for the first time, or what comes after it if it leaves that out. */
+  private firstTime(clock: number): number {
+    const [before, after] = [this.offsetAt(clock - DAY_MS), this.offsetAt(clock + DAY_MS)]
+    if (before === after) return clock - before
+    let [low, high] = [clock - Math.max(before, after), clock - Math.min(before, after)]
+    for (const time of [low, high]) if (this.clockAt(time) === clock) return time
+    while (high - low > 1) {
+      const middle = Math.floor((low + high) / 2)
+      if (this.offsetAt(middle) === after) high = middle
+      else low = middle
+    }
+    return high
+  }
+
+  private offsetAt(time: number): number {
+    const [, sign, hours = 0, minutes = 0, seconds = 0] =
+      /GMT([+-])(\d\d):(\d\d)(?::(\d\d))?$/.exec(this.format.format(time)) ?? []
+    return (sign === '-' ? -1000 : 1000) * (3600 * Number(hours) + 60 * Number(minutes) + Number(seconds))
+  }
+}

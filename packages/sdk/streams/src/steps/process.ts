@@ -1,0 +1,260 @@
+import type { RecordHeader } from '@millrace/client'
+import type { Receive } from '../graph/node.ts'
+import {
+  isTime,
+  LAST_TIME,
+  NO_HEADERS,
+  refusePromise,
+  Row,
+  type RowSource,
+  type StreamRecord,
+  timerRow,
+} from '../row.ts'
+import type { StepContext, Timers } from '../task/step-context.ts'
+import type { Store } from '../task/store.ts'
+import { type Expiry, type ExpiringStore, expiringStore } from './expiry.ts'
+import { HeldRows, isPlausible } from './held-rows.ts'
+
+/** The clocks that a program can set timers by. */
+export type ProgramClock = 'event' | 'wall'
+
+/** State of the current key. */
+export interface KeyState<T> {
+  get(): T | undefined
+  set(value: T): void
+  delete(): void
+}
+
+/** Timers of the current key. A key has one timer of each name; setting it again moves it. */
+export interface KeyTimers {
+  /** `at` is in event time, or with `clock: 'wall'` by the clock of the machine. In milliseconds since 1970; a fraction is rounded up. */
+  set(name: string, at: number, options?: { readonly clock?: ProgramClock }): void
+  clear(name: string): void
+}
+
+/** What `onRecord` and `onTimer` get. It is valid until they return. */
+export interface ProcessContext<K = unknown, S = unknown, O = unknown> {
+  readonly key: K
+  /** Event time of the record, or the time of the timer. */
+  readonly timestamp: number
+  readonly headers: readonly RecordHeader[]
+  /** The event time that all inputs have reached; -Infinity at first. */
+  readonly watermark: number
+  readonly state: { readonly [Name in keyof S]: KeyState<S[Name]> }
+  readonly timers: KeyTimers
+  /** Hands a value to one of the side outputs. */
+  readonly outputs: { readonly [Name in keyof O]: (value: O[Name]) => void }
+}
+
+export interface ProcessStep {
+  readonly state: Readonly<Record<string, { readonly store: string; readonly expiry: Expiry | null }>>
+  /** The store for the present time of each timer, and the one of `TimerQueue`. */
+  readonly timerTimes: string
+  readonly timers: string
+  /** The store of rows that wait for a timer. */
+  readonly held: string
+  readonly outputs: readonly string[]
+  readonly onRecord: (value: unknown, context: ProcessContext) => Iterable<unknown> | void
+  readonly onTimer: (name: string, context: ProcessContext) => Iterable<unknown> | void
+}
+
+/** The timers of a key by name. */
+export type TimerTimes = Readonly<Record<string, { readonly at: number; readonly clock: ProgramClock }>>
+
+/** Timers of a key that set each other for the same time would keep the task for ever. */
+const MAX_AT_ONE_TIME = 10_000
+
+/** Runs the functions of a program with state and timers for each key. */
+export function processRecords(step: ProcessStep): (context: StepContext) => Receive {
+  return (context) => {
+    const operator = new ProcessOperator(context, step)
+    return (row) => operator.receive(row)
+  }
+}
+
+class ProcessOperator implements ProcessContext {
+  key: unknown = null
+  timestamp = 0
+  headers: readonly RecordHeader[] = NO_HEADERS
+  /** Those of the record, which the functions may pass on. */
+  value: unknown = undefined
+  bytes: Uint8Array | null = null
+  readonly state: Record<string, KeyState<unknown>> = {}
+  readonly timers: KeyTimers
+  readonly outputs: Record<string, (value: unknown) => void> = {}
+  private readonly context: StepContext
+  private readonly step: ProcessStep
+  /** The time of the timer that fires now. On a quiet topic it is later than what the records say. */
+  private fired = -Infinity
+  /** Those whose entries end. */
+  private readonly stores: ExpiringStore<unknown, unknown>[] = []
+  /** Those of `state`. */
+  private readonly all: Store<unknown, unknown>[] = []
+  private readonly times: Store<unknown, TimerTimes>
+  private readonly emit: (row: Row) => void
+  private readonly held: HeldRows
+  /** Those of event time fire for timers and for rows that wait, so both happen in the order of their times. */
+  private readonly queues: Readonly<Record<ProgramClock, Timers>>
+
+  constructor(context: StepContext, step: ProcessStep) {
+    this.context = context
+    this.step = step
+    this.emit = context.output()
+    this.times = context.store(step.timerTimes)
+    const queues = (this.queues = {
+      event: context.timers(step.timers, (time, key) => this.fire('event', time, key)),
+      wall: context.timers(step.timers, (time, key) => this.fire('wall', time, key), 'wall'),
+    })
+    this.held = new HeldRows(context, step.held, (row) => this.handle(row))
+    // A worker of an earlier version may have had the task meanwhile, for which these timers meant nothing.
+    for (const { key, start } of this.held.stored) queues.event.set(start, key)
+    for (const [name, { store, expiry }] of Object.entries(step.state)) {
+      const entries = expiringStore<unknown, unknown>(context, { store, expiry })
+      this.state[name] = this.keyState(entries)
+      this.all.push(context.store(store))
+      if (expiry !== null) this.stores.push(entries)
+    }
+    for (const name of step.outputs) {
+      const output = context.output(name)
+      this.outputs[name] = (value) => output(new Row(this.key, value, this))
+    }
+    this.timers = {
+      set: (name, given, { clock = 'event' } = {}) => {
+        // Programs say "never" like this.
+        const time = given === Number.MAX_SAFE_INTEGER ? LAST_TIME : given
+        if (!isTime(time)) throw new TypeError(`a timer needs a time in milliseconds since 1970, not ${String(time)}`)
+        const at = Math.ceil(time)
+        const { [name]: before, ...others } = this.times.get(this.key) ?? {}
+        if (before?.at === at && before.clock === clock) return
+        queues[clock].set(at, this.key)
+        this.times.set(this.key, { ...others, [name]: { at, clock } }, this.timestamp)
+        // A timer that is moved with each record would be stored for each of them.
+        const isShared = Object.values(others).some((other) => other.at === before?.at && other.clock === before.clock)
+        if (before !== undefined && !isShared && !this.held.has(this.key))
+          queues[before.clock].forget(before.at, this.key)
+      },
+      clear: (name) => this.forget(name),
+    }
+  }
+
+  get watermark(): number {
+    return Math.max(this.fired, this.context.eventTime())
+  }
+
+  receive(row: Row): void {
+    if (row.key === null) return this.context.count('withoutKey')
+    const isBehind = this.held.isBehind(row)
+    if (!isBehind) this.fireBefore(row)
+    if (isBehind || this.hasTimerBefore(row)) this.queues.event.set(this.held.add(row), row.key)
+    else this.handle(row)
+  }
+
+  private handle(row: Row): void {
+    this.fired = -Infinity
+    this.enter(row.key, row)
+    for (const store of this.stores) store.expire(row.key, row.timestamp)
+    try {
+      this.emitAll(this.step.onRecord(row.value, this))
+    } finally {
+      this.checkState(row)
+    }
+  }
+
+  /** A function may have changed a value in place after it has set it. The commit could not tell whose error that is. */
+  private checkState(row: StreamRecord): void {
+    for (const store of this.all)
+      try {
+        store.checkAgain?.(row.key)
+      } catch (error) {
+        this.context.failed(error, row)
+      }
+  }
+
+  /**
+   * What was due for the key before the record happens before it. In a backlog, event time reaches the timer and the record at once; without one, the timer would have
+   * fired first.
+   */
+  private fireBefore(row: Row): void {
+    const { key, timestamp } = row
+    const times = this.times.get(key)
+    if (times === undefined) return
+    const reached = Math.min(timestamp, this.context.comingTime(row))
+    const due = Object.values(times).filter(({ at, clock }) => clock === 'event' && at <= reached)
+    for (const at of new Set(due.map((timer) => timer.at).toSorted((a, b) => a - b)))
+      this.context.resume(row, null, () => this.fire('event', at, key))
+  }
+
+  /**
+   * Behind an internal topic, a task reads the records of a commit before it hears how far event time was. A record could then move a timer that was due before it, so
+   * it waits.
+   */
+  private hasTimerBefore(row: Row): boolean {
+    const times = this.times.get(row.key)
+    if (times === undefined || !isPlausible(row, this.context)) return false
+    return Object.values(times).some(({ at, clock }) => clock === 'event' && at <= row.timestamp)
+  }
+
+  private enter(key: unknown, { timestamp, headers, value, bytes = null }: RowSource): void {
+    this.key = key
+    this.timestamp = timestamp
+    this.headers = headers
+    this.value = value
+    this.bytes = bytes
+  }
+
+  private emitAll(values: Iterable<unknown> | void): void {
+    if (values === undefined) return
+    refusePromise(values, 'the result')
+    const { key, timestamp, headers, value: own, bytes } = this
+    for (const value of values) this.emit(new Row(key, value, { timestamp, headers, value: own, bytes }))
+  }
+
+  /** What is due for the key at this time: its timers, and then the rows that have waited for them, which may set others. */
+  private fire(clock: ProgramClock, time: number, key: unknown): void {
+    this.fireTimers(clock, time, key)
+    if (clock === 'event' && this.held.release(time, key)) this.fireTimers(clock, time, key)
+  }
+
+  /** A timer that was moved or cleared has another time in the state, or none. */
+  private fireTimers(clock: ProgramClock, time: number, key: unknown): void {
+    const isDue = ([, timer]: [string, TimerTimes[string]]): boolean => timer.clock === clock && timer.at === time
+    // A timer can set another one for the same time.
+    for (let count = 1; ; count++) {
+      const due = Object.entries(this.times.get(key) ?? {}).find(isDue)
+      if (due === undefined) return
+      const [name] = due
+      this.enter(key, { timestamp: time, headers: NO_HEADERS })
+      this.fired = clock === 'event' ? time : -Infinity
+      this.forget(name)
+      try {
+        if (count > MAX_AT_ONE_TIME)
+          throw new RangeError(`the timer ${name} is set again and again for the time at which it fires`)
+        this.emitAll(this.step.onTimer(name, this))
+      } catch (error) {
+        this.context.failed(error, timerRow(key, time))
+      }
+      this.checkState(timerRow(key, time))
+    }
+  }
+
+  private forget(name: string): void {
+    const times = this.times.get(this.key) ?? {}
+    if (times[name] === undefined) return
+    const { [name]: _, ...others } = times
+    if (Object.keys(others).length === 0) this.times.delete(this.key, this.timestamp)
+    else this.times.set(this.key, others, this.timestamp)
+  }
+
+  private keyState(store: Store<unknown, unknown>): KeyState<unknown> {
+    // oxlint-disable-next-line typescript/no-this-alias -- The object has methods of its own.
+    const operator = this
+    return {
+      get: () => store.get(this.key),
+      set(value) {
+        refusePromise(value, 'the state')
+        store.set(operator.key, value, operator.timestamp)
+      },
+      delete: () => store.delete(this.key, this.timestamp),
+    }
+  }
+}

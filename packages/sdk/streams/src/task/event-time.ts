@@ -1,0 +1,344 @@
+import type { RecordHeader } from '@millrace/client'
+
+/** What a task tells the tasks behind a repartition topic. `time` is null before its first record. */
+export interface Marker {
+  /** The id of the task. */
+  readonly from: string
+  readonly time: number | null
+  readonly isIdle: boolean
+  /** Of an idle task, as in `Reached`. Missing if there is nothing to come, and in markers of earlier versions. */
+  readonly next?: number
+  /** How much further than `time` the clock of an idle task was. Missing for 0, and in markers of earlier versions. */
+  readonly aheadMs?: number
+}
+
+const MARKER = 'millrace-time'
+
+/** The header of a record that is a marker: it has neither key nor value. */
+export function markerHeaders(marker: Marker): readonly RecordHeader[] {
+  return [{ key: MARKER, value: Buffer.from(JSON.stringify(marker)) }]
+}
+
+export function readMarker(headers: readonly RecordHeader[]): Marker | null {
+  const header = headers.length === 1 ? headers[0] : undefined
+  if (header?.key !== MARKER || header.value === null) return null
+  return JSON.parse(Buffer.from(header.value).toString()) as Marker
+}
+
+/**
+ * How far event time has come at a place in the graph.
+ *
+ * Only records make others late. When all inputs are silent, event time goes on with the clock, so that the last windows close. That is another time, because nobody
+ * knows which records are still to come: when one arrives, both are equal again.
+ */
+export interface Reached {
+  /** What the records say: the watermark. It never goes back. */
+  readonly time: number
+  /** `time`, or more if the place is idle. */
+  readonly clock: number
+  /** An idle place does not hold back the others. */
+  readonly isIdle: boolean
+  /** The clock will make results here that have this time or a later one. Infinity: there is nothing to come. */
+  readonly next: number
+}
+
+/** How far a channel was, since when it is idle, and `next` if there is something to come. */
+type ChannelTime = readonly [time: number | null, idleFrom: number | null, next?: number]
+
+/** By channel. The one with the empty name has the time of the source. Earlier versions know no `next`. */
+export type ChannelTimes = Readonly<Record<string, ChannelTime>>
+
+/** The topic of a source, or one of the tasks that write to its repartition topic. */
+interface Channel {
+  /** The id of the task; empty for a topic. */
+  readonly name: string
+  time: number
+  /** From then on event time goes on with the clock. Infinity for a task that is at work, or was not heard yet: nobody else knows what it still has to read. */
+  idleFrom: number
+  /** It is not idle before, although it may be silent for longer: after a restart, there may be records of the time between. */
+  awakeUntil: number
+  next: number
+  /** Whether the task has told something since the start. */
+  isHeard: boolean
+}
+
+/** A record that is so far ahead of the clock does not move event time, or all others would be late. */
+export const MAX_AHEAD_MS = 86_400_000
+/** Records that were there at the start have come about at their own time, unless they are older. */
+const RECENT_MS = 86_400_000
+
+/**
+ * The partition of a task, which identifies it among those that write to the same topic: they are all of one part. The number of the part, which comes first in the
+ * id, is another one in a version of the program that has more parts before it.
+ */
+function partitionOf(task: string): string {
+  return task.slice(task.lastIndexOf('_') + 1)
+}
+
+export interface SourceTimeOptions {
+  readonly idleMs: number
+  /** The tasks that write to the topic; null for a topic of the program. */
+  readonly tasks: readonly string[] | null
+  readonly now: number
+  /** Those of an earlier run. */
+  readonly times: ChannelTimes
+}
+
+/** Event time at a source. A topic that is silent for longer than `idleMs` is idle, and so is one without records. */
+export class SourceTime implements Reached {
+  time: number
+  clock = -Infinity
+  next = Infinity
+  isIdle = true
+  private isStale = true
+  private isUnread = false
+  /** Whether it reads records that were there at the start. */
+  private isCatchingUp = true
+  /** By then, each task that writes to the topic has told that it is at work, if it is. */
+  private heardAllAt = Infinity
+  private held = Infinity
+  private updatedAt = -Infinity
+  private readonly idleMs: number
+  /** By partition of the task. */
+  private readonly channels: ReadonlyMap<string, Channel>
+
+  constructor({ idleMs, tasks, now, times }: SourceTimeOptions) {
+    this.idleMs = idleMs
+    const before = new Map(Object.entries(times).map(([task, reached]) => [partitionOf(task), reached]))
+    // The clock was wrong if a time is so far ahead.
+    const timeIn = (time: number | null): number => (time === null || time > now + MAX_AHEAD_MS ? -Infinity : time)
+    // A source whose time is known has heard of all of its tasks, but there may have been too many to store it. Each has some time to tell how far it is.
+    const unknown: ChannelTime = [null, tasks !== null && before.has('') ? now + idleMs : null]
+    const channel = (name: string): Channel => {
+      const [last, since, next = Infinity] = before.get(partitionOf(name)) ?? unknown
+      const time = timeIn(last)
+      const common = { name, time, next, isHeard: false }
+      if (tasks === null) {
+        const idleFrom = time === -Infinity ? now : Math.min(since ?? Infinity, now + idleMs)
+        return { ...common, idleFrom, awakeUntil: -Infinity }
+      }
+      // A task says only once that it is idle, so this must be known after a restart, too.
+      return { ...common, idleFrom: since ?? Infinity, awakeUntil: time === -Infinity ? -Infinity : now + idleMs }
+    }
+    this.channels = new Map((tasks ?? ['']).map((name) => [partitionOf(name), channel(name)]))
+    this.time = timeIn(before.get('')?.[0] ?? null)
+  }
+
+  record(time: number, now: number): void {
+    const channel = this.channels.get('')
+    if (channel === undefined) return
+    const isPlausible = time <= now + MAX_AHEAD_MS
+    if ((isPlausible && time > channel.time) || channel.awakeUntil <= now) this.isStale = true
+    if (isPlausible && time > channel.time) channel.time = time
+    channel.awakeUntil = now + this.idleMs
+    const cameAt = this.isCatchingUp && time <= now && time > now - RECENT_MS ? time : now
+    channel.idleFrom = cameAt + this.idleMs
+  }
+
+  /** Whether the topic has records that were not processed yet: then it is not silent. */
+  setUnread(isUnread: boolean, now: number): void {
+    if (isUnread === this.isUnread) return
+    this.isStale = true
+    this.isUnread = isUnread
+    if (!isUnread) this.isCatchingUp = false
+    if (this.channels.has('') || (isUnread && now >= this.heardAllAt)) return
+    if (!isUnread) this.heardAllAt = Math.min(this.heardAllAt, now + this.idleMs)
+    // A task that was idle before may have records by now, and be about to start, too. What it tells may be among the unread records.
+    for (const channel of this.channels.values())
+      if (!channel.isHeard) channel.awakeUntil = isUnread ? Infinity : this.heardAllAt
+  }
+
+  /** How far it is when a record of another topic with this time is processed: those with earlier times come first. */
+  at(passing: number): number {
+    return this.isUnread && this.channels.has('') ? Math.max(this.time, passing) : this.time
+  }
+
+  marker({ from, time, isIdle, next, aheadMs = 0 }: Marker, now: number): void {
+    const channel = this.channels.get(partitionOf(from))
+    if (channel === undefined) return
+    const hasMoved = time !== null && time > channel.time
+    if (!isIdle) channel.idleFrom = Infinity
+    else if (hasMoved || channel.idleFrom === Infinity) channel.idleFrom = now - aheadMs
+    if (hasMoved) channel.time = time
+    channel.next = next ?? Infinity
+    channel.awakeUntil = -Infinity
+    channel.isHeard = true
+    this.isStale = true
+  }
+
+  /** Returns whether something has changed. */
+  update(now: number): boolean {
+    // Most records change nothing, and there may be hundreds of writers.
+    if (!this.isStale && now === this.updatedAt) return false
+    this.isStale = false
+    this.updatedAt = now
+    const { time, clock, next, isIdle } = this
+    const reached = new Merged()
+    for (const channel of this.channels.values()) {
+      const { idleFrom, awakeUntil, time: own } = channel
+      const isIdleNow = now >= idleFrom && now >= awakeUntil
+      reached.add(own, isIdleNow ? own + (now - idleFrom) : own, { isIdle: isIdleNow, next: channel.next })
+    }
+    this.time = Math.max(time, reached.time)
+    this.isIdle = reached.isIdle && !this.isUnread
+    this.clock = this.isIdle ? Math.max(this.time, reached.clock) : this.time
+    this.next = reached.next
+    this.held = reached.held
+    return this.time > time || this.clock !== clock || this.isIdle !== isIdle || this.next !== next
+  }
+
+  /** When the clock alone may bring event time to `time`. Infinity: it cannot. */
+  reaches(time: number, now: number): number {
+    if (time === Infinity || this.clock >= time || this.held < time) return Infinity
+    let first = Infinity
+    for (const { idleFrom, awakeUntil, time: own } of this.channels.values()) {
+      const from = Math.max(idleFrom, awakeUntil)
+      first = Math.min(first, now < from ? from : idleFrom + time - own)
+    }
+    return first
+  }
+
+  /** For the next run. */
+  times(): ChannelTimes {
+    const finite = (time: number): number | null => (Number.isFinite(time) ? time : null)
+    const own = { name: '', time: this.time, idleFrom: Infinity, next: Infinity }
+    return Object.fromEntries(
+      Array.from([own, ...this.channels.values()], ({ name, time, idleFrom, next }): [string, ChannelTime] => [
+        name,
+        [finite(time), finite(idleFrom), ...(next === Infinity ? ([] as const) : ([next] as const))],
+      ]).filter(([, [time, idleFrom]]) => time !== null || idleFrom !== null),
+    )
+  }
+}
+
+/**
+ * An idle input that will make results by the clock holds back the others until then, or these would come too late. But nobody waits for longer than this, such as for
+ * a timer in a month.
+ */
+const MAX_HELD_MS = 2 * 3_600_000
+
+/** Event time where several inputs come together. The idle ones count only if all are idle. */
+class Merged {
+  isIdle = true
+  next = Infinity
+  /** Just before the next result that an idle input makes. */
+  held = Infinity
+  private least = Infinity
+  private leastIdle = Infinity
+  private furthest = -Infinity
+
+  add(time: number, clock: number, { isIdle, next }: Pick<Reached, 'isIdle' | 'next'>): void {
+    if (next < this.next) this.next = next
+    if (!isIdle) {
+      this.isIdle = false
+      if (time < this.least) this.least = time
+    } else if (time > -Infinity) {
+      if (time < this.leastIdle) this.leastIdle = time
+      if (clock > this.furthest) this.furthest = clock
+      if (next <= this.held && next - clock <= MAX_HELD_MS) this.held = next - 1
+    }
+  }
+
+  get time(): number {
+    if (!this.isIdle) return Math.min(this.least, this.held)
+    return this.leastIdle === Infinity ? -Infinity : this.leastIdle
+  }
+
+  get clock(): number {
+    return Math.min(this.furthest, this.held)
+  }
+}
+
+export interface NodeTimeOptions {
+  /** Results leave up to so long after event time has passed them. */
+  readonly delayMs: number
+  /** Moves the event time of a step, and returns when its next timer is due. */
+  readonly onTime: ((time: number, clock: number) => number) | null
+  /** `reached` of an earlier run. */
+  readonly reached: number
+}
+
+/** Event time at a step or sink, from that of its inputs. */
+export class NodeTime implements Reached {
+  /** These are for the nodes behind this one. */
+  time = -Infinity
+  clock = -Infinity
+  next = Infinity
+  isIdle = true
+  /** The watermark for this node. */
+  reached: number
+  /** How much less event time is here than at the sources, at least. */
+  readonly behindMs: number
+  private readonly inputs: readonly Reached[]
+  private readonly options: NodeTimeOptions
+  /** The times at which rows came that are still in the node. */
+  private readonly held = new Set<{ readonly time: number }>()
+
+  constructor(inputs: readonly Reached[], options: NodeTimeOptions) {
+    this.inputs = inputs
+    this.options = options
+    this.reached = options.reached
+    this.behindMs = Math.max(
+      0,
+      ...inputs.map((input) => (input instanceof NodeTime ? input.behindMs + input.options.delayMs : 0)),
+    )
+  }
+
+  /** Whether the watermark is more than the inputs alone say now, because one of them was idle. */
+  get isAhead(): boolean {
+    return this.reached > Math.min(...this.inputs.map(({ time }) => time))
+  }
+
+  /** The nodes behind this one hear of the time after they have got all rows that its timers make. */
+  update(): void {
+    const { delayMs, onTime } = this.options
+    const all = this.merged()
+    if (all.time > this.reached) this.reached = all.time
+    const clock = all.isIdle ? Math.max(this.reached, all.clock) : this.reached
+    const due = onTime?.(this.reached, clock) ?? Infinity
+    // Other timers are due, and have to wait. Until then nothing changes for the nodes behind this one.
+    if (due <= clock) return void (this.isIdle = false)
+    this.isIdle = all.isIdle && this.held.size === 0
+    this.time = this.behindHeld(this.reached) - delayMs
+    this.clock = this.isIdle ? clock - delayMs : this.time
+    this.next = Math.min(all.next, due) - delayMs
+  }
+
+  /** This runs for every record. Most steps have one input, and while it is not idle, there is nothing to merge. */
+  private merged(): Reached {
+    const [first] = this.inputs
+    if (first !== undefined && !first.isIdle && this.inputs.length === 1) return first
+    const all = new Merged()
+    for (const input of this.inputs) all.add(input.time, input.clock, input)
+    return all
+  }
+
+  /** What `reached` will be after a record with this time, if the nodes before this one make nothing else of it. */
+  coming(passing: number): number {
+    return this.comingFrom(passing).time
+  }
+
+  private comingFrom(passing: number): Pick<Reached, 'time' | 'isIdle'> {
+    const all = new Merged()
+    for (const input of this.inputs)
+      if (input instanceof NodeTime) {
+        const { time, isIdle } = input.comingFrom(passing)
+        all.add(time - input.options.delayMs, input.clock, { isIdle, next: input.next })
+      } else all.add(input instanceof SourceTime ? input.at(passing) : input.time, input.clock, input)
+    return { time: this.behindHeld(Math.max(this.reached, all.time)), isIdle: all.isIdle }
+  }
+
+  /** Event time does not pass the oldest row that is still in the node. */
+  private behindHeld(time: number): number {
+    if (this.held.size === 0) return time
+    const [oldest] = this.held
+    return Math.min(time, oldest?.time ?? Infinity)
+  }
+
+  /** Event time stays here until the returned function was called, so that nothing that comes of the present row is late. */
+  hold(): () => void {
+    const row = { time: this.reached }
+    this.held.add(row)
+    return () => this.held.delete(row)
+  }
+}

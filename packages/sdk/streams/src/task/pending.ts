@@ -1,0 +1,90 @@
+import { TimeHeap } from './heap.ts'
+
+/** Rows in asynchronous steps, while which the task takes no more. */
+const MAX_ROWS = 1_000
+
+/** How long commits wait for a call without a timeout. It is far beyond what a slow call takes. */
+const LONGEST_WAIT_MS = 3_600_000
+
+/** The rows of one task that are in asynchronous steps. */
+export class Pending {
+  count = 0
+  private readonly later = new TimeHeap<() => void>()
+  private readonly waiting: { readonly resolve: () => void; readonly reject: (error: unknown) => void }[] = []
+  private readonly drains: (() => void)[] = []
+  private readonly limits: (() => boolean)[] = []
+  /** Calls without a timeout, the oldest first. `since` is what `waitedMs` was when they began. */
+  private readonly watched = new Set<{ readonly since: number; readonly giveUp: (waitedMs: number) => void }>()
+  private waitedMs = 0
+  private failure: { readonly error: unknown } | null = null
+
+  /** When `advance` has something to do, or Infinity. */
+  get next(): number {
+    return this.later.next
+  }
+
+  get isFull(): boolean {
+    return this.count > 0 && (this.count >= MAX_ROWS || this.limits.some((isFull) => isFull()))
+  }
+
+  limit(isFull: () => boolean): void {
+    this.limits.push(isFull)
+  }
+
+  begin(): void {
+    this.count++
+  }
+
+  end(): void {
+    this.count--
+    if (this.waiting.length > 0) this.drain()
+    if (this.count === 0) for (const { resolve } of this.waiting.splice(0)) resolve()
+  }
+
+  /** The task has stopped while nobody was calling it. */
+  fail(error: unknown): void {
+    this.failure = { error }
+    for (const { reject } of this.waiting.splice(0)) reject(error)
+  }
+
+  /** `run` begins what waits for more rows, when nobody will send any. */
+  onDrain(run: () => void): void {
+    this.drains.push(run)
+  }
+
+  settled(): Promise<void> {
+    this.drain()
+    if (this.failure !== null) return Promise.reject(this.failure.error)
+    if (this.count === 0) return Promise.resolve()
+    return new Promise((resolve, reject) => {
+      this.waiting.push({ resolve, reject })
+    })
+  }
+
+  private drain(): void {
+    for (const run of this.drains) run()
+  }
+
+  at(time: number, run: () => void): void {
+    this.later.add(time, run)
+  }
+
+  watch(giveUp: (waitedMs: number) => void): () => void {
+    const call = { since: this.waitedMs, giveUp }
+    this.watched.add(call)
+    return () => void this.watched.delete(call)
+  }
+
+  waited(ms: number): void {
+    this.waitedMs += ms
+    for (const call of this.watched) {
+      if (this.waitedMs - call.since < LONGEST_WAIT_MS) return
+      this.watched.delete(call)
+      call.giveUp(LONGEST_WAIT_MS)
+    }
+  }
+
+  advance(now: number): void {
+    while (this.later.next <= now) this.later.take()()
+  }
+}

@@ -1,0 +1,154 @@
+// An application on a test cluster: its topics, its real workers, and what an operator can do to them.
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { json, type NewOffset } from '@millrace/client'
+import type { Worker } from '@millrace/streams'
+import type { TestCluster } from '@millrace/testing'
+import { quickenHeartbeats } from '../../run/heartbeats.ts'
+import type { KeyedResult, Sent } from './ledger.ts'
+import { appOf, INPUTS, type Program, type Result } from './programs.ts'
+
+/** One for each of the two partitions. */
+export const KEYS = ['a', 'd'] as const
+const LOOK_MS = 30
+/** Only looks count, so a busy machine has as long as it needs. */
+const MAX_LOOKS = 2000
+
+export interface Running {
+  readonly worker: Worker
+  readonly program: Program
+  /** Why it has stopped. */
+  error: Error | null
+}
+
+export class Deployment implements AsyncDisposable {
+  running: readonly Running[] = []
+  private readonly cluster: TestCluster
+  private readonly name: string
+  private readonly folder: string
+
+  constructor(cluster: TestCluster, name: string, folder: string) {
+    this.cluster = cluster
+    this.name = name
+    this.folder = folder
+  }
+
+  async create(): Promise<void> {
+    const { cluster, name } = this
+    await cluster.client.admin.createTopics(
+      [...INPUTS, 'users'].map((topic) => ({ name: `${name}.${topic}`, partitions: 2 })),
+    )
+    await cluster.send(
+      `${name}.users`,
+      KEYS.map((key) => ({ key, value: '"ada"', timestamp: 1 })),
+    )
+  }
+
+  /** As retention does. */
+  async forgetUsers(): Promise<void> {
+    for (const partition of [0, 1]) await this.cluster.client.admin.deleteRecords(`${this.name}.users`, partition, 1)
+  }
+
+  /** Rejects if the program is refused. */
+  async start(
+    program: Program,
+    { disk, dropState }: { readonly disk: number; readonly dropState: readonly string[] },
+  ): Promise<Running> {
+    const { cluster, name, folder } = this
+    const options = { stateDir: join(folder, `${disk}`), dropState, sessionTimeout: '5m', commitInterval: 5 } as const
+    const worker = quickenHeartbeats(await appOf(name, program).run({ brokers: cluster.bootstrap, ...options }))
+    const running: Running = { worker, program, error: null }
+    worker.finished.catch((error: Error) => void (running.error = error))
+    this.running = [...this.running, running]
+    return running
+  }
+
+  async stop(some: readonly Running[] = this.running): Promise<void> {
+    this.running = this.running.filter((one) => !some.includes(one))
+    await Promise.all(some.map(({ worker }) => worker.close()))
+  }
+
+  async send(records: readonly Sent[]): Promise<void> {
+    for (const input of INPUTS) {
+      const own = records.filter((one) => one.input === input)
+      await this.cluster.send(
+        `${this.name}.${input}`,
+        own.map(({ id, key, timestamp }) => ({ key, value: `${id}`, timestamp })),
+      )
+    }
+  }
+
+  offsets(): Promise<readonly NewOffset[]> {
+    return this.cluster.client.admin.groups.offsets(this.name)
+  }
+
+  /** As the tools of an operator do it: without the metadata. */
+  async setOffsets(offsets: readonly NewOffset[]): Promise<void> {
+    await this.cluster.client.admin.groups.alterOffsets(
+      this.name,
+      offsets.map(({ topic, partition, offset }) => ({ topic, partition, offset })),
+    )
+  }
+
+  async expireOffsets(): Promise<void> {
+    await this.cluster.client.admin.groups.delete(this.name)
+  }
+
+  /** Waits until all tasks run and have processed their inputs. Returns the error of a worker that stops instead. */
+  async settle(): Promise<Error | null> {
+    for (let looks = 0; looks < MAX_LOOKS; looks++) {
+      const error = this.running.find((one) => one.error !== null)?.error
+      if (error) return error
+      if (await this.isSettled()) return null
+      await sleep(LOOK_MS)
+    }
+    return new Error(`the tasks do not go on: ${JSON.stringify(this.running.map(({ worker }) => worker.tasks))}`)
+  }
+
+  results(): Promise<readonly KeyedResult[]> {
+    return this.cluster.records(`${this.name}.out`, { value: json<Result>() })
+  }
+
+  /** Leaves nothing in the cluster. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.stop()
+    const { admin } = this.cluster.client
+    const topics = (await admin.listTopics()).map(({ name }) => name)
+    await admin.deleteTopics(topics.filter((topic) => /^[^.-]+/.exec(topic)?.[0] === this.name))
+  }
+
+  private async isSettled(): Promise<boolean> {
+    const { name, running } = this
+    const tasks = running.flatMap(({ worker }) => worker.tasks)
+    const versions = [...new Set(running.map(({ program }) => program))].map((one) => appOf(name, one).describe('json'))
+    if (tasks.length < 2 * Math.min(...versions.map(({ parts }) => parts.length))) return false
+    if (tasks.some(({ state }) => state !== 'running')) return false
+    // Beside another version, a part may have to wait for its tasks.
+    const internal = versions.length === 1 ? versions.flatMap(({ internalTopics }) => internalTopics) : []
+    const between = internal.filter(({ kind }) => kind === 'repartition').map((topic) => topic.name)
+    return (
+      (await this.isRead(
+        [...INPUTS, 'users'].map((topic) => `${name}.${topic}`),
+        0,
+      )) &&
+      // The end of a transaction takes an offset.
+      (await this.isRead(between, 1)) &&
+      this.isRead([`${name}.out`], Infinity, 1)
+    )
+  }
+
+  /** Whether no transaction is open in these topics, and the group lacks at most so many offsets of each partition. */
+  private async isRead(topics: readonly string[], slack: number, partitions = 2): Promise<boolean> {
+    if (topics.length === 0) return true
+    const { admin } = this.cluster.client
+    const places = topics.flatMap((topic) =>
+      Array.from({ length: partitions }, (_, partition) => ({ topic, partition })),
+    )
+    const stable = await admin.partitionOffsets(places, 'last-stable')
+    const [ends, committed] = await Promise.all([admin.partitionOffsets(places, 'latest'), this.offsets()])
+    return places.every(({ topic, partition }, at) => {
+      const offset = committed.find((one) => one.topic === topic && one.partition === partition)?.offset ?? 0
+      return stable[at] === ends[at] && offset + slack >= (ends[at] ?? Infinity)
+    })
+  }
+}

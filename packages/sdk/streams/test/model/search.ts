@@ -1,0 +1,46 @@
+// Looks for programs whose results depend on when they ran, or on what else has failed: `node search.ts --seconds 60`, or `--seed 17` for one of them.
+import { randomInt } from 'node:crypto'
+import { parseArgs } from 'node:util'
+import { createTestCluster } from '@millrace/testing'
+import { caseOf, faultsOf, shrunk } from './cases.ts'
+import { faultsOnCluster } from './on-cluster.ts'
+import { incompleteWindows } from './repeats.ts'
+
+const { values: options } = parseArgs({
+  options: { seed: { type: 'string' }, seconds: { type: 'string', default: '60' } },
+})
+const until = performance.now() + 1000 * Number(options.seconds)
+const first = options.seed === undefined ? randomInt(1, 2 ** 31) : Number(options.seed)
+/** A seed takes ten times as long on a real cluster. This is a prime number, so that all shapes have their turn. */
+const ON_CLUSTER_EVERY = 37
+
+function report(seed: number, what: string, lines: readonly string[]): never {
+  process.stdout.write(`seed ${seed}${what}\n${lines.map((line) => `  ${line}\n`).join('')}`)
+  process.stdout.write(`Repeat it with: node packages/sdk/streams/test/model/search.ts --seed ${seed}\n`)
+  process.exit(1)
+}
+
+let seed = first
+do {
+  for (const fails of [false, true]) {
+    const one = caseOf(seed, { fails })
+    if (faultsOf(one, seed).length === 0) continue
+    const least = shrunk(one, seed)
+    report(seed, `${fails ? ', with failures' : ''}: ${least.program.text}`, [
+      ...least.arrivals.map(({ at, ...arrival }) => `${new Date(at).toISOString()} ${JSON.stringify(arrival)}`),
+      ...least.disturbances.map((disturbance) => JSON.stringify(disturbance)),
+      ...faultsOf(least, seed),
+    ])
+  }
+  if (seed === first || seed % ON_CLUSTER_EVERY === 0) {
+    const properties = { 'offsets.topic.num.partitions': '1', 'transaction.state.log.num.partitions': '1' }
+    const cluster = await createTestCluster({ properties })
+    const faults = await faultsOnCluster(cluster, seed)
+    await cluster[Symbol.asyncDispose]()
+    if (faults.length > 0) report(seed, ', on a cluster:', faults)
+  }
+  const incomplete = incompleteWindows(seed)
+  if (incomplete.length > 0) report(seed, ', atLeastOnce:', incomplete)
+  seed++
+} while (options.seed === undefined && performance.now() < until)
+process.stdout.write(`${seed - first} programs have the same results whenever they run\n`)

@@ -1,0 +1,316 @@
+// A cluster and its workers in memory, on a clock of its own. It runs the real `Task` of each partition as `run/task-loop.ts` does: records become visible
+// with a commit, a task that was stopped finds what came meanwhile, and begins with what it has committed.
+import type { ConsumedRecord } from '@millrace/client'
+import { json, partitionOfKey, text } from '@millrace/client'
+import { changelogOf, type Part, type Topology, writersOf } from '../../src/graph/topology.ts'
+import { markerHeaders } from '../../src/task/event-time.ts'
+import { inOrder, type StoreChange, type StoredValue } from '../../src/task/store.ts'
+import type { OutputRecord, TaskCommit } from '../../src/task/task-options.ts'
+import { Task } from '../../src/task/task.ts'
+import type { TopicRules } from '../../src/task/topic-rules.ts'
+import type { Random } from './random.ts'
+
+export const PARTITIONS = 2
+const COMMIT_MS = 100
+/** Some hundred are usual. */
+const MAX_ROUNDS = 5000
+
+/** A record that a producer writes at the time `at`. */
+export interface Arrival {
+  readonly at: number
+  readonly topic: string
+  readonly key: string | null
+  readonly value: unknown
+  readonly timestamp: number
+}
+
+export interface Disturbance {
+  /** `stop` ends with a commit, `crash` without one; `slow` needs seconds for each record. */
+  readonly kind: 'stop' | 'crash' | 'slow'
+  /** One of the two workers, or both of them. */
+  readonly worker: 0 | 1 | 'all'
+  readonly from: number
+  readonly to: number
+}
+
+interface Running {
+  readonly part: Part
+  readonly partition: number
+  readonly worker: number
+  readonly database: Map<string, Map<string, StoredValue>>
+  offsets: Record<string, number>
+  committedOffsets: Record<string, number>
+  times: TaskCommit['times']
+  /** Those of the commit before the last one. */
+  before: { readonly offsets: Record<string, number>; readonly times: TaskCommit['times'] }
+  /** Takes back the last changes of the last commit, or all of them. */
+  undo: () => void
+  task: Task | null
+  isNew: boolean
+  sent: OutputRecord[]
+  busyUntil: number
+}
+
+export interface Outcome {
+  /** The records of the topic `out`. */
+  readonly out: readonly ConsumedRecord[]
+  /** The errors of steps, and of commits that would stop a worker. */
+  readonly failed: readonly string[]
+}
+
+export interface Run {
+  readonly topology: Topology
+  readonly arrivals: readonly Arrival[]
+  readonly disturbances: readonly Disturbance[]
+  /** The first and last time of the clock. */
+  readonly from: number
+  readonly to: number
+  readonly idleMs: number
+  readonly random: Random
+  /** With `atLeastOnce`, a crash can leave the results of a commit behind without its offsets, and with a part of its changes. */
+  readonly mayRepeat?: boolean
+  /** Default: the topics take everything. */
+  readonly rules?: (topic: string) => TopicRules
+}
+
+const latin1 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1')
+
+export class World {
+  private readonly run: Run
+  private now: number
+  private readonly logs = new Map<string, ConsumedRecord[][]>()
+  private readonly tasks: Running[]
+  private readonly failed: string[] = []
+
+  constructor(run: Run) {
+    this.run = run
+    this.now = run.from
+    this.tasks = run.topology.parts.flatMap((part) =>
+      Array.from({ length: PARTITIONS }, (_, partition): Running => {
+        const offsets = Object.fromEntries(part.sources.map(({ topic }) => [topic, 0]))
+        return {
+          part,
+          partition,
+          worker: (part.id + partition) % 2,
+          database: new Map(),
+          offsets,
+          committedOffsets: { ...offsets },
+          times: {},
+          before: { offsets: { ...offsets }, times: {} },
+          undo: () => undefined,
+          task: null,
+          isNew: true,
+          sent: [],
+          busyUntil: 0,
+        }
+      }),
+    )
+  }
+
+  live(): Outcome {
+    const { arrivals, disturbances, to, idleMs, random } = this.run
+    const edges = disturbances.flatMap(({ from, to: end }) => [from, end]).sort((a, b) => a - b)
+    let arrived = 0
+    let active = this.now
+    let rounds = 0
+    while (this.now < to) {
+      if (++rounds > MAX_ROUNDS) throw new Error(`tasks write without an end, at ${new Date(this.now).toISOString()}`)
+      for (let next = arrivals[arrived]; next !== undefined && next.at <= this.now; next = arrivals[++arrived])
+        this.append({
+          topic: next.topic,
+          key: next.key === null ? null : text.encode(next.key),
+          value: next.value === null ? null : json().encode(next.value),
+          headers: [],
+          timestamp: next.timestamp,
+        })
+      this.applyDisturbances()
+      let isBusy = false
+      for (const running of random.shuffled(this.tasks)) if (this.turn(running)) isBusy = true
+      if (isBusy) {
+        active = this.now
+        this.now += random.int(5, COMMIT_MS)
+        continue
+      }
+      // Nothing to do: go to just before the next thing that happens, so that the clock moves while the tasks have no records.
+      const next = [arrivals[arrived]?.at ?? Infinity, edges.find((edge) => edge > this.now) ?? Infinity]
+      const stops = [
+        ...next.flatMap((time) => [time - 1, time]),
+        active + idleMs + 1,
+        this.now + 3_600_000,
+        ...this.tasks.map(({ task, busyUntil }) => Math.max(busyUntil, task?.wakeAt() ?? Infinity)),
+        to,
+      ]
+      this.now = Math.min(...stops.filter((time) => time > this.now))
+    }
+    return { out: this.log('out').flat(), failed: this.failed }
+  }
+
+  private applyDisturbances(): void {
+    for (const running of this.tasks) {
+      const down = this.active(running).find(({ kind }) => kind !== 'slow')
+      if (down !== undefined && running.task !== null) {
+        if (down.kind === 'stop') this.commit(running, running.task)
+        else if (this.run.mayRepeat === true) {
+          running.committedOffsets = running.before.offsets
+          running.times = running.before.times
+          running.undo()
+        }
+        running.task.end()
+        running.task = null
+      }
+      if (down === undefined && running.task === null) {
+        running.offsets = { ...running.committedOffsets }
+        running.sent = []
+        running.isNew = true
+        running.task = this.start(running)
+      }
+    }
+  }
+
+  private active({ worker }: Running): Disturbance[] {
+    return this.run.disturbances.filter(
+      (one) => one.from <= this.now && this.now < one.to && (one.worker === 'all' || one.worker === worker),
+    )
+  }
+
+  /** One turn of the loop of a task. Returns whether something has changed. */
+  private turn(running: Running): boolean {
+    const { task } = running
+    if (task === null || running.busyUntil > this.now) return false
+    if (running.isNew) {
+      // Nothing was fetched yet.
+      running.isNew = false
+      task.advance(this.now, [])
+      return true
+    }
+    const isSlow = this.active(running).some(({ kind }) => kind === 'slow')
+    task.advance(
+      this.now,
+      this.heads(running).map(({ topic }) => topic),
+    )
+    let processed = 0
+    for (let left = isSlow ? 1 : this.run.random.int(1, 40); left > 0; left--) {
+      const [first] = this.heads(running).sort((a, b) => a.timestamp - b.timestamp)
+      if (first === undefined) break
+      running.offsets[first.topic] = first.offset + 1
+      task.process(first)
+      processed++
+    }
+    if (isSlow && processed > 0) running.busyUntil = this.now + this.run.random.int(500, 9000)
+    return this.commit(running, task) || processed > 0
+  }
+
+  private heads({ part, partition, offsets }: Running): ConsumedRecord[] {
+    const topics = [...new Set(part.sources.map(({ topic }) => topic))]
+    return topics.flatMap((topic) => this.log(topic)[partition]?.[offsets[topic] ?? 0] ?? [])
+  }
+
+  private commit(running: Running, task: Task): boolean {
+    const { changes, times } = task.commit()
+    this.checkRules(running, changes)
+    for (const { topic, marker } of task.takeMarkers())
+      for (let partition = 0; partition < PARTITIONS; partition++)
+        running.sent.push({
+          topic,
+          key: null,
+          value: null,
+          headers: markerHeaders(marker),
+          timestamp: this.now,
+          partition,
+        })
+    const hasMoved = Object.entries(running.offsets).some(([topic, at]) => at !== running.committedOffsets[topic])
+    // As the worker does: without anything to write, nothing is committed, event time included.
+    if (running.sent.length === 0 && changes.length === 0 && !hasMoved) return false
+    for (const record of running.sent) this.append(record)
+    running.sent = []
+    running.before = { offsets: running.committedOffsets, times: running.times }
+    running.committedOffsets = { ...running.offsets }
+    running.times = JSON.parse(JSON.stringify(times)) as TaskCommit['times']
+    const old = inOrder(running.part.stores, changes).map((group) =>
+      group.map(({ store, key }) => ({
+        store,
+        key: latin1(key),
+        entry: running.database.get(store)?.get(latin1(key)),
+      })),
+    )
+    running.undo = () => {
+      for (const { store, key, entry } of old.slice(this.run.random.int(0, old.length)).flat())
+        if (entry === undefined) running.database.get(store)?.delete(key)
+        else running.database.get(store)?.set(key, entry)
+    }
+    for (const { store, key, value, timestamp } of changes) {
+      let entries = running.database.get(store)
+      if (entries === undefined) running.database.set(store, (entries = new Map()))
+      if (value === null) entries.delete(latin1(key))
+      else entries.set(latin1(key), { value, timestamp })
+    }
+    task.written()
+    return true
+  }
+
+  /** As a broker does. The loop of a task sees to the timestamps of changelogs. */
+  private checkRules({ sent, part }: Running, changes: readonly StoreChange[]): void {
+    const { rules, topology } = this.run
+    if (rules === undefined) return
+    const topics = new Map(part.stores.map((store) => [store.name, changelogOf(topology.name, store)]))
+    const stored = changes.map((change) => ({ ...change, topic: topics.get(change.store) ?? '', timestamp: this.now }))
+    for (const { topic, key, value, timestamp } of [...sent, ...stored]) {
+      const { mostBytes, isCompacted, beforeMs, afterMs } = rules(topic)
+      const problems = {
+        size: (value?.length ?? 0) > mostBytes,
+        key: isCompacted && key === null,
+        fraction: !Number.isInteger(timestamp),
+        timestamp: timestamp < this.now - beforeMs || timestamp > this.now + afterMs,
+      }
+      for (const [what, isWrong] of Object.entries(problems))
+        if (isWrong) this.failed.push(`${topic} refuses a commit: ${what}`)
+    }
+  }
+
+  private start(running: Running): Task {
+    const { part, partition, database, times } = running
+    const { topology, idleMs, mayRepeat = false, rules } = this.run
+    return new Task({
+      application: topology.name,
+      part,
+      partition,
+      host: {
+        read: (store, key) => database.get(store)?.get(latin1(key)),
+        timerKeys: (store) => Array.from(database.get(store)?.keys() ?? [], (key) => Buffer.from(key, 'latin1')),
+        global: (name) => {
+          throw new Error(`there is no global table ${name}`)
+        },
+        send: (record) => void running.sent.push(record),
+        failed: (error) => void this.failed.push(error.message),
+        ...(rules && { rules }),
+      },
+      checksState: rules !== undefined,
+      now: this.now,
+      idleMs,
+      commitMs: COMMIT_MS,
+      mayRepeat,
+      cachedEntries: 10_000,
+      writers: Object.fromEntries(
+        part.sources.map(({ topic }) => [
+          topic,
+          writersOf(topology, topic).flatMap(({ id }) =>
+            Array.from({ length: PARTITIONS }, (_, number) => `${id}_${number}`),
+          ),
+        ]),
+      ),
+      times,
+    })
+  }
+
+  private append(record: OutputRecord): void {
+    const partition = record.partition ?? (record.key === null ? 0 : partitionOfKey(record.key, PARTITIONS))
+    const log = this.log(record.topic)[partition] as ConsumedRecord[]
+    log.push({ ...record, partition, offset: log.length })
+  }
+
+  private log(topic: string): ConsumedRecord[][] {
+    let log = this.logs.get(topic)
+    if (log === undefined) this.logs.set(topic, (log = Array.from({ length: PARTITIONS }, () => [])))
+    return log
+  }
+}

@@ -1,0 +1,49 @@
+import type { Series } from '@millrace/diagnostics'
+import { momentText, timeText } from '../text/times.ts'
+
+const MINUTE = 60_000
+const DAY = 1_440 * MINUTE
+const STEPS = [1, 5, 10, 15, 30, 60, 120, 180, 360, 720, 1_440].map((minutes) => minutes * MINUTE)
+const MOST = 5
+/** The share of the width that a text needs. */
+const TEXT = 0.12
+
+export interface Span {
+  readonly fromMs: number
+  readonly toMs: number
+  readonly nowMs: number
+}
+
+const SHORT_PASTS = [5, 15]
+
+/** Where a chart of the last hour begins, and the words for it. A console that has just started shows less, so that its lines fill the chart. */
+export function pastOf(lines: readonly Series[], nowMs: number): { readonly fromMs: number; readonly text: string } {
+  const starts = lines.flatMap(({ startMs, stepMs, values }) => {
+    const first = Array.from(values).findIndex((value) => !Number.isNaN(value))
+    return first < 0 ? [] : [startMs + first * stepMs]
+  })
+  const minutes = SHORT_PASTS.find((one) => starts.every((startMs) => startMs >= nowMs - one * MINUTE))
+  return {
+    fromMs: nowMs - (minutes ?? 60) * MINUTE,
+    text: minutes === undefined ? 'last hour' : `last ${minutes} minutes`,
+  }
+}
+
+/** Round times for the lower edge of a chart, and `now` if the chart goes on after it. */
+export function timeTicks({ fromMs, toMs, nowMs }: Span): readonly { readonly atMs: number; readonly text: string }[] {
+  const length = toMs - fromMs
+  const step = STEPS.find((one) => length / one <= MOST) ?? Math.ceil(length / MOST / DAY) * DAY
+  const first = Math.ceil(fromMs / step) * step
+  const isAhead = toMs - nowMs > TEXT * length
+  const round = Array.from({ length: Math.floor((toMs - first) / step) + 1 }, (_, at) => first + at * step)
+    .filter((atMs) => !isAhead || Math.abs(atMs - nowMs) > TEXT * length)
+    .map((atMs, at) => ({ atMs, text: at === 0 ? momentText(atMs, nowMs) : laterText(atMs, step) }))
+  return isAhead ? [{ atMs: nowMs, text: 'now' }, ...round] : round
+}
+
+/** A day has its name at its beginning. */
+function laterText(ms: number, step: number): string {
+  if (ms % DAY !== 0) return timeText(ms).slice(0, 5)
+  const parts = step > DAY ? ({ day: 'numeric', month: 'short' } as const) : ({ weekday: 'short' } as const)
+  return new Date(ms).toLocaleDateString('en-GB', { ...parts, timeZone: 'UTC' })
+}

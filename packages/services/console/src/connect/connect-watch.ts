@@ -1,0 +1,171 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Client } from '@millrace/client'
+import { type Finding, type Gap, taskFailed } from '@millrace/diagnostics'
+import { askWorker, type WorkerQuestion } from './ask-worker.ts'
+import { causeIn, type ConnectorState, connectorsIn, failedTasks } from './connector-state.ts'
+import type { Topologies } from './topologies.ts'
+import { addressesIn, givenAddress, type WorkerAddress } from './worker-addresses.ts'
+import { SourceTopics } from './source-topics.ts'
+
+const EVERY_MS = 10_000
+const FRESH_MS = 2_000
+const WAIT_MS = 1_000
+/** Whoever may join groups can make any number of them. */
+const MAX_GROUPS = 100
+/** So many workers of a group are asked until one answers. */
+const MAX_ADDRESSES = 3
+
+/** What is known about programs besides their groups. Both see everything, whoever asks. */
+export interface ProgramWatches {
+  readonly connect: ConnectWatch
+  readonly topologies: Topologies
+}
+
+/** Workers that share their connectors. */
+export interface ConnectCluster {
+  /** Their group; null if the operator has given their address. */
+  readonly group: string | null
+  /** The worker that has answered. */
+  readonly address: WorkerAddress
+  readonly connectors: readonly ConnectorState[]
+}
+
+export interface ConnectWatchParts {
+  readonly client: Client
+  /** The names of all groups of workers. */
+  readonly groups: () => readonly string[]
+  /** Addresses from the settings. With them no others are asked. */
+  readonly urls: readonly string[]
+  readonly report: (findings: readonly Finding[]) => void
+}
+
+/** Knows what all connectors do. It asks the workers that the operator has named, or else those that are members of groups of Kafka Connect. */
+export class ConnectWatch {
+  clusters: readonly ConnectCluster[] = []
+  /** Workers that could not be asked. */
+  gaps: readonly Gap[] = []
+  private readonly parts: ConnectWatchParts
+  private readonly given: readonly WorkerAddress[]
+  /** By group. While a group divides its tasks, its workers tell no address. */
+  private readonly known = new Map<string, readonly WorkerAddress[]>()
+  private readonly sources = new SourceTopics()
+  /** By workers: when failures were seen first, by connector and task. */
+  private readonly failures = new Map<string, ReadonlyMap<string, number | null>>()
+  private refreshing: Promise<void> | null = null
+  private refreshedMs = -Infinity
+  private timer: NodeJS.Timeout | null = null
+
+  constructor(parts: ConnectWatchParts) {
+    this.parts = parts
+    this.given = parts.urls.map(givenAddress)
+  }
+
+  start(): void {
+    this.timer ??= setInterval(() => void this.refresh(), EVERY_MS).unref()
+  }
+
+  stop(): void {
+    if (this.timer !== null) clearInterval(this.timer)
+    this.timer = null
+  }
+
+  /** Resolves when the workers were asked since this call began. */
+  async refresh(): Promise<void> {
+    await this.refreshing
+    this.refreshing ??= this.readAll().finally(() => (this.refreshing = null))
+    return this.refreshing
+  }
+
+  /** For a page: asks again if the answers are older than a moment. Slow workers hold it up for a second at most, except for the first time. */
+  async upToDate(): Promise<void> {
+    if (performance.now() - this.refreshedMs < FRESH_MS) return
+    const refreshing = this.refresh()
+    if (this.refreshedMs === -Infinity) return refreshing
+    const late = new AbortController()
+    await Promise.race([
+      refreshing,
+      sleep(WAIT_MS, undefined, { signal: late.signal, ref: false }).catch(() => undefined),
+    ])
+    late.abort()
+  }
+
+  /** Asks the workers of a connector for a change, and reads its new state. */
+  async change({ address }: ConnectCluster, question: WorkerQuestion): Promise<void> {
+    await askWorker(address, { ...question, timeoutMs: 30_000 })
+    await this.refresh()
+  }
+
+  private async readAll(): Promise<void> {
+    const gaps: Gap[] = []
+    const groups = this.given.length > 0 ? [] : this.parts.groups()
+    if (groups.length > MAX_GROUPS) {
+      const why = `The console asks at most ${MAX_GROUPS} groups of workers. Name those that matter: millrace console --connect URL`
+      gaps.push({ what: `Connectors of ${groups.length - MAX_GROUPS} groups`, why })
+    }
+    const places = [
+      ...this.given.map((address) => ({ group: null, addresses: async () => [address] })),
+      ...groups.slice(0, MAX_GROUPS).map((group) => ({ group, addresses: () => this.addressesOf(group) })),
+    ]
+    for (const group of this.known.keys()) if (!groups.includes(group)) this.known.delete(group)
+    const found = await Promise.all(
+      places.map(({ group, addresses }) =>
+        addresses()
+          .then((all) => this.readCluster(group, all))
+          .catch((error: Error) => {
+            const what = `Connectors of ${group === null ? 'a given address' : `group ${group}`}`
+            gaps.push({ what, why: error.message })
+            return null
+          }),
+      ),
+    )
+    this.clusters = found.filter((one) => one !== null)
+    this.gaps = gaps
+    this.parts.report(this.findings(groups))
+    this.refreshedMs = performance.now()
+  }
+
+  private async addressesOf(group: string): Promise<readonly WorkerAddress[]> {
+    const found = await addressesIn(this.parts.client, group)
+    if (found.length > 0) this.known.set(group, found)
+    return this.known.get(group) ?? []
+  }
+
+  /** Every worker knows all connectors, so the first one that answers is enough. Null for a group without workers. */
+  private async readCluster(group: string | null, addresses: readonly WorkerAddress[]): Promise<ConnectCluster | null> {
+    let problem: unknown = null
+    for (const address of addresses.slice(0, MAX_ADDRESSES)) {
+      try {
+        const connectors = connectorsIn(await askWorker(address, { path: '/connectors?expand=status&expand=info' }))
+        return { group, address, connectors: await this.sources.complete(address, connectors) }
+      } catch (error) {
+        problem = error
+      }
+    }
+    if (problem !== null) throw problem as Error
+    return null
+  }
+
+  /** Those of workers that do not answer now are left out. Since when their tasks have failed stays known. */
+  private findings(groups: readonly (string | null)[]): readonly Finding[] {
+    for (const workers of this.failures.keys())
+      if (this.given.length === 0 && !groups.includes(workers)) this.failures.delete(workers)
+    return this.clusters.flatMap(({ group, address, connectors }) => {
+      const workers = group ?? address.url.origin
+      const before = this.failures.get(workers)
+      const failures = new Map<string, number | null>()
+      this.failures.set(workers, failures)
+      return connectors.flatMap(({ name, ...connector }) => {
+        const itself = connector.state === 'FAILED' ? [{ id: null, trace: connector.trace }] : []
+        return [...itself, ...failedTasks(connector)].map(({ id, trace }) => {
+          const key = `${name}/${id}`
+          // What had failed before these workers were asked for the first time has failed at an unknown time.
+          const known = before === undefined ? null : before.get(key)
+          const sinceMs = known === undefined ? Date.now() : known
+          failures.set(key, sinceMs)
+          const task = { connector: name, task: id, error: causeIn(trace ?? '') || 'it has reported no error' }
+          return taskFailed(sinceMs === null ? task : { ...task, sinceMs })
+        })
+      })
+    })
+  }
+}

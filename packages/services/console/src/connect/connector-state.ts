@@ -1,0 +1,103 @@
+import { outsideOf } from './outside.ts'
+
+const MAX_CONNECTORS = 5_000
+const MAX_TASKS = 10_000
+const MAX_TRACE = 64 << 10
+
+/** What a connector or a task does. */
+export interface PartState {
+  /** `RUNNING`, `PAUSED`, `STOPPED`, `FAILED`, `UNASSIGNED` or `RESTARTING`. */
+  readonly state: string
+  /** `host:port` of the worker that runs it. */
+  readonly worker: string
+  /** The error of a failed one with its causes, as its worker has reported it. */
+  readonly trace: string | null
+  /** What a task of Millrace says about itself. */
+  readonly detail: string | null
+}
+
+export interface TaskState extends PartState {
+  /** As Kafka Connect counts: from 0. */
+  readonly id: number
+}
+
+export interface ConnectorState extends PartState {
+  readonly name: string
+  readonly kind: 'source' | 'sink' | 'unknown'
+  /** What it connects with Kafka, such as `PostgreSQL, shop`. */
+  readonly outside: string
+  readonly tasks: readonly TaskState[]
+  /** The topics that its configuration names. A source finds out others while it runs. */
+  readonly topics: readonly string[]
+  /** The consumer group of a sink. */
+  readonly group: string | null
+  /** The topic for records that a sink cannot handle. */
+  readonly deadLetters: string | null
+}
+
+/** Reads the answer to `/connectors?expand=status&expand=info`. What it has in another form than Kafka Connect's is left out. Sorted by name. */
+export function connectorsIn(answer: unknown): readonly ConnectorState[] {
+  return Object.entries(objectOf(answer))
+    .slice(0, MAX_CONNECTORS)
+    .map(([name, parts]) => connectorOf(name, objectOf(parts)))
+    .toSorted((a, b) => (a.name < b.name ? -1 : 1))
+}
+
+function connectorOf(name: string, { status, info }: Fields): ConnectorState {
+  const { connector, tasks, type } = objectOf(status)
+  // The configuration can have passwords. Nothing else of it is kept.
+  const config = objectOf(objectOf(info)['config'])
+  const kind = type === 'source' || type === 'sink' ? type : 'unknown'
+  const listed = textOf(config['topics'] ?? config['kafka.topic'] ?? config['topic'])
+  return {
+    name,
+    kind,
+    outside: outsideOf(config),
+    ...partOf(connector),
+    tasks: (Array.isArray(tasks) ? tasks : [])
+      .slice(0, MAX_TASKS)
+      .map((task) => ({ id: Number(objectOf(task)['id']), ...partOf(task) })),
+    topics: listed
+      .split(',')
+      .map((topic) => topic.trim())
+      .filter((topic) => topic !== ''),
+    group: kind === 'sink' ? textOf(config['consumer.override.group.id']) || `connect-${name}` : null,
+    deadLetters: textOf(config['errors.deadletterqueue.topic.name']) || null,
+  }
+}
+
+function partOf(given: unknown): PartState {
+  const { state, worker_id: worker, trace, detail } = objectOf(given)
+  return {
+    state: textOf(state) || 'UNASSIGNED',
+    worker: textOf(worker),
+    trace: textOf(trace).slice(0, MAX_TRACE) || null,
+    detail: textOf(detail) || null,
+  }
+}
+
+type Fields = Readonly<Record<string, unknown>>
+
+/** A worker may be any program: what it answers is checked field by field. */
+export function objectOf(value: unknown): Fields {
+  return typeof value === 'object' && value !== null ? (value as Fields) : {}
+}
+
+function textOf(value: unknown): string {
+  return typeof value === 'string' ? value : ''
+}
+
+/** The tasks that have failed. */
+export function failedTasks({ tasks }: Pick<ConnectorState, 'tasks'>): readonly TaskState[] {
+  return tasks.filter(({ state }) => state === 'FAILED')
+}
+
+/** The line of an error that says most: the last cause, without the name of its class. */
+export function causeIn(trace: string): string {
+  const lines = trace.split('\n').filter((line) => !/^\s+at |^\s*\.\.\. \d+ more/.test(line) && line.trim() !== '')
+  const last = lines.findLast((line) => line.startsWith('Caused by: ')) ?? lines[0] ?? ''
+  return last
+    .replace(/^Caused by: /, '')
+    .replace(/^(?:[\w$]+\.)*[\w$]*(?:Error|Exception): /, '')
+    .trim()
+}

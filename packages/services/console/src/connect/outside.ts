@@ -1,0 +1,37 @@
+/** Words in the names of connector classes, and what they connect. */
+const SYSTEMS: readonly (readonly [word: RegExp, name: string])[] = [
+  [/postgres/, 'PostgreSQL'],
+  [/mysql/, 'MySQL'],
+  [/mariadb/, 'MariaDB'],
+  [/sqlserver/, 'SQL Server'],
+  [/oracle/, 'Oracle'],
+  [/mongo/, 'MongoDB'],
+  [/cassandra/, 'Cassandra'],
+  [/jdbc/, 'SQL'],
+  [/s3/, 'S3'],
+  [/gcs|googlecloudstorage/, 'Cloud Storage'],
+  [/bigquery/, 'BigQuery'],
+  [/snowflake/, 'Snowflake'],
+  [/opensearch/, 'OpenSearch'],
+  [/elastic/, 'Elasticsearch'],
+  [/redis/, 'Redis'],
+  [/http/, 'HTTP'],
+  [/mirror/, 'Kafka'],
+  [/file/, 'file'],
+]
+
+/** Settings that name the place in the system, and have no passwords. */
+const PLACES = ['database.dbname', 'database.names', 'database.include.list', 's3.bucket.name', 'collection', 'file']
+const MAX_CHARACTERS = 60
+
+/** What a connector connects with Kafka: `S3, shop-archive`. */
+export function outsideOf(config: Readonly<Record<string, unknown>>): string {
+  const given = config['connector.class']
+  const name = typeof given === 'string' ? (given.split('.').at(-1) ?? '') : ''
+  const system =
+    SYSTEMS.find(([word]) => word.test(name.toLowerCase()))?.[1] ?? name.replace(/(?:Source|Sink)?(?:Connector)?$/, '')
+  const place = PLACES.map((key) => config[key]).find((value) => typeof value === 'string' && value !== '')
+  return [system, typeof place === 'string' ? place.slice(0, MAX_CHARACTERS) : '']
+    .filter((part) => part !== '')
+    .join(', ')
+}

@@ -1,0 +1,45 @@
+import { askWorker } from './ask-worker.ts'
+import { type ConnectorState, objectOf } from './connector-state.ts'
+import type { WorkerAddress } from './worker-addresses.ts'
+
+const VALID_MS = 60_000
+const AT_ONCE = 8
+/** Further sources show only the topics of their configuration. */
+const MAX_SOURCES = 300
+
+/** The topics that sources write. Workers count them while they run, and tell them for one connector at a time. */
+export class SourceTopics {
+  private readonly known = new Map<string, { readonly topics: readonly string[]; readonly untilMs: number }>()
+
+  /** Adds the topics to the sources. */
+  async complete(address: WorkerAddress, connectors: readonly ConnectorState[]): Promise<readonly ConnectorState[]> {
+    const sources = connectors.filter(({ kind }) => kind === 'source').slice(0, MAX_SOURCES)
+    const open = sources.filter(({ name }) => (this.known.get(keyOf(address, name))?.untilMs ?? 0) < performance.now())
+    const next = open.values()
+    await Promise.all(
+      Array.from({ length: AT_ONCE }, async () => {
+        for (const { name } of next) await this.read(address, name)
+      }),
+    )
+    return connectors.map((connector) => {
+      const written = this.known.get(keyOf(address, connector.name))?.topics ?? []
+      return connector.kind === 'source'
+        ? { ...connector, topics: [...new Set([...connector.topics, ...written])] }
+        : connector
+    })
+  }
+
+  /** Operators can turn this off (`topic.tracking.enable`). Then the configuration must do. */
+  private async read(address: WorkerAddress, name: string): Promise<void> {
+    const answer = await askWorker(address, { path: `/connectors/${encodeURIComponent(name)}/topics` }).catch(
+      () => null,
+    )
+    const { topics } = objectOf(objectOf(answer)[name])
+    const written = Array.isArray(topics) ? topics.filter((topic) => typeof topic === 'string') : []
+    this.known.set(keyOf(address, name), { topics: written, untilMs: performance.now() + VALID_MS })
+  }
+}
+
+function keyOf({ url }: WorkerAddress, name: string): string {
+  return `${url.origin} ${name}`
+}

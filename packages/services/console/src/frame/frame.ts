@@ -1,0 +1,61 @@
+import { html, type Markup, VERSION } from '@millrace/base'
+import type { ClusterSnapshot, ClusterView } from '@millrace/diagnostics'
+import type { MenuPlace, PageView } from '../pages/page.ts'
+import { timeText } from '../text/times.ts'
+import { documentOf, type PageAssets } from './document.ts'
+import { KEYS } from './keys.ts'
+import { menu } from './menu.ts'
+
+/** After this time the age of what is shown needs attention. */
+const OLD_MS = 30_000
+const REFRESH_MS = 10_000
+
+export interface FrameParts {
+  readonly view: PageView
+  readonly place: MenuPlace | null
+  /** Null if the cluster is known by its id. */
+  readonly clusterName: string | null
+  /** Null until the cluster has been read, and for people who have not logged in. */
+  readonly snapshot: ClusterSnapshot | null
+  readonly problem: ClusterView['problem']
+  /** Null if people do not log in. */
+  readonly user: string | null
+  /** What was just done. */
+  readonly notice: string | null
+  readonly assets: PageAssets
+}
+
+/** Puts the menu around a page. */
+export function frame({ view, place, clusterName, snapshot, problem, user, notice, assets }: FrameParts): string {
+  const name = clusterName ?? snapshot?.clusterId ?? 'Millrace'
+  const { title, path = html`${title}`, facts = ageOf(snapshot), main, refreshMs = REFRESH_MS } = view
+  const body = html`<header class="side">
+      <a class="skip" href="#main">Skip to content</a>
+      <div>
+        <a class="cluster" href="/">${name} <small>Millrace ${VERSION}</small></a>
+        <button class="menu" popovertarget="nav">Menu</button>
+        ${menu(place, snapshot)}
+        ${user !== null && html`<form class="user" method="post" action="/logout">${user} <button class="link">Log out</button></form>`}
+      </div>
+    </header>
+    <main id="main" data-refresh="${Number.isFinite(refreshMs) ? refreshMs : ''}">
+      <p class="top"><span>${path}</span><span>${facts}</span></p>
+      ${notice !== null && html`<p class="note done" role="status">${notice}</p>`}
+      ${problem !== null && snapshot !== null && unreachable(problem, snapshot)} ${main}
+    </main>
+    ${KEYS}`
+  return documentOf(`${title} · ${name}`, body, assets)
+}
+
+function ageOf(snapshot: ClusterSnapshot | null): Markup | string {
+  if (snapshot === null) return ''
+  const isOld = Date.now() - snapshot.takenMs > OLD_MS
+  return html`<span class="${isOld ? 'warn' : ''}">As of ${timeText(snapshot.takenMs)} UTC</span>`
+}
+
+function unreachable({ sinceMs, message }: NonNullable<ClusterView['problem']>, { takenMs }: ClusterSnapshot): Markup {
+  return html`<p class="note err" role="alert">
+    The cluster has not been reached since ${timeText(sinceMs)} UTC. You see how it was at ${timeText(takenMs)}.
+    ${message}
+  </p>`
+}

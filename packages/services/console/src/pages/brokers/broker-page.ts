@@ -1,0 +1,205 @@
+import { addressText, html, type Markup } from '@millrace/base'
+import type { Client } from '@millrace/client'
+import type { BrokerState, ClusterSnapshot, DirectoryState, TopicState } from '@millrace/diagnostics'
+import { shareBar } from '../../charts/share-bar.ts'
+import { countText, sizeText, speedText } from '../../text/numbers.ts'
+import { linked } from '../overview/finding-line.ts'
+import { diskChart } from '../overview/charts.ts'
+import { addressOf, type Page, type PageRequest, type PageView, Refusal } from '../page.ts'
+import { fullText, growthText } from './broker-table.ts'
+import { needsCluster } from './brokers-page.ts'
+import { jobOf } from './moves/move-changes.ts'
+import { planPane } from './moves/plan-pane.ts'
+import { planFor } from './moves/plans.ts'
+
+const MAX_PARTITIONS = 20
+const ANSWER_MS = 1_000
+const WORKING_MS = 2_000
+
+/** A broker: what it stores and leads, its disks, and how it is emptied. */
+export const brokerPage: Page = {
+  path: '/brokers/:broker',
+  place: 'brokers',
+  show: async (request) => {
+    await needsCluster(request)
+    const { params, snapshot, visitor, query } = request
+    const broker = snapshot.brokers.find(({ id }) => String(id) === params['broker'])
+    if (broker === undefined)
+      throw new Refusal(
+        404,
+        `There is no broker ${params['broker']}.`,
+        'The list of brokers has those that are registered.',
+      )
+    const purpose = { kind: 'drain', broker: broker.id } as const
+    const [settings, planning] = await Promise.all([
+      broker.isRunning ? settingsOf(visitor.client, broker.id) : NO_SETTINGS,
+      query['change'] === 'drain' ? planFor(visitor, purpose) : null,
+    ])
+    const partitions = largestOn(snapshot, broker.id)
+    return {
+      title: `Broker ${broker.id}`,
+      path: html`<a href="/brokers">Brokers</a> / ${broker.id}`,
+      main: html`<section class="say">
+          <h1>${headingOf(broker, request)}</h1>
+          ${settings.isCordoned && html`<p>It gets no new partitions, because it was drained.</p>`}
+          ${barOf(broker, settings, request)}
+        </section>
+        ${planning !== null && planPane(purpose, planning, request)}
+        <div class="cols">
+          <section>${factsOf(broker, settings, request)}</section>
+          <section>${diskChart([broker], request)}</section>
+          <section>${directoriesTable(broker.directories)}</section>
+          <section>${partitionsTable(partitions, broker.id)}</section>
+        </div>`,
+      data: {
+        ...broker,
+        ...settings,
+        largest: partitions,
+        plan: planning?.state === 'made' ? planning.made.plan : null,
+      },
+      ...(planning?.state === 'working' ? { refreshMs: WORKING_MS } : {}),
+    } satisfies PageView
+  },
+}
+
+interface BrokerSettings {
+  readonly version: string | null
+  /** Whether it gets no new partitions. */
+  readonly isCordoned: boolean
+}
+
+const NO_SETTINGS: BrokerSettings = { version: null, isCordoned: false }
+
+/** What only the broker itself tells. */
+async function settingsOf({ admin }: Client, id: number): Promise<BrokerSettings> {
+  const settings = await admin.brokerConfigs(id, { timeoutMs: ANSWER_MS }).catch(() => [])
+  const valueOf = (name: string): string | null => settings.find((one) => one.name === name)?.value ?? null
+  return { version: valueOf('millrace.version'), isCordoned: (valueOf('cordoned.log.dirs') ?? '') !== '' }
+}
+
+/** The worst finding about the broker, or that it runs. */
+function headingOf({ id, isRunning }: BrokerState, { snapshot }: PageRequest): Markup {
+  const finding = snapshot.findings.find(({ subject }) => subject?.type === 'broker' && subject.name === String(id))
+  if (finding !== undefined) return linked(finding.message, null)
+  return html`Broker ${id} ${isRunning ? 'runs' : 'does not run'}.`
+}
+
+function barOf({ id }: BrokerState, { isCordoned }: BrokerSettings, { visitor, cluster }: PageRequest): Markup {
+  const job = jobOf(cluster)
+  if (job !== null && job.endedMs === null)
+    return html`<p class="bar"><a class="b" href="/brokers">Partitions are being moved</a></p>`
+  return html`<div class="bar">
+    <a class="b" href="${addressOf(['brokers', String(id)], { change: 'drain' })}">Drain…</a>
+    ${
+      isCordoned &&
+      html`<form method="post" action="${addressOf(['brokers', String(id), 'open'])}">
+        <button ${!visitor.mayChange && html`disabled`} title="millrace cluster drain ${id} --cancel">
+          Let it get new partitions
+        </button>
+      </form>`
+    }
+  </div>`
+}
+
+function factsOf(broker: BrokerState, { version }: BrokerSettings, { snapshot, nowMs }: PageRequest): Markup {
+  const { id, host, port, rack, leaders, replicas, replicasBehind, writtenPerSecond, readPerSecond } = broker
+  const facts: readonly (readonly [string, Markup | string | null])[] = [
+    ['Address', addressText({ host, port })],
+    ['Rack', rack],
+    ['Version', version],
+    ['Role', id === snapshot.controller ? 'broker and active controller' : null],
+    ['Partitions led', countText(leaders)],
+    ['Replicas', countText(replicas)],
+    ['Replicas behind', countText(replicasBehind)],
+    ['Written', writtenPerSecond === null ? null : speedText(writtenPerSecond)],
+    ['Read', readPerSecond === null ? null : speedText(readPerSecond)],
+    ['Disk grows by', growthText(broker)],
+    ['Disk full', fullText(broker, nowMs)],
+  ]
+  const known = facts.filter(([, value]) => value !== null && value !== '')
+  return html`<h2>Facts</h2>
+    <dl class="facts">
+      ${known.map(
+        ([name, value]) =>
+          html`<dt>${name}</dt>
+            <dd>${value}</dd>`,
+      )}
+    </dl>`
+}
+
+function directoriesTable(directories: readonly DirectoryState[]): Markup {
+  if (directories.length === 0)
+    return html`<h2>Directories</h2>
+      <p class="foot">The broker does not tell them.</p>`
+  return html`<table>
+    <caption>
+      Directories
+    </caption>
+    <thead>
+      <tr>
+        <th>Path</th>
+        <th>In use</th>
+        <th class="r">Free</th>
+      </tr>
+    </thead>
+    <tbody>
+      ${directories.map(({ path, usedBytes, totalBytes, freeBytes, error }) => {
+        const isKnown = usedBytes !== null && totalBytes !== null
+        return html`<tr>
+          <th scope="row"><code>${path}</code></th>
+          <td>
+            ${error !== null ? html`<span class="err is">${error}</span>` : isKnown && html`${shareBar(usedBytes / totalBytes)}${sizeText(usedBytes)} of ${sizeText(totalBytes)}`}
+          </td>
+          <td class="r">${freeBytes !== null && sizeText(freeBytes)}</td>
+        </tr>`
+      })}
+    </tbody>
+  </table>`
+}
+
+interface Stored {
+  readonly topic: string
+  readonly partition: number
+  readonly bytes: number | null
+  readonly isLed: boolean
+}
+
+/** The partitions that need most of the broker's disks. */
+function largestOn({ topics }: ClusterSnapshot, broker: number): readonly Stored[] {
+  const storedOf = ({ name, partitions }: TopicState): readonly Stored[] =>
+    partitions
+      .filter(({ replicas }) => replicas.includes(broker))
+      .map(({ partition, bytes, leader }) => ({ topic: name, partition, bytes, isLed: leader === broker }))
+  return [...topics.values()]
+    .flatMap(storedOf)
+    .toSorted((a, b) => (b.bytes ?? 0) - (a.bytes ?? 0))
+    .slice(0, MAX_PARTITIONS)
+}
+
+function partitionsTable(partitions: readonly Stored[], broker: number): Markup {
+  if (partitions.length === 0)
+    return html`<h2>Partitions</h2>
+      <p class="foot">Broker ${broker} stores none.</p>`
+  return html`<table>
+    <caption>
+      Largest partitions
+    </caption>
+    <thead>
+      <tr>
+        <th>Partition</th>
+        <th>Role</th>
+        <th class="r">Size</th>
+      </tr>
+    </thead>
+    <tbody>
+      ${partitions.map(
+        ({ topic, partition, bytes, isLed }) =>
+          html`<tr>
+            <th scope="row"><a href="${addressOf(['topics', topic])}">${topic}</a> ${partition}</th>
+            <td>${isLed ? 'leader' : 'follower'}</td>
+            <td class="r">${bytes === null ? 'unknown' : sizeText(bytes)}</td>
+          </tr>`,
+      )}
+    </tbody>
+  </table>`
+}

@@ -1,0 +1,78 @@
+import { html, type Markup } from '@millrace/base'
+import type { BrokerState, ClusterSnapshot } from '@millrace/diagnostics'
+import { shareBar } from '../../charts/share-bar.ts'
+import { countText, sizeText, speedText } from '../../text/numbers.ts'
+import { momentText } from '../../text/times.ts'
+import { addressOf } from '../page.ts'
+
+const DAY_MS = 86_400_000
+
+/** Brokers with what they lead, store and send. */
+export function brokerTable(
+  brokers: readonly BrokerState[],
+  { controller, takenMs }: ClusterSnapshot,
+  caption: Markup | null = null,
+): Markup {
+  return html`<table class="list">
+    ${caption}
+    <thead>
+      <tr>
+        <th>Broker</th>
+        <th class="wide">Rack</th>
+        <th class="r wide">Partitions led</th>
+        <th class="r wide">Replicas</th>
+        <th class="r">Replicas behind</th>
+        <th class="r wide">Written</th>
+        <th class="r wide">Read</th>
+        <th>Disk in use</th>
+        <th class="r wide">Grows by</th>
+        <th class="r">Full</th>
+      </tr>
+    </thead>
+    <tbody>
+      ${brokers.map((broker) => row(broker, broker.id === controller, takenMs))}
+    </tbody>
+  </table>`
+}
+
+function row(broker: BrokerState, isController: boolean, nowMs: number): Markup {
+  const { id, rack, isRunning, leaders, replicas, replicasBehind, writtenPerSecond, readPerSecond } = broker
+  return html`<tr>
+    <th scope="row">
+      <a href="${addressOf(['brokers', String(id)])}">${id}</a>
+      ${!isRunning && html`<span class="err is">stopped</span>`}
+      ${isController && html`<small class="wide">controller</small>`}
+    </th>
+    <td class="wide">${rack}</td>
+    <td class="r wide">${countText(leaders)}</td>
+    <td class="r wide">${countText(replicas)}</td>
+    <td class="r">${replicasBehind === 0 ? '0' : html`<span class="warn">${countText(replicasBehind)}</span>`}</td>
+    <td class="r wide">${writtenPerSecond === null ? '' : speedText(writtenPerSecond)}</td>
+    <td class="r wide">${readPerSecond === null ? '' : speedText(readPerSecond)}</td>
+    <td class="nb">${diskOf(broker, nowMs)}</td>
+    <td class="r wide">${growthText(broker)}</td>
+    <td class="r">${fullText(broker, nowMs)}</td>
+  </tr>`
+}
+
+function diskOf({ usedBytes, totalBytes, fullAtMs }: BrokerState, nowMs: number): Markup {
+  if (usedBytes === null) return html`<span class="soft">unknown</span>`
+  const isUrgent = fullAtMs !== null && fullAtMs - nowMs < DAY_MS
+  return html`${totalBytes !== null && shareBar(usedBytes / totalBytes, isUrgent ? 'e' : '')}${sizeText(usedBytes)}`
+}
+
+/** `3.8 GB/h`; a disk that empties has a minus. */
+export function growthText({ growthBytesPerHour: growth }: BrokerState): string {
+  if (growth === null) return ''
+  return `${growth < 0 ? '−' : ''}${sizeText(Math.abs(growth))}/h`
+}
+
+/** When the disk will be full; a year is as good as never. A forecast needs the size of the disk, and ten minutes of its growth. */
+export function fullText({ fullAtMs, totalBytes, growthBytesPerHour }: BrokerState, nowMs: number): Markup | string {
+  if (fullAtMs === null || fullAtMs - nowMs > 365 * DAY_MS) {
+    const why = totalBytes === null ? 'unknown' : growthBytesPerHour === null ? 'measuring' : 'not soon'
+    return html`<span class="soft">${why}</span>`
+  }
+  const text = momentText(fullAtMs, nowMs)
+  return fullAtMs - nowMs < DAY_MS ? html`<b class="err">${text}</b>` : text
+}

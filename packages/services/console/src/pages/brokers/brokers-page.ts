@@ -1,0 +1,110 @@
+import { html, type Markup } from '@millrace/base'
+import type { BrokerState, ClusterSnapshot } from '@millrace/diagnostics'
+import { countOf, countText } from '../../text/numbers.ts'
+import { footOf, rowsIn } from '../lists.ts'
+import { type Page, type PageRequest, type PageView, Refusal } from '../page.ts'
+import { brokerTable } from './broker-table.ts'
+import { controllersTable, readControllers } from './controllers.ts'
+import { jobOf } from './moves/move-changes.ts'
+import { effectOf, limitIn, planPane } from './moves/plan-pane.ts'
+import { planFor, type Planning } from './moves/plans.ts'
+import { progressPart } from './moves/progress.ts'
+
+/** A plan for so few partitions costs nothing. For more it is made when somebody asks for it. */
+const PLANNED_PARTITIONS = 2_000
+const WORKING_MS = 2_000
+
+/** All brokers and controllers, and how partitions are spread over them. */
+export const brokersPage: Page = {
+  path: '/brokers',
+  place: 'brokers',
+  show: async (request) => {
+    const { visitor, snapshot, cluster, query } = request
+    await needsCluster(request)
+    const isAsked = query['change'] === 'balance'
+    const [controllers, moving, planning] = await Promise.all([
+      readControllers(visitor.client),
+      visitor.client.admin.reassignments().catch(() => []),
+      isAsked || isSmall(snapshot) ? planFor(visitor, { kind: 'balance' }) : null,
+    ])
+    const job = jobOf(cluster)
+    const { brokers } = snapshot
+    const shown = brokers.slice(0, rowsIn(query))
+    const isMoving = job !== null && job.endedMs === null
+    return {
+      title: 'Brokers',
+      main: html`<h1>${headingOf(brokers)}</h1>
+        ${progressPart(job, moving, request)}
+        <section class="gap">
+          ${brokerTable(shown, snapshot)}
+          ${shown.length < brokers.length && footOf('brokers', query, { found: brokers.length, shown: shown.length })}
+          ${!isMoving && !isAsked && balanceLine(planning, request)}
+        </section>
+        ${isAsked && planning !== null && planPane({ kind: 'balance' }, planning, request)}
+        <section class="gap">${controllersTable(controllers)}</section>
+        ${gapsPart(snapshot)}`,
+      data: { brokers: shown, controllers, moving, plan: planning?.state === 'made' ? planning.made.plan : null },
+      ...(isMoving || planning?.state === 'working' ? { refreshMs: WORKING_MS } : {}),
+    } satisfies PageView
+  },
+}
+
+/** Refuses who may not see the cluster, and says who can help. */
+export async function needsCluster({ visitor }: Pick<PageRequest, 'visitor'>): Promise<void> {
+  if (await visitor.seesCluster()) return
+  throw new Refusal(
+    403,
+    `${visitor.name ?? 'You'} may not see the cluster: the right to describe it is missing.`,
+    `Somebody who may change the rules can allow it: millrace acl add --cluster --user ${visitor.name ?? 'NAME'} --allow describe`,
+  )
+}
+
+function headingOf(brokers: readonly BrokerState[]): string {
+  const stopped = brokers.filter(({ isRunning }) => !isRunning)
+  const behind = brokers.reduce((sum, { replicasBehind }) => sum + replicasBehind, 0)
+  if (stopped.length > 0) {
+    const names = stopped.slice(0, 5).map(({ id }) => id)
+    return stopped.length === 1
+      ? `Broker ${names[0]} does not run.`
+      : `${countText(stopped.length)} of ${countText(brokers.length)} brokers do not run: ${names.join(', ')}${stopped.length > names.length ? ', …' : ''}.`
+  }
+  const run = brokers.length === 1 ? 'The only broker runs' : `All ${countText(brokers.length)} brokers run`
+  return behind === 0 ? `${run}.` : `${run}, but ${countOf(behind, 'replica')} ${behind === 1 ? 'is' : 'are'} behind.`
+}
+
+function isSmall({ topics }: ClusterSnapshot): boolean {
+  let partitions = 0
+  for (const topic of topics.values()) partitions += topic.partitions.length
+  return partitions <= PLANNED_PARTITIONS
+}
+
+/** What balancing would do, if that is known already. */
+function balanceLine(planning: Planning | null, { query }: PageRequest): Markup {
+  const button = html`<a class="b" href="/brokers?change=balance">Balance…</a>`
+  if (planning?.state !== 'made')
+    return html`<p class="bar foot">${button} Shows what would move so that each broker has its share.</p>`
+  const { made } = planning
+  return made.plan.moves.length === 0
+    ? html`<p class="foot">The brokers have their shares of replicas, leaders and data.</p>`
+    : html`<p class="bar foot">${button} ${effectOf(made, limitIn(query))}</p>`
+}
+
+function gapsPart({ gaps }: ClusterSnapshot): Markup {
+  if (gaps.length === 0) return html``
+  return html`<section class="gap" id="gaps">
+    <table>
+      <caption>
+        What this cluster does not tell
+      </caption>
+      <tbody>
+        ${gaps.map(
+          ({ what, why }) =>
+            html`<tr>
+              <th scope="row">${what}</th>
+              <td>${why}</td>
+            </tr>`,
+        )}
+      </tbody>
+    </table>
+  </section>`
+}

@@ -1,0 +1,119 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { cancelMoves, uncordon } from '@millrace/operations'
+import type { ConsoleCluster } from '../../../cluster.ts'
+import { countOf } from '../../../text/numbers.ts'
+import type { Visitor } from '../../../visitors/visitor.ts'
+import { addressOf, type Change, type ChangeRequest, type Changed, Refusal } from '../../page.ts'
+import { MoveJob } from './move-job.ts'
+import { limitIn } from './plan-pane.ts'
+import { forgetPlans, type Purpose, takePlan, tooOld } from './plans.ts'
+
+/** What the cluster refuses, it refuses within this time. */
+const REFUSAL_MS = 1_500
+
+const jobs = new WeakMap<ConsoleCluster, MoveJob>()
+
+/** The moves that this console makes or has made last. */
+export function jobOf(cluster: ConsoleCluster): MoveJob | null {
+  return jobs.get(cluster) ?? null
+}
+
+/** Gives each broker its share of replicas, leaders and data. */
+const balance: Change = {
+  path: '/brokers/balance',
+  make: (request) => begin(request, { kind: 'balance' }),
+}
+
+/** Moves everything off a broker. */
+const drain: Change = {
+  path: '/brokers/:broker/drain',
+  make: (request) => begin(request, { kind: 'drain', broker: brokerIn(request) }),
+}
+
+/** Lets a drained broker get new partitions again. */
+const open: Change = {
+  path: '/brokers/:broker/open',
+  make: async (request) => {
+    const broker = brokerIn(request)
+    await uncordon(request.visitor.client, broker)
+    forgetPlans(request.visitor)
+    const message = `Broker ${broker} gets new partitions again. To give it its share of the others, balance the cluster.`
+    return { message, to: addressOf(['brokers', String(broker)]) }
+  },
+}
+
+/** Ends the moves of this console after those in progress. */
+const stopMoves: Change = {
+  path: '/brokers/moves/stop',
+  make: async ({ cluster, visitor }) => {
+    const job = jobOf(cluster)
+    if (job === null || job.endedMs !== null) throw new Refusal(409, 'Nothing is being moved any more.')
+    if (job.by !== visitor.name) await refuseOthers(visitor)
+    job.stop()
+    return { message: 'It stops after the moves in progress.', to: '/brokers' }
+  },
+}
+
+/** Cancels the moves that somebody else has begun. */
+const cancelOthers: Change = {
+  path: '/brokers/moves/cancel',
+  make: async ({ visitor, cluster, form }) => {
+    const job = jobOf(cluster)
+    if (job !== null && job.endedMs === null) throw new Refusal(409, 'The console itself moves partitions.', 'Stop it.')
+    const moving = await visitor.client.admin.reassignments()
+    if (moving.length > Number(form['moves']))
+      throw new Refusal(409, 'More partitions are being moved than before.', 'Nothing was cancelled. Look again.')
+    const count = await cancelMoves(visitor.client, () => true)
+    forgetPlans(visitor)
+    const message =
+      count === 0
+        ? 'All moves had ended.'
+        : `${countOf(count, 'partition')} ${count === 1 ? 'stays' : 'stay'} on the old brokers.`
+    return { message, to: '/brokers' }
+  },
+}
+
+/** What people can change about brokers. */
+export const BROKER_CHANGES: readonly Change[] = [balance, drain, open, stopMoves, cancelOthers]
+
+async function begin(request: ChangeRequest, purpose: Purpose): Promise<Changed> {
+  const { cluster, visitor, form } = request
+  refuseSecond(cluster)
+  const made = takePlan(visitor, purpose, form['plan'])
+  const moving = await visitor.client.admin.reassignments()
+  // Another person may have begun meanwhile, and even have ended.
+  refuseSecond(cluster)
+  if ((jobOf(cluster)?.endedMs ?? 0) >= made.madeMs) throw tooOld()
+  if (moving.length > 0)
+    throw new Refusal(409, 'Somebody else moves partitions now.', 'Wait for the end, or cancel these moves first.')
+  const job = new MoveJob(visitor.client, { made, bytesPerSecond: limitIn(form), by: visitor.name })
+  jobs.set(cluster, job)
+  const release = visitor.keep()
+  void job.ended.then(release).then(() => forgetPlans(visitor))
+  await Promise.race([job.ended, sleep(REFUSAL_MS)])
+  if (job.problem !== null && job.partitions === 0) {
+    if (jobOf(cluster) === job) jobs.delete(cluster)
+    throw new Refusal(409, job.problem)
+  }
+  const what = purpose.kind === 'balance' ? 'balance the cluster' : `drain broker ${purpose.broker}`
+  return { message: `The console began to ${what}.`, to: '/brokers' }
+}
+
+function refuseSecond(cluster: ConsoleCluster): void {
+  const running = jobOf(cluster)
+  if (running !== null && running.endedMs === null)
+    throw new Refusal(409, 'Partitions are being moved already.', 'Wait for the end, or stop that first.')
+}
+
+/** Only who may limit the speed of moves may stop those of somebody else. The cluster checks this change, and does not make it. */
+async function refuseOthers({ client: { admin } }: Visitor): Promise<void> {
+  const [broker] = (await admin.describeCluster()).brokers
+  const changes = { 'follower.replication.throttled.rate': '1000000' }
+  await admin.configs.alter([{ type: 'broker', name: String(broker?.id), changes }], { validateOnly: true })
+}
+
+function brokerIn({ params, snapshot }: ChangeRequest): number {
+  const broker = snapshot.brokers.find(({ id }) => String(id) === params['broker'])
+  if (broker === undefined) throw new Refusal(404, `There is no broker ${params['broker']}.`)
+  return broker.id
+}

@@ -1,0 +1,169 @@
+import { html, type Markup } from '@millrace/base'
+import type { BrokerLoad, PlannedMove } from '@millrace/operations'
+import { countOf, countText, sizeText } from '../../../text/numbers.ts'
+import { durationText, timeText } from '../../../text/times.ts'
+import { addressOf, type PageRequest } from '../../page.ts'
+import type { MadePlan, Planning, Purpose } from './plans.ts'
+
+const MB = 1e6
+const LIMITS = [10, 50, 100, 200, 500]
+const DEFAULT_LIMIT = 50
+const MAX_ROWS = 20
+
+/** The speed that the address chooses, in bytes per second and broker. */
+export function limitIn({ limit }: PageRequest['query']): number {
+  return (LIMITS.find((one) => String(one) === limit) ?? DEFAULT_LIMIT) * MB
+}
+
+/** What a plan would move, and the button that begins it. */
+export function planPane(purpose: Purpose, planning: Planning, request: PageRequest): Markup {
+  const title = purpose.kind === 'balance' ? 'Balance the cluster' : `Drain broker ${purpose.broker}`
+  return html`<section class="gap" aria-labelledby="plan-title" id="plan">
+    <h2 id="plan-title">${title}</h2>
+    ${bodyOf(purpose, planning, request)}
+  </section>`
+}
+
+function bodyOf(purpose: Purpose, planning: Planning, request: PageRequest): Markup {
+  const close = html`<a class="b" href="${placeOf(purpose)}" data-close>Close</a>`
+  if (planning.state === 'working')
+    return html`<p role="status">The plan is being made. It appears here by itself.</p>
+      <p class="bar foot">${close}</p>`
+  if (planning.state === 'refused')
+    return html`<p class="note">${planning.message} ${planning.fix !== null && planning.fix}</p>
+      <p class="bar foot">${close}</p>`
+  const { made } = planning
+  if (made.plan.moves.length === 0 && purpose.kind === 'balance')
+    return html`<p>Nothing has to move: the brokers have their shares of replicas, leaders and data.</p>
+      <p class="bar foot">${close}</p>`
+  return html`<p>${effectOf(made, limitIn(request.query))}</p>
+    ${loadTable(made)} ${movesTable(made.plan.moves)} ${formOf(made, request)}`
+}
+
+/** The sum in words: `Copies 193 GB in 4 partitions. That takes 65 min at 50 MB/s.` */
+export function effectOf(
+  { plan: { moves, copiedBytes }, purpose, afterwards }: MadePlan,
+  bytesPerSecond: number,
+): string {
+  const copied = moves.filter(isCopied)
+  const led = moves.length - copied.length
+  const unknown = copied.filter(({ bytes }) => bytes === null).length
+  const parts = [
+    copied.length > 0 &&
+      `${countOf(copied.length, 'partition')} ${copied.length === 1 ? 'moves' : 'move'}, ${sizeText(copiedBytes)} to copy. At ${bytesPerSecond / MB} MB/s for each broker that takes at least ${durationText(1_000 * Math.max(1, busiestBytes(moves) / bytesPerSecond))}.`,
+    unknown > 0 && `The size of ${countOf(unknown, 'partition')} is unknown and not counted.`,
+    led > 0 && `${countOf(led, 'partition')} only ${led === 1 ? 'gets' : 'get'} another preferred leader.`,
+    purpose.kind === 'drain' && `Broker ${purpose.broker} gets no new partitions any more. ${afterwards}`,
+  ]
+  return parts.filter((part) => part !== false).join(' ')
+}
+
+function isCopied({ replicas, to }: PlannedMove): boolean {
+  return to.some((id) => !replicas.includes(id))
+}
+
+/** What the broker that sends or receives most has to copy. */
+function busiestBytes(moves: readonly PlannedMove[]): number {
+  const sent = new Map<number, number>()
+  const received = new Map<number, number>()
+  const add = (to: Map<number, number>, id: number, bytes: number): void => void to.set(id, (to.get(id) ?? 0) + bytes)
+  for (const { replicas, to, bytes } of moves)
+    for (const id of to) {
+      if (replicas.includes(id)) continue
+      add(received, id, bytes ?? 0)
+      add(sent, replicas[0] ?? -1, bytes ?? 0)
+    }
+  return [...sent.values(), ...received.values()].reduce((most, bytes) => Math.max(most, bytes), 0)
+}
+
+function loadTable({ plan: { before, after } }: MadePlan): Markup {
+  const change = (now: number, then: number, text: (value: number) => string): Markup | string =>
+    text(now) === text(then) ? text(now) : html`${text(now)} → <b>${text(then)}</b>`
+  return html`<table class="gap">
+    <thead>
+      <tr>
+        <th>Broker</th>
+        <th class="r">Replicas</th>
+        <th class="r">Preferred leader of</th>
+        <th class="r">Data</th>
+      </tr>
+    </thead>
+    <tbody>
+      ${after.slice(0, 100).map((then, at) => {
+        const now = before[at] as BrokerLoad
+        return html`<tr>
+          <th scope="row">${then.id}</th>
+          <td class="r">${change(now.replicas, then.replicas, countText)}</td>
+          <td class="r">${change(now.leaders, then.leaders, countText)}</td>
+          <td class="r">${change(now.bytes, then.bytes, sizeText)}</td>
+        </tr>`
+      })}
+    </tbody>
+  </table>`
+}
+
+function movesTable(moves: readonly PlannedMove[]): Markup {
+  const copied = moves.filter(isCopied).toSorted((a, b) => b.copiedBytes - a.copiedBytes)
+  if (copied.length === 0) return html``
+  return html`<table class="gap">
+    <caption>
+      What is copied
+      ${copied.length > MAX_ROWS && html`<small>the largest ${MAX_ROWS} of ${countText(copied.length)}</small>`}
+    </caption>
+    <thead>
+      <tr>
+        <th>Partition</th>
+        <th>From broker</th>
+        <th>To broker</th>
+        <th class="r">To copy</th>
+      </tr>
+    </thead>
+    <tbody>
+      ${copied.slice(0, MAX_ROWS).map(
+        ({ topic, partition, replicas, to, bytes, copiedBytes }) =>
+          html`<tr>
+            <th scope="row"><a href="${addressOf(['topics', topic])}">${topic}</a> ${partition}</th>
+            <td>${replicas.filter((id) => !to.includes(id)).join(', ')}</td>
+            <td>${to.filter((id) => !replicas.includes(id)).join(', ')}</td>
+            <td class="r">${bytes === null ? 'unknown' : sizeText(copiedBytes)}</td>
+          </tr>`,
+      )}
+    </tbody>
+  </table>`
+}
+
+function formOf(made: MadePlan, { query, visitor }: PageRequest): Markup {
+  const { purpose, id, madeMs, view } = made
+  const limit = limitIn(query) / MB
+  const command = `millrace cluster ${purpose.kind === 'balance' ? 'balance' : `drain ${purpose.broker}`} --throttle ${limit}MB`
+  const obstacle = !visitor.mayChange
+    ? 'This console only shows the cluster. Use the command.'
+    : view.moving.length > 0
+      ? `${countOf(view.moving.length, 'partition')} ${view.moving.length === 1 ? 'is' : 'are'} being moved already. Wait for the end, or cancel that first.`
+      : null
+  return html`<form action="${placeOf(purpose)}" data-live-form class="bar gap">
+      <input type="hidden" name="change" value="${purpose.kind}" />
+      <label for="limit">Each broker copies at most</label>
+      <select id="limit" name="limit">
+        ${LIMITS.map((one) => html`<option value="${one}" ${one === limit && html`selected`}>${one} MB/s</option>`)}
+      </select>
+      <noscript><button>Show</button></noscript>
+    </form>
+    <pre class="box gap">${command}</pre>
+    ${obstacle !== null && html`<p class="note gap" id="why">${obstacle}</p>`}
+    <form method="post" action="${placeOf(purpose)}/${purpose.kind}" class="bar gap">
+      <input type="hidden" name="plan" value="${id}" />
+      <input type="hidden" name="limit" value="${limit}" />
+      <button class="go" ${obstacle !== null && html`disabled aria-describedby="why"`}>
+        ${purpose.kind === 'balance' ? 'Begin to balance' : `Drain broker ${purpose.broker}`}
+      </button>
+      <button type="button" data-copy="${command}">Copy as command</button>
+      <a class="b" href="${placeOf(purpose)}" data-close>Close</a>
+      <span class="soft">Planned at ${timeText(madeMs)} UTC</span>
+    </form>`
+}
+
+/** The page on which a plan is shown. */
+function placeOf(purpose: Purpose): string {
+  return purpose.kind === 'balance' ? '/brokers' : addressOf(['brokers', String(purpose.broker)])
+}

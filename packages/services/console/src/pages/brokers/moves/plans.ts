@@ -1,0 +1,150 @@
+import { randomUUID } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
+import {
+  balanceSteps,
+  type ClusterView,
+  drainSteps,
+  type Plan,
+  refuseHidden,
+  refuseStuck,
+  type Steps,
+  viewCluster,
+} from '@millrace/operations'
+import type { Client } from '@millrace/client'
+import { sparesOf, votesOf } from '@millrace/diagnostics'
+import type { Visitor } from '../../../visitors/visitor.ts'
+import { Refusal } from '../../page.ts'
+
+/** What the moves are for. */
+export type Purpose = { readonly kind: 'balance' } | { readonly kind: 'drain'; readonly broker: number }
+
+/** A plan as a person sees it. Exactly this one is carried out. */
+export interface MadePlan {
+  readonly id: string
+  readonly purpose: Purpose
+  readonly madeMs: number
+  readonly plan: Plan
+  readonly view: ClusterView
+  /** Whether a drained broker can be stopped, in a sentence; empty for other purposes. */
+  readonly afterwards: string
+}
+
+export type Planning =
+  | { readonly state: 'working' }
+  | { readonly state: 'made'; readonly made: MadePlan }
+  /** Why there is no plan. */
+  | { readonly state: 'refused'; readonly message: string; readonly fix: string | null }
+
+interface Entry {
+  untilMs: number
+  readonly ended: Promise<void>
+  planning: Planning
+}
+
+/** A console may run inside of a broker, which has other things to do between the slices. */
+const SLICE_MS = 10
+const LONGEST_MS = 300_000
+const VALID_MS = 600_000
+/** An answer with nothing to begin is kept only so long, and for `REST` times as long as it took. */
+const ANSWER_MS = 5_000
+const REST = 10
+/** A plan of a small cluster is ready with the page. */
+const PATIENCE_MS = 500
+
+/** By the person and the purpose, because plans contain what a person may see. */
+const plans = new WeakMap<Visitor, Map<string, Entry>>()
+
+/** The plan for a purpose. It is made in the background if it takes long; the page asks again. */
+export async function planFor(visitor: Visitor, purpose: Purpose): Promise<Planning> {
+  const own = plans.get(visitor) ?? new Map<string, Entry>()
+  plans.set(visitor, own)
+  const key = keyOf(purpose)
+  const known = own.get(key)
+  const entry = known !== undefined && Date.now() < known.untilMs ? known : begin(visitor.client, purpose)
+  own.set(key, entry)
+  await Promise.race([entry.ended, sleep(PATIENCE_MS)])
+  return entry.planning
+}
+
+/** The plan that a form names. The next look makes a new one. */
+export function takePlan(visitor: Visitor, purpose: Purpose, id: string | undefined): MadePlan {
+  const own = plans.get(visitor)
+  const planning = own?.get(keyOf(purpose))?.planning
+  own?.delete(keyOf(purpose))
+  if (planning?.state === 'made' && planning.made.id === id) return planning.made
+  throw tooOld()
+}
+
+export function tooOld(): Refusal {
+  return new Refusal(409, 'This plan is too old.', 'Nothing was moved. Go back: the page shows a new plan.')
+}
+
+/** After moves all plans are out of date. */
+export function forgetPlans(visitor: Visitor): void {
+  plans.delete(visitor)
+}
+
+function begin(client: Client, purpose: Purpose): Entry {
+  const signal = AbortSignal.timeout(LONGEST_MS)
+  const startedMs = Date.now()
+  const end = (planning: Planning): void => {
+    const nowMs = Date.now()
+    entry.planning = planning
+    if (!canBegin(planning)) entry.untilMs = Math.min(entry.untilMs, nowMs + ANSWER_MS + REST * (nowMs - startedMs))
+  }
+  const ended = make(client, purpose, signal).then(
+    (made) => end({ state: 'made', made }),
+    (error: Error & { readonly fix?: string }) =>
+      end(signal.aborted ? TOO_LARGE : { state: 'refused', message: error.message, fix: error.fix ?? null }),
+  )
+  const entry: Entry = { untilMs: startedMs + VALID_MS, ended, planning: { state: 'working' } }
+  return entry
+}
+
+function canBegin(planning: Planning): boolean {
+  if (planning.state !== 'made') return false
+  const { purpose, plan, view } = planning.made
+  return view.moving.length === 0 && (plan.moves.length > 0 || purpose.kind === 'drain')
+}
+
+const TOO_LARGE: Planning = {
+  state: 'refused',
+  message: 'The cluster has too many partitions for a plan in the console.',
+  fix: 'Use the command, which has a whole process for it.',
+}
+
+async function make(client: Client, purpose: Purpose, signal: AbortSignal): Promise<MadePlan> {
+  const { admin } = client
+  const view = await viewCluster(admin)
+  const { brokers, partitions } = view
+  const isDrain = purpose.kind === 'drain'
+  if (isDrain) await refuseHidden(client, view, purpose.broker)
+  const steps = isDrain ? drainSteps(purpose.broker, brokers, partitions) : balanceSteps(brokers, partitions)
+  const plan = await inSlices(steps, signal)
+  if (isDrain) refuseStuck(view, purpose.broker, plan)
+  const afterwards = isDrain ? await afterwardsText(admin, purpose.broker) : ''
+  return { id: randomUUID(), purpose, madeMs: Date.now(), plan, view, afterwards }
+}
+
+/** A node that is also a controller goes on counting as a voter when it has stopped. */
+async function afterwardsText(admin: Client['admin'], id: number): Promise<string> {
+  const votes = await votesOf(admin)
+  if (votes?.voters.includes(id) !== true || votes.silent.includes(id)) return `Then broker ${id} can be stopped.`
+  return sparesOf({ voters: votes.voters, silent: [...votes.silent, id] }) >= 0
+    ? `Then broker ${id} can be stopped. It is also a controller: if it will not come back, remove its vote before, with millrace quorum remove-controller ${id}.`
+    : `Do not stop node ${id} then: it is also a controller, and the cluster would lose the majority of its voters.`
+}
+
+async function inSlices<T>(steps: Steps<T>, signal: AbortSignal): Promise<T> {
+  for (let endMs = performance.now() + SLICE_MS; ;) {
+    const { done, value } = steps.next()
+    if (done === true) return value
+    if (performance.now() < endMs) continue
+    await sleep(SLICE_MS, undefined, { signal })
+    endMs = performance.now() + SLICE_MS
+  }
+}
+
+function keyOf(purpose: Purpose): string {
+  return purpose.kind === 'balance' ? 'balance' : `drain ${purpose.broker}`
+}

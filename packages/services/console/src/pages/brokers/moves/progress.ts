@@ -1,0 +1,105 @@
+import { html, type Markup } from '@millrace/base'
+import type { Reassignment } from '@millrace/client'
+import { countOf, countText, sizeText } from '../../../text/numbers.ts'
+import { durationText, momentText } from '../../../text/times.ts'
+import type { PageRequest } from '../../page.ts'
+import type { MoveJob } from './move-job.ts'
+
+const MAX_ROWS = 10
+/** How long the end of moves is news. */
+const NEWS_MS = 3_600_000
+
+/** What is being moved now, by this console or by somebody else. */
+export function progressPart(
+  job: MoveJob | null,
+  moving: readonly Reassignment[],
+  request: Pick<PageRequest, 'nowMs' | 'query' | 'visitor'>,
+): Markup {
+  const isNews = job !== null && (job.endedMs === null || request.nowMs - job.endedMs < NEWS_MS)
+  const isOwn = job !== null && job.endedMs === null
+  if (!isNews && moving.length === 0) return html``
+  return html`<section class="gap" aria-live="polite">
+    ${isNews && jobPart(job, request)} ${moving.length > 0 && !isOwn && othersPart(moving, request)}
+  </section>`
+}
+
+function jobPart(job: MoveJob, { nowMs, visitor }: Pick<PageRequest, 'nowMs' | 'visitor'>): Markup {
+  const { purpose, by, startedMs, endedMs, partitions, totalPartitions, bytes, totalBytes, problem, warnings } = job
+  const what = purpose.kind === 'balance' ? 'The cluster' : `Broker ${purpose.broker}`
+  const since = `since ${momentText(startedMs, nowMs)}${by === null ? '' : `, by ${by}`}`
+  const done = `${countOf(partitions, 'partition')} moved, ${sizeText(bytes)} copied`
+  if (endedMs !== null) {
+    const end = purpose.kind === 'balance' ? 'is balanced' : 'has no partitions any more'
+    if (problem !== null)
+      return html`<p class="note err">
+        ${what} was not ${purpose.kind === 'balance' ? 'balanced' : 'drained'} to the end: ${problem} ${done}.
+      </p>`
+    return html`<p class="note">
+      ${momentText(endedMs, nowMs)}: ${job.isStopping ? `Stopped as asked` : `${what} ${end}`}: ${done}.
+      ${!job.isStopping && job.afterwards.replace(/^Then b/, 'B')}
+    </p>`
+  }
+  const leftMs = job.leftMs(nowMs)
+  return html`<h2>${what} is being ${purpose.kind === 'balance' ? 'balanced' : 'drained'} <small>${since}</small></h2>
+    <p class="bar">
+      <progress aria-label="Copied" value="${bytes}" max="${Math.max(1, totalBytes)}"></progress>
+      ${countText(partitions)} of ${countOf(totalPartitions, 'partition')}, ${sizeText(bytes)} of
+      ${sizeText(totalBytes)}${leftMs !== null && leftMs > 0 && `, about ${durationText(leftMs)} left`}
+    </p>
+    ${warnings.map((text) => html`<p class="note">${text}</p>`)}
+    ${
+      job.isStopping
+        ? html`<p class="foot">It stops after the moves in progress.</p>`
+        : visitor.mayChange &&
+          html`<form method="post" action="/brokers/moves/stop" class="bar foot">
+            <button>Stop</button><span>The moves in progress end first. What was moved stays where it is.</span>
+          </form>`
+    }`
+}
+
+/** Moves that a command or another program has begun. */
+function othersPart(
+  moving: readonly Reassignment[],
+  { query, visitor }: Pick<PageRequest, 'query' | 'visitor'>,
+): Markup {
+  const isAsked = query['change'] === 'cancel'
+  return html`<table>
+      <caption>
+        Partitions that are being moved
+        <small
+          >${moving.length > MAX_ROWS ? `${MAX_ROWS} of ${countText(moving.length)}` : countText(moving.length)}</small
+        >
+      </caption>
+      <thead>
+        <tr>
+          <th>Partition</th>
+          <th>Copied to broker</th>
+          <th>Then removed from broker</th>
+        </tr>
+      </thead>
+      <tbody>
+        ${moving.slice(0, MAX_ROWS).map(
+          ({ topic, partition, adding, removing }) =>
+            html`<tr>
+              <th scope="row">${topic} ${partition}</th>
+              <td>${adding.join(', ')}</td>
+              <td>${removing.join(', ')}</td>
+            </tr>`,
+        )}
+      </tbody>
+    </table>
+    ${
+      !isAsked
+        ? html`<p class="bar foot"><a class="b" href="/brokers?change=cancel">Cancel…</a></p>`
+        : html`<p class="foot">
+              ${countOf(moving.length, 'partition')} ${moving.length === 1 ? 'stays' : 'stay'} on the brokers where
+              ${moving.length === 1 ? 'it was' : 'they were'} before, and the limit of the speed is removed.
+            </p>
+            <pre class="box gap">millrace cluster balance --cancel</pre>
+            <form method="post" action="/brokers/moves/cancel" class="bar foot">
+              <input type="hidden" name="moves" value="${moving.length}" />
+              <button class="go" ${!visitor.mayChange && html`disabled`}>Cancel the moves</button>
+              <a class="b" href="/brokers" data-close>Let them go on</a>
+            </form>`
+    }`
+}

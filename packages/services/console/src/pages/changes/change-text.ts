@@ -1,0 +1,98 @@
+import type { Subject } from '@millrace/diagnostics'
+import { countOf } from '../../text/numbers.ts'
+import type { ChangedThing, ChangeRecord } from './change-reading.ts'
+
+/** More are in the data of the page. */
+const MAX_DETAILS = 4
+
+/** What somebody did, as the rest of a sentence that begins with the name: `deleted topic order-events`. */
+export function changeText(change: ChangedThing): string {
+  const { type, action } = change
+  const text = TEXTS[`${type} ${action}`]?.(change)
+  return text ?? `${action} ${type} ${change.name}${detailsOf(change)}`
+}
+
+/** Who it was. Without a login only the program and its address say it. */
+export function whoText({ user, clientId, host }: ChangeRecord): string {
+  if (user !== null && user !== 'ANONYMOUS') return user
+  return clientId === null ? host : `${clientId} at ${host}`
+}
+
+/** What the change is about, if it has a page. */
+export function subjectOf({ type, name }: ChangedThing): Subject | null {
+  return type === 'topic' || type === 'group' || type === 'broker' || type === 'user' ? { type, name } : null
+}
+
+type Text = (change: ChangedThing) => string
+
+const partitionsOf = ({ partitions = [] }: ChangedThing): string => countOf(partitions.length, 'partition')
+const settingOf = ({ settings = [] }: ChangedThing, wanted: string): { from: string | null; to: string | null } =>
+  settings.find(({ name }) => name === wanted) ?? { from: null, to: null }
+
+const TEXTS: Readonly<Record<string, Text>> = {
+  'topic create': (one) => `created topic ${one.name}${detailsOf(one)}`,
+  'topic delete': ({ name }) => `deleted topic ${name}`,
+  'topic alter': (one) => `changed topic ${one.name}${detailsOf(one)}`,
+  'topic reassign': (one) => `moved ${partitionsOf(one)} of topic ${one.name} to other brokers`,
+  'topic move': (one) => `moved ${partitionsOf(one)} of topic ${one.name} to other directories`,
+  'topic elect': (one) => `elected leaders for ${partitionsOf(one)} of topic ${one.name}`,
+  'topic delete-records': (one) => `deleted records in ${partitionsOf(one)} of topic ${one.name}`,
+  'group alter': (one) => `changed group ${one.name}${detailsOf(one)}`,
+  'group delete': ({ name }) => `deleted group ${name}`,
+  'group reset-offsets': (one) => `moved group ${one.name} in ${partitionsOf(one)}${placesOf(one)}`,
+  'group delete-offsets': (one) => `deleted the offsets of group ${one.name} in ${partitionsOf(one)}`,
+  'acl create': (one) => ruleText(one, 'to'),
+  'acl delete': (one) => `removed the rule: ${ruleText(one, 'from')}`,
+  'user create': ({ name }) => `added user ${name}`,
+  'user alter': ({ name }) => `changed the password of user ${name}`,
+  'user delete': ({ name }) => `removed user ${name}`,
+  'quota create': (one) => `limited ${entityOf(one)}${detailsOf(one)}`,
+  'quota alter': (one) => `changed the quota of ${entityOf(one)}${detailsOf(one)}`,
+  'quota delete': (one) => `removed the quota of ${entityOf(one)}`,
+  'broker alter': (one) => `changed broker ${one.name}${detailsOf(one)}`,
+  'broker delete': ({ name }) => `removed broker ${name} from the cluster`,
+  'controller create': ({ name }) => `let node ${name} vote as a controller`,
+  'controller delete': ({ name }) => `removed the vote of node ${name}`,
+  'schema create': (one) => `registered version ${settingOf(one, 'version').to} of schema ${one.name}`,
+  'schema delete': (one) => {
+    const { from } = settingOf(one, 'version')
+    return `deleted ${from === null ? '' : `version ${from} of `}schema ${one.name}`
+  },
+  'schema alter': (one) => `changed schema ${one.name}${detailsOf(one)}`,
+  'transaction commit': (one) => `committed a transaction of ${one.name}`,
+  'transaction abort': (one) => `aborted a transaction of ${one.name}`,
+}
+
+/** Quotas have the parts of their entity as their name: `user=ann,client-id=<default>`. */
+function entityOf({ name }: ChangedThing): string {
+  return name
+    .replaceAll('=<default>', ' without a quota of its own')
+    .replaceAll(/(^|,)(user|client-id|ip)=/g, (_, before, kind) => `${before === '' ? '' : ' with '}${kind} `)
+}
+
+/** `: compression.type zstd → uncompressed`. */
+function detailsOf({ settings = [], action }: ChangedThing): string {
+  const texts = settings.slice(0, MAX_DETAILS).map(({ name, from, to, isHidden }) => {
+    if (isHidden === true) return `${name} (secret)`
+    return action === 'create' ? `${name} ${to ?? 'default'}` : `${name} ${from ?? 'default'} → ${to ?? 'default'}`
+  })
+  const rest = settings.length - texts.length
+  return texts.length === 0 ? '' : `: ${texts.join(', ')}${rest > 0 ? ` and ${rest} more` : ''}`
+}
+
+/** `: orders 9 from 48,211,906 to 48,211,907`. */
+function placesOf({ partitions = [] }: ChangedThing): string {
+  const [first] = partitions
+  if (first === undefined || partitions.length > 1) return ''
+  return `: ${first.topic ?? ''} ${first.partition} from offset ${String(first.from ?? 'none')} to ${String(first.to ?? 'none')}`
+}
+
+/** Rules have the type and name of the resource as their name: `topic:orders`. */
+function ruleText(one: ChangedThing, side: 'from' | 'to'): string {
+  const of = (name: string): string => settingOf(one, name)[side] ?? ''
+  const who = of('principal').replace(/^User:/, '')
+  const [type = '', ...name] = one.name.split(':')
+  const what = `${of('operation').replaceAll('_', ' ')} ${type.replaceAll('_', ' ')} ${name.join(':')}${of('pattern') === 'prefixed' ? '…' : ''}`
+  const verb = of('permission') === 'deny' ? 'denied' : 'allowed'
+  return `${verb} ${who === '*' ? 'everybody' : who} to ${what}`
+}

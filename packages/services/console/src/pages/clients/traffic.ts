@@ -1,0 +1,182 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { type ClusterView, samplesOf } from '@millrace/diagnostics'
+import type { ConsoleCluster, NodeEndpoints } from '../../cluster.ts'
+
+const PREFIX = 'millrace_traffic_client'
+/** The time for which rates are told. */
+const SPAN_MS = 600_000
+/** Between two readings that are kept for comparison. Each has all clients of all nodes. */
+const KEPT_MS = SPAN_MS / 10
+/** Between two readings. Several people who look at once cause no more. */
+const PAUSE_MS = 5_000
+/** Between the first two, without which there are no rates. */
+const FIRST_PAUSE_MS = 2_000
+/** A console that has started tries so often to get them. */
+const FIRST_TRIES = 60
+const TRY_MS = 500
+/** A page does not wait longer for nodes that have much to tell. The next look shows it. */
+const PATIENCE_MS = 400
+/** Reading takes at most one part in so many of the time. */
+const REST = 10
+/** So many nodes are asked at a time. */
+const AT_ONCE = 8
+
+/** What a client has done since some time. Bytes are those of records. */
+export interface ClientCounts {
+  written: number
+  read: number
+  requests: number
+  /** The time in which nodes answered requests that write or read. */
+  busySeconds: number
+  /** The requests of that time. */
+  timed: number
+  throttledSeconds: number
+}
+
+/** A program of a user. Both names are empty for those that nodes count together. */
+export interface ClientTraffic extends ClientCounts {
+  readonly user: string
+  readonly clientId: string
+}
+
+export interface Traffic {
+  /** The time that the counts cover; 0 until there are two readings. */
+  readonly spanMs: number
+  readonly clients: readonly ClientTraffic[]
+  /** Nodes that did not answer, with the reason. */
+  readonly silent: readonly { readonly node: number; readonly why: string }[]
+}
+
+type Counts = ReadonlyMap<string, ClientTraffic>
+
+interface Reading {
+  readonly atMs: number
+  readonly nodes: ReadonlyMap<number, Counts>
+  readonly silent: Traffic['silent']
+}
+
+const meters = new WeakMap<ConsoleCluster, TrafficMeter>()
+
+/** What clients did in the last minutes, as far as somebody has looked; null if the cluster's nodes do not count it. */
+export async function trafficOf(cluster: ConsoleCluster, nodes: readonly number[]): Promise<Traffic | null> {
+  if (cluster.nodes === null || (await cluster.nodes.haveAny?.()) === false) return null
+  const meter = meters.get(cluster) ?? new TrafficMeter(cluster.nodes)
+  meters.set(cluster, meter)
+  return meter.read(nodes)
+}
+
+/** What `trafficOf` has found so far, for a page that cannot wait. */
+export function knownTrafficOf(cluster: ConsoleCluster): Traffic | null {
+  return meters.get(cluster)?.traffic() ?? null
+}
+
+/** Reads the counts of a console that has started, until the first person who looks would see rates. Never rejects. */
+export async function startCounting(
+  cluster: ConsoleCluster,
+  watch: Pick<ClusterView, 'snapshot'>,
+  signal: AbortSignal,
+): Promise<void> {
+  for (let tries = 0; tries < FIRST_TRIES && !signal.aborted; tries++) {
+    const running = watch.snapshot?.brokers.filter(({ isRunning }) => isRunning).map(({ id }) => id) ?? []
+    const traffic = running.length === 0 ? undefined : await trafficOf(cluster, running).catch(() => undefined)
+    if (traffic === null || (traffic !== undefined && traffic.spanMs > 0 && traffic.silent.length === 0)) return
+    await sleep(TRY_MS, undefined, { ref: false })
+  }
+}
+
+/** Compares what the nodes have counted with what they had counted before. */
+export class TrafficMeter {
+  private readonly endpoints: NodeEndpoints
+  private readonly nowMs: () => number
+  private readonly readings: Reading[] = []
+  private running: Promise<void> | null = null
+  private dueMs = Number.NEGATIVE_INFINITY
+
+  constructor(endpoints: NodeEndpoints, nowMs: () => number = () => performance.now()) {
+    this.endpoints = endpoints
+    this.nowMs = nowMs
+  }
+
+  async read(nodes: readonly number[]): Promise<Traffic> {
+    if (this.nowMs() >= this.dueMs) this.running ??= this.refresh(nodes).finally(() => (this.running = null))
+    await Promise.race([this.running, sleep(PATIENCE_MS, undefined, { ref: false })])
+    return this.traffic()
+  }
+
+  private async refresh(nodes: readonly number[]): Promise<void> {
+    const atMs = this.nowMs()
+    const found = new Map<number, Counts>()
+    const silent: { node: number; why: string }[] = []
+    const open = [...nodes]
+    const ask = async (): Promise<void> => {
+      for (let node = open.shift(); node !== undefined; node = open.shift())
+        try {
+          found.set(node, countsIn(await this.endpoints.get(node, '/metrics')))
+        } catch (error) {
+          silent.push({ node, why: (error as Error).message })
+        }
+    }
+    await Promise.all(Array.from({ length: AT_ONCE }, ask))
+    if (!this.needsLast()) this.readings.pop()
+    this.readings.push({ atMs, nodes: found, silent })
+    this.dueMs = atMs + (this.readings.length === 1 ? FIRST_PAUSE_MS : Math.max(PAUSE_MS, REST * (this.nowMs() - atMs)))
+    while ((this.readings[1]?.atMs ?? Infinity) <= atMs - SPAN_MS) this.readings.shift()
+  }
+
+  /** Whether later readings may be compared with the last one. */
+  private needsLast(): boolean {
+    const [before, last] = this.readings.slice(-2)
+    if (before === undefined || last === undefined) return true
+    return last.atMs - before.atMs >= KEPT_MS || [...last.nodes.keys()].some((node) => !before.nodes.has(node))
+  }
+
+  traffic(): Traffic {
+    const [first, last] = [this.readings[0], this.readings.at(-1)]
+    if (first === undefined || last === undefined) return { spanMs: 0, clients: [], silent: [] }
+    const sums = new Map<string, ClientTraffic>()
+    for (const [node, counts] of last.nodes) {
+      // A node that did not answer at first has counted all the same.
+      const before = first === last ? undefined : this.readings.find(({ nodes }) => nodes.has(node))?.nodes.get(node)
+      for (const [key, now] of counts) {
+        const sum = sums.get(key) ?? emptyTraffic(now)
+        sums.set(key, sum)
+        addDifference(sum, now, before?.get(key))
+      }
+    }
+    return { spanMs: last.atMs - first.atMs, clients: [...sums.values()], silent: last.silent }
+  }
+}
+
+const FIELDS = ['written', 'read', 'requests', 'busySeconds', 'timed', 'throttledSeconds'] as const
+
+/** A node that has started again, or that counted the client together with others, counts from 0. */
+function addDifference(sum: ClientTraffic, now: ClientTraffic, before: ClientTraffic | undefined): void {
+  const isAnew = before === undefined || before.requests > now.requests
+  for (const field of FIELDS) sum[field] += now[field] - (isAnew ? 0 : before[field])
+}
+
+function emptyTraffic({ user, clientId }: Pick<ClientTraffic, 'user' | 'clientId'>): ClientTraffic {
+  return { user, clientId, written: 0, read: 0, requests: 0, busySeconds: 0, timed: 0, throttledSeconds: 0 }
+}
+
+function countsIn(text: string): Counts {
+  const counts = new Map<string, ClientTraffic>()
+  const of = ([user = '', clientId = '']: readonly string[]): ClientTraffic => {
+    const key = JSON.stringify([user, clientId])
+    const known = counts.get(key) ?? emptyTraffic({ user, clientId })
+    counts.set(key, known)
+    return known
+  }
+  for (const { labels, value } of samplesOf(text, `${PREFIX}_bytes_in_total`)) of(labels).written = value
+  for (const { labels, value } of samplesOf(text, `${PREFIX}_bytes_out_total`)) of(labels).read = value
+  for (const { labels, value } of samplesOf(text, `${PREFIX}_throttled_seconds_total`))
+    of(labels).throttledSeconds = value
+  for (const { labels, value, suffix } of samplesOf(text, `${PREFIX}_request_seconds`)) {
+    const client = of(labels)
+    const isTimed = labels[2] === 'produce' || labels[2] === 'fetch'
+    if (suffix === '_count') client.requests += value
+    if (suffix === '_count' && isTimed) client.timed += value
+    if (suffix === '_sum' && isTimed) client.busySeconds += value
+  }
+  return counts
+}

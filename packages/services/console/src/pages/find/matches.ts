@@ -1,0 +1,67 @@
+import { nearestName } from '@millrace/base'
+import type { ClusterSnapshot } from '@millrace/diagnostics'
+import { addressOf } from '../page.ts'
+
+/** Something that a person may look for. */
+export interface Match {
+  readonly kind: 'Topic' | 'Group' | 'Broker'
+  readonly name: string
+  readonly address: string
+}
+
+/** How well a name fits, the best first. */
+const FITS = [
+  (name: string, wanted: string): boolean => name === wanted,
+  (name: string, wanted: string): boolean => name.startsWith(wanted),
+  // At the beginning of a word.
+  (name: string, wanted: string): boolean => WORD_STARTS.some((sign) => name.includes(`${sign}${wanted}`)),
+  (name: string, wanted: string): boolean => name.includes(wanted),
+] as const
+const WORD_STARTS = ['-', '_', '.']
+
+export interface Found {
+  readonly matches: readonly Match[]
+  /** Whether nothing has the text, so that this is only similar. */
+  readonly isSimilar: boolean
+}
+
+/** The topics, groups and brokers with a text in their names, those that fit best first. */
+export function matchesOf(snapshot: ClusterSnapshot, text: string): Found {
+  const wanted = text.trim().toLowerCase()
+  const all = everythingIn(snapshot)
+  if (wanted === '') return { matches: [], isSimilar: false }
+  const ranked = all
+    .map((match) => ({ match, rank: rankOf(match, wanted) }))
+    .filter(({ rank }) => rank >= 0)
+    .toSorted(
+      (a, b) => a.rank - b.rank || a.match.name.length - b.match.name.length || (a.match.name < b.match.name ? -1 : 1),
+    )
+  if (ranked.length > 0) return { matches: ranked.map(({ match }) => match), isSimilar: false }
+  const similar = nearestName(wanted, new Set(all.map(({ name }) => name)))
+  return { matches: all.filter(({ name }) => name === similar), isSimilar: true }
+}
+
+/** The only thing with exactly this name. */
+export function exactMatch({ matches, isSimilar }: Found, text: string): Match | null {
+  const exact = isSimilar ? [] : matches.filter(({ name }) => name === text.trim())
+  return exact.length === 1 ? (exact[0] as Match) : null
+}
+
+function rankOf({ kind, name }: Match, wanted: string): number {
+  const lower = name.toLowerCase()
+  // `3`, `broker 3` and the name of the machine.
+  if (kind === 'Broker' && wanted === lower.split(',')[0]) return 0
+  return FITS.findIndex((fits) => fits(lower, wanted))
+}
+
+function everythingIn({ topics, groups, brokers }: ClusterSnapshot): readonly Match[] {
+  return [
+    ...[...topics.keys()].map((name): Match => ({ kind: 'Topic', name, address: addressOf(['topics', name]) })),
+    ...[...groups.keys()].map((name): Match => ({ kind: 'Group', name, address: addressOf(['groups', name]) })),
+    ...brokers.map(({ id, host }): Match => ({
+      kind: 'Broker',
+      name: `broker ${id}, ${host}`,
+      address: addressOf(['brokers', String(id)]),
+    })),
+  ]
+}

@@ -1,0 +1,165 @@
+import { html, type Markup } from '@millrace/base'
+import type { GroupState } from '@millrace/diagnostics'
+import { spark } from '../../charts/spark.ts'
+import { countOf, countText } from '../../text/numbers.ts'
+import { durationText } from '../../text/times.ts'
+import { choiceOf, footOf, matching, rowsIn } from '../lists.ts'
+import { addressOf, type Page, type PageRequest, type PageView } from '../page.ts'
+import { knowsAllGroups, UNKNOWN_GROUPS } from './unknown-groups.ts'
+
+/** Consumers commit every few seconds, so all groups are a little behind. */
+const BEHIND_MS = 10_000
+
+const SHOWN = {
+  '': { name: 'All', has: () => true },
+  behind: { name: 'Behind', has: ({ behindMs }: GroupState) => (behindMs ?? 0) >= BEHIND_MS },
+  empty: { name: 'Without members', has: ({ state }: GroupState) => state === 'Empty' || state === 'Dead' },
+} as const
+
+const KINDS = {
+  '': 'all types',
+  consumer: 'consumer',
+  classic: 'classic',
+  share: 'share',
+  streams: 'streams',
+  connect: 'connect',
+  work: 'other programs',
+} as const
+
+const byNumber =
+  (number: (group: GroupState) => number | null) =>
+  (a: GroupState, b: GroupState): number =>
+    (number(b) ?? 0) - (number(a) ?? 0) || (a.name < b.name ? -1 : 1)
+
+const SORTED = {
+  '': { name: 'time behind', compare: byNumber(({ behindMs }) => behindMs) },
+  unread: { name: 'unread records', compare: byNumber(({ unread }) => unread) },
+  name: { name: 'name', compare: (a: GroupState, b: GroupState) => (a.name < b.name ? -1 : 1) },
+} as const
+
+/** The list of all groups of all types: those that are furthest behind first. */
+export const groupsPage: Page = { path: '/groups', place: 'groups', show: async (request) => view(request) }
+
+function view(request: PageRequest): PageView {
+  const { snapshot, query } = request
+  const all = [...snapshot.groups.values()]
+  const given: Given = {
+    q: query['q'] ?? '',
+    show: choiceOf(SHOWN, query['show']),
+    kind: choiceOf(KINDS, query['type']),
+    sort: choiceOf(SORTED, query['sort']),
+  }
+  const found = all
+    .filter(SHOWN[given.show].has)
+    .filter((group) => given.kind === '' || kindOf(group) === given.kind)
+    .filter(matching(given.q))
+    .toSorted(SORTED[given.sort].compare)
+  const rows = found.slice(0, rowsIn(query))
+  return {
+    title: 'Groups',
+    main: html`<h1>${headingOf(all, knowsAllGroups(snapshot))}</h1>
+      ${filterForm(all, given)} ${tableOf(rows, request)}
+      ${footOf('groups', query, { found: found.length, shown: rows.length })}`,
+    data: { total: all.length, found: found.length, groups: rows },
+  }
+}
+
+/** What people call the type: that of the protocol, or that of the program which uses it. */
+export function kindOf({ type, protocolType }: Pick<GroupState, 'type' | 'protocolType'>): keyof typeof KINDS {
+  if (protocolType === 'connect' || protocolType === 'streams') return protocolType
+  return protocolType === 'consumer' || protocolType === '' || type !== 'classic' ? type : 'work'
+}
+
+function headingOf(all: readonly GroupState[], isKnown: boolean): string {
+  const behind = all.filter(SHOWN.behind.has).length
+  if (behind === 0 && !isKnown) return UNKNOWN_GROUPS
+  if (all.length === 0) return 'There are no groups yet.'
+  if (behind > 0)
+    return `${countText(behind)} of ${countOf(all.length, 'group')} ${behind === 1 ? 'is' : 'are'} behind.`
+  return all.length === 1 ? 'The only group is not behind.' : `None of ${countText(all.length)} groups is behind.`
+}
+
+interface Given {
+  readonly q: string
+  readonly show: keyof typeof SHOWN
+  readonly kind: keyof typeof KINDS
+  readonly sort: keyof typeof SORTED
+}
+
+function filterForm(all: readonly GroupState[], { q, show, kind, sort }: Given): Markup {
+  const choices = Object.entries(SHOWN).map(([value, { name, has }]) => {
+    const count = value === '' ? '' : `, ${countText(all.filter(has).length)}`
+    return html`<label
+      ><input type="radio" name="show" value="${value}" ${value === show && html`checked`} />${name}${count}</label
+    >`
+  })
+  const present = new Set<string>(all.map(kindOf))
+  const kinds = Object.entries(KINDS).filter(([value]) => value === '' || value === kind || present.has(value))
+  const orders = Object.entries(SORTED).map(([value, { name }]) => [value, name] as const)
+  return html`<form class="bar gap" action="/groups" data-live-form>
+    <label class="sr" for="q">Filter groups by name</label>
+    <input class="grow" id="q" name="q" value="${q}" type="search" placeholder="Name, such as billing or shop-*" />
+    <fieldset class="seg">
+      <legend class="sr">Show</legend>
+      ${choices}
+    </fieldset>
+    <label for="type" class="sr">Type</label
+    ><select id="type" name="type" class="wide">
+      ${optionsOf(kinds, kind)}
+    </select>
+    <label for="sort" class="wide">Sort by</label
+    ><select id="sort" name="sort" class="wide">
+      ${optionsOf(orders, sort)}
+    </select>
+  </form>`
+}
+
+function optionsOf(choices: readonly (readonly [value: string, name: string])[], chosen: string): readonly Markup[] {
+  return choices.map(
+    ([value, name]) => html`<option value="${value}" ${value === chosen && html`selected`}>${name}</option>`,
+  )
+}
+
+function tableOf(groups: readonly GroupState[], { history, snapshot }: PageRequest): Markup {
+  if (snapshot.groups.size === 0)
+    return html`<p class="none">
+      A group appears here when its first consumer joins, for example: millrace consume orders --group billing
+    </p>`
+  if (groups.length === 0)
+    return html`<p class="none">No group fits. The filter looks for a part of the name; * stands for any text.</p>`
+  return html`<table class="list long gap">
+    <thead>
+      <tr>
+        <th>Group</th>
+        <th class="r">Behind</th>
+        <th class="r wide">Unread records</th>
+        <th class="wide">1 hour</th>
+        <th>Because</th>
+        <th>State</th>
+        <th class="r wide">Members</th>
+        <th class="wide">Type</th>
+      </tr>
+    </thead>
+    <tbody>
+      ${groups.map((group) => {
+        const { name, behindMs, unread, because, state, members, risk } = group
+        const isBad = risk?.severity === 'problem'
+        return html`<tr>
+          <th scope="row"><a href="${addressOf(['groups', name])}">${name}</a></th>
+          <td class="r ${isBad ? 'err' : ''}">${behindMs !== null && durationText(behindMs)}</td>
+          <td class="r wide">${unread !== null && countText(unread)}</td>
+          <td class="wide">${spark(history.behindOf(name), isBad ? 'e' : '')}</td>
+          <td>${because}</td>
+          <td>${stateText(state)}</td>
+          <td class="r wide">${members}</td>
+          <td class="wide soft">${KINDS[kindOf(group)]}</td>
+        </tr>`
+      })}
+    </tbody>
+  </table>`
+}
+
+/** Kafka's name of a state as words: `PreparingRebalance` becomes `preparing rebalance`. */
+export function stateText(state: string): string {
+  return state.replaceAll(/(?<=[a-z])(?=[A-Z])/g, ' ').toLowerCase()
+}

@@ -1,0 +1,83 @@
+import { html, type Markup } from '@millrace/base'
+import type { GroupMember } from '@millrace/client'
+import { countOf, countText } from '../../text/numbers.ts'
+import type { GroupDetails } from './group-reading.ts'
+
+const MAX_ROWS = 100
+const MAX_NAMES = 5
+const MAX_PLACES = 20
+
+/** The shortest name that tells members apart: programs often give all their members the same client id. */
+export function nameOf({ instanceId, clientId, memberId }: GroupMember, members: readonly GroupMember[]): string {
+  if (instanceId !== null) return instanceId
+  const isOnly = clientId !== '' && members.filter((other) => other.clientId === clientId).length === 1
+  return isOnly ? clientId : memberId
+}
+
+/** Kafka writes a slash before the address. */
+export function hostOf({ host }: GroupMember): string {
+  return host.replace(/^\//, '')
+}
+
+/** Why the group cannot be moved now, and whom to stop. Null if nobody is in the way. */
+export function membersInTheWay({ name, members }: GroupDetails): Markup | null {
+  if (members.length === 0) return null
+  return html`Not yet: ${name} has ${countOf(members.length, 'member')}, and only a group without members can be moved.
+  Stop ${namesOf(members)}.`
+}
+
+/** `billing-1 on 10.4.1.21 and billing-2 on 10.4.1.22`. */
+function namesOf(members: readonly GroupMember[]): Markup {
+  const shown = members.slice(0, MAX_NAMES)
+  const rest = members.length - shown.length
+  const parts = [
+    ...shown.map((member) => html`<b>${nameOf(member, members)}</b> on ${hostOf(member)}`),
+    ...(rest > 0 ? [html`${countText(rest)} more`] : []),
+  ]
+  return html`${parts.map((part, at) => [at === 0 ? null : at === parts.length - 1 ? ' and ' : ', ', part])}`
+}
+
+/** The members with their hosts and partitions. */
+export function membersTable({ members, partitions }: GroupDetails): Markup {
+  if (members.length === 0)
+    return html`<h2>Members</h2>
+      <p class="foot">Nobody reads with this group now.</p>`
+  const hasSeveralTopics = new Set(partitions.map(({ topic }) => topic)).size > 1
+  return html`<table>
+      <caption>
+        Members
+        <small>${countText(members.length)}</small>
+      </caption>
+      <thead>
+        <tr>
+          <th>Member</th>
+          <th>Host</th>
+          <th>Partitions</th>
+        </tr>
+      </thead>
+      <tbody>
+        ${members.slice(0, MAX_ROWS).map(
+          (member) =>
+            html`<tr>
+              <th scope="row">${nameOf(member, members)}</th>
+              <td>${hostOf(member)}</td>
+              <td>${assignmentText(member, hasSeveralTopics)}</td>
+            </tr>`,
+        )}
+      </tbody>
+    </table>
+    ${members.length > MAX_ROWS && html`<p class="foot">The first ${MAX_ROWS} of ${countText(members.length)}.</p>`}`
+}
+
+/** `1, 3, 5`, or with several topics `orders 1, 3 and payments 0`. */
+function assignmentText({ assignment }: GroupMember, hasSeveralTopics: boolean): string {
+  if (assignment.length === 0) return 'none'
+  const shown = assignment.slice(0, MAX_PLACES)
+  const byTopic = Map.groupBy(shown, ({ topic }) => topic)
+  const texts = Array.from(byTopic, ([topic, places]) => {
+    const numbers = places.map(({ partition }) => partition).join(', ')
+    return hasSeveralTopics ? `${topic} ${numbers}` : numbers
+  })
+  const rest = assignment.length - shown.length
+  return `${texts.join('; ')}${rest > 0 ? ` and ${countText(rest)} more` : ''}`
+}

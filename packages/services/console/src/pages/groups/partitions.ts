@@ -1,0 +1,61 @@
+import { html, type Markup } from '@millrace/base'
+import { countText } from '../../text/numbers.ts'
+import { durationText } from '../../text/times.ts'
+import { addressOf } from '../page.ts'
+import { type GroupDetails, type GroupPartition, placeText } from './group-reading.ts'
+import { hostOf, nameOf } from './members.ts'
+
+const MAX_ROWS = 100
+
+/** The address of the record that a group reads next in a partition. */
+export function recordAddress({ topic, partition }: GroupPartition, offset: number): string {
+  return addressOf(['topics', topic], { open: `${partition}:${offset}` })
+}
+
+/** How far the group is in each partition. Of many partitions those with the most unread records are shown. `stuck` is the one that needs attention. */
+export function partitionsTable({ members, partitions }: GroupDetails, stuck: GroupPartition | null): Markup {
+  if (partitions.length === 0) return html``
+  const topics = new Set(partitions.map(({ topic }) => topic))
+  const [only = ''] = topics
+  const isCut = partitions.length > MAX_ROWS
+  const shown = isCut ? partitions.toSorted((a, b) => (b.lag ?? 0) - (a.lag ?? 0)).slice(0, MAX_ROWS) : partitions
+  const hasAges = partitions.some(({ behindMs }) => behindMs !== null && behindMs > 0)
+  return html`<table class="list">
+    <caption>
+      Partitions
+      <small
+        >${isCut ? `${MAX_ROWS} of ${countText(partitions.length)}, with the most unread records` : topics.size === 1 && `of ${only}`}</small
+      >
+    </caption>
+    <thead>
+      <tr>
+        ${topics.size > 1 && html`<th>Topic</th>`}
+        <th><abbr title="Partition">P</abbr></th>
+        ${hasAges && html`<th class="r">Behind</th>`}
+        <th class="r">Unread records</th>
+        <th class="r wide">Next offset</th>
+        <th>Member</th>
+        <th class="wide">Host</th>
+      </tr>
+    </thead>
+    <tbody>
+      ${shown.map((one) => {
+        const { topic, partition, offset, end, lag, behindMs, member } = one
+        const isStuck = stuck !== null && placeText(stuck) === placeText(one)
+        return html`<tr class="${isStuck ? 'on' : ''}">
+          ${topics.size > 1 && html`<td><a href="${addressOf(['topics', topic])}">${topic}</a></td>`}
+          <th scope="row">${partition}</th>
+          ${hasAges && html`<td class="r ${isStuck ? 'err' : ''}">${behindMs !== null && durationText(behindMs)}</td>`}
+          <td class="r">
+            ${lag !== null ? countText(lag) : end === null ? html`<span class="err">deleted, or without a leader</span>` : html`<span class="soft">no offset</span>`}
+          </td>
+          <td class="r wide">
+            ${offset !== null && (lag === 0 ? countText(offset) : html`<a href="${recordAddress(one, offset)}">${countText(offset)}</a>`)}
+          </td>
+          <td>${member === null ? html`<span class="soft">nobody</span>` : nameOf(member, members)}</td>
+          <td class="wide">${member !== null && hostOf(member)}</td>
+        </tr>`
+      })}
+    </tbody>
+  </table>`
+}

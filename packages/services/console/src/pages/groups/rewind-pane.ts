@@ -1,0 +1,171 @@
+import { commandText, html, type Markup, type MarkupPart } from '@millrace/base'
+import { countOf, countText } from '../../text/numbers.ts'
+import { typedTime } from '../../text/times.ts'
+import { addressOf, type PageRequest } from '../page.ts'
+import { type GroupDetails, placeText } from './group-reading.ts'
+import { membersInTheWay } from './members.ts'
+import { commandOf, MAX_PARTITIONS, type Rewind } from './rewind.ts'
+import { encodePlan, type Move } from './rewind-plan.ts'
+
+const HOUR_MS = 3_600_000
+const MAX_CHOICES = 200
+
+/** The form for a new place, and what it would do to each partition. */
+export function rewindPane(group: GroupDetails, rewind: Rewind, request: PageRequest): Markup {
+  const { given, of, keepsUnread } = rewind
+  return html`<aside class="pane" aria-labelledby="rewind-title">
+    <h2 id="rewind-title">Rewind</h2>
+    <form action="${addressOf(['groups', group.name])}" data-live-form>
+      <p class="bar">
+        <label for="rewind">to</label>
+        <input
+          id="rewind"
+          name="rewind"
+          size="18"
+          value="${given}"
+          placeholder="${exampleTime(request)}"
+          list="rewind-places"
+          autocomplete="off"
+        />
+        <datalist id="rewind-places">
+          <option value="start"></option>
+          <option value="end"></option>
+        </datalist>
+        <label for="of">of</label>
+        <select id="of" name="of">
+          ${choicesOf(group, of)}
+        </select>
+      </p>
+      <p class="foot">
+        <input type="hidden" name="unread" value="skip" />
+        <label
+          ><input type="checkbox" name="unread" value="keep" ${keepsUnread && html`checked`} />Skip no record that is
+          still unread</label
+        >
+      </p>
+      <noscript><button>Show</button></noscript>
+    </form>
+    ${resultOf(group, rewind, request)}
+  </aside>`
+}
+
+function exampleTime({ nowMs }: PageRequest): string {
+  return typedTime(nowMs - HOUR_MS).slice(0, 16)
+}
+
+/** What the new place would do, or why that cannot be said. */
+function resultOf(group: GroupDetails, rewind: Rewind, request: PageRequest): MarkupPart {
+  const { given, target, plan, isTooLarge } = rewind
+  if (given === '')
+    return html`<p class="foot">
+      A time in UTC, an offset, <b>start</b> or <b>end</b>. You see what it does before anything changes.
+    </p>`
+  if (target === null)
+    return html`<p class="note err" role="alert">
+      “${given}” is no place. Write a time such as ${exampleTime(request)}, an offset, start or end.
+    </p>`
+  if (isTooLarge)
+    return html`<p class="note">
+      These are more than ${countText(MAX_PARTITIONS)} partitions. Choose a topic, or use the command:
+      <code>${commandOf(group, rewind)}</code>
+    </p>`
+  const { mayChange } = request.visitor
+  return [planTable(plan, group), effectOf(rewind), remarksOf(group, rewind, request), doPart(group, rewind, mayChange)]
+}
+
+function choicesOf({ partitions }: GroupDetails, of: string): readonly Markup[] {
+  const topics = [...new Set(partitions.map(({ topic }) => topic))]
+  const places = partitions.length > MAX_CHOICES ? [] : partitions
+  const isOne = topics.length === 1
+  const choices = [
+    ['', 'all partitions'],
+    ...(isOne ? [] : topics.slice(0, MAX_CHOICES).map((topic) => [topic, topic])),
+    ...places.map((place) => [placeText(place), `${isOne ? '' : `${place.topic}, `}partition ${place.partition}`]),
+  ]
+  if (!choices.some(([value]) => value === of)) choices.push([of, of])
+  return choices.map(
+    ([value = '', name = '']) => html`<option value="${value}" ${value === of && html`selected`}>${name}</option>`,
+  )
+}
+
+function planTable(plan: readonly Move[], { partitions }: GroupDetails): Markup {
+  const hasSeveralTopics = new Set(partitions.map(({ topic }) => topic)).size > 1
+  return html`<table>
+    <thead>
+      <tr>
+        <th>${hasSeveralTopics ? 'Partition' : html`<abbr title="Partition">P</abbr>`}</th>
+        <th class="r">From</th>
+        <th class="r">To</th>
+        <th class="r">Records</th>
+      </tr>
+    </thead>
+    <tbody>
+      ${plan.map(
+        ({ topic, partition, from, to, again, skipped, stays }) =>
+          html`<tr class="${stays && skipped > 0 ? 'on' : ''}">
+            <th scope="row">${hasSeveralTopics && `${topic} `}${partition}</th>
+            <td class="r">${countText(from)}</td>
+            <td class="r">${countText(to)}</td>
+            <td class="r">
+              ${stays ? html`<span class="${skipped > 0 ? 'warn' : 'soft'}">stays</span>` : skipped > 0 ? html`<span class="warn">${countText(skipped)} skipped</span>` : `${countText(again)} again`}
+            </td>
+          </tr>`,
+      )}
+    </tbody>
+  </table>`
+}
+
+/** The sum of the plan in words. */
+function effectOf({ plan, left }: Rewind): Markup {
+  const moved = plan.filter(({ stays }) => !stays)
+  const again = moved.reduce((sum, one) => sum + one.again, 0)
+  const skipped = moved.reduce((sum, one) => sum + one.skipped, 0)
+  const kept = plan.filter((one) => one.stays && one.skipped > 0)
+  const [first] = kept
+  const unread = kept.reduce((sum, one) => sum + one.skipped, 0)
+  return html`<p class="foot">
+    ${again > 0 && html`<b>${countOf(again, 'record')} ${again === 1 ? 'is' : 'are'} read again.</b>`}
+    ${skipped > 0 && html` <b class="warn">${countOf(skipped, 'record')} ${skipped === 1 ? 'is' : 'are'} never read.</b>`}
+    ${moved.length === 0 && html`<b>Nothing changes.</b>`}
+    ${first !== undefined && ` ${kept.length === 1 ? `Partition ${first.partition} stays` : `${countText(kept.length)} partitions stay`}: ${countOf(unread, 'unread record')} would be skipped.`}
+    ${left > 0 && ` ${countOf(left, 'partition')} without a leader or a committed offset ${left === 1 ? 'is' : 'are'} left out.`}
+  </p>`
+}
+
+/** What programs of a certain kind need. */
+function remarksOf({ name, members }: GroupDetails, { plan }: Rewind, { snapshot, programs }: PageRequest): Markup {
+  const isRead = plan.some(({ stays, again }) => !stays && again > 0)
+  const hasState = [...snapshot.topics.keys()].some(
+    (topic) => topic.startsWith(`${name}-`) && topic.endsWith('-changelog'),
+  )
+  const connector = programs.connect.clusters
+    .flatMap(({ connectors }) => connectors)
+    .find(({ group }) => group === name)
+  return html`${isRead && hasState && html`<p class="note warn">${name} is a stream application and keeps its state, so the records that it reads again would count twice. It may refuse to start.</p>`}
+  ${connector !== undefined && members.length > 0 && html`<p class="foot">It is the group of a connector. This ends its tasks: <code>millrace connector stop ${commandText(connector.name)}</code></p>`}`
+}
+
+/** The button, or why there is none. */
+function doPart(group: GroupDetails, rewind: Rewind, mayChange: boolean): Markup {
+  const moved = rewind.plan.filter(({ stays }) => !stays)
+  if (moved.length === 0) return html``
+  const what = whatOf(moved)
+  const obstacle = mayChange ? membersInTheWay(group) : html`This console only shows the cluster. Use the command.`
+  const copy = html`<button type="button" data-copy="${commandOf(group, rewind)}">Copy as command</button>`
+  if (obstacle !== null)
+    return html`<p class="note" id="why">${obstacle}</p>
+      <p class="bar foot"><button disabled aria-describedby="why">${what}</button>${copy}</p>`
+  return html`<form method="post" action="${addressOf(['groups', group.name, 'offsets'])}" class="bar foot">
+    <input type="hidden" name="plan" value="${encodePlan(rewind.plan)}" />
+    <input type="hidden" name="topics" value="${rewind.topicIds.join()}" />
+    <button class="go">${what}</button>${copy}
+  </form>`
+}
+
+/** `Rewind 11 partitions`, `Skip 1 record`. */
+function whatOf(moved: readonly Move[]): string {
+  const skipped = moved.reduce((sum, one) => sum + one.skipped, 0)
+  return moved.every((one) => one.skipped > 0)
+    ? `Skip ${countOf(skipped, 'record')}`
+    : `Rewind ${countOf(moved.length, 'partition')}`
+}

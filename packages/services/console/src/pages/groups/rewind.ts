@@ -1,0 +1,112 @@
+import { commandText } from '@millrace/base'
+import type { PageRequest } from '../page.ts'
+import { firstUnreadOf, type GroupDetails, type GroupPartition, placeText } from './group-reading.ts'
+import { type Move, type Place, planOf, type Target, targetIn } from './rewind-plan.ts'
+
+/** More are for the command. */
+export const MAX_PARTITIONS = 1_000
+
+/** What the address says about moving the group, and what that would do. */
+export interface Rewind {
+  /** As it was written; empty if nobody has asked for anything. */
+  readonly given: string
+  readonly target: Target | null
+  /** `orders`, `orders:9`, or empty for all partitions. */
+  readonly of: string
+  readonly keepsUnread: boolean
+  readonly plan: readonly Move[]
+  /** The ids of the topics for which the plan was made. */
+  readonly topicIds: readonly string[]
+  /** Partitions without a leader or without a committed offset, which nobody can move. */
+  readonly left: number
+  /** Too many partitions were chosen. */
+  readonly isTooLarge: boolean
+}
+
+/** Finds out where each partition would go on. Nothing is changed. */
+export async function readRewind(
+  { query, visitor, nowMs }: Pick<PageRequest, 'query' | 'visitor' | 'nowMs'>,
+  group: GroupDetails,
+): Promise<Rewind> {
+  const { rewind: given = '', of = '', unread } = query
+  const target = targetIn(given, nowMs)
+  const chosen = group.partitions.filter(
+    ({ topic, partition }) => of === '' || of === topic || of === placeText({ topic, partition }),
+  )
+  const movable = chosen.filter(isMovable)
+  const isTooLarge = movable.length > MAX_PARTITIONS
+  const keepsUnread = unread !== 'skip'
+  const isPlanned = target !== null && !isTooLarge && movable.length > 0
+  const names = [...new Set(movable.map(({ topic }) => topic))]
+  const topics = isPlanned ? await visitor.client.admin.describeTopics(names) : []
+  const places = isPlanned ? await placesAt(visitor.client, movable, target) : []
+  return {
+    given,
+    target,
+    of,
+    keepsUnread,
+    plan: planOf(places, keepsUnread),
+    topicIds: topics.map(({ topicId }) => topicId),
+    left: chosen.length - (isPlanned ? places : movable).length,
+    isTooLarge,
+  }
+}
+
+type Movable = GroupPartition & { readonly offset: number; readonly end: number }
+
+function isMovable(partition: GroupPartition): partition is Movable {
+  return partition.offset !== null && partition.end !== null
+}
+
+async function placesAt(
+  { admin }: PageRequest['visitor']['client'],
+  partitions: readonly Movable[],
+  target: Target,
+): Promise<readonly Place[]> {
+  const atTime = async (): Promise<readonly (number | null)[]> =>
+    target.kind === 'time' ? admin.partitionOffsets(partitions, { timestamp: target.ms }) : []
+  // Null is the answer without such a record, but also without a leader. It counts if it comes before and after a leader has answered.
+  const found = await atTime()
+  const starts = await admin.partitionOffsets(partitions, 'earliest')
+  const again = found.includes(null) ? await atTime() : []
+  return partitions.flatMap((one, at) => {
+    const { topic, partition, offset: from, end } = one
+    const start = starts[at] ?? null
+    // It has lost its leader in between.
+    if (start === null) return []
+    const wanted = {
+      start,
+      end,
+      offset: target.kind === 'offset' ? target.offset : end,
+      time: found[at] ?? again[at] ?? end,
+    }
+    return [
+      { topic, partition, from, firstUnread: firstUnreadOf(one) ?? from, start, end, wanted: wanted[target.kind] },
+    ]
+  })
+}
+
+/** The command that does the same. */
+export function commandOf({ name, partitions }: GroupDetails, { target, plan, of }: Rewind): string {
+  const moved = plan.filter(({ stays }) => !stays)
+  const committed = partitions.filter(({ offset }) => offset !== null)
+  const scope =
+    moved.length === committed.length || (plan.length === 0 && of === '')
+      ? ['--all-topics']
+      : plan.length === 0
+        ? [`--topic ${commandText(of)}`]
+        : Array.from(
+            Map.groupBy(moved, ({ topic }) => topic),
+            ([topic, places]) =>
+              `--topic ${commandText(`${topic}:${places.map(({ partition }) => partition).join()}`)}`,
+          )
+  return ['millrace group reset-offsets', commandText(name), ...scope, target === null ? '' : optionOf(target)].join(
+    ' ',
+  )
+}
+
+function optionOf(target: Target): string {
+  if (target.kind === 'offset') return `--to-offset ${target.offset}`
+  if (target.kind === 'time') return `--to-datetime ${new Date(target.ms).toISOString().replace('.000', '')}`
+  return target.kind === 'start' ? '--to-earliest' : '--to-latest'
+}

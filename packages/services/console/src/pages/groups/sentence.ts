@@ -1,0 +1,84 @@
+import { html, type Markup } from '@millrace/base'
+import type { Finding, GroupState } from '@millrace/diagnostics'
+import { countOf, countText } from '../../text/numbers.ts'
+import { durationText, momentText } from '../../text/times.ts'
+import type { GroupDetails, GroupPartition } from './group-reading.ts'
+import { isTimeout } from './rebalances.ts'
+
+const BEHIND_MS = 10_000
+
+/** What is known about a group from the last snapshot. */
+export interface GroupJudgement {
+  /** The worst that was found about it. */
+  readonly finding: Finding | null
+  /** Null for a group that is new. */
+  readonly state: GroupState | null
+}
+
+/** Who is behind, since when and why. */
+export function sentenceOf({ name, members, partitions }: GroupDetails, { finding, state }: GroupJudgement): string {
+  if (finding !== null) return finding.message.split(/(?<=[.!?]) (?=[A-Z])/)[0] ?? finding.message
+  const behindMs = state?.behindMs ?? 0
+  const lost = partitions.filter(({ offset, end }) => offset !== null && end === null).length
+  if (lost > 0 && behindMs < BEHIND_MS)
+    return `How far ${name} is behind is unknown: ${countOf(lost, 'partition')} ${lost === 1 ? 'is' : 'are'} deleted or without a leader.`
+  const known = partitions.flatMap(({ lag }) => lag ?? [])
+  const unread = known.reduce((sum, lag) => sum + lag, 0)
+  if (known.length === 0)
+    return members.length === 0
+      ? `${name} has neither members nor offsets.`
+      : `${name} has ${countOf(members.length, 'member')}.`
+  if (members.length === 0)
+    return unread === 0
+      ? `${name} has no members. It has read all records.`
+      : `${name} has no members, and ${countOf(unread, 'record')} ${unread === 1 ? 'waits' : 'wait'} for it.`
+  if (unread === 0) return `${name} has read all records.`
+  return behindMs >= BEHIND_MS
+    ? `${name} is ${durationText(behindMs)} behind: it has not read ${countOf(unread, 'record')}.`
+    : `${name} keeps up. ${countOf(unread, 'record')} ${unread === 1 ? 'is' : 'are'} unread.`
+}
+
+/** What explains the sentence: the rest of what was found, members that time out, and how the other partitions are. */
+export function explanationOf(group: GroupDetails, { finding, state }: GroupJudgement, nowMs: number): Markup {
+  const more =
+    finding?.message
+      .split(/(?<=[.!?]) (?=[A-Z])/)
+      .slice(1)
+      .join(' ') ?? ''
+  const parts = [
+    more,
+    timeoutsText(group, nowMs),
+    othersText(group.partitions),
+    finding?.fix ?? '',
+    finding === null && group.members.length > 0 ? causeText(state?.because ?? '') : '',
+  ]
+  return html`${parts.filter((part) => part !== '').map((part) => `${part} `)}`
+}
+
+function timeoutsText({ rebalances }: GroupDetails, nowMs: number): string {
+  const late = (rebalances ?? []).filter(({ causes }) => causes.some(isTimeout))
+  const oldest = late.at(-1)
+  if (oldest === undefined) return ''
+  const since = momentText(oldest.startedMs, nowMs)
+  return late.length === 1
+    ? `A member timed out at ${since}.`
+    : `Since ${since} members have timed out ${countText(late.length)} times.`
+}
+
+/** If one partition is far behind, it matters whether the others are. */
+function othersText(partitions: readonly GroupPartition[]): string {
+  const ages = partitions.flatMap(({ behindMs }) => behindMs ?? []).toSorted((a, b) => b - a)
+  const [worst = 0, next = 0] = ages
+  if (ages.length < 2 || ages.length < partitions.length || worst < BEHIND_MS || next >= BEHIND_MS) return ''
+  return ages.length === 2
+    ? `The other partition is ${durationText(next)} behind.`
+    : `The other ${countText(ages.length - 1)} partitions are at most ${durationText(next)} behind.`
+}
+
+/** `is catching up` and `more is written than it reads` as sentences. */
+function causeText(because: string): string {
+  if (because === '') return ''
+  return /^(is|has|reads|stops|stands) /.test(because)
+    ? `It ${because}.`
+    : `${because.charAt(0).toUpperCase()}${because.slice(1)}.`
+}

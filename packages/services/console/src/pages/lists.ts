@@ -1,0 +1,51 @@
+import { html, type Markup } from '@millrace/base'
+import { countText } from '../text/numbers.ts'
+import { addressOf, type PageRequest } from './page.ts'
+
+const ROWS = 100
+const MAX_ROWS = 2_000
+
+/** How many rows the address wants. Lists begin with a hundred, and get longer at their end. */
+export function rowsIn({ rows }: PageRequest['query']): number {
+  return Math.min(MAX_ROWS, Math.max(ROWS, Math.floor(Number(rows)) || ROWS))
+}
+
+/** What stands below a list: how much of it is shown, and the way to further rows. `query` is that of the page. */
+export function footOf(
+  path: string | readonly string[],
+  query: PageRequest['query'],
+  { found, shown }: { readonly found: number; readonly shown: number },
+): Markup {
+  const next = shown < found && shown < MAX_ROWS
+  return html`<p class="foot end">
+    ${found === 0 ? 'No rows' : `Rows 1 to ${countText(shown)} of ${countText(found)}`}
+    ${next && html` <a data-more href="${addressOf([path].flat(), { ...query, rows: shown + ROWS })}">More</a>`}
+    ${shown === MAX_ROWS && shown < found && ' Filter by name to see the others.'}
+  </p>`
+}
+
+/** A part of the name, or with `*` a pattern for the whole name. */
+export function matching(text: string): (one: { readonly name: string }) => boolean {
+  const wanted = text.trim().toLowerCase()
+  if (!wanted.includes('*')) return ({ name }) => name.toLowerCase().includes(wanted)
+  const [first = '', ...parts] = wanted.split('*')
+  return ({ name }) => fits(name.toLowerCase(), first, parts)
+}
+
+/** In linear time, whatever the pattern is. */
+function fits(name: string, first: string, parts: readonly string[]): boolean {
+  if (!name.startsWith(first)) return false
+  let at = first.length
+  for (const [index, part] of parts.entries()) {
+    const isLast = index === parts.length - 1
+    const found = isLast ? Math.max(at, name.length - part.length) : name.indexOf(part, at)
+    if (found < 0 || !name.startsWith(part, found)) return false
+    at = found + part.length
+  }
+  return at <= name.length
+}
+
+/** What was chosen in the address, or the first choice, whose name is empty. */
+export function choiceOf<T extends object>(choices: T, given: string | undefined): keyof T {
+  return (given !== undefined && Object.hasOwn(choices, given) ? given : '') as keyof T
+}

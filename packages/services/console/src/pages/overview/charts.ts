@@ -1,0 +1,130 @@
+import { html, type Markup } from '@millrace/base'
+import type { BrokerState, Series } from '@millrace/diagnostics'
+import { type ChartLine, lineChart, type Mark } from '../../charts/line-chart.ts'
+import { byteScale, SHARE_SCALE } from '../../charts/scales.ts'
+import { shareText } from '../../charts/share-bar.ts'
+import { pastOf } from '../../charts/time-ticks.ts'
+import { speedText } from '../../text/numbers.ts'
+import { momentText } from '../../text/times.ts'
+import type { PageRequest } from '../page.ts'
+
+const HOUR_MS = 3_600_000
+const FORECAST_MS = 24 * HOUR_MS
+/** While nobody looks, the cluster is read once a minute. A longer time without a value is a gap. */
+const READ_MS = 120_000
+/** More lines cannot be told apart. */
+const MAX_LINES = 4
+
+/** What producers wrote and consumers read in the last hour. */
+export function throughput({ history: { written, read }, snapshot }: PageRequest, marks: readonly Mark[]): Markup {
+  const nowMs = snapshot.takenMs
+  const scale = byteScale(Math.max(mostOf(written), mostOf(read)))
+  const lines = [
+    { name: 'read', series: read, tone: '' },
+    { name: 'written', series: written, tone: 'a' },
+  ] as const
+  const shown = lines.flatMap(({ name, series, tone }) => {
+    const last = lastOf(series)
+    if (last === null) return []
+    const text = `${name} ${nowMs - last.atMs > READ_MS ? 'unknown' : speedText(last.value)}`
+    return [{ series: joined(series), tone, text }]
+  })
+  if (shown.length === 0)
+    return html`<h2>Throughput</h2>
+      <p class="none">${unknown('This cluster has not told yet how much is written and read.')}</p>`
+  const past = pastOf([read, written], nowMs)
+  const span = { fromMs: past.fromMs, toMs: nowMs }
+  const says = `Throughput of the ${past.text}, now: ${shown.map(({ text }) => text).join(', ')}`
+  return html`<h2>Throughput <small>${scale.unit}/s, ${past.text}</small></h2>
+    ${lineChart({ says, ...span, nowMs, scale, lines: shown, marks: marks.filter(({ atMs }) => atMs > span.fromMs && atMs <= span.toMs) })}`
+}
+
+/** The fullest disks, with a forecast for a day as soon as there is one. */
+export function diskChart(brokers: readonly BrokerState[], { history, snapshot }: PageRequest): Markup {
+  const nowMs = snapshot.takenMs
+  const toMs = nowMs + FORECAST_MS
+  const known = brokers.filter(({ usedBytes, totalBytes }) => usedBytes !== null && totalBytes !== null)
+  if (known.length === 0)
+    return html`<h2>Disk in use</h2>
+      <p class="none">${unknown('This cluster does not tell how full its disks are.')}</p>`
+  const shown = known.toSorted((a, b) => urgencyOf(a) - urgencyOf(b) || shareOf(b) - shareOf(a)).slice(0, MAX_LINES)
+  const lines = shown.map((broker) => diskLine(broker, history.diskOf(broker.id), { nowMs, toMs }))
+  const which = shown.length < known.length ? `the fullest ${shown.length} of ${known.length} brokers, ` : ''
+  const past = pastOf(
+    lines.map(({ series }) => series),
+    nowMs,
+  )
+  const hasForecast = shown.some(({ growthBytesPerHour }) => growthBytesPerHour !== null)
+  const span = hasForecast
+    ? { fromMs: nowMs - HOUR_MS, toMs, marks: [{ atMs: nowMs, text: null }] }
+    : { fromMs: past.fromMs, toMs: nowMs }
+  return html`<h2>Disk in use <small>${which}${hasForecast ? 'with forecast for a day' : past.text}</small></h2>
+    ${lineChart({
+      says: `Disk in use: ${lines.map(({ text }) => `broker ${text}`).join(', ')}`,
+      ...span,
+      nowMs,
+      scale: SHARE_SCALE,
+      lines,
+    })}`
+}
+
+interface Times {
+  readonly nowMs: number
+  readonly toMs: number
+}
+
+function diskLine(broker: BrokerState, used: Series, { nowMs, toMs }: Times): ChartLine {
+  const { id, totalBytes, fullAtMs, growthBytesPerHour } = broker
+  const total = totalBytes ?? 1
+  const share = shareOf(broker)
+  const isFull = fullAtMs !== null && fullAtMs <= toMs
+  const growth = growthBytesPerHour === null ? null : growthBytesPerHour / total
+  // Before the second reading there is only the present value.
+  const values = used.values.length === 0 ? [share] : Array.from(used.values, (bytes) => bytes / total)
+  return {
+    series: used.values.length === 0 ? { startMs: nowMs, stepMs: 1, values } : { ...used, values },
+    text: isFull ? `${id} full ${momentText(fullAtMs, nowMs)}` : `${id} at ${shareText(share)}`,
+    tone: isFull ? 'e' : '',
+    forecast: growth === null ? null : forecastOf(share, growth, { nowMs, toMs }),
+  }
+}
+
+/** The line ends where the disk is full. */
+function forecastOf(share: number, growth: number, { nowMs, toMs }: Times): NonNullable<ChartLine['forecast']> {
+  const fullMs = growth > 0 ? nowMs + ((1 - share) / growth) * HOUR_MS : Infinity
+  if (fullMs <= toMs) return { atMs: fullMs, value: 1 }
+  return { atMs: toMs, value: Math.max(0, share + (growth * (toMs - nowMs)) / HOUR_MS) }
+}
+
+function unknown(text: string): Markup {
+  return html`${text} <a href="/brokers#gaps">Why?</a>`
+}
+
+function shareOf({ usedBytes, totalBytes }: BrokerState): number {
+  return (usedBytes ?? 0) / (totalBytes ?? 1)
+}
+
+function urgencyOf({ fullAtMs }: BrokerState): number {
+  return fullAtMs ?? Number.MAX_SAFE_INTEGER
+}
+
+function mostOf({ values }: Series): number {
+  return Array.from(values).reduce((most, value) => (value > most ? value : most), 0)
+}
+
+function lastOf({ startMs, stepMs, values }: Series): { readonly atMs: number; readonly value: number } | null {
+  const at = Array.from(values).findLastIndex((value) => !Number.isNaN(value))
+  return at < 0 ? null : { atMs: startMs + at * stepMs, value: values[at] as number }
+}
+
+/** A rate is that of the time since the reading before. Single points would draw no line. */
+function joined(series: Series): Series {
+  const values = Array.from(series.values)
+  let before = -Infinity
+  for (const [at, value] of values.entries()) {
+    if (Number.isNaN(value)) continue
+    if ((at - before) * series.stepMs <= READ_MS) values.fill(value, before + 1, at)
+    before = at
+  }
+  return { ...series, values }
+}

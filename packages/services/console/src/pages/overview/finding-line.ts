@@ -1,0 +1,55 @@
+import { html, type Markup } from '@millrace/base'
+import type { Finding, Subject } from '@millrace/diagnostics'
+import { countOf } from '../../text/numbers.ts'
+import { momentText } from '../../text/times.ts'
+import { addressOf } from '../page.ts'
+
+const DAY_MS = 86_400_000
+
+/** Text in which the name of the subject is a link to its page. */
+export function linked(text: string, subject: Subject | null): Markup {
+  const name = subject === null ? '' : subject.type === 'broker' ? `broker ${subject.name}` : subject.name
+  const at = name === '' ? -1 : wholeWord(text, name)
+  if (subject === null || at === -1) return html`${text}`
+  const end = at + name.length
+  return html`${text.slice(0, at)}<a href="${pageOf(subject)}">${text.slice(at, end)}</a>${text.slice(end)}`
+}
+
+/** What to do, with its command set apart. */
+export function fixText(fix: string): Markup {
+  const [, words = fix, command = ''] = /^(.*?: )(millrace .*)$/s.exec(fix) ?? []
+  return html`${words}${command !== '' && html`<code>${command}</code>`}`
+}
+
+/** Where the console shows more about a finding or can do something about it. */
+export function remedyOf({ kind, subject }: Finding): { readonly text: string; readonly address: string } | null {
+  if (subject === null) return kind === 'expires' ? { text: 'See what expires', address: '/access' } : null
+  if (subject.offset !== undefined && subject.type === 'topic')
+    return { text: 'See the record', address: pageOf(subject) }
+  if (kind === 'disk-fills' && subject.type === 'broker') return { text: 'Show the disk', address: pageOf(subject) }
+  if (kind === 'task-failed') return { text: 'See the error', address: pageOf(subject) }
+  return { text: `See the ${subject.type}`, address: pageOf(subject) }
+}
+
+/** `now`, or how long there is still time. */
+export function whenText({ severity, dueMs }: Finding, nowMs: number): string {
+  if (dueMs === null || dueMs <= nowMs) return severity === 'problem' ? 'now' : 'at risk'
+  return dueMs - nowMs < 2 * DAY_MS ? momentText(dueMs, nowMs) : countOf(Math.floor((dueMs - nowMs) / DAY_MS), 'day')
+}
+
+function pageOf({ type, name, partition, offset }: Subject): string {
+  const record = partition === undefined || offset === undefined ? null : `${partition}:${offset}`
+  if (type === 'topic') return addressOf(['topics', name], { open: record })
+  if (type === 'group') return addressOf(['groups', name])
+  if (type === 'connector') return addressOf(['pipeline', name])
+  return type === 'broker' ? addressOf(['brokers', name]) : addressOf(['access'], { user: name })
+}
+
+/** Where a name stands by itself: `orders`, but not that of `orders-old`. */
+function wholeWord(text: string, name: string): number {
+  const isPart = (character: string | undefined): boolean => character !== undefined && /[\w-]/.test(character)
+  const lower = text.toLowerCase()
+  for (let at = lower.indexOf(name.toLowerCase()); at !== -1; at = lower.indexOf(name.toLowerCase(), at + 1))
+    if (!isPart(text[at - 1]) && !isPart(text[at + name.length])) return at
+  return -1
+}

@@ -1,0 +1,70 @@
+import { html, type Markup } from '@millrace/base'
+import type { GroupState } from '@millrace/diagnostics'
+import { spark } from '../../charts/spark.ts'
+import { countOf, countText } from '../../text/numbers.ts'
+import { durationText } from '../../text/times.ts'
+import { groupsGap } from '../groups/unknown-groups.ts'
+import { addressOf, type PageRequest } from '../page.ts'
+
+const ROWS = 5
+const BEHIND_MS = 10_000
+const LATE_MS = 300_000
+
+/** The groups that have not read what was written some time ago, the last one first. */
+export function groupsBehind({ snapshot }: Pick<PageRequest, 'snapshot'>): readonly GroupState[] {
+  return [...snapshot.groups.values()]
+    .filter(({ behindMs }) => (behindMs ?? 0) >= BEHIND_MS)
+    .toSorted((a, b) => (b.behindMs ?? 0) - (a.behindMs ?? 0))
+}
+
+export function groupsPart(request: PageRequest): Markup {
+  const { snapshot, history } = request
+  const gap = groupsGap(snapshot)
+  if (gap !== null)
+    return html`<h2>Groups that fall behind</h2>
+      <p class="foot warn">How far groups are behind is not known now. ${gap.why}</p>`
+  const behind = groupsBehind(request)
+  const total = snapshot.groups.size
+  const unknown = [...snapshot.groups.values()].filter(({ behindMs }) => behindMs === null).length
+  if (behind.length === 0)
+    return html`<h2>Groups that fall behind</h2>
+      <p class="foot">${total === 0 ? 'No program reads in a group yet.' : restText(total, unknown, 'All groups')}</p>`
+  return html`<table>
+      <caption>
+        Groups that fall behind
+        <small>${countText(behind.length)} of ${countText(total)}</small>
+      </caption>
+      <thead>
+        <tr>
+          <th>Group</th>
+          <th class="r">Behind</th>
+          <th class="r wide">Unread records</th>
+          <th>1 hour</th>
+          <th>Because</th>
+        </tr>
+      </thead>
+      <tbody>
+        ${behind.slice(0, ROWS).map(({ name, behindMs, unread, because }) => {
+          const isLate = (behindMs ?? 0) >= LATE_MS
+          return html`<tr>
+            <th scope="row"><a href="${addressOf(['groups', name])}">${name}</a></th>
+            <td class="r ${isLate && 'err'}">${durationText(behindMs ?? 0)}</td>
+            <td class="r wide">${unread === null ? '' : countText(unread)}</td>
+            <td>${spark(history.behindOf(name), isLate ? 'e' : '')}</td>
+            <td>${because}</td>
+          </tr>`
+        })}
+      </tbody>
+    </table>
+    <p class="foot">
+      ${behind.length > ROWS ? html`<a href="/groups">All groups</a>` : restText(total - behind.length, unknown)}
+    </p>`
+}
+
+/** Says only what is known. */
+function restText(count: number, unknown: number, who = 'All others'): string {
+  if (count === 0) return ''
+  if (unknown > 0)
+    return `Of ${countOf(unknown, 'group')} it is not known how far behind ${unknown === 1 ? 'it is' : 'they are'}.`
+  return `${who} are less than 10 s behind.`
+}

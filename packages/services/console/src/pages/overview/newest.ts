@@ -1,0 +1,133 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { html, type Markup } from '@millrace/base'
+import type { BrokerState, ClusterSnapshot } from '@millrace/diagnostics'
+import type { Mark } from '../../charts/line-chart.ts'
+import { speedText } from '../../text/numbers.ts'
+import { durationText } from '../../text/times.ts'
+import { readChanges, type ReadChanges } from '../changes/change-reading.ts'
+import { changesTable } from '../changes/changes-page.ts'
+import { clientName } from '../clients/clients-page.ts'
+import { type ClientTraffic, knownTrafficOf, type Traffic, trafficOf } from '../clients/traffic.ts'
+import type { PageRequest } from '../page.ts'
+
+const ROWS = 5
+const MAX_CHANGES = 50
+/** The overview does not wait longer for what is not in the snapshot. */
+const PATIENCE_MS = 400
+
+/** What the overview shows beside the snapshot. Null: it was not there in time, and comes with the next refresh. */
+export interface Newest {
+  readonly changes: ReadChanges | { readonly why: string } | null
+  /** `unknown` if the nodes do not count what clients do. */
+  readonly traffic: Traffic | 'unknown' | null
+}
+
+export async function readNewest({ visitor, cluster, snapshot, signal }: PageRequest): Promise<Newest> {
+  const running = snapshot.brokers.filter(({ isRunning }) => isRunning).map(({ id }) => id)
+  const [changes, traffic] = await Promise.all([
+    soon(readChanges(visitor.client, { most: MAX_CHANGES, beforeMs: null, signal })),
+    running.length === 0
+      ? ('unknown' as const)
+      : soon(trafficOf(cluster, running).then((traffic) => traffic ?? ('unknown' as const))),
+  ])
+  return { changes, traffic: traffic ?? knownTrafficOf(cluster) }
+}
+
+/** Whether something is missing that will be known in a moment. */
+export function isIncomplete({ changes, traffic }: Newest, { brokers }: ClusterSnapshot): boolean {
+  if (changes === null || traffic === null) return true
+  if (traffic === 'unknown') return false
+  const answers = ({ id, isRunning }: BrokerState): boolean =>
+    isRunning && !traffic.silent.some(({ node }) => node === id)
+  return traffic.spanMs === 0 || brokers.some((broker) => answers(broker) && broker.writtenPerSecond === null)
+}
+
+/** Null if it takes too long or fails. Its own page says why. */
+function soon<T>(reading: Promise<T>): Promise<T | null> {
+  return Promise.race([reading.catch(() => null), sleep(PATIENCE_MS, null, { ref: false })])
+}
+
+export function changesPart({ changes }: Newest, request: PageRequest): Markup {
+  const heading = html`<h2>What changed</h2>`
+  if (changes === null)
+    return html`${heading}
+      <p class="foot">The changes are being read.</p>`
+  if ('why' in changes)
+    return html`${heading}
+      <p class="foot">${changes.why}</p>`
+  if (changes.changes.length === 0)
+    return html`${heading}
+      <p class="foot">Nothing yet.</p>`
+  return html`${changesTable(
+      changes.changes.slice(0, ROWS),
+      request,
+      html`<caption>
+        What changed
+      </caption>`,
+    )}
+    <p class="foot"><a href="/changes">All changes</a></p>`
+}
+
+export function clientsPart({ traffic }: Newest): Markup {
+  const heading = html`<h2>Busiest clients</h2>`
+  if (traffic === 'unknown')
+    return html`${heading}
+      <p class="foot">This cluster does not tell what its clients do. <a href="/clients">Why?</a></p>`
+  if (traffic === null || traffic.spanMs === 0)
+    return html`${heading}
+      <p class="foot">The clients are being counted.</p>`
+  const { spanMs, clients } = traffic
+  const bytesOf = ({ written, read }: ClientTraffic): number => written + read
+  const busiest = clients
+    .filter((client) => bytesOf(client) > 0 || client.throttledSeconds >= 1)
+    .toSorted((a, b) => bytesOf(b) - bytesOf(a))
+    .slice(0, ROWS)
+  if (busiest.length === 0 && traffic.silent.length > 0)
+    return html`${heading}
+      <p class="foot">Some nodes do not tell what their clients do. <a href="/clients">Why?</a></p>`
+  if (busiest.length === 0)
+    return html`${heading}
+      <p class="foot">No client has written or read for ${durationText(spanMs)}.</p>`
+  const rate = (bytes: number): string => speedText((1_000 * bytes) / spanMs)
+  return html`<table>
+      <caption>
+        Busiest clients
+        <small>last ${durationText(spanMs)}</small>
+      </caption>
+      <thead>
+        <tr>
+          <th>Client</th>
+          <th class="wide">User</th>
+          <th class="r">Writes</th>
+          <th class="r">Reads</th>
+          <th class="r">Slowed by quota</th>
+        </tr>
+      </thead>
+      <tbody>
+        ${busiest.map((client) => {
+          const { user, written, read, throttledSeconds } = client
+          const slowed = durationText(1_000 * throttledSeconds)
+          return html`<tr>
+            <th scope="row">${clientName(client)}</th>
+            <td class="wide">${user}</td>
+            <td class="r">${rate(written)}</td>
+            <td class="r">${rate(read)}</td>
+            <td class="r">${throttledSeconds >= 1 ? html`<span class="warn is">${slowed}</span>` : '0 s'}</td>
+          </tr>`
+        })}
+      </tbody>
+    </table>
+    <p class="foot"><a href="/clients">All clients</a></p>`
+}
+
+const MARKED: ReadonlySet<string> = new Set(['create', 'delete', 'alter'])
+
+/** The newest change of a topic, for the chart that may show its effect. */
+export function markOf({ changes }: Newest): readonly Mark[] {
+  if (changes === null || 'why' in changes) return []
+  const found = changes.changes.find(({ change }) => change.type === 'topic' && MARKED.has(change.action))
+  if (found === undefined) return []
+  const { name, action, settings: [first] = [] } = found.change
+  const what = action === 'alter' ? `${first?.name ?? ''} changed` : `${action}d`
+  return [{ atMs: found.atMs, text: `${name} ${what}` }]
+}

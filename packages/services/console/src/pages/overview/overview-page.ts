@@ -1,0 +1,145 @@
+import { html, type Markup } from '@millrace/base'
+import { type BrokerState, type ClusterSnapshot, type Finding, type Overview, overviewOf } from '@millrace/diagnostics'
+import { countOf, countText } from '../../text/numbers.ts'
+import { endsPart } from '../access/access-page.ts'
+import { brokerTable } from '../brokers/broker-table.ts'
+import { knowsAllGroups, UNKNOWN_GROUPS } from '../groups/unknown-groups.ts'
+import type { Page, PageRequest, PageView } from '../page.ts'
+import { knowsAllConnectors, UNKNOWN_CONNECTORS } from '../pipeline/connectors.ts'
+import { diskChart, throughput } from './charts.ts'
+import { fixText, linked, remedyOf, whenText } from './finding-line.ts'
+import { groupsBehind, groupsPart } from './groups-behind.ts'
+import { changesPart, clientsPart, isIncomplete, markOf, type Newest, readNewest } from './newest.ts'
+
+const MAX_FINDINGS = 6
+const MAX_BROKERS = 5
+const INCOMPLETE_MS = 2_000
+
+/** The state of the cluster: the worst fact first, and the way to its remedy. */
+export const overviewPage: Page = {
+  path: '/',
+  place: 'overview',
+  show: async (request) => viewOf(await readNewest(request), request),
+}
+
+/** The page for what was read. */
+export function viewOf(newest: Newest, request: PageRequest): PageView {
+  const { snapshot, nowMs } = request
+  const overview = overviewOf(snapshot)
+  const { finding, others } = overview
+  const headline = finding === null ? allClear(overview, request) : firstSentence(overview.sentence)
+  const ends = snapshot.findings.filter(({ kind }) => kind === 'expires')
+  return {
+    title: 'Overview',
+    path: html`${dayText(nowMs)}`,
+    main: html`<section class="say">
+        <h1>${headline}</h1>
+        ${finding !== null && explained(overview, finding)}
+      </section>
+      ${others.length > 0 && alsoPart(others, nowMs)} ${snapshot.brokers.length > 0 && clusterPart(newest, request)}
+      <div class="cols">
+        <section>${groupsPart(request)}</section>
+        <section>${changesPart(newest, request)}</section>
+        ${snapshot.brokers.length > 0 && html`<section>${clientsPart(newest)}</section>`}
+        ${ends.length > 0 && html`<section>${endsPart(ends, nowMs)}</section>`}
+      </div>`,
+    data: {
+      headline,
+      findings: snapshot.findings,
+      brokers: snapshot.brokers,
+      ...newest,
+      groupsBehind: groupsBehind(request).slice(0, 100),
+    },
+    ...(isIncomplete(newest, snapshot) && { refreshMs: INCOMPLETE_MS }),
+  }
+}
+
+/** The headline without findings. What could not be read may have some. */
+function allClear({ sentence }: Overview, request: PageRequest): string {
+  const seesCluster = request.snapshot.brokers.length > 0
+  if (!knowsAllGroups(request.snapshot)) return UNKNOWN_GROUPS
+  if (!knowsAllConnectors(request, seesCluster)) return UNKNOWN_CONNECTORS
+  return seesCluster ? sentence : 'All that you may see is well.'
+}
+
+/** What the first sentence leaves out: the rest of the message, and what to do. */
+function explained({ sentence, fix }: Overview, finding: Finding): Markup {
+  const { subject } = finding
+  const rest = sentence.slice(firstSentence(sentence).length).trim()
+  const remedy = remedyOf(finding)
+  // Other brokers may have room for what fills this one.
+  const canBalance = finding.kind === 'disk-fills' || finding.kind === 'disk-low'
+  return html`${(rest !== '' || fix !== null) && html`<p>${linked(rest, subject)} ${fix !== null && fixText(fix)}</p>`}
+  ${remedy !== null && html`<p class="bar"><a class="b go" href="${remedy.address}">${remedy.text}</a>${canBalance && html`<a class="b" href="/brokers?change=balance">Balance…</a>`}</p>`}`
+}
+
+function alsoPart(findings: readonly Finding[], nowMs: number): Markup {
+  const shown = findings.slice(0, MAX_FINDINGS)
+  return html`<section class="gap">
+    <table>
+      <caption>
+        Also
+      </caption>
+      <tbody>
+        ${shown.map((finding) => {
+          const remedy = remedyOf(finding)
+          const tone = finding.severity === 'problem' ? 'err' : 'warn'
+          return html`<tr>
+            <td class="when"><span class="${tone} is">${whenText(finding, nowMs)}</span></td>
+            <th scope="row">${linked(finding.message, finding.subject)}</th>
+            <td class="r wide">
+              ${remedy !== null && html`<a class="do" href="${remedy.address}">${remedy.text}</a>`}
+            </td>
+          </tr>`
+        })}
+      </tbody>
+    </table>
+    ${findings.length > shown.length && html`<p class="foot">And ${countText(findings.length - shown.length)} more.</p>`}
+  </section>`
+}
+
+function clusterPart(newest: Newest, request: PageRequest): Markup {
+  const { snapshot } = request
+  const { brokers } = snapshot
+  const shown = brokers.length <= MAX_BROKERS ? brokers : brokers.toSorted(byNeed).slice(0, MAX_BROKERS)
+  const caption = html`<caption>
+    Brokers
+    <small>${partitionsText(snapshot)}</small>
+  </caption>`
+  return html`<div class="cols">
+      <section>${throughput(request, markOf(newest))}</section>
+      <section>${diskChart(snapshot.brokers, request)}</section>
+    </div>
+    <section class="gap">
+      ${brokerTable(shown, snapshot, caption)}
+      ${shown.length < brokers.length && html`<p class="foot"><a href="/brokers">All ${countText(brokers.length)} brokers</a></p>`}
+    </section>`
+}
+
+function partitionsText({ topics }: ClusterSnapshot): string {
+  const partitions = [...topics.values()].flatMap((topic) => topic.partitions)
+  const without = partitions.filter(({ leader }) => leader === null).length
+  if (partitions.length === 0) return 'no partitions yet'
+  const total = countOf(partitions.length, 'partition')
+  return without === 0 ? `${total}, each with a leader` : `${total}, ${countText(without)} without a leader`
+}
+
+/** Those first that do not run, that fill up or that are behind. */
+function byNeed(a: BrokerState, b: BrokerState): number {
+  return (
+    Number(a.isRunning) - Number(b.isRunning) ||
+    (a.fullAtMs ?? Number.MAX_SAFE_INTEGER) - (b.fullAtMs ?? Number.MAX_SAFE_INTEGER) ||
+    b.replicasBehind - a.replicasBehind ||
+    a.id - b.id
+  )
+}
+
+/** Up to the first full stop that a space follows: numbers and names have others. */
+function firstSentence(message: string): string {
+  return /^.*?[.!?](?=\s|$)/s.exec(message)?.[0] ?? message
+}
+
+function dayText(ms: number): string {
+  const parts = { weekday: 'long', day: 'numeric', month: 'long', year: 'numeric', timeZone: 'UTC' } as const
+  return new Date(ms).toLocaleDateString('en-GB', parts).replace(',', '')
+}

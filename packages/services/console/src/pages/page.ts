@@ -1,0 +1,106 @@
+import type { Markup } from '@millrace/base'
+import type { ClusterSnapshot, History } from '@millrace/diagnostics'
+import type { ConsoleCluster } from '../cluster.ts'
+import type { ProgramWatches } from '../connect/connect-watch.ts'
+import type { Visitor } from '../visitors/visitor.ts'
+
+/** The places of the menu. */
+export type MenuPlace =
+  | 'overview'
+  | 'topics'
+  | 'groups'
+  | 'pipeline'
+  | 'schemas'
+  | 'query'
+  | 'brokers'
+  | 'clients'
+  | 'changes'
+  | 'access'
+  | 'migration'
+
+/** A page. Everything that it shows is in its address, and its data can be had as JSON. */
+export interface Page {
+  /** Such as `/topics/:topic`. */
+  readonly path: string
+  /** Null for pages that the menu does not have. */
+  readonly place: MenuPlace | null
+  show(request: PageRequest): Promise<PageView>
+}
+
+export interface PageRequest {
+  /** The parts of the path, decoded. */
+  readonly params: Readonly<Record<string, string>>
+  /** What stands after the question mark. Of a repeated name the last one counts. */
+  readonly query: Readonly<Record<string, string | undefined>>
+  readonly visitor: Visitor
+  /** What this visitor may see of the cluster. */
+  readonly snapshot: ClusterSnapshot
+  readonly history: History
+  readonly cluster: ConsoleCluster
+  readonly programs: ProgramWatches
+  readonly nowMs: number
+  /** Ends when the browser goes away. */
+  readonly signal: AbortSignal
+}
+
+export interface PageView {
+  readonly title: string
+  /** The line above the heading: where the page is, such as a link to the list. Default: the title. */
+  readonly path?: Markup
+  /** At the end of that line. Default: the age of the snapshot. */
+  readonly facts?: Markup | string
+  readonly main: Markup
+  /** The same as data, for programs that ask with `Accept: application/json`. */
+  readonly data: object
+  /** How often the browser asks again. Default: every 10 seconds. */
+  readonly refreshMs?: number
+  readonly status?: number
+  /** The browser goes there instead, for example to the only thing that was found. */
+  readonly to?: string
+  /** The browser saves this instead of showing the page. */
+  readonly file?: { readonly name: string; readonly type: string; readonly text: string }
+}
+
+/** A change that a person makes with a form. The page has shown before what it will do. */
+export interface Change {
+  readonly path: string
+  /** Also for people who only look, because the cluster stays as it is. */
+  readonly changesNothing?: boolean
+  /** Rejects with `Refusal`, or with the error of the cluster. */
+  make(request: ChangeRequest): Promise<Changed>
+}
+
+export interface ChangeRequest extends PageRequest {
+  readonly form: Readonly<Record<string, string | undefined>>
+}
+
+export interface Changed {
+  /** A sentence that says what was done; null if the next page shows it. */
+  readonly message: string | null
+  /** Where the person goes on. */
+  readonly to: string
+}
+
+/** Why a page cannot be shown, or a change not be made, in words for the person who tries. */
+export class Refusal extends Error {
+  readonly status: number
+  /** What to do. */
+  readonly fix: string | null
+
+  constructor(status: number, message: string, fix: string | null = null) {
+    super(message)
+    this.status = status
+    this.fix = fix
+  }
+}
+
+/** An address in the console. Parts of the path and parameters are encoded; parameters without a value are left out. */
+export function addressOf(
+  path: readonly string[],
+  query: Readonly<Record<string, string | number | null | undefined>> = {},
+): string {
+  const search = new URLSearchParams()
+  for (const [name, value] of Object.entries(query))
+    if (value !== null && value !== undefined && value !== '') search.set(name, String(value))
+  return `/${path.map(encodeURIComponent).join('/')}${search.size === 0 ? '' : `?${search.toString()}`}`
+}

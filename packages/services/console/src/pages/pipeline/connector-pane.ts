@@ -1,0 +1,154 @@
+import { html, type Markup } from '@millrace/base'
+import { causeIn, type ConnectorState, failedTasks, type TaskState } from '../../connect/connector-state.ts'
+import { countOf } from '../../text/numbers.ts'
+import { momentText, timeText } from '../../text/times.ts'
+import { addressOf, type PageRequest } from '../page.ts'
+import { recordCountOf } from '../topic/record-count.ts'
+import { actionButtons, restartForm } from './connector-actions.ts'
+import { type Chosen, connectorAddress } from './connectors.ts'
+
+const MAX_TASKS = 100
+
+/** A connector with its tasks, and the whole error of one that has failed. */
+export function connectorPane(chosen: Chosen, request: PageRequest): Markup {
+  const { connector, task } = chosen
+  const { name, outside, kind } = connector
+  // Whoever opens a connector wants to see why it has failed.
+  const first = connector.state === 'FAILED' ? null : (failedTasks(connector)[0] ?? null)
+  const shown = { ...chosen, task: task ?? first }
+  const failing = shown.task ?? (connector.state === 'FAILED' ? connector : null)
+  return html`<aside class="pane" aria-labelledby="connector">
+    <h2 id="connector">${name}${task !== null && `, task ${task.id}`}</h2>
+    <p class="soft">${[outside, kind === 'unknown' ? '' : kind].filter((part) => part !== '').join(', ')}</p>
+    ${failing !== null && errorPart(shown, failing, request)}
+    ${task === null ? actionButtons(chosen, request) : html`<p class="foot"><a href="${connectorAddress(chosen, { workers: request.query['workers'] !== undefined })}">The whole connector</a></p>`}
+    ${tasksTable(chosen, request)} ${deadLetters(connector, request)}
+  </aside>`
+}
+
+function errorPart(
+  chosen: Chosen,
+  { state, trace, detail }: Pick<TaskState, 'state' | 'trace' | 'detail'>,
+  request: PageRequest,
+): Markup {
+  if (state !== 'FAILED') return html`<p class="foot">${stateSentence(state)}${detail !== null && ` ${detail}.`}</p>`
+  const { connector, task } = chosen
+  const text = trace ?? 'Its worker has reported no error.'
+  const messages = messagesIn(text)
+  const since =
+    request.snapshot.findings.find(
+      ({ brief, subject }) =>
+        subject?.type === 'connector' &&
+        subject.name === connector.name &&
+        brief === (task === null ? 'has failed' : `task ${task.id} has failed`),
+    )?.sinceMs ?? null
+  return html`<p class="err">
+      ${task === null ? 'Failed' : `Task ${task.id} failed`}${since !== null && ` at ${momentText(since, request.nowMs)}`}.${againText(detail)}
+    </p>
+    <h3>Error</h3>
+    <pre class="box">
+${messages.map((message, at) => [at === 0 ? null : '\n\n', at === messages.length - 1 ? html`<mark class="err">${message}</mark>` : message])}</pre>
+    ${
+      messages.join('\n') !== text.trim() &&
+      html`<details>
+        <summary>The whole error</summary>
+        <pre class="box">${text}</pre>
+      </details>`
+    }
+    <h3>What to do</h3>
+    <p>${adviceFor(connector, task)}</p>
+    <div class="bar foot">
+      ${restartForm(chosen, request)}<button type="button" data-copy="${text}">Copy error</button>
+    </div>`
+}
+
+/** The message of the error and those of its causes, without the places in the code. */
+export function messagesIn(trace: string): readonly string[] {
+  const messages: string[] = []
+  for (const line of trace.split('\n')) {
+    if (/^\s+at |^\s*\.\.\. \d+ more/.test(line) || line.trim() === '') continue
+    if (line.startsWith('Caused by: ') || messages.length === 0) messages.push(causeIn(line))
+    else messages.push(`${messages.pop()}\n${line.trimEnd()}`)
+  }
+  // Java repeats the message of a cause in the error that it has caused.
+  return messages.filter((message, at) => !messages.slice(0, at).includes(message))
+}
+
+/** Workers of Millrace start a failed task again by themselves, and say when. */
+function againText(detail: string | null): string {
+  const [, time = ''] = /^starts again at (\S+)$/.exec(detail ?? '') ?? []
+  const ms = Date.parse(time)
+  return Number.isNaN(ms) ? '' : ` Starts again at ${timeText(ms)}.`
+}
+
+/** If the same runs on other workers, the difference is in the worker. */
+function adviceFor({ tasks }: ConnectorState, task: TaskState | null): string {
+  const start = 'Correct what the error says, then start it again.'
+  const others = tasks.filter(({ state, worker }) => state === 'RUNNING' && worker !== task?.worker)
+  const workers = [...new Set(others.map(({ worker }) => worker))].slice(0, 3)
+  if (
+    task === null ||
+    workers.length === 0 ||
+    tasks.some(({ state, worker }) => state === 'RUNNING' && worker === task.worker)
+  )
+    return start
+  return `${start} ${countOf(others.length, 'other task')} ${others.length === 1 ? 'runs' : 'run'} on ${workers.join(', ')}: look for what ${task.worker} lacks.`
+}
+
+function stateSentence(state: string): string {
+  const words: Readonly<Record<string, string>> = {
+    RUNNING: 'It runs.',
+    PAUSED: 'It is paused.',
+    STOPPED: 'It is stopped.',
+    UNASSIGNED: 'No worker has it now.',
+    RESTARTING: 'It starts again.',
+  }
+  return words[state] ?? state
+}
+
+function tasksTable(chosen: Chosen, { query }: PageRequest): Markup {
+  const { connector, task: open } = chosen
+  const { tasks } = connector
+  if (tasks.length === 0) return html`<p class="foot">It has no tasks.</p>`
+  const shown =
+    tasks.length > MAX_TASKS
+      ? [...failedTasks(connector), ...tasks.filter(({ state }) => state !== 'FAILED')].slice(0, MAX_TASKS)
+      : tasks
+  return html`<table class="foot">
+      <thead>
+        <tr>
+          <th>Task</th>
+          <th>State</th>
+          <th>Worker</th>
+        </tr>
+      </thead>
+      <tbody>
+        ${shown.map(
+          ({ id, state, worker }) =>
+            html`<tr class="${id === open?.id ? 'on' : ''}">
+              <th scope="row">
+                <a href="${connectorAddress(chosen, { task: id, workers: query['workers'] !== undefined })}">${id}</a>
+              </th>
+              <td>
+                <span class="${state === 'FAILED' ? 'err' : state === 'RUNNING' ? '' : 'warn'}"
+                  >${state.toLowerCase()}</span
+                >
+              </td>
+              <td>${worker}</td>
+            </tr>`,
+        )}
+      </tbody>
+    </table>
+    ${shown.length < tasks.length && html`<p class="foot">${MAX_TASKS} of ${countOf(tasks.length, 'task')}.</p>`}`
+}
+
+/** Where a sink puts the records that it cannot handle. */
+function deadLetters({ deadLetters: name }: ConnectorState, { snapshot }: PageRequest): Markup {
+  const topic = snapshot.topics.get(name ?? '')
+  if (topic === undefined) return html``
+  const count = recordCountOf(topic)
+  const records = count === null ? 'An unknown number of records' : countOf(count, 'record')
+  return html`<p class="foot">
+    <a href="${addressOf(['topics', topic.name])}">${records} in dead letters</a>
+  </p>`
+}

@@ -1,0 +1,112 @@
+import type { Graph, GraphEdge } from './layout.ts'
+
+/** A box, or a place where a line passes a column. */
+export interface Point {
+  readonly id: string
+  /** The node that it shows. */
+  readonly node: string
+  readonly column: number
+  readonly isLine: boolean
+  readonly isAgain: boolean
+}
+
+export interface Layers {
+  readonly points: readonly Point[]
+  readonly ways: readonly { readonly from: string; readonly to: string; readonly through: readonly Point[] }[]
+  /** By point: those beside it to which a line goes. */
+  readonly links: ReadonlyMap<string, readonly string[]>
+}
+
+const AGAIN = 'again:'
+const MAX_COLUMNS = 25
+/** Places where lines pass columns. */
+const MAX_LINES = 2_000
+
+/** Finds the column of each node, so that all edges go to the right. Null if nobody could follow the picture, which would take long to arrange, too. */
+export function layersOf({ nodes, edges }: Graph): Layers | null {
+  const isTopic = new Map(nodes.map((node) => [node.id, node.isTopic]))
+  const open = withoutCircles(
+    nodes.map(({ id }) => id),
+    edges.filter(({ from, to }) => isTopic.has(from) && isTopic.has(to)),
+  )
+  const ids = [...new Set([...isTopic.keys(), ...open.map(({ to }) => to)])]
+  const original = (id: string): string => (id.startsWith(AGAIN) ? id.slice(AGAIN.length) : id)
+  const columns = columnsOf(ids, open, (id) => isTopic.get(original(id)) === true)
+  const spans = open.map(({ from, to }) => (columns.get(to) ?? 0) - (columns.get(from) ?? 0) - 1)
+  const isEntangled = spans.reduce((sum, span) => sum + span, 0) > MAX_LINES
+  if (isEntangled || Math.max(0, ...columns.values()) >= MAX_COLUMNS) return null
+  const boxes = new Map(
+    ids.map((id) => [
+      id,
+      { id, node: original(id), column: columns.get(id) ?? 0, isLine: false, isAgain: id !== original(id) },
+    ]),
+  )
+  const lines: Point[] = []
+  const links = new Map<string, string[]>()
+  const ways = open.map(({ from, to }) => {
+    const [start, end] = [boxes.get(from) as Point, boxes.get(to) as Point]
+    const between = Array.from({ length: end.column - start.column - 1 }, (_, at) => {
+      const column = start.column + at + 1
+      return { id: `line:${column}:${from}>${to}`, node: from, column, isLine: true, isAgain: false }
+    })
+    lines.push(...between)
+    const through = [start, ...between, end]
+    for (const [at, { id }] of through.entries()) {
+      const beside = [through[at - 1], through[at + 1]].flatMap((one) => one?.id ?? [])
+      links.set(id, [...(links.get(id) ?? []), ...beside])
+    }
+    return { from: start.node, to: end.node, through }
+  })
+  return { points: [...boxes.values(), ...lines], ways, links }
+}
+
+/** An edge that closes a circle ends at a second box of its node, which stands further right. */
+function withoutCircles(ids: readonly string[], edges: readonly GraphEdge[]): readonly GraphEdge[] {
+  const after = Map.groupBy(edges, ({ from }) => from)
+  const state = new Map<string, 'open' | 'done'>()
+  const found: GraphEdge[] = []
+  for (const first of ids) {
+    if (state.has(first)) continue
+    state.set(first, 'open')
+    // Without recursion, because a chain can be as long as the whole graph.
+    const stack = [{ id: first, next: (after.get(first) ?? []).values() }]
+    for (let top = stack.at(-1); top !== undefined; top = stack.at(-1)) {
+      const { value: edge, done } = top.next.next()
+      if (done === true) {
+        state.set(top.id, 'done')
+        stack.pop()
+        continue
+      }
+      const seen = state.get(edge.to)
+      found.push(seen === 'open' ? { from: edge.from, to: `${AGAIN}${edge.to}` } : edge)
+      if (seen !== undefined) continue
+      state.set(edge.to, 'open')
+      stack.push({ id: edge.to, next: (after.get(edge.to) ?? []).values() })
+    }
+  }
+  return found
+}
+
+/** Each node stands right of all that lead to it. Programs that write nothing stand in the last column for programs. */
+function columnsOf(
+  ids: readonly string[],
+  edges: readonly GraphEdge[],
+  isTopic: (id: string) => boolean,
+): ReadonlyMap<string, number> {
+  const after = Map.groupBy(edges, ({ from }) => from)
+  const waiting = new Map(ids.map((id) => [id, 0]))
+  for (const { to } of edges) waiting.set(to, (waiting.get(to) ?? 0) + 1)
+  const columns = new Map(ids.map((id) => [id, isTopic(id) ? 1 : 0]))
+  const ready = ids.filter((id) => waiting.get(id) === 0)
+  for (let id = ready.pop(); id !== undefined; id = ready.pop())
+    for (const { to } of after.get(id) ?? []) {
+      columns.set(to, Math.max(columns.get(to) ?? 0, (columns.get(id) ?? 0) + 1))
+      const left = (waiting.get(to) ?? 0) - 1
+      waiting.set(to, left)
+      if (left === 0) ready.push(to)
+    }
+  const last = Math.max(0, ...columns.values())
+  const read = new Set(edges.map(({ to }) => to))
+  for (const id of ids) if (!isTopic(id) && !after.has(id) && read.has(id)) columns.set(id, last + (last % 2))
+  return columns
+}

@@ -1,0 +1,176 @@
+import { html, type Markup } from '@millrace/base'
+import type { ClusterSnapshot } from '@millrace/diagnostics'
+import { countText, speedText } from '../../text/numbers.ts'
+import { addressOf } from '../page.ts'
+import { type Box, BOX_HEIGHT, layoutOf, type Way } from './layout.ts'
+import type { Program } from './programs.ts'
+
+/** More boxes than this are no picture any more. */
+export const MAX_BOXES = 300
+const BOX_WIDTH = 127
+const COLUMN_WIDTH = 148
+const TOP = 24
+const TONES = ['', 'warn', 'err']
+/** So many characters have room in a box. */
+const MAX_CHARACTERS = 17
+const MAX_OF_TOPIC = 21
+const MAX_SMALL = 21
+
+/** The part of the pipeline that is drawn. */
+export interface Part {
+  readonly programs: readonly Program[]
+  /** What was left out because the picture would be too large; null if nothing was. */
+  readonly left: 'readers' | 'healthy' | 'most' | null
+}
+
+/** At most so many boxes that people can look at them: all, or without plain readers, or only the ways to what has failed. */
+export function partOf(programs: readonly Program[]): Part {
+  const fits = (some: readonly Program[]): boolean => some.length + topicsOf(some).size <= MAX_BOXES
+  if (fits(programs)) return { programs, left: null }
+  const main = programs.filter(({ kind, tone }) => kind !== 'readers' || tone !== '')
+  if (main.length > 0 && fits(main)) return { programs: main, left: 'readers' }
+  const ways = waysTo(
+    programs.filter(({ tone }) => tone === 'err'),
+    programs,
+  )
+  if (ways.length > 0 && fits(ways)) return { programs: ways, left: 'healthy' }
+  const chosen: Program[] = []
+  const topics = new Set<string>()
+  for (const program of ways.length > 0 ? ways : programs) {
+    const more = [...program.reads, ...program.writes].filter((topic) => !topics.has(topic))
+    if (chosen.length + 1 + topics.size + more.length > MAX_BOXES) continue
+    chosen.push(program)
+    for (const topic of more) topics.add(topic)
+  }
+  return { programs: chosen, left: 'most' }
+}
+
+function topicsOf(programs: readonly Program[]): ReadonlySet<string> {
+  return new Set(programs.flatMap(({ reads, writes }) => [...reads, ...writes]))
+}
+
+/** These programs, and all from which their records come. */
+function waysTo(ends: readonly Program[], all: readonly Program[]): readonly Program[] {
+  const writers = new Map<string, Program[]>()
+  for (const program of all)
+    for (const topic of program.writes) writers.set(topic, [...(writers.get(topic) ?? []), program])
+  const found = new Set(ends)
+  // A set goes on with what is added while it is read.
+  for (const program of found)
+    for (const topic of program.reads) for (const writer of writers.get(topic) ?? []) found.add(writer)
+  return [...found]
+}
+
+/** Draws programs and topics from the sources on the left to the sinks on the right. */
+export function pictureOf(programs: readonly Program[], snapshot: ClusterSnapshot): Markup {
+  const byId = new Map(programs.map((program) => [program.id, program]))
+  const topics = [...topicsOf(programs)]
+  const edges = programs.flatMap(({ id, reads, writes }) => [
+    ...writes.map((topic) => ({ from: id, to: topicId(topic) })),
+    ...reads.map((topic) => ({ from: topicId(topic), to: id })),
+  ])
+  const nodes = [
+    ...programs.map(({ id }) => ({ id, isTopic: false })),
+    ...topics.map((topic) => ({ id: topicId(topic), isTopic: true })),
+  ]
+  const layout = layoutOf({ nodes, edges })
+  if (layout === null)
+    return html`<p class="note">
+      There are too many ways between these programs for a picture. The table has all of them.
+    </p>`
+  const { boxes, ways, columns, height } = layout
+  const toneOf = ({ from, to }: Way): string => (byId.get(to) ?? byId.get(from))?.tone ?? ''
+  // What needs attention is drawn over the rest.
+  const sorted = ways.toSorted((a, b) => TONES.indexOf(toneOf(a)) - TONES.indexOf(toneOf(b)))
+  return html`<div class="pic" tabindex="0" role="region" aria-label="Pipeline">
+    <svg
+      class="pipe"
+      width="${columns * COLUMN_WIDTH - COLUMN_WIDTH + BOX_WIDTH + 2}"
+      height="${height + TOP + 2}"
+      role="group"
+      aria-label="From sources to sinks. The table below says the same."
+    >
+      ${Array.from({ length: columns }, (_, at) => html`<text class="head" x="${left(at)}" y="10">${headOf(at, columns)}</text>`)}
+      ${sorted.map((way) => html`<path class="${toneOf(way)}" d="${lineOf(way)}" />`)}
+      ${boxes.map((box) => {
+        const program = byId.get(box.id)
+        return program === undefined ? topicBox(box, snapshot) : programBox(box, program)
+      })}
+    </svg>
+  </div>`
+}
+
+function topicId(topic: string): string {
+  return `topic ${topic}`
+}
+
+function left(column: number): number {
+  return 1 + column * COLUMN_WIDTH
+}
+
+function headOf(column: number, columns: number): string {
+  if (column % 2 === 1) return 'Topics'
+  if (column === 0) return 'Sources'
+  return column === columns - 1 ? 'Sinks' : 'Applications'
+}
+
+/** A line goes straight through a column, and bends in the space between two. */
+function lineOf({ points }: Way): string {
+  const [first, ...rest] = points
+  if (first === undefined) return ''
+  let y = first.y + TOP
+  let path = `M${left(first.column) + BOX_WIDTH} ${y}`
+  for (const [at, point] of rest.entries()) {
+    const [from, to] = [left(point.column - 1) + BOX_WIDTH, left(point.column)]
+    const next = point.y + TOP
+    const middle = (from + to) / 2
+    path += next === y ? `H${to}` : `C${middle} ${y} ${middle} ${next} ${to} ${next}`
+    if (at < rest.length - 1) path += `H${to + BOX_WIDTH}`
+    y = next
+  }
+  return path
+}
+
+function programBox({ column, y }: Box, { name, kind, tone, tasks, about, address }: Program): Markup {
+  const text = tone === '' ? [about.split(',')[0], tasks].filter((part) => part !== '').join(', ') : tasks
+  return html`<a href="${address}"
+    ><g class="${tone} ${kind === 'readers' ? 'prog' : ''}">
+      <title>${name}: ${about}, ${tasks}</title>
+      <rect rx="3" x="${left(column)}" y="${y + TOP - BOX_HEIGHT / 2}" width="${BOX_WIDTH}" height="${BOX_HEIGHT}" />
+      <text x="${left(column) + 9}" y="${y + TOP - 3}">${short(name, MAX_CHARACTERS)}</text>
+      <text class="sub" x="${left(column) + 9}" y="${y + TOP + 12}">${short(text, MAX_SMALL)}</text>
+    </g></a
+  >`
+}
+
+function topicBox({ id, column, y, isAgain }: Box, { topics }: ClusterSnapshot): Markup {
+  const name = id.slice(topicId('').length)
+  const { writtenPerSecond = null, recordsPerSecond = null } = topics.get(name) ?? {}
+  const speed =
+    writtenPerSecond === null
+      ? recordsPerSecond === null
+        ? ''
+        : `${countText(Math.round(recordsPerSecond))} records/s`
+      : speedText(writtenPerSecond)
+  return html`<a href="${addressOf(['topics', name])}"
+    ><g class="topic">
+      <title>${name}</title>
+      <rect
+        class="gap"
+        x="${left(column)}"
+        y="${y + TOP - BOX_HEIGHT / 2}"
+        width="${BOX_WIDTH}"
+        height="${BOX_HEIGHT}"
+      />
+      <text x="${left(column) + 5}" y="${y + TOP - 3}">${short(name, MAX_OF_TOPIC)}</text>
+      <text class="sub" x="${left(column) + 5}" y="${y + TOP + 12}">${isAgain ? 'again, see left' : speed}</text>
+    </g></a
+  >`
+}
+
+/** Names often differ at their end, so the middle is left out. */
+function short(text: string, most: number): string {
+  if (text.length <= most) return text
+  const start = Math.ceil((most - 1) / 2)
+  return `${text.slice(0, start)}…${text.slice(start + 1 - most)}`
+}

@@ -1,0 +1,170 @@
+import { html, type Markup } from '@millrace/base'
+import type { ClusterSnapshot } from '@millrace/diagnostics'
+import { countOf, countText } from '../../text/numbers.ts'
+import { durationText } from '../../text/times.ts'
+import { footOf, rowsIn } from '../lists.ts'
+import type { Page, PageRequest, PageView } from '../page.ts'
+import { actionPanel } from './connector-actions.ts'
+import { connectorPane } from './connector-pane.ts'
+import { type Chosen, chosenIn, connectorsFor, knowsAllConnectors, UNKNOWN_CONNECTORS } from './connectors.ts'
+import { MAX_BOXES, type Part, partOf, pictureOf } from './picture.ts'
+import { type Program, programsFor } from './programs.ts'
+
+const REFRESH_MS = 5_000
+
+/** From sources to sinks: which programs write and read which topics, and which of them have failed. */
+export const pipelinePage: Page = { path: '/pipeline', place: 'pipeline', show: (request) => view(request, null) }
+
+/** The same with a connector beside it. */
+export const connectorPage: Page = {
+  path: '/pipeline/:connector',
+  place: 'pipeline',
+  show: async (request) => view(request, chosenIn(request, await connectorsFor(request))),
+}
+
+/** The same with a task and its whole error. */
+export const taskPage: Page = { ...connectorPage, path: '/pipeline/:connector/:task' }
+
+async function view(request: PageRequest, chosen: Chosen | null): Promise<PageView> {
+  const { snapshot, query, programs: watches } = request
+  const programs = await programsFor(request)
+  const main = programs.filter(({ kind }) => kind !== 'readers')
+  const rows = main.slice(0, rowsIn(query))
+  const part = partOf(programs)
+  const seesAll = await request.visitor.seesCluster()
+  const { gaps } = seesAll ? watches.connect : { gaps: [] }
+  const isWhole = knowsAllConnectors(request, seesAll)
+  const content = html`${part.programs.length > 0 && pictureOf(part.programs, snapshot)} ${leftOut(part, programs)}
+  ${tableOf(rows, { snapshot, chosen })}
+  ${main.length > rows.length && footOf('pipeline', query, { found: main.length, shown: rows.length })}
+  ${gaps.map(({ what, why }) => html`<p class="note foot">${what} are unknown. ${why}</p>`)}`
+  const panel = chosen === null ? null : actionPanel(chosen, request)
+  return {
+    title: chosen === null ? 'Pipeline' : `${chosen.connector.name} · Pipeline`,
+    ...(chosen !== null && { path: html`<a href="/pipeline">Pipeline</a> / ${chosen.connector.name}` }),
+    refreshMs: REFRESH_MS,
+    main: html`<section class="say"><h1>${sentenceOf(programs, isWhole)}</h1></section>
+      ${panel !== null && html`<div class="gap">${panel}</div>`}
+      ${
+        chosen === null
+          ? html`<div class="gap">${content}</div>`
+          : html`<div class="with thin gap">
+              <div>${content}</div>
+              ${connectorPane(chosen, request)}
+            </div>`
+      }`,
+    data: { programs: rows, connector: chosen?.connector ?? null, gaps },
+  }
+}
+
+/** What has failed, and whether all else works. Without `isWhole` some workers could not be asked. */
+export function sentenceOf(all: readonly Program[], isWhole = true): string {
+  const programs = all.filter(({ kind }) => kind !== 'readers')
+  const failed = programs.filter(({ tone }) => tone === 'err')
+  const [first] = failed
+  if (first === undefined && !isWhole) return UNKNOWN_CONNECTORS
+  if (programs.length === 0) return 'There are no connectors or stream applications.'
+  if (first === undefined) {
+    const resting = programs.filter(({ tone }) => tone === 'warn').length
+    const total = totalOf(programs)
+    return resting === 0
+      ? `All is well: ${total}.`
+      : `Nothing has failed: ${total}. ${countText(resting)} ${resting === 1 ? 'does' : 'do'} not run fully.`
+  }
+  if (failed.length > 1)
+    return `${countText(failed.length)} of ${countText(programs.length)} have failed: ${listOf(failed)}.`
+  const late =
+    first.behindMs !== null && first.behindMs >= 10_000 && !first.tasks.includes('behind')
+      ? ` is ${durationText(first.behindMs)} behind`
+      : ''
+  return `${first.name}${late}: ${first.tasks}.${!isWhole || all.some((one) => one !== first && one.tone === 'err') ? '' : ' All else flows.'}`
+}
+
+/** `5 connectors, 2 stream applications`. */
+function totalOf(programs: readonly Program[]): string {
+  const applications = programs.filter(({ kind }) => kind === 'application').length
+  const connectors = programs.length - applications
+  return [
+    ...(connectors > 0 ? [countOf(connectors, 'connector')] : []),
+    ...(applications > 0 ? [countOf(applications, 'stream application')] : []),
+  ].join(', ')
+}
+
+function listOf(programs: readonly Program[]): string {
+  const names = programs.slice(0, 3).map(({ name }) => name)
+  const rest = programs.length - names.length
+  return rest > 0
+    ? `${names.join(', ')} and ${countText(rest)} more`
+    : `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`
+}
+
+const LEFT = {
+  readers: 'Groups that only read are left out.',
+  healthy: 'Only what has failed is shown, and the ways that lead to it.',
+  most: 'The worst are shown.',
+} as const
+
+function leftOut({ left, programs }: Part, all: readonly Program[]): Markup {
+  return html`<p class="foot">
+    ${left !== null && `The picture has at most ${MAX_BOXES} boxes: ${countText(programs.length)} of ${countText(all.length)} programs. ${LEFT[left]}`}
+    The cluster does not tell which other programs write to a topic.
+  </p>`
+}
+
+function tableOf(
+  programs: readonly Program[],
+  { snapshot, chosen }: { readonly snapshot: ClusterSnapshot; readonly chosen: Chosen | null },
+): Markup {
+  if (programs.length === 0)
+    return html`<p class="none">
+      They appear here by themselves: <code>millrace connect</code> starts a worker for connectors, and
+      <code>@millrace/streams</code> runs applications. Workers of Kafka Connect are found, too, if the console reaches
+      them.
+    </p>`
+  return html`<table class="list gap">
+    <caption>
+      Connectors and stream applications
+      <small>worst first</small>
+    </caption>
+    <thead>
+      <tr>
+        <th>Name</th>
+        <th class="wide">From</th>
+        <th class="wide">To</th>
+        <th>Tasks</th>
+        <th class="r">Records</th>
+        <th class="r">Behind</th>
+      </tr>
+    </thead>
+    <tbody>
+      ${programs.map((program) => {
+        const { name, kind, tone, tasks, about, address, reads, writes, behindMs } = program
+        const speed = speedOf(kind === 'source' ? writes : reads, snapshot)
+        return html`<tr class="${name === chosen?.connector.name && kind !== 'application' ? 'on' : ''}">
+          <th scope="row"><a href="${address}">${name}</a></th>
+          <td class="wide">${kind === 'source' ? about : topicsText(reads)}</td>
+          <td class="wide">${kind === 'sink' ? about : topicsText(writes)}</td>
+          <td class="nb">
+            <span class="${tone !== '' && `${tone} is`}">${tone === '' ? tasks : tasks.replace(/ tasks? /, ' ')}</span>
+          </td>
+          <td class="r">${speed}</td>
+          <td class="r ${tone === 'err' ? 'err' : ''}">${behindMs !== null && durationText(behindMs)}</td>
+        </tr>`
+      })}
+    </tbody>
+  </table>`
+}
+
+/** `orders and 2 more`. */
+function topicsText([first, ...others]: readonly string[]): string {
+  if (first === undefined) return ''
+  return others.length === 0 ? first : `${first} and ${countText(others.length)} more`
+}
+
+/** The records that are written to these topics. */
+function speedOf(names: readonly string[], { topics }: ClusterSnapshot): string {
+  const known = names.flatMap((name) => topics.get(name)?.recordsPerSecond ?? [])
+  if (known.length === 0) return ''
+  const sum = known.reduce((all, one) => all + one, 0)
+  return `${sum > 0 && sum < 1 ? sum.toFixed(1) : countText(Math.round(sum))}/s`
+}

@@ -1,0 +1,146 @@
+import type { ClusterSnapshot, GroupState } from '@millrace/diagnostics'
+import { type ConnectorState, failedTasks } from '../../connect/connector-state.ts'
+import { type ApplicationTopics, topologyTopicOf } from '../../connect/topologies.ts'
+import { countOf, countText } from '../../text/numbers.ts'
+import { durationText } from '../../text/times.ts'
+import { addressOf, type PageRequest } from '../page.ts'
+import { connectorAddress, connectorsFor, type FoundConnector } from './connectors.ts'
+
+/** A program that writes or reads topics: a connector, a stream application, or a group of consumers. */
+export interface Program {
+  readonly id: string
+  readonly name: string
+  readonly kind: 'source' | 'sink' | 'application' | 'readers'
+  /** The worst of its tasks. */
+  readonly tone: 'err' | 'warn' | ''
+  /** How its tasks are, in a few words. */
+  readonly tasks: string
+  /** What it is: `PostgreSQL`, `stream`, `program`. */
+  readonly about: string
+  readonly address: string
+  readonly reads: readonly string[]
+  readonly writes: readonly string[]
+  readonly behindMs: number | null
+}
+
+/** All programs that are known, the worst first. */
+export async function programsFor(request: PageRequest): Promise<readonly Program[]> {
+  const { snapshot, programs } = request
+  const connectors = await connectorsFor(request)
+  const groups = [...snapshot.groups.values()]
+  const stored = groups.filter(
+    ({ name, protocolType }) => protocolType === 'streams' && snapshot.topics.has(topologyTopicOf(name)),
+  )
+  const topologies = await programs.topologies.of(stored.map(({ name }) => name))
+  const found = programsOf(snapshot, connectors, topologies)
+  return found.toSorted(
+    (a, b) => weightOf(b) - weightOf(a) || (b.behindMs ?? 0) - (a.behindMs ?? 0) || (a.name < b.name ? -1 : 1),
+  )
+}
+
+function weightOf({ tone, kind }: Program): number {
+  return (tone === 'err' ? 4 : tone === 'warn' ? 2 : 0) + (kind === 'readers' ? 0 : 1)
+}
+
+/** Brings together what the workers, the topologies and the groups tell. */
+export function programsOf(
+  snapshot: ClusterSnapshot,
+  connectors: readonly FoundConnector[],
+  topologies: ReadonlyMap<string, ApplicationTopics>,
+): readonly Program[] {
+  const names = Map.groupBy(connectors, ({ connector }) => connector.name)
+  const found = connectors.map((one) =>
+    connectorProgram(one, snapshot, (names.get(one.connector.name) ?? []).length > 1),
+  )
+  const ofConnectors = new Set(connectors.flatMap(({ connector }) => connector.group ?? []))
+  const streams = applicationsIn(snapshot)
+  const others = [...snapshot.groups.values()]
+    .filter(({ name, protocolType }) => protocolType !== 'connect' && !ofConnectors.has(name))
+    .map((group) => {
+      const topics = topologies.get(group.name)
+      const isApplication = topics !== undefined || streams.has(group.name) || group.type === 'streams'
+      return groupProgram(group, { topics, isApplication })
+    })
+  const isThere = (topic: string): boolean => snapshot.topics.has(topic) && !snapshot.topics.get(topic)?.isInternal
+  return [...found, ...others]
+    .map((program) => ({ ...program, reads: program.reads.filter(isThere), writes: program.writes.filter(isThere) }))
+    .filter(({ kind, reads, writes }) => kind !== 'readers' || reads.length + writes.length > 0)
+}
+
+function connectorProgram(
+  { cluster, connector }: FoundConnector,
+  snapshot: ClusterSnapshot,
+  isAmbiguous: boolean,
+): Program {
+  const { name, kind, outside, topics } = connector
+  const group = connector.group === null ? undefined : snapshot.groups.get(connector.group)
+  const isSource = kind === 'source'
+  return {
+    id: `connector ${cluster.group ?? cluster.address.url.origin} ${name}`,
+    name,
+    kind: isSource ? 'source' : 'sink',
+    ...conditionOf(connector),
+    about: outside,
+    address: connectorAddress({ cluster, connector }, { workers: isAmbiguous }),
+    reads: isSource ? [] : [...new Set([...topics, ...(group?.topics ?? [])])],
+    writes: isSource ? topics : [],
+    behindMs: group?.behindMs ?? null,
+  }
+}
+
+/** How a connector and its tasks are. */
+export function conditionOf(connector: ConnectorState): Pick<Program, 'tone' | 'tasks'> {
+  const { state, tasks } = connector
+  const failed = failedTasks(connector).length
+  if (state === 'FAILED') return { tone: 'err', tasks: 'failed' }
+  if (failed > 0) return { tone: 'err', tasks: `${countText(failed)} of ${countOf(tasks.length, 'task')} failed` }
+  if (state === 'PAUSED' || state === 'STOPPED') return { tone: 'warn', tasks: state.toLowerCase() }
+  const resting = tasks.filter((task) => task.state !== 'RUNNING')
+  if (tasks.length === 0) return { tone: 'warn', tasks: 'no tasks' }
+  if (resting.length > 0)
+    return {
+      tone: 'warn',
+      tasks: `${countText(resting.length)} of ${countOf(tasks.length, 'task')} ${resting[0]?.state.toLowerCase()}`,
+    }
+  return { tone: '', tasks: countOf(tasks.length, 'task') }
+}
+
+interface GroupFacts {
+  readonly topics: ApplicationTopics | undefined
+  readonly isApplication: boolean
+}
+
+function groupProgram(group: GroupState, { topics, isApplication }: GroupFacts): Program {
+  const { name, behindMs, members, risk } = group
+  const isTroubled = risk?.severity === 'problem'
+  const people = members === null ? '' : countOf(members, isApplication ? 'worker' : 'member')
+  return {
+    id: `group ${name}`,
+    name,
+    kind: isApplication ? 'application' : 'readers',
+    tone: isTroubled ? 'err' : isApplication && members === 0 ? 'warn' : '',
+    tasks: isTroubled && behindMs !== null ? `${durationText(behindMs)} behind` : people,
+    about: isApplication ? 'stream' : 'program',
+    address: addressOf(['groups', name]),
+    reads: topics?.reads ?? group.topics.filter((topic) => !isOwn(topic, name)),
+    writes: topics?.writes ?? [],
+    behindMs,
+  }
+}
+
+/** Kafka Streams names the topics of an application so. */
+const INTERNAL = /-(?:changelog|repartition)$/
+
+function isOwn(topic: string, application: string): boolean {
+  return topic.startsWith(`${application}-`) && INTERNAL.test(topic)
+}
+
+/** The groups that have internal topics of Kafka Streams. */
+function applicationsIn({ topics, groups }: ClusterSnapshot): ReadonlySet<string> {
+  const found = new Set<string>()
+  for (const topic of topics.keys())
+    if (INTERNAL.test(topic))
+      for (let at = topic.indexOf('-'); at > 0; at = topic.indexOf('-', at + 1))
+        if (groups.has(topic.slice(0, at))) found.add(topic.slice(0, at))
+  return found
+}

@@ -1,0 +1,94 @@
+import { BUDGETS, MillraceError } from '@millrace/base'
+import type { Client } from '@millrace/client'
+import { estimateQuery, type QueryResult, type RecordDecoder, runQuery, type TopicSeen } from '@millrace/query'
+import { sizeText } from '../../text/numbers.ts'
+import { type Failure, problemIn } from '../failures.ts'
+import { Turns } from '../jobs/turns.ts'
+import type { Job } from '../jobs/visitor-jobs.ts'
+
+/** More rows would not be read on a page, and stay in the memory of the console. */
+const MAX_ROWS = 10_000
+const MAX_MS = 120_000
+
+/** Each query has a process with a copy of its records. */
+const turns = new Turns(() => BUDGETS.parallelQueries)
+
+interface QueryJobOptions {
+  readonly client: Client
+  readonly sql: string
+  readonly decode: RecordDecoder
+  readonly mostBytes: number
+  /** The stored bytes of a topic; null if they are unknown. */
+  readonly bytesOf: (topic: string) => number | null
+}
+
+/** A statement that runs or has run. */
+export class QueryJob implements Job {
+  readonly sql: string
+  readonly startedMs = Date.now()
+  result: QueryResult | null = null
+  problem: Pick<Failure, 'message' | 'fix'> | null = null
+  tookMs: number | null = null
+  /** Whether other queries have all the memory. */
+  isWaiting = true
+  /** What has been read of each topic. */
+  readonly seen = new Map<string, TopicSeen>()
+  private readonly stopping = new AbortController()
+
+  constructor(options: QueryJobOptions) {
+    this.sql = options.sql
+    void this.run(options)
+  }
+
+  get isRunning(): boolean {
+    return this.tookMs === null
+  }
+
+  get readBytes(): number {
+    return (this.result?.seen ?? [...this.seen.values()]).reduce((sum, { bytes }) => sum + bytes, 0)
+  }
+
+  stop(): void {
+    this.stopping.abort(new MillraceError('REQUEST_REFUSED', 'The query was stopped.', { fix: 'Run it again.' }))
+  }
+
+  private async run(options: QueryJobOptions): Promise<void> {
+    try {
+      this.result = await turns.run(this.stopping.signal, () => this.ask(options))
+    } catch (error) {
+      this.problem = problemIn(error)
+    }
+    this.tookMs = Date.now() - this.startedMs
+  }
+
+  private async ask({ client, sql, decode, mostBytes, bytesOf }: QueryJobOptions): Promise<QueryResult> {
+    const { signal } = this.stopping
+    this.isWaiting = false
+    const estimates = await estimateQuery(client, sql, { signal, bytesOf, mostMemoryBytes: BUDGETS.queryMemoryBytes })
+    checkSize(
+      estimates.reduce((sum, { bytes }) => sum + (bytes ?? 0), 0),
+      mostBytes,
+    )
+    return runQuery(client, sql, {
+      decode,
+      mostBytes,
+      mostRows: MAX_ROWS,
+      mostResultBytes: BUDGETS.resultBytes,
+      mostMs: MAX_MS,
+      mostMemoryBytes: BUDGETS.queryMemoryBytes,
+      signal,
+      onProgress: (seen) => void this.seen.set(seen.topic, seen),
+    })
+  }
+}
+
+function checkSize(bytes: number, mostBytes: number): void {
+  if (bytes <= mostBytes) return
+  throw new MillraceError(
+    'REQUEST_REFUSED',
+    `Not run: it would read ${sizeText(bytes)}, and ${sizeText(mostBytes)} are allowed.`,
+    {
+      fix: "Add a bound, such as: time > datetime('now', '-1 hour'), or let it read more.",
+    },
+  )
+}

@@ -1,0 +1,217 @@
+import { BUDGETS, html, type Markup } from '@millrace/base'
+import { estimateQuery, RecordDecoder } from '@millrace/query'
+import { randomUUID } from 'node:crypto'
+import { countOf, sizeText } from '../../text/numbers.ts'
+import { momentText } from '../../text/times.ts'
+import { isFailure } from '../failures.ts'
+import { Turns } from '../jobs/turns.ts'
+import { VisitorJobs } from '../jobs/visitor-jobs.ts'
+import {
+  addressOf,
+  type Change,
+  type Changed,
+  type ChangeRequest,
+  type Page,
+  type PageRequest,
+  type PageView,
+  Refusal,
+} from '../page.ts'
+import { fieldsPane } from './fields-pane.ts'
+import { QueryJob } from './query-job.ts'
+import { fileOf, resultOf } from './query-result.ts'
+
+const GB = 1_000_000_000
+/** How much a query may read, by the value in the address. */
+const MAX_READ = { '1GB': GB, '10GB': 10 * GB, '100GB': 100 * GB } as const
+const MAX_CHARACTERS = 5_000
+/** The address has the statement, and must fit into a request. Signs that are no letters take up to nine times their room there. */
+const MAX_OF_ADDRESS = 10_000
+const RUNNING_MS = 500
+
+const queries = new VisitorJobs<QueryJob>({
+  mostOfAVisitor: 10,
+  get mostKept() {
+    return BUDGETS.keptResults
+  },
+  mostRunning: 4,
+  stoppedAfterMs: 15_000,
+  keptMs: 600_000,
+})
+
+/** An estimate has a process, too, but a small one for a moment. It does not wait for queries. */
+const estimating = new Turns(() => BUDGETS.parallelQueries)
+
+/** Asks topics in SQL. Opening an address shows the statement and what it would read; only the button runs it. */
+export const queryPage: Page = { path: '/query', place: 'query', show: view }
+
+async function view(request: PageRequest): Promise<PageView> {
+  const { query, visitor } = request
+  const { sql = '', run = '' } = query
+  const job = queries.look(visitor, run)
+  const [estimate, fields] = await Promise.all([
+    job === null && sql !== '' ? estimateText(request, sql) : null,
+    fieldsPane(request, topicIn(request, sql)),
+  ])
+  return {
+    title: 'Query',
+    facts: 'Reads topics, changes nothing',
+    main: html`<h1>Ask topics in SQL</h1>
+      <div class="with thin gap">
+        <div>
+          ${queryForm(sql, mostRead(query['max']))} ${estimate}
+          ${job === null ? run !== '' && html`<p class="gap">This result is no longer there. Run the statement again.</p>` : resultOf(job, query)}
+          ${earlierQueries(request, job)}
+        </div>
+        ${fields}
+      </div>`,
+    data: {
+      sql,
+      isRunning: job?.isRunning ?? false,
+      problem: job?.problem ?? null,
+      columns: job?.result?.columns ?? [],
+      notes: job?.result?.notes ?? [],
+    },
+    refreshMs: job?.isRunning === true ? RUNNING_MS : Infinity,
+  }
+}
+
+function mostRead(given: string | undefined): keyof typeof MAX_READ {
+  return given !== undefined && Object.hasOwn(MAX_READ, given) ? (given as keyof typeof MAX_READ) : '1GB'
+}
+
+function queryForm(sql: string, max: keyof typeof MAX_READ): Markup {
+  const sizes = Object.keys(MAX_READ).map(
+    (name) => html`<option value="${name}" ${name === max && html`selected`}>${name.replace('GB', ' GB')}</option>`,
+  )
+  return html`<form method="post" action="/query" data-changes-nothing>
+    <label class="sr" for="sql">Question in SQL</label>
+    <textarea
+      id="sql"
+      name="sql"
+      class="mono"
+      rows="7"
+      maxlength="${MAX_CHARACTERS}"
+      spellcheck="false"
+      required
+      placeholder="select value->>'status' as status, count(*) from orders group by 1"
+    >
+${sql}</textarea>
+    <div class="bar below">
+      <button class="go">Run <kbd>Ctrl Enter</kbd></button>
+      <button formmethod="get">Estimate</button>
+      <label class="end" for="max">Read at most</label>
+      <select id="max" name="max">
+        ${sizes}
+      </select>
+    </div>
+  </form>`
+}
+
+/** The topic whose fields are shown: the chosen one, or the first of the statement. */
+function topicIn({ query, snapshot }: PageRequest, sql: string): string | null {
+  const named = /\b(?:from|join)\s+(?:"([^"]+)"|(\w+))/i.exec(sql)
+  const topic = query['fields'] ?? named?.[1] ?? named?.[2]
+  return topic !== undefined && snapshot.topics.has(topic) ? topic : null
+}
+
+async function estimateText(request: PageRequest, sql: string): Promise<Markup> {
+  try {
+    const { visitor, signal } = request
+    const estimates = await estimating.run(signal, () =>
+      estimateQuery(visitor.client, sql, {
+        signal,
+        bytesOf: (topic) => bytesOf(request, topic),
+        mostMemoryBytes: BUDGETS.queryMemoryBytes,
+      }),
+    )
+    if (estimates.length === 0) return html`<p class="soft below">Reads no topic.</p>`
+    const parts = estimates.map(({ topic, records, ofRecords, bytes }) => {
+      const size = bytes === null ? '' : `, ${sizeText(bytes)}`
+      return `${records === ofRecords ? 'all' : 'the newest'} ${countOf(records, 'record')} of ${topic}${size}`
+    })
+    return html`<p class="below">Will read ${parts.join(' and ')}.</p>`
+  } catch (error) {
+    if (!isFailure(error)) throw error
+    return html`<p class="note err below" role="alert">${error.message} ${error.fix}</p>`
+  }
+}
+
+/** The size of one replica of all partitions. */
+function bytesOf({ snapshot }: PageRequest, topic: string): number | null {
+  const partitions = snapshot.topics.get(topic)?.partitions
+  return partitions === undefined || partitions.some(({ bytes }) => bytes === null)
+    ? null
+    : partitions.reduce((sum, { bytes }) => sum + (bytes ?? 0), 0)
+}
+
+const MAX_EARLIER = 10
+
+function earlierQueries({ visitor, nowMs }: PageRequest, shown: QueryJob | null): Markup | null {
+  const earlier = queries.allOf(visitor).filter(([, job]) => job !== shown)
+  if (earlier.length === 0) return null
+  return html`<table class="gap">
+    <caption>
+      Earlier questions
+    </caption>
+    <thead>
+      <tr>
+        <th>Time</th>
+        <th>Question</th>
+        <th class="r">Read</th>
+      </tr>
+    </thead>
+    <tbody>
+      ${earlier.slice(0, MAX_EARLIER).map(
+        ([run, { sql, startedMs, problem, readBytes }]) =>
+          html`<tr>
+            <td class="when">${momentText(startedMs, nowMs)}</td>
+            <td>
+              <a href="${addressOf(['query'], { sql, run })}"><code>${sql}</code></a>
+              ${problem !== null && html`<br /><span class="err is">${problem.message}</span>`}
+            </td>
+            <td class="r">${sizeText(readBytes)}</td>
+          </tr>`,
+      )}
+    </tbody>
+  </table>`
+}
+
+/** Begins a query. The result is only for the person who has begun it. */
+export const startQuery: Change = { path: '/query', changesNothing: true, make: start }
+
+async function start(request: ChangeRequest): Promise<Changed> {
+  const { form, visitor, cluster } = request
+  const sql = (form['sql'] ?? '').replaceAll('\r\n', '\n').trim()
+  const max = mostRead(form['max'])
+  if (sql === '') throw new Refusal(400, 'There is no statement.', 'Write one, such as: select * from orders limit 10')
+  if (sql.length > MAX_CHARACTERS)
+    throw new Refusal(400, `The statement has more than ${MAX_CHARACTERS} characters.`, 'Use millrace query for it.')
+  const run = randomUUID()
+  const to = addressOf(['query'], { sql, max, run })
+  if (to.length > MAX_OF_ADDRESS)
+    throw new Refusal(400, 'The statement is too long for the address of its result.', 'Use millrace query for it.')
+  if (!queries.hasRoomFor(visitor))
+    throw new Refusal(
+      503,
+      'Too many queries run in this console.',
+      'Go back, and try again when one of them has ended.',
+    )
+  const job = new QueryJob({
+    client: visitor.client,
+    sql,
+    decode: new RecordDecoder({ registry: cluster.schemas ?? null }),
+    mostBytes: MAX_READ[max],
+    bytesOf: (topic) => bytesOf(request, topic),
+  })
+  queries.add(visitor, run, job)
+  return { message: null, to }
+}
+
+/** All rows of a result as a file. */
+export const queryRowsPage: Page = { path: '/query/rows', place: 'query', show: download }
+
+async function download({ query, visitor }: PageRequest): Promise<PageView> {
+  const result = queries.look(visitor, query['run'] ?? '')?.result ?? null
+  if (result === null) throw new Refusal(404, 'This result is no longer there.', 'Run the statement again.')
+  return { title: 'Rows', main: html``, data: result.rows, file: fileOf(result, query['as']) }
+}

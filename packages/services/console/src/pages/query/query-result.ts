@@ -1,0 +1,109 @@
+import { html, type Markup } from '@millrace/base'
+import {
+  csvRows,
+  jsonRows,
+  type QueryResult,
+  type QueryRow,
+  sqlText,
+  type SqlValue,
+  type TopicSeen,
+} from '@millrace/query'
+import { countOf, countText, sizeText } from '../../text/numbers.ts'
+import { durationText, typedTime } from '../../text/times.ts'
+import { footOf, rowsIn } from '../lists.ts'
+import { addressOf, type PageRequest, type PageView } from '../page.ts'
+import { notesOf } from '../result-notes.ts'
+import type { QueryJob } from './query-job.ts'
+
+/** The rows of a statement with what was read for them, or how far it is. */
+export function resultOf(job: QueryJob, query: PageRequest['query']): Markup {
+  const { result, problem, isRunning } = job
+  if (isRunning)
+    return html`<p class="gap" role="status">
+      ${progressText(job)}
+      <a class="link" href="${addressOf(['query'], { ...query, run: null })}">Leave it</a>
+    </p>`
+  if (problem !== null || result === null)
+    return html`<p class="note err gap" role="alert">${problem?.message ?? null} ${problem?.fix ?? null}</p>`
+  const shown = result.rows.slice(0, rowsIn(query))
+  return html`${notesOf(result.notes)}
+    <div class="gap pic" tabindex="0" role="region" aria-label="Result">${tableOf(result, shown, job)}</div>
+    ${result.rows.length > shown.length && footOf('query', query, { found: result.rows.length, shown: shown.length })}
+    ${result.rows.length > 0 && downloads(query)}`
+}
+
+function progressText({ isWaiting, startedMs, readBytes }: QueryJob): string {
+  const time = durationText(Date.now() - startedMs)
+  return isWaiting
+    ? `Waiting for ${time}, because other queries use the memory of this console.`
+    : `Running for ${time}, ${sizeText(readBytes)} read.`
+}
+
+function tableOf({ columns, rows, isCut, seen }: QueryResult, shown: readonly QueryRow[], job: QueryJob): Markup {
+  const isNumeric = columns.map((_, at) => rows.every((row) => row[at] === null || isNumber(row[at] ?? null)))
+  const count = isCut ? `The first ${countOf(rows.length, 'row')}` : countOf(rows.length, 'row')
+  return html`<table>
+    <caption>
+      ${count}
+      <small>${seenText(seen)}, in ${durationText(job.tookMs ?? 0)}</small>
+    </caption>
+    <thead>
+      <tr>
+        ${columns.map((name, at) => html`<th class="${isNumeric[at] === true ? 'r' : ''}">${name}</th>`)}
+      </tr>
+    </thead>
+    <tbody>
+      ${shown.map(
+        (row) =>
+          html`<tr>
+            ${row.map((value, at) => cellOf(value, isNumeric[at] === true))}
+          </tr>`,
+      )}
+    </tbody>
+  </table>`
+}
+
+function isNumber(value: SqlValue): boolean {
+  return typeof value === 'number' || typeof value === 'bigint'
+}
+
+/** From which records a result comes, because it is only right for these. */
+function seenText(seen: readonly TopicSeen[]): string {
+  if (seen.length === 0) return 'without a topic'
+  return seen
+    .map(({ topic, records, ofRecords, bytes, firstMs, lastMs }) => {
+      const times = firstMs === null || lastMs === null ? '' : `, from ${typedTime(firstMs)} to ${typedTime(lastMs)}`
+      return `from ${countText(records)} of ${countOf(ofRecords, 'record')} of ${topic}, ${sizeText(bytes)}${times}`
+    })
+    .join('; ')
+}
+
+/** Rows stay one line high. */
+const MAX_CHARACTERS = 100
+const MAX_HINT = 1_000
+
+function cellOf(value: SqlValue, isNumeric: boolean): Markup {
+  const kind = isNumeric ? 'r' : 'nb'
+  if (value === null) return html`<td class="${kind} soft">null</td>`
+  const text = sqlText(value)
+  if (text.length <= MAX_CHARACTERS) return html`<td class="${kind}">${text}</td>`
+  return html`<td class="${kind}" title="${text.slice(0, MAX_HINT)}">${text.slice(0, MAX_CHARACTERS)}…</td>`
+}
+
+function downloads({ run, sql }: PageRequest['query']): Markup {
+  return html`<p class="bar foot">
+    <a class="b" download href="${addressOf(['query', 'rows'], { run, as: 'csv' })}">Download CSV</a>
+    <a class="b" download href="${addressOf(['query', 'rows'], { run, as: 'json' })}">Download JSON</a>
+    <button type="button" data-copy-address="${addressOf(['query'], { sql })}">Copy address</button>
+    <span>Whoever opens the address sees the question, and runs it with their own rights.</span>
+  </p>`
+}
+
+/** All rows of a result as a file. */
+export function fileOf({ columns, rows }: QueryResult, as: string | undefined): NonNullable<PageView['file']> {
+  if (as === 'json') {
+    const objects = jsonRows(columns, rows).trimEnd().replaceAll('\n', ',\n')
+    return { type: 'application/json; charset=utf-8', name: 'rows.json', text: `[\n${objects}\n]\n` }
+  }
+  return { type: 'text/csv; charset=utf-8', name: 'rows.csv', text: csvRows(columns, rows) }
+}

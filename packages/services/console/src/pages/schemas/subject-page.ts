@@ -1,0 +1,173 @@
+import { html, type Markup, type MarkupPart } from '@millrace/base'
+import { type RegisteredSchema, RegistryError, type SchemaRegistry, type SchemaWarning } from '@millrace/registry'
+import { addressOf, type Page, type PageRequest, type PageView, Refusal } from '../page.ts'
+import { type Line, lineDifferences } from './line-differences.ts'
+import { schemaText } from './schema-text.ts'
+import { TYPE_NAMES } from './schemas-page.ts'
+import { maySeeSubject } from './subject-rights.ts'
+import { registryOf, topicOfSubject } from './subjects.ts'
+
+const MAX_VERSIONS = 100
+
+/** A version of a subject, and what is different from another one. */
+export const subjectPage: Page = { path: '/schemas/:subject', place: 'schemas', show: view }
+
+async function view(request: PageRequest): Promise<PageView> {
+  const { params, query, snapshot } = request
+  const subject = params['subject'] ?? ''
+  const registry = registryOf(request)
+  if (!(await maySeeSubject(subject, request)))
+    throw new Refusal(
+      404,
+      `There is no subject ${subject}, or you may not see it.`,
+      'People see the schemas of topics that they may describe.',
+    )
+  const versions = await versionsOf(registry, subject)
+  const version = chosen(versions, query['version']) ?? (versions[0] as number)
+  const other = query['compare'] === 'none' ? null : (chosen(versions, query['compare']) ?? before(versions, version))
+  const [schema, compared, level] = await Promise.all([
+    registry.admin.schema(subject, version),
+    other === null ? null : registry.admin.schema(subject, other),
+    levelOf(registry, subject),
+  ])
+  const warnings = compared === null ? [] : await warningsBetween(registry, [schema, compared])
+  const topic = topicOfSubject(subject, snapshot)
+  return {
+    title: `${subject} · Schemas`,
+    path: html`<a href="/schemas">Schemas</a> / ${subject}`,
+    facts: [TYPE_NAMES[schema.type], `id ${schema.id}`, ...(level === null ? [] : [`compatibility ${level}`])].join(
+      ' · ',
+    ),
+    main: html`<h1>${subject}, version ${version}</h1>
+      ${
+        topic !== null &&
+        html`<p>Used by the records of topic <a href="${addressOf(['topics', topic])}">${topic}</a></p>`
+      }
+      <div class="with thin gap">
+        <div>
+          ${warningsPart(warnings)} ${compared === null ? wholeText(schema) : differences(compared, schema)}
+          ${referencesOf(schema)}
+        </div>
+        ${versionsPane(subject, versions, { version, other })}
+      </div>`,
+    data: { ...schema, versions, topic, compatibility: level, warnings },
+  }
+}
+
+/** The newest first. */
+async function versionsOf({ admin }: SchemaRegistry, subject: string): Promise<readonly number[]> {
+  const versions = await admin.versions(subject).catch((error: unknown) => {
+    if (error instanceof RegistryError && error.status === 404)
+      throw new Refusal(404, `There is no subject ${subject}.`, 'All subjects are in the list of schemas.')
+    throw error
+  })
+  return versions.toSorted((a, b) => b - a)
+}
+
+function chosen(versions: readonly number[], given: string | undefined): number | null {
+  if (given === undefined || given === '' || given === 'latest') return null
+  const version = Number(given)
+  if (versions.includes(version)) return version
+  throw new Refusal(404, `There is no version ${given}.`, `There are the versions ${versions.toReversed().join(', ')}.`)
+}
+
+function before(versions: readonly number[], version: number): number | null {
+  return versions.find((one) => one < version) ?? null
+}
+
+/** Null if the registry does not tell. */
+function levelOf({ admin }: SchemaRegistry, subject: string): Promise<string | null> {
+  return admin.compatibility(subject).catch(() => null)
+}
+
+/** What the later version can break although it counts as compatible. Only Millrace's registry tells it. */
+async function warningsBetween(
+  { admin }: SchemaRegistry,
+  [one, other]: readonly [RegisteredSchema, RegisteredSchema],
+): Promise<readonly SchemaWarning[]> {
+  const [{ version }, { subject, type, schema, references }] = one.version < other.version ? [one, other] : [other, one]
+  // The versions can be shown without it.
+  const verdict = await admin.checkCompatibility(subject, { type, schema, references }, { version }).catch(() => null)
+  return verdict?.warnings ?? []
+}
+
+function warningsPart(warnings: readonly SchemaWarning[]): MarkupPart {
+  return warnings.map(
+    ({ path, description }) => html`<p><span class="warn is">Warning</span> <code>${path}</code>: ${description}.</p>`,
+  )
+}
+
+function wholeText(schema: RegisteredSchema): Markup {
+  return html`<pre class="box" tabindex="0" aria-label="Schema">${schemaText(schema)}</pre>`
+}
+
+function differences(old: RegisteredSchema, current: RegisteredSchema): MarkupPart {
+  const lines = lineDifferences(schemaText(old), schemaText(current))
+  const changed = lines?.filter((line) => line.in !== 'both').length ?? 0
+  const heading = html`<h2>Compared with version ${old.version}</h2>`
+  if (lines === null)
+    return html`${heading}
+      <p>The versions are too long to be compared.</p>
+      ${wholeText(current)}`
+  if (changed === 0)
+    return html`${heading}
+      <p>The text is the same.</p>
+      ${wholeText(current)}`
+  return html`${heading}
+    <pre class="box" tabindex="0" aria-label="Differences">${lines.map(lineMarkup)}</pre>`
+}
+
+function lineMarkup({ text, in: owner }: Line): MarkupPart {
+  if (owner === 'both') return ['  ', text, '\n']
+  return owner === 'new' ? [html`<ins>+ ${text}</ins>`, '\n'] : [html`<del>- ${text}</del>`, '\n']
+}
+
+function referencesOf({ references }: RegisteredSchema): Markup | null {
+  if (references.length === 0) return null
+  const rows = references.map(
+    ({ name, subject, version }) =>
+      html`<li>
+        <code>${name}</code>:
+        <a href="${addressOf(['schemas', subject], { version })}">${subject}, version ${version}</a>
+      </li>`,
+  )
+  return html`<h2 class="gap">Uses</h2>
+    <ul>
+      ${rows}
+    </ul>`
+}
+
+interface Shown {
+  readonly version: number
+  readonly other: number | null
+}
+
+function versionsPane(subject: string, versions: readonly number[], { version, other }: Shown): Markup {
+  const rows = versions.slice(0, MAX_VERSIONS).map((one) => {
+    const compare = addressOf(['schemas', subject], { version, compare: one })
+    return html`<tr class="${one === version ? 'on' : ''}">
+      <th scope="row">
+        <a href="${addressOf(['schemas', subject], { version: one })}" ${one === version && html`aria-current="true"`}
+          >Version ${one}</a
+        >
+      </th>
+      <td class="r">
+        ${one === version ? 'shown' : one === other ? 'compared' : html`<a href="${compare}">Compare</a>`}
+      </td>
+    </tr>`
+  })
+  return html`<aside class="pane" aria-label="Versions">
+    <table class="list">
+      <tbody>
+        ${rows}
+      </tbody>
+    </table>
+    ${versions.length > MAX_VERSIONS && html`<p class="foot">Older versions: ?version=NUMBER in the address</p>`}
+    ${
+      other !== null &&
+      html`<p class="foot">
+        <a href="${addressOf(['schemas', subject], { version, compare: 'none' })}">Show the whole text</a>
+      </p>`
+    }
+  </aside>`
+}

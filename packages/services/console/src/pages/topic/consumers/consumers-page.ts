@@ -1,0 +1,72 @@
+import { html, type Markup } from '@millrace/base'
+import type { GroupState, TopicState } from '@millrace/diagnostics'
+import { countText } from '../../../text/numbers.ts'
+import { durationText } from '../../../text/times.ts'
+import { knowsAllGroups, UNKNOWN_GROUPS } from '../../groups/unknown-groups.ts'
+import { footOf, rowsIn } from '../../lists.ts'
+import { addressOf, type Page, type PageRequest, type PageView } from '../../page.ts'
+import { topicOf, topicView } from '../topic-frame.ts'
+
+/** The groups that read a topic: those that are behind first. */
+export const consumersPage: Page = { path: '/topics/:topic/consumers', place: 'topics', show: view }
+
+async function view(request: PageRequest): Promise<PageView> {
+  const topic = await topicOf(request)
+  const { snapshot, query } = request
+  const groups = topic.groups
+    .flatMap((name) => snapshot.groups.get(name) ?? [])
+    .toSorted((a, b) => (b.behindMs ?? 0) - (a.behindMs ?? 0) || (a.name < b.name ? -1 : 1))
+  const rows = groups.slice(0, rowsIn(query))
+  const counts = { found: groups.length, shown: rows.length }
+  return topicView(topic, request, {
+    tab: 'consumers',
+    main: html`${groups.length === 0 ? noneText(topic, knowsAllGroups(snapshot)) : tableOf(topic, rows)}
+    ${rows.length < groups.length && footOf(['topics', topic.name, 'consumers'], query, counts)}`,
+    data: { topic: topic.name, total: groups.length, groups: rows },
+  })
+}
+
+function noneText({ name }: TopicState, isKnown: boolean): Markup {
+  if (!isKnown) return html`<p class="none">No group is known to read ${name}. ${UNKNOWN_GROUPS}</p>`
+  return html`<p class="none">
+    No group reads ${name}. Programs that read without a group are not listed, because the cluster does not store their
+    offsets.
+  </p>`
+}
+
+function tableOf(topic: TopicState, groups: readonly GroupState[]): Markup {
+  const readOthers = groups.some(({ topics }) => topics.length > 1)
+  return html`<table class="list">
+    <caption>
+      Groups that read ${topic.name} ${readOthers && html`<small>with what they have to read in other topics</small>`}
+    </caption>
+    <thead>
+      <tr>
+        <th>Group</th>
+        <th>State</th>
+        <th class="r wide">Members</th>
+        <th class="r">Behind</th>
+        <th class="r wide">Unread records</th>
+      </tr>
+    </thead>
+    <tbody>
+      ${groups.map((group) => {
+        const { name, members, behindMs, unread, risk } = group
+        const isTroubled = risk?.severity === 'problem'
+        return html`<tr>
+          <th scope="row"><a href="${addressOf(['groups', name])}">${name}</a></th>
+          <td>${stateText(group, isTroubled)}</td>
+          <td class="r wide">${members === null ? 'unknown' : countText(members)}</td>
+          <td class="r ${isTroubled ? 'err' : ''}">${behindMs === null ? 'unknown' : durationText(behindMs)}</td>
+          <td class="r wide">${unread === null ? 'unknown' : countText(unread)}</td>
+        </tr>`
+      })}
+    </tbody>
+  </table>`
+}
+
+function stateText({ state, members, because }: GroupState, isTroubled: boolean): Markup | string {
+  if (because !== null) return isTroubled ? html`<span class="err is">${because}</span>` : because
+  if (members === 0) return html`<span class="soft">no members</span>`
+  return state === 'Stable' ? 'reads' : state
+}

@@ -1,0 +1,144 @@
+import { commandText, html, type Markup, settingValue } from '@millrace/base'
+import type { NewTopic } from '@millrace/client'
+import { countOf, countText } from '../../../text/numbers.ts'
+import { changePanel } from '../../change-panel.ts'
+import { refusalOf } from '../../failures.ts'
+import {
+  addressOf,
+  type Change,
+  type Changed,
+  type ChangeRequest,
+  type Page,
+  type PageRequest,
+  type PageView,
+  Refusal,
+} from '../../page.ts'
+
+/** What is typed for a new topic. Empty fields mean the defaults of the brokers. */
+interface Typed {
+  readonly name: string
+  readonly partitions: string
+  readonly replicas: string
+  readonly kept: string
+  readonly policy: string
+}
+
+const POLICIES = {
+  '': 'all records, until they are old',
+  compact: 'the latest record of each key',
+  'compact,delete': 'the latest record of each key, until it is old',
+} as const
+
+/** Kafka's protocol has no room for more. */
+export const MAX_PARTITIONS = 2 ** 31 - 1
+const MAX_REPLICAS = 2 ** 15 - 1
+
+/** Asks for a new topic, and shows the command that creates the same. */
+export const newTopicPage: Page = { path: '/topics/new', place: 'topics', show: view }
+
+async function view(request: PageRequest): Promise<PageView> {
+  const typed = typedIn(request.query)
+  const topic = typed.name === '' || request.query['edit'] === '1' ? null : topicFrom(typed)
+  const panel = topic === null ? null : await panelOf(topic, request)
+  return {
+    title: 'New topic',
+    path: html`<a href="/topics">Topics</a> / new`,
+    main: html`<h1>New topic</h1>
+      <div class="gap">${panel ?? formOf(typed)}</div>`,
+    data: { topic },
+    refreshMs: Infinity,
+  }
+}
+
+function typedIn(given: Readonly<Record<string, string | undefined>>): Typed {
+  const text = (name: string): string => given[name]?.trim() ?? ''
+  return {
+    name: text('name'),
+    partitions: text('partitions'),
+    replicas: text('replicas'),
+    kept: text('kept'),
+    policy: text('policy'),
+  }
+}
+
+function topicFrom({ name, partitions, replicas, kept, policy }: Typed): NewTopic {
+  const retention = kept === '' ? null : settingValue('retention.ms', kept)
+  if (typeof retention === 'object' && retention !== null)
+    throw new Refusal(400, `${kept} is not a whole number of milliseconds.`, 'Write a time such as 7 days.')
+  return {
+    name,
+    ...(partitions !== '' && { partitions: wholeIn('Partitions', partitions, MAX_PARTITIONS) }),
+    ...(replicas !== '' && { replicationFactor: wholeIn('Replicas', replicas, MAX_REPLICAS) }),
+    configs: {
+      ...(policy !== '' && { 'cleanup.policy': policy }),
+      ...(retention !== null && { 'retention.ms': retention }),
+    },
+  }
+}
+
+function wholeIn(field: string, text: string, most: number): number {
+  const number = Number(text)
+  if (Number.isInteger(number) && number > 0 && number <= most) return number
+  throw new Refusal(400, `${field}: “${text}” is not a number from 1 to ${countText(most)}.`, 'Go back and correct it.')
+}
+
+function formOf({ name, partitions, replicas, kept, policy }: Typed): Markup {
+  const choices = Object.entries(POLICIES).map(
+    ([value, text]) => html`<option value="${value}" ${value === policy && html`selected`}>${text}</option>`,
+  )
+  return html`<form class="fields" action="/topics/new">
+    <label for="name">Name</label>
+    <input id="name" name="name" value="${name}" required autofocus autocomplete="off" placeholder="orders" />
+    <label for="partitions">Partitions</label>
+    <input
+      id="partitions"
+      name="partitions"
+      value="${partitions}"
+      inputmode="numeric"
+      placeholder="default of the brokers"
+    />
+    <label for="replicas">Replicas</label>
+    <input id="replicas" name="replicas" value="${replicas}" inputmode="numeric" placeholder="default of the brokers" />
+    <label for="policy">Keeps</label>
+    <select id="policy" name="policy">
+      ${choices}
+    </select>
+    <label for="kept">Old means after</label>
+    <input id="kept" name="kept" value="${kept}" placeholder="default of the brokers; 7 days" />
+    <div class="bar"><button class="go">Show the topic</button> <a class="b" data-close href="/topics">Cancel</a></div>
+  </form>`
+}
+
+async function panelOf(topic: NewTopic, { visitor, query }: PageRequest): Promise<Markup> {
+  const { name, partitions, replicationFactor, configs = {} } = topic
+  const counts = [
+    partitions === undefined ? 'the default number of partitions' : countOf(partitions, 'partition'),
+    replicationFactor === undefined ? 'the default number of replicas' : countOf(replicationFactor, 'replica'),
+  ]
+  const fields = typedIn(query)
+  const options = [
+    ...(partitions === undefined ? [] : [`--partitions ${partitions}`]),
+    ...(replicationFactor === undefined ? [] : [`--replication-factor ${replicationFactor}`]),
+    ...Object.entries(configs).map(([key, value]) => `--config ${commandText(`${key}=${value}`)}`),
+  ]
+  const refusal = await refusalOf(visitor.client.admin.createTopic(topic, { validateOnly: true }))
+  return changePanel(
+    {
+      title: `Create topic ${name}`,
+      effect: `It gets ${counts.join(' and ')}.`,
+      command: ['millrace topic create', commandText(name), ...options].join(' '),
+      refusal,
+      action: { address: '/topics/new', text: `Create ${name}`, fields: { ...fields } },
+      cancel: addressOf(['topics', 'new'], { ...fields, edit: 1 }),
+    },
+    visitor,
+  )
+}
+
+export const createTopic: Change = { path: '/topics/new', make: create }
+
+async function create({ form, visitor }: ChangeRequest): Promise<Changed> {
+  const topic = topicFrom(typedIn(form))
+  await visitor.client.admin.createTopic(topic)
+  return { message: `Created topic ${topic.name}.`, to: addressOf(['topics', topic.name]) }
+}

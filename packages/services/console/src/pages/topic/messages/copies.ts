@@ -1,0 +1,45 @@
+import { commandText } from '@millrace/base'
+import type { ClusterSnapshot } from '@millrace/diagnostics'
+import { type DecodedPart, type DecodedRecord, textOrBytes } from '@millrace/query'
+import { isoTime } from '../../../text/times.ts'
+import { compactJson, shownValue } from './json-text.ts'
+
+/** The forms in which a record can be copied: commands that read it, or the record itself. */
+export const COPIES = {
+  millrace: { name: 'millrace', text: millrace },
+  kcat: { name: 'kcat', text: kcat },
+  json: { name: 'JSON', text: json },
+} as const
+
+export type CopyName = keyof typeof COPIES
+
+function millrace({ topic, partition, offset }: DecodedRecord, cluster: ClusterSnapshot): string {
+  return `millrace consume ${commandText(topic)} -b ${bootstrapOf(cluster)} -p ${partition} --from offset:${offset} -c 1`
+}
+
+function kcat({ topic, partition, offset }: DecodedRecord, cluster: ClusterSnapshot): string {
+  return `kcat -C -b ${bootstrapOf(cluster)} -t ${commandText(topic)} -p ${partition} -o ${offset} -c 1`
+}
+
+function json({ partition, offset, timestamp, key, value, headers, decoded }: DecodedRecord): string {
+  return compactJson({
+    partition,
+    offset,
+    time: isoTime(timestamp),
+    key: copied(decoded.key, key),
+    value: copied(decoded.value, value),
+    headers: headers.map((header) => ({ key: header.key, value: header.value && textOrBytes(header.value) })),
+  })
+}
+
+/** What is no text or could not be decoded is copied as its bytes, which cannot be taken for text or for null. */
+function copied(part: DecodedPart | null, bytes: Uint8Array | null): unknown {
+  return part === null || part.error !== null || part.decoder === 'hex' ? bytes : shownValue(part)
+}
+
+/** Where the commands reach the cluster. People who may not see the brokers fill it in. */
+export function bootstrapOf({ brokers }: ClusterSnapshot): string {
+  const broker = brokers.find(({ isRunning }) => isRunning)
+  if (broker === undefined) return 'HOST:9092'
+  return `${broker.host.includes(':') ? `[${broker.host}]` : broker.host}:${broker.port}`
+}

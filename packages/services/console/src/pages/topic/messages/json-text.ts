@@ -1,0 +1,168 @@
+import { html, type MarkupPart } from '@millrace/base'
+import { type DecodedPart, valueOf } from '@millrace/query'
+import { hasFields, type RecordValue, valueText } from '@millrace/registry'
+import { countOf, countText } from '../../../text/numbers.ts'
+
+/** How much of a value is written out. */
+export interface JsonLimits {
+  /** A longer list or object below the first level is only counted. */
+  readonly partCharacters: number
+  readonly stringCharacters: number
+  /** Of all, with the indentation, which can be many times as much as a deep value itself. */
+  readonly characters: number
+  /** The fields of the first level that somebody has searched for. */
+  readonly marked?: ReadonlySet<string>
+}
+
+export const CUT: JsonLimits = { partCharacters: 600, stringCharacters: 600, characters: 100_000 }
+/** For a value that somebody wants to see as a whole. */
+export const WHOLE: JsonLimits = { partCharacters: Infinity, stringCharacters: Infinity, characters: 4_000_000 }
+
+/** What fits into so many characters stays on one line. */
+const LINE_CHARACTERS = 56
+const INDENT = '  '
+
+/** A larger value is cut: a command gives the whole one. */
+export const MAX_CHARACTERS = 1_000_000
+/** Functions that call themselves for each level must come to an end. */
+const MAX_LEVELS = 200
+
+/** The parsed value of a part, or its text if it has more levels or characters than a page can show. Undefined if it has no text. */
+export function shownValue(part: DecodedPart, most = MAX_CHARACTERS): unknown {
+  const { text } = part
+  return text === null || (text.length <= most && levelsOf(text) <= MAX_LEVELS) ? valueOf(part) : text
+}
+
+/** At least the number of levels: brackets in texts count, too. */
+function levelsOf(text: string): number {
+  let [level, most] = [0, 0]
+  for (const [sign] of text.matchAll(/[[\]{}]/g)) {
+    level += sign === '[' || sign === '{' ? 1 : -1
+    most = Math.max(most, level)
+  }
+  return most
+}
+
+/** JSON for people: short parts on one line, long parts only counted. `isCut` tells whether something was left out. */
+export function jsonMarkup(
+  value: unknown,
+  limits: JsonLimits,
+): { readonly markup: MarkupPart; readonly isCut: boolean } {
+  const writer = new JsonWriter(limits)
+  writer.write(value, '')
+  return { markup: writer.taken(0), isCut: writer.isCut }
+}
+
+/** Writes in one go: a part that contained those below it would be put together again at each level. */
+class JsonWriter {
+  isCut = false
+  private readonly limits: JsonLimits
+  private room: number
+  private readonly parts: MarkupPart[] = []
+  private text = ''
+
+  constructor(limits: JsonLimits) {
+    this.limits = limits
+    this.room = limits.characters
+  }
+
+  write(value: unknown, indent: string): void {
+    if (!Array.isArray(value) && !hasFields(value)) return this.scalar(value)
+    // A list can be long, so that it gets no names.
+    const isList = Array.isArray(value)
+    const names = isList ? null : Object.keys(value)
+    const parts: readonly unknown[] = isList ? value : Object.values(value)
+    const line = roomAfter(value, LINE_CHARACTERS) < 0 ? null : compactJson(value)
+    // On the first level each field has a line of its own.
+    if (line !== null && line.length <= LINE_CHARACTERS && (indent !== '' || parts.length === 0)) return this.put(line)
+    const [open, close] = isList ? '[]' : '{}'
+    const { partCharacters } = this.limits
+    const length = indent === '' || partCharacters === Infinity ? 0 : compactJson(value).length
+    if (length > partCharacters) {
+      const count = isList ? countOf(parts.length, 'entry', 'entries') : countOf(parts.length, 'field')
+      this.put(`${open} `)
+      this.leaveOut(`${count}, ${countText(length)} characters`)
+      return this.put(` ${close}`)
+    }
+    this.put(`${open}\n`)
+    this.lines(parts, { names, indent })
+    this.put(`${indent}${close}`)
+  }
+
+  /** What was written from this part on. */
+  taken(from: number): readonly MarkupPart[] {
+    this.parts.push(this.text)
+    this.text = ''
+    return this.parts.splice(from)
+  }
+
+  private lines(
+    parts: readonly unknown[],
+    { names, indent }: { readonly names: readonly string[] | null; readonly indent: string },
+  ): void {
+    const inner = `${indent}${INDENT}`
+    for (const [at, part] of parts.entries()) {
+      const name = names?.[at] ?? null
+      this.put(inner)
+      if (this.room <= 0) {
+        this.leaveOut(`${countText(parts.length - at)} more`)
+        return this.put('\n')
+      }
+      const isMarked = name !== null && indent === '' && this.limits.marked?.has(name) === true
+      const start = isMarked ? this.parts.push(this.text) : 0
+      if (isMarked) this.text = ''
+      this.put(name === null ? '' : `${JSON.stringify(name)}: `)
+      this.write(part, inner)
+      if (isMarked) this.parts.push(html`<mark>${this.taken(start)}</mark>`)
+      this.put(at < parts.length - 1 ? ',\n' : '\n')
+    }
+  }
+
+  private scalar(value: unknown): void {
+    const { stringCharacters } = this.limits
+    if (typeof value !== 'string' || value.length <= stringCharacters) return this.put(compactJson(value))
+    this.put(`${JSON.stringify(value.slice(0, stringCharacters)).slice(0, -1)}… `)
+    this.leaveOut(`${countText(value.length)} characters`)
+    this.put('"')
+  }
+
+  private put(text: string): void {
+    this.room -= text.length
+    this.text += text
+  }
+
+  private leaveOut(what: string): void {
+    this.isCut = true
+    this.parts.push(this.text, html`<i>${what}</i>`)
+    this.text = ''
+  }
+}
+
+/** What is left of a line after a value in its shortest form; negative if it does not fit. Of a large value only the beginning is looked at. */
+function roomAfter(value: unknown, room: number): number {
+  if (typeof value === 'string') return room - value.length - 2
+  if (!Array.isArray(value) && !hasFields(value)) return room - 1
+  let left = room - 2
+  if (Array.isArray(value)) {
+    for (const part of value) if ((left = roomAfter(part, left)) < 0) break
+    return left
+  }
+  for (const name in value) {
+    left = roomAfter(value[name], left - name.length - 2)
+    if (left < 0) break
+  }
+  return left
+}
+
+/** JSON on one line with spaces between its parts. */
+export function compactJson(value: unknown): string {
+  if (Array.isArray(value)) return `[${value.map(compactJson).join(', ')}]`
+  if (!hasFields(value)) return valueText((value ?? null) as RecordValue)
+  const fields = Object.entries(value).map(([name, part]) => `${JSON.stringify(name)}: ${compactJson(part)}`)
+  return fields.length === 0 ? '{}' : `{ ${fields.join(', ')} }`
+}
+
+/** A text, cut after so many characters. */
+export function beginning(text: string, most: number): string {
+  return text.length <= most ? text : `${text.slice(0, most)}…`
+}

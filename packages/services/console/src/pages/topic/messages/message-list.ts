@@ -1,0 +1,120 @@
+import { BUDGETS } from '@millrace/base'
+import type { Client, ConsumedRecord } from '@millrace/client'
+import type { TopicState } from '@millrace/diagnostics'
+import { bytesOf, rangesOf, readPage, type RecordPage, type ResultNote } from '@millrace/query'
+import type { Visitor } from '../../../visitors/visitor.ts'
+import type { Start } from './messages-address.ts'
+
+export interface Wanted {
+  readonly topic: TopicState
+  readonly start: Start
+  readonly untilMs: number | null
+  readonly partition: number | null
+  readonly count: number
+  readonly signal: AbortSignal
+}
+
+/** The records of a list in the order of its rows. */
+export interface MessageList {
+  readonly records: readonly ConsumedRecord[]
+  readonly hasMore: boolean
+  /** Whether it has fewer records than were asked for, because they are large. */
+  readonly isFull: boolean
+  /** Partitions that cannot be read now. */
+  readonly withoutLeader: readonly number[]
+  readonly notes: readonly ResultNote[]
+}
+
+/** Reads what a list shows: the newest record first, or from the oldest one or a time on in the order of time. */
+export async function readMessages({ client }: Pick<Visitor, 'client'>, wanted: Wanted): Promise<MessageList> {
+  const { topic, start, untilMs, partition, count, signal } = wanted
+  const partitions = partitionsOf(topic, partition)
+  const request = { topic: topic.name, partitions, count, signal }
+  // The snapshot can be some seconds old, so the page may have found further partitions without a leader.
+  const skipped = topic.partitions.map((one) => one.partition).filter((one) => partitions?.includes(one) === false)
+  const factsOf = ({ isFull, withoutLeader, notes }: RecordPage): Omit<MessageList, 'records' | 'hasMore'> => ({
+    isFull,
+    notes,
+    withoutLeader: [...(partition === null ? skipped : []), ...withoutLeader].toSorted((a, b) => a - b),
+  })
+  if (start === 'newest' || start === 'live') {
+    const before = untilMs === null ? null : await offsetsAt(client, request, untilMs + 1)
+    const page = await (start === 'live'
+      ? live.read(client, request)
+      : readPage(client, { ...request, at: before === null ? start : { before } }))
+    return { records: page.records.toReversed(), hasMore: page.hasOlder, ...factsOf(page) }
+  }
+  const at = start === 'oldest' ? start : { after: await offsetsAt(client, request, start.timeMs) }
+  const page = await readPage(client, { ...request, at })
+  return { records: page.records, hasMore: page.hasNewer, ...factsOf(page) }
+}
+
+/** Undefined means all. One partition without a leader must not hide the others. */
+function partitionsOf({ partitions }: TopicState, only: number | null): readonly number[] | undefined {
+  if (only !== null) return [only]
+  const led = partitions.filter(({ leader }) => leader !== null)
+  return led.length === partitions.length ? undefined : led.map(({ partition }) => partition)
+}
+
+interface Request {
+  readonly topic: string
+  readonly partitions: readonly number[] | undefined
+  readonly count: number
+  readonly signal: AbortSignal
+}
+
+/** The first offset of each partition from a time on. */
+async function offsetsAt(
+  client: Client,
+  { topic, partitions }: Request,
+  timestamp: number,
+): Promise<Readonly<Record<number, number>>> {
+  const ranges = await rangesOf(client, topic, { partitions, from: { timestamp } })
+  return Object.fromEntries(ranges.map(({ partition, start }) => [partition, start]))
+}
+
+/** What is not asked for again in this time is forgotten. */
+const KEPT_MS = 10_000
+
+/** Lists that are shown live. Only the records that have come since the last time are read. */
+class LiveLists {
+  private readonly lists = new WeakMap<
+    Client,
+    Map<string, { readonly page: RecordPage; readonly end: NodeJS.Timeout }>
+  >()
+
+  async read(client: Client, request: Request): Promise<RecordPage> {
+    const own = this.lists.get(client) ?? new Map()
+    this.lists.set(client, own)
+    const name = JSON.stringify([request.topic, request.partitions, request.count])
+    const seen = own.get(name)
+    const page = seen === undefined ? null : await newerThan(client, seen.page, request)
+    const shown = page ?? (await readPage(client, { ...request, at: 'newest' }))
+    clearTimeout(own.get(name)?.end)
+    own.set(name, { page: shown, end: setTimeout(() => own.delete(name), KEPT_MS).unref() })
+    return shown
+  }
+}
+
+const live = new LiveLists()
+
+/** Whether a record of the page is before the start of its partition now. */
+async function hasDeleted({ admin }: Client, topic: string, { records }: RecordPage): Promise<boolean> {
+  const places = [...new Set(records.map(({ partition }) => partition))].map((partition) => ({ topic, partition }))
+  const found = places.length === 0 ? [] : await admin.partitionOffsets(places, 'earliest')
+  const starts = new Map(places.map(({ partition }, at) => [partition, found[at]]))
+  return records.some(({ partition, offset }) => offset < (starts.get(partition) ?? 0))
+}
+
+/** Null if so much is new that nothing of the old page stays, or if it has records that were deleted. */
+async function newerThan(client: Client, old: RecordPage, request: Request): Promise<RecordPage | null> {
+  const at = { after: old.after, topicId: old.topicId }
+  const page = await readPage(client, { ...request, at })
+  if (page.hasNewer || page.topicId !== old.topicId || (await hasDeleted(client, request.topic, old))) return null
+  const all = [...old.records, ...page.records]
+  let bytes = 0
+  const last = all.findLastIndex((record) => (bytes += bytesOf(record)) >= BUDGETS.pageBytes)
+  const records = all.slice(Math.max(0, last, all.length - request.count))
+  const hasOlder = old.hasOlder || records.length < all.length
+  return { ...page, records, hasOlder, isFull: hasOlder && records.length < request.count }
+}

@@ -1,0 +1,95 @@
+import { DECODERS, type DecoderName } from '@millrace/query'
+import { momentIn } from '../../../text/times.ts'
+import { addressOf, type PageRequest } from '../../page.ts'
+import { messagesPath } from '../topic-frame.ts'
+
+/** Where the list begins. */
+export type Start = 'newest' | 'live' | 'oldest' | { readonly timeMs: number }
+
+/** What the address of the messages of a topic says. */
+export interface MessagesAddress {
+  readonly start: Start
+  /** Keeps a list of the newest records as it is, while somebody reads in it and others come. */
+  readonly untilMs: number | null
+  /** Null for all partitions. */
+  readonly partition: number | null
+  /** A condition or a text to search for; empty if nothing is searched. */
+  readonly filter: string
+  /** A search pauses after so many records. */
+  readonly found: number
+  /** Whether the search pauses. */
+  readonly isStopped: boolean
+  readonly open: { readonly partition: number; readonly offset: number } | null
+  /** How keys and values are read; null means as their bytes say. */
+  readonly decoders: { readonly key: DecoderName | null; readonly value: DecoderName | null }
+  readonly rows: number
+  /** What could not be understood, as sentences. */
+  readonly problems: readonly string[]
+  /** The same address with changes. Null leaves a parameter out. */
+  readonly with: (changes: Readonly<Partial<Record<Parameter, string | number | null>>>) => string
+}
+
+const PARAMETERS = [
+  'at',
+  'until',
+  'partition',
+  'filter',
+  'search',
+  'found',
+  'open',
+  'copy',
+  'whole',
+  'key',
+  'value',
+  'rows',
+] as const
+type Parameter = (typeof PARAMETERS)[number]
+
+export const ROWS = 50
+export const MAX_ROWS = 500
+/** A search pauses after so many found records, until somebody wants more. */
+export const FOUND_AT_ONCE = 100
+
+export function readMessagesAddress({ params, query, nowMs }: PageRequest): MessagesAddress {
+  const { at = '', partition = '', open = '' } = query
+  const problems: string[] = []
+  const start = startOf(at, nowMs)
+  if (start === null) problems.push(`“${at}” is not a time. Write 2026-12-23 14:00, 14:00 or 2 h ago; times are UTC.`)
+  if (!/^\d*$/.test(partition)) problems.push(`“${partition}” is not the number of a partition.`)
+  const decoderOf = (part: 'key' | 'value'): DecoderName | null => {
+    const given = query[part] ?? ''
+    const found = DECODERS.find((one) => one === given) ?? null
+    if (found === null && given !== '') problems.push(`“${given}” is not a decoder. There are ${DECODERS.join(', ')}.`)
+    return found
+  }
+  const decoders = { key: decoderOf('key'), value: decoderOf('value') }
+  const [, openPartition, offset] = /^(\d+):(\d+)$/.exec(open) ?? []
+  if (open !== '' && offset === undefined) problems.push(`“${open}” is not a record. Write PARTITION:OFFSET.`)
+  // A link to share means the same time tomorrow.
+  const kept: Partial<Record<Parameter, string | undefined>> = {
+    ...Object.fromEntries(PARAMETERS.map((name) => [name, query[name]])),
+    ...(typeof start === 'object' && start !== null && { at: new Date(start.timeMs).toISOString() }),
+  }
+  const untilMs = Date.parse(query['until'] ?? '')
+  return {
+    start: start ?? 'newest',
+    untilMs: start === 'newest' && untilMs >= 0 ? untilMs : null,
+    partition: /^\d+$/.test(partition) ? Number(partition) : null,
+    filter: (query['filter'] ?? '').trim(),
+    found: Math.max(FOUND_AT_ONCE, Math.trunc(Number(query['found'])) || 0),
+    isStopped: query['search'] === 'stopped',
+    open: offset === undefined ? null : { partition: Number(openPartition), offset: Number(offset) },
+    decoders,
+    rows: Math.min(MAX_ROWS, Math.max(ROWS, Math.trunc(Number(query['rows'])) || ROWS)),
+    problems,
+    with: (changes) => addressOf(messagesPath(params['topic'] ?? ''), { ...kept, ...changes }),
+  }
+}
+
+function startOf(at: string, nowMs: number): Start | null {
+  if (at === '' || at === 'newest') return 'newest'
+  if (at === 'live' || at === 'oldest') return at
+  const timeMs = momentIn(at, nowMs)
+  // To brokers a negative time means something else.
+  return Number.isNaN(timeMs) ? null : { timeMs: Math.max(0, timeMs) }
+}

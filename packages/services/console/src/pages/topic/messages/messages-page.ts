@@ -1,0 +1,147 @@
+import { html, type Markup, type MarkupPart } from '@millrace/base'
+import type { TopicState } from '@millrace/diagnostics'
+import { type DecodedRecord, leaderNotes, RecordDecoder } from '@millrace/query'
+import { countText } from '../../../text/numbers.ts'
+import { momentText, typedTime } from '../../../text/times.ts'
+import { problemIn } from '../../failures.ts'
+import { notesOf } from '../../result-notes.ts'
+import type { Page, PageRequest, PageView } from '../../page.ts'
+import { problemNote } from '../problem-note.ts'
+import { topicOf, topicView } from '../topic-frame.ts'
+import { COPIES, type CopyName } from './copies.ts'
+import { type MessageList, readMessages } from './message-list.ts'
+import { browseForm } from './browse-form.ts'
+import { type MessagesAddress, MAX_ROWS, readMessagesAddress, ROWS } from './messages-address.ts'
+import { openRecord } from './opened-record.ts'
+import { recordPane } from './record-pane.ts'
+import { renewSearch, searchBegunMs, searchFor } from './search-job.ts'
+import { searchResults } from './search-results.ts'
+import { recordData, recordRows } from './record-rows.ts'
+
+const LIVE_MS = 250
+const SEARCHING_MS = 500
+/** Below the results of a search. */
+const FEW_ROWS = 15
+
+/** The records of a topic, and one of them beside the list. */
+export const messagesPage: Page = { path: '/topics/:topic', place: 'topics', show: view }
+
+async function view(request: PageRequest): Promise<PageView> {
+  const topic = await topicOf(request)
+  const address = readMessagesAddress({ ...request, nowMs: searchBegunMs(request) })
+  const { schemas: registry } = request.cluster
+  const decoder = new RecordDecoder({
+    registry,
+    key: address.decoders.key ?? undefined,
+    value: address.decoders.value ?? undefined,
+  })
+  const [search, list, pane] = await Promise.all([
+    address.filter === '' ? null : shownOrWhy(request, () => searched(topic, address, { request, decoder })),
+    shownOrWhy(request, () => listOf(topic, address, { request, decoder })),
+    address.open === null ? null : shownOrWhy(request, () => paneOf(address, { request, decoder })),
+  ])
+  const problems = address.problems.map((problem) => html`<p class="note err" role="alert">${problem}</p>`)
+  return topicView(topic, request, {
+    tab: 'messages',
+    main: html`${browseForm(topic, address)} ${problems}
+      <div class="${pane === null ? 'gap' : 'with gap'}">
+        <div>${search !== null && html`<div class="found">${search.shown}</div>`} ${list.shown}</div>
+        ${pane?.shown ?? null}
+      </div>`,
+    data: { topic: topic.name, problems: address.problems, ...list.data, ...search?.data, open: pane?.data },
+    refreshMs: search?.isRunning === true ? SEARCHING_MS : address.start === 'live' ? LIVE_MS : Infinity,
+    ...(address.problems.length > 0 && { status: 400 }),
+  })
+}
+
+interface Shown {
+  readonly shown: Markup
+  readonly data: object
+  /** Whether more comes by itself. */
+  readonly isRunning?: boolean
+}
+
+/** What cannot be read is named in its place, so that the rest of the page stays of use. */
+async function shownOrWhy(request: PageRequest, read: () => Promise<Shown>): Promise<Shown> {
+  try {
+    return await read()
+  } catch (error) {
+    return { shown: problemNote(error, 'read', request), data: problemIn(error) }
+  }
+}
+
+interface Reading {
+  readonly request: PageRequest
+  readonly decoder: RecordDecoder
+}
+
+async function searched(topic: TopicState, address: MessagesAddress, { request, decoder }: Reading): Promise<Shown> {
+  await renewSearch(request, { topic, address })
+  return searchResults(searchFor(request, decoder, { topic, address }), address, request)
+}
+
+async function listOf(topic: TopicState, address: MessagesAddress, { request, decoder }: Reading): Promise<Shown> {
+  const { visitor, signal, nowMs } = request
+  const { start, untilMs, partition, filter } = address
+  const count = filter === '' ? address.rows : FEW_ROWS
+  const list = await readMessages(visitor, { topic, start, untilMs, partition, count, signal })
+  const records = await decoder.decodeAll(list.records)
+  const shown =
+    records.length === 0
+      ? emptyText(topic, address)
+      : html`${recordRows(records, { address, nowMs, caption: captionOf(address, nowMs) })}
+        ${footOf(records, list, address)}`
+  const notes = [...leaderNotes(topic.name, list.withoutLeader), ...list.notes]
+  return {
+    shown: html`${notesOf(notes)} ${shown}`,
+    data: { records: records.map(recordData), isFull: list.isFull, notes },
+  }
+}
+
+function captionOf({ start, untilMs, partition }: MessagesAddress, nowMs: number): MarkupPart {
+  const where = partition === null ? 'of all partitions, by time' : `of partition ${partition}`
+  if (start === 'newest')
+    return html`Newest ${untilMs !== null && `until ${momentText(untilMs, nowMs)} UTC`} <small>${where}</small>`
+  if (start === 'oldest') return html`Oldest <small>${where}</small>`
+  if (start === 'live') return html`Live <small>${where}; new records come at the top</small>`
+  return html`From ${momentText(start.timeMs, nowMs)} UTC on <small>${where}</small>`
+}
+
+function emptyText({ name }: TopicState, { start, partition, with: link }: MessagesAddress): Markup {
+  const place = partition === null ? `Topic ${name}` : `Partition ${partition}`
+  if (typeof start === 'object')
+    return html`<p class="none">
+      ${place} has no records since ${typedTime(start.timeMs)} UTC. <a href="${link({ at: null })}">Show the newest</a>
+    </p>`
+  return html`<p class="none">
+    ${place} has no records now. Write one: <code>millrace produce ${name} --value hello</code>
+  </p>`
+}
+
+function footOf(
+  records: readonly DecodedRecord[],
+  { hasMore, isFull }: MessageList,
+  { start, rows, filter, with: link }: MessagesAddress,
+): Markup | null {
+  if (filter !== '') return null
+  const others = start === 'newest' ? 'older' : 'newer'
+  const canGrow = hasMore && !isFull && start !== 'live' && rows < MAX_ROWS
+  return html`<p class="foot">
+    ${canGrow && html`<a data-more href="${link({ rows: rows + ROWS })}">Show ${others} ones</a>`}
+    ${isFull && 'No more of these large records fit on a page.'}
+    ${hasMore && (isFull || rows >= MAX_ROWS) && `These are ${countText(records.length)}. Choose a time to see others.`}
+    ${!hasMore && start !== 'live' && 'These are all.'}
+    <span class="wide"><kbd>J</kbd> <kbd>K</kbd> next and previous</span>
+  </p>`
+}
+
+async function paneOf(address: MessagesAddress, { request, decoder }: Reading): Promise<Shown> {
+  const { snapshot, nowMs, query } = request
+  const { copy = '' } = query
+  const opened = await openRecord(request, { ...(address.open as NonNullable<MessagesAddress['open']>), decoder })
+  const options = { address, snapshot, nowMs, isWhole: query['whole'] === '1' }
+  return {
+    shown: recordPane(opened, { ...options, copy: Object.hasOwn(COPIES, copy) ? (copy as CopyName) : 'millrace' }),
+    data: opened.next === null ? {} : recordData(opened.next),
+  }
+}

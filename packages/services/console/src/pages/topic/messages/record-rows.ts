@@ -1,0 +1,153 @@
+import { html, type Markup, type MarkupPart } from '@millrace/base'
+import { type DecodedPart, type DecodedRecord, hexText } from '@millrace/query'
+import { hasFields } from '@millrace/registry'
+import { isUtf8 } from 'node:buffer'
+import { countText, sizeText } from '../../../text/numbers.ts'
+import { dayText, isoTime, preciseTimeText } from '../../../text/times.ts'
+import type { MessagesAddress } from './messages-address.ts'
+import { beginning, compactJson, shownValue } from './json-text.ts'
+
+const DAY_MS = 86_400_000
+/** More does not fit into a row. */
+const MAX_CHARACTERS = 300
+const MAX_PART_CHARACTERS = 60
+/** Of longer values a row has the beginning as it is written, because a list is read again and again. */
+const MAX_PARSED = 100_000
+
+interface RowsOptions {
+  readonly address: MessagesAddress
+  readonly nowMs: number
+  readonly caption: MarkupPart
+  /** Whether new records cannot move the rows. */
+  readonly isStill?: boolean
+}
+
+/** Records as a table; each row opens its record beside the list. Where the day changes, it is written above the rows. */
+export function recordRows(
+  records: readonly DecodedRecord[],
+  { address, nowMs, caption, isStill = false }: RowsOptions,
+): Markup {
+  let day = Math.floor(nowMs / DAY_MS)
+  // The list must not move away from somebody who goes through it.
+  const newest = Math.max(...records.map(({ timestamp }) => timestamp))
+  const isMoving = !isStill && (address.start === 'live' || (address.start === 'newest' && address.untilMs === null))
+  const until = isoTime(newest)
+  const link = (open: string): string =>
+    address.with({ ...(isMoving && until !== null && { at: null, until }), open, whole: null })
+  const rows = records.map((record) => {
+    const ownDay = Math.floor(record.timestamp / DAY_MS)
+    const isNewDay = ownDay !== day
+    day = ownDay
+    return html`${isNewDay && dayRow(record.timestamp)}
+    ${recordRow(record, { open: address.open, link, list: isStill ? 'found' : 'record' })}`
+  })
+  return html`<table class="list fixed records">
+    <caption>
+      ${caption}
+    </caption>
+    <thead>
+      <tr>
+        <th class="time">Time</th>
+        <th class="wide number"><abbr title="Partition">P</abbr></th>
+        <th class="wide offset">Offset</th>
+        <th class="key">Key</th>
+        <th>Value</th>
+      </tr>
+    </thead>
+    <tbody>
+      ${rows}
+    </tbody>
+  </table>`
+}
+
+function dayRow(ms: number): Markup {
+  return html`<tr class="day">
+    <th colspan="5" scope="rowgroup">${dayText(ms)}</th>
+  </tr>`
+}
+
+interface RowOptions extends Pick<MessagesAddress, 'open'> {
+  readonly link: (open: string) => string
+  /** A record can be in two lists of a page. */
+  readonly list: string
+}
+
+function recordRow(record: DecodedRecord, { open, link, list }: RowOptions): Markup {
+  const { partition, offset, timestamp, decoded } = record
+  const isOpen = open?.partition === partition && open.offset === offset
+  const to = link(`${partition}:${offset}`)
+  return html`<tr id="${list}-${partition}-${offset}" class="${isOpen ? 'on' : ''}">
+    <td class="nb">
+      <a data-open href="${to}" ${isOpen && html`aria-current="true"`}>${preciseTimeText(timestamp)}</a>
+    </td>
+    <td class="wide">${partition}</td>
+    <td class="wide">${countText(offset)}</td>
+    <td class="cut mono">${keyText(decoded.key)}</td>
+    ${valueCell(record)}
+  </tr>`
+}
+
+/** What a key is called in a row. */
+export function keyText(key: DecodedPart | null): Markup | string {
+  if (key === null) return html`<span class="soft">none</span>`
+  if (key.text === null) return html`<span class="warn">not decoded</span>`
+  return shortText(shownValue(key, MAX_PARSED), MAX_PART_CHARACTERS)
+}
+
+function valueCell({ value, decoded }: DecodedRecord): Markup {
+  if (decoded.value === null)
+    return html`<td class="cut soft">${decoded.key === null ? 'null' : 'null: deletes this key'}</td>`
+  const { error } = decoded.value
+  if (error !== null)
+    return html`<td class="cut">
+      <span class="warn is">Not decoded: ${error}. ${sizeText(value?.length ?? 0)}</span>
+    </td>`
+  return html`<td class="cut mono">${preview(shownValue(decoded.value, MAX_PARSED))}</td>`
+}
+
+/** The fields of an object with their values; what does not fit is left out. */
+function preview(value: unknown): MarkupPart {
+  if (!hasFields(value)) return shortText(value, MAX_CHARACTERS)
+  const shown: MarkupPart[] = []
+  let length = 0
+  for (const [name, part] of Object.entries(value)) {
+    if (length > MAX_CHARACTERS) break
+    const text = shortText(part, MAX_PART_CHARACTERS)
+    length += name.length + text.length
+    shown.push(html`<i>${beginning(name, MAX_PART_CHARACTERS)}</i> ${text} `)
+  }
+  return shown.length === 0 ? '{}' : shown
+}
+
+/** Text has no quotation marks, unless it would be taken for null. */
+function shortText(value: unknown, most: number): string {
+  return beginning(typeof value === 'string' && value !== 'null' ? value : compactJson(value), most)
+}
+
+/** A record for programs. Keys and values are JSON, or text, as `decoder` says; a header that is not UTF-8 has the decoder `hex`. */
+export function recordData({ partition, offset, timestamp, headers, decoded }: DecodedRecord): object {
+  return {
+    partition,
+    offset,
+    timeMs: timestamp,
+    key: partData(decoded.key),
+    value: partData(decoded.value),
+    headers: headers.map(headerData),
+  }
+}
+
+function headerData({ key, value }: DecodedRecord['headers'][number]): object {
+  if (value === null) return { key, value }
+  return isUtf8(value) ? { key, value: Buffer.from(value).toString() } : { key, value: hexText(value), decoder: 'hex' }
+}
+
+function partData(part: DecodedPart | null): object | null {
+  if (part === null) return null
+  const { decoder, text, error, schemaId } = part
+  return {
+    decoder,
+    ...(schemaId !== null && { schemaId }),
+    ...(text !== null && { text }),
+    ...(error !== null && { error }),
+  }
+}

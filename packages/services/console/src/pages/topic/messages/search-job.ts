@@ -1,0 +1,196 @@
+import { BUDGETS } from '@millrace/base'
+import type { TopicState } from '@millrace/diagnostics'
+import {
+  bytesOf,
+  compileFilter,
+  type RecordDecoder,
+  type SearchOptions,
+  type SearchState,
+  TopicSearch,
+} from '@millrace/query'
+import { type Failure, problemIn } from '../../failures.ts'
+import { type Job, VisitorJobs } from '../../jobs/visitor-jobs.ts'
+import { type PageRequest, Refusal } from '../../page.ts'
+import type { MessagesAddress } from './messages-address.ts'
+
+const MAX_FOUND = 1_000
+/** After so many found records their size is looked at. */
+const FOUND_IN_A_RUN = 20
+/** A page that has shown a running search asks again by itself. A look that comes later than this is a person's. */
+const MAX_REFRESH_MS = 30_000
+
+/** A search through a topic that goes on while somebody looks at it. */
+export class SearchJob implements Job {
+  readonly decoder: RecordDecoder
+  problem: Pick<Failure, 'message' | 'fix'> | null = null
+  /** The search as it was typed, and when. */
+  readonly question: string
+  readonly askedMs: number
+  private readonly options: SearchOptions
+  private search: TopicSearch
+  /** When it was shown as running; null if it has been shown otherwise since. */
+  private shownRunningMs: number | null = null
+  /** Whether it has failed since it was shown last. It does not try again before somebody has seen why. */
+  private hasFailed = false
+  private running: AbortController | null = null
+  private startedMs = 0
+  private searchedMs = 0
+
+  constructor(request: PageRequest, decoder: RecordDecoder, { topic, address }: Wanted) {
+    const { start, partition, filter } = address
+    this.decoder = decoder
+    this.question = questionOf(request)
+    this.askedMs = request.nowMs
+    this.options = {
+      client: request.visitor.client,
+      topic: topic.name,
+      filter: compileFilter(filter),
+      decode: decoder,
+      from: typeof start === 'object' ? { timestamp: start.timeMs } : undefined,
+      partitions: partition === null ? undefined : [partition],
+      mostFound: FOUND_IN_A_RUN,
+    }
+    this.search = new TopicSearch(this.options)
+  }
+
+  get state(): SearchState {
+    return this.search.state
+  }
+
+  get isRunning(): boolean {
+    return this.running !== null
+  }
+
+  /** Whether a page still waits for its end. */
+  get isAwaited(): boolean {
+    return this.shownRunningMs !== null && performance.now() - this.shownRunningMs < MAX_REFRESH_MS
+  }
+
+  /** Called when a page shows its state. */
+  shown(): void {
+    this.hasFailed = false
+    this.shownRunningMs = this.isRunning ? performance.now() : null
+  }
+
+  /** A search that is asked for again also has to read what was written since. One that a page waits for does not, or on a busy topic it would never end. */
+  async addNewRecords(): Promise<void> {
+    if (this.isRunning || this.isAwaited || this.hasFailed || this.state.position === null) return
+    this.problem = null
+    try {
+      const hasNew = await this.search.extend()
+      if (!hasNew || !this.isFull || this.isRunning) return
+      this.search = new TopicSearch(this.options)
+      this.searchedMs = 0
+    } catch (error) {
+      this.fail(error)
+    }
+  }
+
+  /** Whether it has found as much as it may keep. */
+  get isFull(): boolean {
+    const { found } = this.state
+    const bytes = found.reduce((sum, record) => sum + bytesOf(record), 0)
+    return found.length >= MAX_FOUND || bytes >= BUDGETS.resultBytes
+  }
+
+  /** Null until it can be told. */
+  get leftMs(): number | null {
+    const { readRecords, totalRecords } = this.state
+    const spent = this.searchedMs + (this.isRunning ? performance.now() - this.startedMs : 0)
+    return readRecords === 0 ? null : (spent / readRecords) * (totalRecords - readRecords)
+  }
+
+  /** Whether there is more to search for this number of records. */
+  canGoOn(wanted: number): boolean {
+    return !this.isRunning && !this.hasFailed && !this.state.isDone && !this.isEnough(wanted)
+  }
+
+  /** Searches until so many records are found, from where it has stopped. */
+  goOn(wanted: number): void {
+    if (!this.canGoOn(wanted)) return
+    const running = new AbortController()
+    this.running = running
+    this.startedMs = performance.now()
+    this.problem = null
+    void this.run(running.signal, wanted).finally(() => {
+      this.searchedMs += performance.now() - this.startedMs
+      this.running = null
+    })
+  }
+
+  stop(): void {
+    this.running?.abort()
+  }
+
+  private fail(error: unknown): void {
+    this.problem = problemIn(error)
+    this.hasFailed = true
+  }
+
+  private isEnough(wanted: number): boolean {
+    return this.isFull || this.state.foundInOrder >= wanted
+  }
+
+  private async run(signal: AbortSignal, wanted: number): Promise<void> {
+    try {
+      while (!signal.aborted && !this.state.isDone && !this.isEnough(wanted)) await this.search.run(signal)
+    } catch (error) {
+      this.fail(error)
+    }
+  }
+}
+
+interface Wanted {
+  readonly topic: TopicState
+  readonly address: MessagesAddress
+}
+
+const searches = new VisitorJobs<SearchJob>({
+  mostOfAVisitor: 10,
+  get mostKept() {
+    return BUDGETS.keptResults
+  },
+  get mostRunning() {
+    return BUDGETS.parallelSearches
+  },
+  stoppedAfterMs: 10_000,
+  keptMs: 600_000,
+})
+
+const FULL = { message: 'Too many searches run in this console.', fix: 'Try again when one of them has ended.' }
+
+function questionOf({ params, query }: PageRequest): string {
+  return JSON.stringify([params['topic'], ...['at', 'filter', 'partition', 'key', 'value'].map((name) => query[name])])
+}
+
+/** The moment from which "2 h ago" counts: while a page waits for a search, that of its first request. */
+export function searchBegunMs(request: PageRequest): number {
+  const question = questionOf(request)
+  const awaited = searches.allOf(request.visitor).find(([, job]) => job.isAwaited && job.question === question)
+  return awaited?.[1].askedMs ?? request.nowMs
+}
+
+function nameOf({ topic, address: { filter, start, partition, decoders } }: Wanted): string {
+  return JSON.stringify([topic.id, filter, start, partition, decoders])
+}
+
+/** Gives the search that an address names the records that were written since it began. */
+export async function renewSearch({ visitor }: PageRequest, wanted: Wanted): Promise<void> {
+  if (!wanted.address.isStopped) await searches.look(visitor, nameOf(wanted))?.addNewRecords()
+}
+
+/** The search that an address names. It goes on unless the address says that it shall pause. Throws if the condition is wrong. */
+export function searchFor(request: PageRequest, decoder: RecordDecoder, wanted: Wanted): SearchJob {
+  const { visitor } = request
+  const { found, isStopped } = wanted.address
+  const name = nameOf(wanted)
+  const known = searches.look(visitor, name)
+  if (known === null && !searches.hasRoomFor(visitor)) throw new Refusal(503, FULL.message, FULL.fix)
+  const job = known ?? new SearchJob(request, decoder, wanted)
+  if (known === null) searches.add(visitor, name, job)
+  if (isStopped) job.stop()
+  // What it has found can be seen all the same.
+  else if (job.canGoOn(found) && !searches.hasRoomFor(visitor)) job.problem = FULL
+  else job.goOn(found)
+  return job
+}

@@ -1,0 +1,125 @@
+import { commandText, html, type Markup, MillraceError } from '@millrace/base'
+import type { Client, RecordDeletion } from '@millrace/client'
+import type { TopicState } from '@millrace/diagnostics'
+import { countOf, countText } from '../../../text/numbers.ts'
+import { momentIn, typedTime } from '../../../text/times.ts'
+import { changePanel } from '../../change-panel.ts'
+import { addressOf, type Change, type Changed, type ChangeRequest, type PageRequest, Refusal } from '../../page.ts'
+import { sameTopic } from '../same-topic.ts'
+
+/** More partitions are only summed up. */
+const MAX_ROWS = 20
+const LOST = 'They cannot be brought back. Groups that have not read them skip them.'
+
+/** The oldest records of a partition, which would be deleted. */
+interface Deletion extends RecordDeletion {
+  readonly first: number
+}
+
+/** Asks up to which time records shall be deleted, and shows how many these are. */
+export async function recordsPanel(topic: TopicState, request: PageRequest): Promise<Markup> {
+  const { query, nowMs, visitor } = request
+  const typed = query['before']?.trim() ?? ''
+  const timeMs = typed === 'all' ? null : momentIn(typed, nowMs)
+  if (timeMs !== null && Number.isNaN(timeMs)) return questionOf(topic, typed)
+  const cancel = addressOf(['topics', topic.name, 'partitions'])
+  const before = timeMs === null ? 'latest' : new Date(timeMs).toISOString()
+  const found = await deletionsOf(visitor.client, topic.name, timeMs)
+  const deletions = found.filter(({ first, before: end }) => end > first)
+  const total = deletions.reduce((sum, { first, before: end }) => sum + end - first, 0)
+  const shown = deletions.length > MAX_ROWS ? [] : deletions
+  const what = timeMs === null ? 'all records' : `the records before ${typedTime(timeMs)} UTC`
+  return changePanel(
+    {
+      title: `Delete ${what} of ${topic.name}`,
+      rows: shown.map(({ partition, first, before: end }) => ({
+        name: `First offset of partition ${partition}`,
+        from: countText(first),
+        to: countText(end),
+      })),
+      effect:
+        total > 0 &&
+        html`<b>${countOf(total, 'record')}</b> of ${countOf(deletions.length, 'partition')} are deleted. ${LOST}`,
+      command: `millrace topic delete-records ${commandText(topic.name)} --before ${before}`,
+      refusal: refusalOf(topic, total),
+      action: {
+        address: addressOf(['topics', topic.name, 'records', 'delete']),
+        text: `Delete ${countOf(total, 'record')}`,
+        fields: { id: topic.id, offsets: deletions.map(({ partition, before: end }) => `${partition}:${end}`).join() },
+      },
+      cancel,
+    },
+    visitor,
+  )
+}
+
+function refusalOf({ isInternal, settings }: TopicState, total: number): string | null {
+  if (isInternal) return 'Not possible here: the cluster keeps its own state in this topic.'
+  const policy = settings.get('cleanup.policy') ?? 'delete'
+  if (!policy.includes('delete'))
+    return 'Not possible: the topic keeps the latest record of each key. Write null for a key to delete it.'
+  return total === 0 ? 'There is nothing to delete.' : null
+}
+
+function questionOf({ name }: TopicState, typed: string): Markup {
+  const address = addressOf(['topics', name, 'partitions'])
+  return html`<section class="ask here" aria-labelledby="change-title">
+    <h2 id="change-title">Delete the oldest records of ${name}</h2>
+    ${typed !== '' && html`<p class="note err" role="alert">“${typed}” is not a time. Write 2026-12-23 14:00, 14:00 or 7 days ago; times are UTC.</p>`}
+    <form class="bar" action="${address}">
+      <input type="hidden" name="change" value="records" />
+      <label for="before">Before</label>
+      <input
+        id="before"
+        name="before"
+        class="grow"
+        value="${typed}"
+        placeholder="2026-12-23 14:00, 7 days ago"
+        required
+        autofocus
+      />
+      <button class="go">Show the effect</button>
+    </form>
+    <p class="bar">
+      <a href="${addressOf(['topics', name, 'partitions'], { change: 'records', before: 'all' })}">All records…</a>
+      <a class="b end" data-close href="${address}">Cancel</a>
+    </p>
+  </section>`
+}
+
+/** Where each partition would begin. Without a time, after its last record. */
+async function deletionsOf({ admin }: Client, topic: string, timeMs: number | null): Promise<readonly Deletion[]> {
+  const { partitions } = await admin.describeTopic(topic)
+  const places = partitions.map(({ partition }) => ({ topic, partition }))
+  const [firsts, ends] = await Promise.all([
+    admin.partitionOffsets(places, 'earliest'),
+    admin.partitionOffsets(places, 'latest'),
+  ])
+  // This waits for leaders. Otherwise a partition that loses its leader now would count as one whose records are all older.
+  const kept = timeMs === null ? [] : await admin.offsetsAt(topic, Math.max(0, timeMs))
+  return places.map((place, at) => {
+    const [first, end] = [firsts[at] ?? null, ends[at] ?? null]
+    if (first === null || end === null)
+      throw new MillraceError('UNREACHABLE', `Partition ${place.partition} of topic ${topic} has no leader.`, {
+        retriable: true,
+        fix: 'Check which brokers are down.',
+      })
+    return { ...place, first, before: kept[at]?.offset ?? end }
+  })
+}
+
+export const deleteRecords: Change = { path: '/topics/:topic/records/delete', make: remove }
+
+/** Deletes up to the offsets that the person has seen, so that newer records stay. */
+async function remove(request: ChangeRequest): Promise<Changed> {
+  const { name: topic, partitions } = await sameTopic(request)
+  const offsets = (request.form['offsets'] ?? '').split(',').map((text) => /^(\d+):(\d+)$/.exec(text))
+  const deletions = offsets.map((match) => ({ topic, partition: Number(match?.[1]), before: Number(match?.[2]) }))
+  if (deletions.some(({ partition, before }) => !(partition < partitions.length) || !Number.isSafeInteger(before)))
+    throw new Refusal(400, 'The form does not say which records to delete.', 'Open it again.')
+  await request.visitor.client.admin.deleteRecordsOf(deletions)
+  return {
+    message: `Deleted the records of ${topic} that you saw.`,
+    to: addressOf(['topics', topic, 'partitions']),
+  }
+}

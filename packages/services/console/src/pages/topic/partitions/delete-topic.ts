@@ -1,0 +1,60 @@
+import { commandText, ErrorCode, html, type Markup } from '@millrace/base'
+import { KafkaError } from '@millrace/client'
+import type { TopicState } from '@millrace/diagnostics'
+import { countOf, countText, sizeText } from '../../../text/numbers.ts'
+import { changePanel } from '../../change-panel.ts'
+import { addressOf, type Change, type Changed, type ChangeRequest, type PageRequest, Refusal } from '../../page.ts'
+import { recordCountOf } from '../record-count.ts'
+import { sameTopic } from '../same-topic.ts'
+
+const MAX_GROUPS = 5
+
+/** Shows what is lost with a topic. Its name must be typed. */
+export function deletionPanel(topic: TopicState, { visitor }: PageRequest): Markup {
+  const { name, id, bytesOnDisks, groups, isInternal } = topic
+  const records = recordCountOf(topic)
+  const size = bytesOnDisks === null ? '' : `, ${sizeText(bytesOnDisks)} on disks,`
+  const readers = [...groups.slice(0, MAX_GROUPS), ...(groups.length > MAX_GROUPS ? ['others'] : [])].join(', ')
+  return changePanel(
+    {
+      title: `Delete topic ${name}`,
+      effect: html`Its ${records === null ? 'records' : countOf(records, 'record')}${size} are deleted and cannot be
+      brought back.
+      ${groups.length > 0 && `${countText(groups.length)} ${groups.length === 1 ? 'group reads' : 'groups read'} it: ${readers}.`}`,
+      command: `millrace topic delete ${commandText(name)}`,
+      refusal: isInternal ? 'Not possible here: the cluster keeps its own state in this topic.' : null,
+      action: {
+        address: addressOf(['topics', name, 'delete']),
+        text: 'Delete topic',
+        fields: { id },
+        asks: html`<div class="bar">
+          <label for="name">Type its name</label>
+          <input id="name" name="name" class="grow mono" autocomplete="off" required autofocus />
+        </div>`,
+      },
+      cancel: addressOf(['topics', name, 'partitions']),
+    },
+    visitor,
+  )
+}
+
+export const deleteTopic: Change = { path: '/topics/:topic/delete', make: remove }
+
+async function remove(request: ChangeRequest): Promise<Changed> {
+  const { name, id, isInternal } = await sameTopic(request)
+  const { form, visitor } = request
+  if (isInternal) throw new Refusal(409, `The cluster keeps its own state in ${name}.`)
+  if (form['name']?.trim() !== name)
+    throw new Refusal(
+      409,
+      `The name that you typed is not ${name}, so the topic was not deleted.`,
+      'Go back and type it again.',
+    )
+  const { admin } = visitor.client
+  // By its id, because a new topic could get the name at this moment. Old brokers only know names.
+  await admin.deleteTopic({ topicId: id }).catch((error: unknown) => {
+    if (!(error instanceof KafkaError) || error.code !== ErrorCode.UNSUPPORTED_VERSION) throw error
+    return admin.deleteTopic(name)
+  })
+  return { message: `Deleted topic ${name}. It disappears from lists within 10 seconds.`, to: '/topics' }
+}

@@ -1,0 +1,120 @@
+import { html, type Markup } from '@millrace/base'
+import type { ClusterSnapshot, PartitionState, TopicState } from '@millrace/diagnostics'
+import { countOf, countText, sizeText } from '../../../text/numbers.ts'
+import { footOf, rowsIn } from '../../lists.ts'
+import { addressOf, type Page, type PageRequest, type PageView } from '../../page.ts'
+import { topicOf, topicView } from '../topic-frame.ts'
+import { deletionPanel } from './delete-topic.ts'
+import { recordsPanel } from './delete-records.ts'
+import { growthPanel } from './raise-partitions.ts'
+
+/** More columns than that do not fit; then each row names its brokers. */
+const MAX_COLUMNS = 6
+
+const PANELS = new Map<string, (topic: TopicState, request: PageRequest) => Markup | Promise<Markup>>([
+  ['partitions', growthPanel],
+  ['records', recordsPanel],
+  ['topic', deletionPanel],
+])
+
+/** Which broker has which partition, and what can be done with them. */
+export const partitionsPage: Page = { path: '/topics/:topic/partitions', place: 'topics', show: view }
+
+async function view(request: PageRequest): Promise<PageView> {
+  const topic = await topicOf(request)
+  const { query, snapshot } = request
+  const panel = PANELS.get(query['change'] ?? '')
+  const sorted = topic.partitions.toSorted((a, b) => needOf(b) - needOf(a) || a.partition - b.partition)
+  const rows = sorted.slice(0, rowsIn(query))
+  const counts = { found: sorted.length, shown: rows.length }
+  return topicView(topic, request, {
+    tab: 'partitions',
+    ...(panel !== undefined && { refreshMs: Infinity }),
+    main: html`${panel !== undefined && (await panel(topic, request))} ${tableOf(topic, rows, snapshot)}
+    ${rows.length < sorted.length && footOf(['topics', topic.name, 'partitions'], query, counts)} ${actionsOf(topic)}`,
+    data: { topic: topic.name, total: sorted.length, partitions: rows },
+  })
+}
+
+/** Few partitions stay in the order of their numbers, where people look for them. */
+function needOf({ leader, replicas, isr }: PartitionState): number {
+  return leader === null ? 2 : isr.length < replicas.length ? 1 : 0
+}
+
+function actionsOf({ name }: TopicState): Markup {
+  const address = (change: string): string => addressOf(['topics', name, 'partitions'], { change })
+  return html`<p class="bar gap">
+    <a class="b" href="${address('partitions')}">Add partitions…</a>
+    <a class="b" href="${address('records')}">Delete records…</a>
+    <a class="b" href="${address('topic')}">Delete topic…</a>
+  </p>`
+}
+
+function tableOf(topic: TopicState, rows: readonly PartitionState[], { brokers }: ClusterSnapshot): Markup {
+  const ids = [...new Set([...brokers.map(({ id }) => id), ...rows.flatMap(({ replicas }) => replicas)])].toSorted(
+    (a, b) => a - b,
+  )
+  const hasColumns = ids.length <= MAX_COLUMNS
+  const columns = hasColumns
+    ? ids.map((id) => html`<th>Broker ${id}</th>`)
+    : html`<th>Leader</th>
+        <th>In sync</th>
+        <th>Behind</th>`
+  return html`<table class="${hasColumns ? 'map' : ''}">
+    <caption>
+      Who has which partition
+      <small>${stateOf(topic.partitions)}</small>
+    </caption>
+    <thead>
+      <tr>
+        <th>Partition</th>
+        ${columns}
+        <th class="r wide">First offset</th>
+        <th class="r wide">Next offset</th>
+        <th class="r">Size</th>
+      </tr>
+    </thead>
+    <tbody>
+      ${rows.map(
+        (row) =>
+          html`<tr>
+            <th scope="row">
+              <a href="${addressOf(['topics', topic.name], { partition: row.partition })}">${row.partition}</a>
+            </th>
+            ${hasColumns ? ids.map((id) => replicaCell(row, id)) : brokerCells(row)}
+            <td class="r wide">${offsetText(row.startOffset)}</td>
+            <td class="r wide">${offsetText(row.endOffset)}</td>
+            <td class="r">${row.bytes === null ? '' : sizeText(row.bytes)}</td>
+          </tr>`,
+      )}
+    </tbody>
+  </table>`
+}
+
+function stateOf(partitions: readonly PartitionState[]): string {
+  const leaderless = partitions.filter(({ leader }) => leader === null).length
+  if (leaderless > 0)
+    return `${countOf(leaderless, 'partition')} ${leaderless === 1 ? 'has' : 'have'} no leader and cannot be used`
+  const behind = partitions.reduce((sum, { replicas, isr }) => sum + replicas.length - isr.length, 0)
+  const least = Math.min(...partitions.map(({ isr }) => isr.length))
+  const copies = `all records are on at least ${countOf(least, 'broker')}`
+  return behind === 0 ? `all replicas are in sync; ${copies}` : `${countOf(behind, 'replica')} behind; ${copies}`
+}
+
+function replicaCell({ leader, replicas, isr }: PartitionState, broker: number): Markup {
+  if (broker === leader) return html`<td class="lead"><b>leader</b></td>`
+  if (!replicas.includes(broker)) return html`<td></td>`
+  if (isr.includes(broker)) return html`<td class="soft">in sync</td>`
+  return html`<td class="late"><span class="warn">behind</span></td>`
+}
+
+function brokerCells({ leader, replicas, isr }: PartitionState): Markup {
+  const behind = replicas.filter((broker) => !isr.includes(broker))
+  return html`<td>${leader === null ? html`<span class="err is">none</span>` : leader}</td>
+    <td>${isr.join(', ')}</td>
+    <td class="warn">${behind.join(', ')}</td>`
+}
+
+function offsetText(offset: number | null): string {
+  return offset === null ? '' : countText(offset)
+}

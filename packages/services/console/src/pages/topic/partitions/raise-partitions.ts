@@ -1,0 +1,74 @@
+import { commandText, html, type Markup } from '@millrace/base'
+import type { TopicState } from '@millrace/diagnostics'
+import { countOf, countText } from '../../../text/numbers.ts'
+import { changePanel } from '../../change-panel.ts'
+import { refusalOf } from '../../failures.ts'
+import { addressOf, type Change, type Changed, type ChangeRequest, type PageRequest, Refusal } from '../../page.ts'
+import { MAX_PARTITIONS } from '../create/new-topic-page.ts'
+import { sameTopic } from '../same-topic.ts'
+
+const EFFECT =
+  'New records of a key can go to another partition than before, so a consumer may see them before older ones of that key. Partitions cannot be removed again.'
+
+/** Asks how many partitions a topic shall have, and shows what that does. */
+export async function growthPanel(topic: TopicState, request: PageRequest): Promise<Markup> {
+  const { name, partitions, id } = topic
+  const { query, visitor } = request
+  const count = partitions.length
+  const address = addressOf(['topics', name, 'partitions'])
+  const total = Number(query['to'])
+  if (!Number.isInteger(total) || total <= count || total > MAX_PARTITIONS)
+    return html`<section class="ask here" aria-labelledby="change-title">
+      <h2 id="change-title">Add partitions to ${name}</h2>
+      <p>${EFFECT}</p>
+      <form class="bar" action="${address}">
+        <input type="hidden" name="change" value="partitions" />
+        <label for="to">Partitions in all</label>
+        <input
+          id="to"
+          name="to"
+          type="number"
+          min="${count + 1}"
+          max="${MAX_PARTITIONS}"
+          value="${count * 2}"
+          required
+          autofocus
+        />
+        <button class="go">Show the effect</button>
+        <span class="soft">Now ${countText(count)}</span>
+        <a class="b end" data-close href="${address}">Cancel</a>
+      </form>
+    </section>`
+  return changePanel(
+    {
+      title: `Add ${countOf(total - count, 'partition')} to ${name}`,
+      rows: [{ name: 'Partitions', from: countText(count), to: countText(total) }],
+      effect: EFFECT,
+      command: `millrace topic alter ${commandText(name)} --partitions ${total}`,
+      refusal: await refusalOf(visitor.client.admin.createPartitions(name, total, { validateOnly: true })),
+      action: {
+        address: addressOf(['topics', name, 'partitions']),
+        text: `Add ${countOf(total - count, 'partition')}`,
+        fields: { id, from: count, to: total },
+      },
+      cancel: address,
+    },
+    visitor,
+  )
+}
+
+export const raisePartitions: Change = { path: '/topics/:topic/partitions', make: raise }
+
+async function raise(request: ChangeRequest): Promise<Changed> {
+  const { name } = await sameTopic(request)
+  const { visitor, form } = request
+  const { admin } = visitor.client
+  const total = Number(form['to'])
+  const now = (await admin.describeTopic(name)).partitions.length
+  if (now !== Number(form['from']))
+    throw new Refusal(409, `${name} has ${countOf(now, 'partition')} now.`, 'Go back and look at the effect again.')
+  if (!(total > now && total <= MAX_PARTITIONS))
+    throw new Refusal(400, 'The form does not say how many partitions to add.', 'Open it again.')
+  await admin.createPartitions(name, total)
+  return { message: `${name} has ${countOf(total, 'partition')} now.`, to: addressOf(['topics', name, 'partitions']) }
+}

@@ -1,0 +1,86 @@
+import { commandText, html, type Markup, settingValue } from '@millrace/base'
+import type { Client, ConfigEntry } from '@millrace/client'
+import type { TopicState } from '@millrace/diagnostics'
+import type { Visitor } from '../../../visitors/visitor.ts'
+import { changePanel } from '../../change-panel.ts'
+import { refusalOf } from '../../failures.ts'
+import { addressOf } from '../../page.ts'
+import { effectOf, harmOf, inheritedValue, settingText } from './setting-text.ts'
+
+interface PanelOptions {
+  readonly topic: TopicState
+  readonly client: Client
+  readonly visitor: Visitor
+  readonly query: Readonly<Record<string, string | undefined>>
+  readonly isAll: boolean
+}
+
+/** Asks for a new value of a setting; when it is in the address, shows what it changes. */
+export async function settingPanel(setting: ConfigEntry, options: PanelOptions): Promise<Markup> {
+  const { query } = options
+  const isReset = query['reset'] === '1'
+  const typed = query['to']?.trim() ?? ''
+  if (!isReset && typed === '') return questionOf(setting, options, null)
+  const to = isReset ? null : settingValue(setting.name, typed)
+  if (to !== null && typeof to === 'object')
+    return questionOf(setting, options, `${typed} is not a whole number of ${to.unit}.`)
+  return previewOf(setting, to, options)
+}
+
+function questionOf(setting: ConfigEntry, { topic, query, isAll }: PanelOptions, problem: string | null): Markup {
+  const { name, value, documentation, source } = setting
+  const address = ['topics', topic.name, 'settings']
+  const base = { show: isAll ? 'all' : null }
+  return html`<section class="ask here" aria-labelledby="change-title">
+    <h2 id="change-title">Change ${name} of ${topic.name}</h2>
+    ${documentation !== null && html`<p>${documentation}</p>`}
+    ${problem !== null && html`<p class="note err" role="alert">${problem}</p>`}
+    <form class="bar" action="${addressOf(address)}">
+      ${isAll && html`<input type="hidden" name="show" value="all" />`}
+      <input type="hidden" name="change" value="${name}" />
+      <label for="to">New value</label>
+      <input id="to" name="to" class="grow mono" value="${query['to'] ?? value}" required autofocus />
+      <button class="go">Show the effect</button>
+    </form>
+    <p class="bar">
+      <span class="soft">Now ${settingText(name, value)}. ${exampleOf(name)}</span>
+      ${source === 'topic' && html`<a href="${addressOf(address, { ...base, change: name, reset: 1 })}">Return to the default</a>`}
+      <a class="b end" data-close href="${addressOf(address, base)}">Cancel</a>
+    </p>
+  </section>`
+}
+
+function exampleOf(name: string): string {
+  if (name.endsWith('.ms')) return 'Write milliseconds, or a time such as 3d or 12h.'
+  return name.endsWith('.bytes') ? 'Write bytes, or a size such as 10GB.' : ''
+}
+
+async function previewOf(setting: ConfigEntry, to: string | null, options: PanelOptions): Promise<Markup> {
+  const { topic, client, visitor, isAll } = options
+  const { name, value, documentation } = setting
+  const then = to ?? inheritedValue(setting) ?? ''
+  const change = { name, from: value ?? '', to: then, replicas: topic.partitions[0]?.replicas.length ?? 1 }
+  // A value of the topic can be the same as the default. Without it the topic follows when the default changes.
+  const isSo = to === null ? setting.source !== 'topic' : to === value
+  const refusal = isSo
+    ? 'It has this value already.'
+    : (harmOf(change) ??
+      (await refusalOf(client.admin.alterTopicConfigs(topic.name, { [name]: to }, { validateOnly: true }))))
+  const argument = to === null ? `--delete-config ${name}` : `--config ${commandText(`${name}=${to}`)}`
+  return changePanel(
+    {
+      title: to === null ? `Return ${name} of ${topic.name} to the default` : `Set ${name} of ${topic.name}`,
+      rows: [{ name, from: settingText(name, value), to: settingText(name, then) }],
+      effect: effectOf(change) ?? documentation,
+      command: `millrace topic alter ${commandText(topic.name)} ${argument}`,
+      refusal,
+      action: {
+        address: addressOf(['topics', topic.name, 'settings']),
+        text: to === null ? 'Return to the default' : `Set to ${settingText(name, to)}`,
+        fields: { id: topic.id, name, from: value ?? '', ...(to !== null && { to }) },
+      },
+      cancel: addressOf(['topics', topic.name, 'settings'], { show: isAll ? 'all' : null }),
+    },
+    visitor,
+  )
+}

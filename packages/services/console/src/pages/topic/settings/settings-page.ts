@@ -1,0 +1,132 @@
+import { html, Markup } from '@millrace/base'
+import type { ConfigEntry } from '@millrace/client'
+import type { TopicState } from '@millrace/diagnostics'
+import { countText } from '../../../text/numbers.ts'
+import {
+  addressOf,
+  type Change,
+  type Changed,
+  type ChangeRequest,
+  type Page,
+  type PageRequest,
+  type PageView,
+  Refusal,
+} from '../../page.ts'
+import { problemNote } from '../problem-note.ts'
+import { sameTopic } from '../same-topic.ts'
+import { topicOf, topicView } from '../topic-frame.ts'
+import { settingPanel } from './setting-panel.ts'
+import { inheritedValue, settingText } from './setting-text.ts'
+
+/** The settings of a topic: those of its own with their defaults, and on request all. */
+export const settingsPage: Page = { path: '/topics/:topic/settings', place: 'topics', show: view }
+
+async function view(request: PageRequest): Promise<PageView> {
+  const topic = await topicOf(request)
+  const { query, visitor } = request
+  const settings = await settingsOf(request, topic).catch((error: unknown) =>
+    problemNote(error, 'describe-configs', request),
+  )
+  if (settings instanceof Markup)
+    return topicView(topic, request, { tab: 'settings', main: settings, data: { topic: topic.name, settings: null } })
+  const own = settings.filter(({ source }) => source === 'topic')
+  const isAll = query['show'] === 'all'
+  const changed = settings.find(({ name }) => name === query['change'])
+  const panel =
+    changed === undefined ? null : await settingPanel(changed, { topic, client: visitor.client, query, visitor, isAll })
+  return topicView(topic, request, {
+    tab: 'settings',
+    ...(panel !== null && { refreshMs: Infinity }),
+    main: html`${panel} ${tableOf(topic, isAll ? settings : own, { isAll, total: settings.length, own: own.length })}`,
+    data: { topic: topic.name, settings: (isAll ? settings : own).map(dataOf) },
+  })
+}
+
+/** The settings with what they would be without a value of the topic. */
+async function settingsOf({ visitor }: PageRequest, topic: TopicState): Promise<readonly ConfigEntry[]> {
+  const { configs } = visitor.client.admin
+  const [settings = []] = await configs.describe([{ type: 'topic', name: topic.name }], { synonyms: true })
+  return settings.toSorted((a, b) => (a.name < b.name ? -1 : 1))
+}
+
+interface Counts {
+  readonly isAll: boolean
+  readonly total: number
+  readonly own: number
+}
+
+function tableOf(topic: TopicState, settings: readonly ConfigEntry[], { isAll, total, own }: Counts): Markup {
+  const address = (query: Readonly<Record<string, string | null>>): string =>
+    addressOf(['topics', topic.name, 'settings'], query)
+  const foot = html`<p class="foot">
+    ${
+      isAll
+        ? html`<a href="${address({})}">Show only those that are not the default</a>`
+        : html`<a href="${address({ show: 'all' })}">Show all ${countText(total)}</a>`
+    }
+    <a href="${addressOf(['changes'], { q: topic.name, kind: 'topic' })}">Who changed them</a>
+  </p>`
+  if (settings.length === 0)
+    return html`<p class="none">All settings of this topic are the defaults of the brokers.</p>
+      ${foot}`
+  const rows = settings.map((setting) => {
+    const { name, value, source } = setting
+    const change = address({ show: isAll ? 'all' : null, change: name })
+    return html`<tr class="${source === 'topic' ? '' : 'soft'}">
+      <th scope="row"><code>${name}</code></th>
+      <td>${settingText(name, value)}</td>
+      <td class="soft">${inheritedText(setting)}</td>
+      ${isAll && html`<td class="wide soft">${setting.documentation}</td>`}
+      <td class="r"><a href="${change}" aria-label="Change ${name}">Change</a></td>
+    </tr>`
+  })
+  return html`<table class="list">
+      <caption>
+        ${isAll ? 'All settings' : 'Settings that are not the default'}
+        <small>${isAll ? `${countText(own)} are set on this topic` : `${countText(own)} of ${countText(total)}`}</small>
+      </caption>
+      <thead>
+        <tr>
+          <th>Setting</th>
+          <th>Value</th>
+          <th>Default</th>
+          ${isAll && html`<th class="wide">Meaning</th>`}
+          <td></td>
+        </tr>
+      </thead>
+      <tbody>
+        ${rows}
+      </tbody>
+    </table>
+    ${foot}`
+}
+
+function inheritedText(setting: ConfigEntry): string {
+  const inherited = inheritedValue(setting)
+  return inherited === null ? '' : settingText(setting.name, inherited)
+}
+
+function dataOf(setting: ConfigEntry): object {
+  const { name, value, source } = setting
+  return { name, value, source, default: inheritedValue(setting) }
+}
+
+/** Sets a setting of a topic, or returns it to its default. */
+export const changeSetting: Change = { path: '/topics/:topic/settings', make: change }
+
+async function change(request: ChangeRequest): Promise<Changed> {
+  const topic = await sameTopic(request)
+  const { form, visitor } = request
+  const { name = '', from = '', to = null } = form
+  const setting = (await settingsOf(request, topic)).find((one) => one.name === name)
+  if (setting === undefined) throw new Refusal(404, `Topics have no setting ${name}.`)
+  if ((setting.value ?? '') !== from)
+    throw new Refusal(
+      409,
+      `${name} of ${topic.name} was changed meanwhile: it is ${settingText(name, setting.value)} now.`,
+      'Go back and look at the effect again.',
+    )
+  await visitor.client.admin.alterTopicConfigs(topic.name, { [name]: to })
+  const what = to === null ? 'has its default again' : `is ${settingText(name, to)} now`
+  return { message: `${name} of ${topic.name} ${what}.`, to: addressOf(['topics', topic.name, 'settings']) }
+}

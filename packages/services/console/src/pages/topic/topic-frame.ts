@@ -1,0 +1,125 @@
+import { html, type Markup, nearestName } from '@millrace/base'
+import type { ClusterSnapshot, TopicState } from '@millrace/diagnostics'
+import { countOf, countText, sizeText, speedText } from '../../text/numbers.ts'
+import { addressOf, type PageRequest, type PageView, Refusal } from '../page.ts'
+import { keptText } from '../topics/topics-page.ts'
+
+const TABS = {
+  messages: 'Messages',
+  partitions: 'Partitions',
+  consumers: 'Consumers',
+  settings: 'Settings',
+  access: 'Access',
+} as const
+
+export type TopicTab = keyof typeof TABS
+
+/** The topic that an address names. One that was created after the snapshot is asked of the cluster. */
+export async function topicOf({ params, snapshot, visitor }: PageRequest): Promise<TopicState> {
+  const { topic: name = '' } = params
+  const known = snapshot.topics.get(name)
+  if (known !== undefined) return known
+  const found = await visitor.client.admin.describeTopic(name).catch(() => null)
+  if (found === null) throw unknownTopic(name, snapshot)
+  return {
+    name,
+    id: found.topicId,
+    isInternal: found.internal,
+    partitions: found.partitions.map(({ partition, leader, replicas, isr }) => ({
+      partition,
+      leader: leader < 0 ? null : leader,
+      replicas,
+      isr,
+      startOffset: null,
+      endOffset: null,
+      bytes: null,
+    })),
+    bytesOnDisks: null,
+    recordsPerSecond: null,
+    writtenPerSecond: null,
+    readPerSecond: null,
+    settings: new Map(),
+    groups: [],
+    risk: null,
+  }
+}
+
+function unknownTopic(name: string, { topics }: ClusterSnapshot): Refusal {
+  const similar = nearestName(name, topics.keys())
+  const fix = similar === null ? 'All topics are in the list of topics.' : `Did you mean ${similar}?`
+  return new Refusal(404, `There is no topic ${name}, or you may not see it.`, fix)
+}
+
+/** Where the messages of a topic are. At `/topics/new` topics are created. */
+export function messagesPath(topic: string): readonly string[] {
+  return topic === 'new' ? ['topics', topic, 'messages'] : ['topics', topic]
+}
+
+/** Puts the name of the topic, its figures and its tabs above a tab. */
+export function topicView(
+  topic: TopicState,
+  { snapshot }: PageRequest,
+  { tab, main, ...view }: Omit<PageView, 'title'> & { readonly tab: TopicTab },
+): PageView {
+  const titleOfTab = tab === 'messages' ? '' : `${TABS[tab]} · `
+  return {
+    title: `${titleOfTab}${topic.name}`,
+    path: html`<a href="/topics">Topics</a> / ${topic.name}`,
+    facts: figuresOf(topic),
+    main: html`<h1>${topic.name}</h1>
+      ${tabsOf(topic, snapshot, tab)} ${main}`,
+    ...view,
+  }
+}
+
+/** `12 partitions, 3 replicas · 335 GB on disks · 36 records/s · kept 30 days`. What is not known is left out. */
+function figuresOf(topic: TopicState): string {
+  const { partitions, bytesOnDisks, recordsPerSecond, writtenPerSecond, settings } = topic
+  const replicas = partitions[0]?.replicas.length ?? 0
+  const kept = keptText(settings)
+  return [
+    `${countOf(partitions.length, 'partition')}, ${countOf(replicas, 'replica')}`,
+    bytesOnDisks === null ? null : `${sizeText(bytesOnDisks)} on disks`,
+    recordsPerSecond === null
+      ? writtenPerSecond === null
+        ? null
+        : `${speedText(writtenPerSecond)} written`
+      : `${countText(Math.round(recordsPerSecond))} records/s`,
+    kept === 'default' ? null : `kept ${kept}`,
+  ]
+    .filter((part) => part !== null)
+    .join(' · ')
+}
+
+function tabsOf(topic: TopicState, snapshot: ClusterSnapshot, current: TopicTab): Markup {
+  const marks: Partial<Record<TopicTab, Markup | null>> = {
+    partitions: partitionsMark(topic),
+    consumers: consumersMark(topic, snapshot),
+  }
+  return html`<nav aria-label="Topic">
+    <ul class="tabs">
+      ${Object.entries(TABS).map(
+        ([tab, name]) =>
+          html`<li>
+            <a
+              href="${addressOf(tab === 'messages' ? messagesPath(topic.name) : ['topics', topic.name, tab])}"
+              ${tab === current && html`aria-current="page"`}
+              >${name} ${marks[tab as TopicTab] ?? null}</a
+            >
+          </li>`,
+      )}
+    </ul>
+  </nav>`
+}
+
+function partitionsMark({ partitions }: TopicState): Markup | null {
+  const without = partitions.filter(({ leader }) => leader === null).length
+  if (without > 0) return html`<small class="err">${countText(without)} without leader</small>`
+  const behind = partitions.reduce((sum, { replicas, isr }) => sum + replicas.length - isr.length, 0)
+  return behind > 0 ? html`<small class="warn">${countText(behind)} behind</small>` : null
+}
+
+function consumersMark(topic: TopicState, { groups }: ClusterSnapshot): Markup | null {
+  const count = topic.groups.filter((name) => groups.get(name)?.risk?.severity === 'problem').length
+  return count > 0 ? html`<small class="err">${countText(count)} behind</small>` : null
+}

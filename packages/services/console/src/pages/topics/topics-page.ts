@@ -1,0 +1,163 @@
+import { html, type Markup } from '@millrace/base'
+import type { TopicState } from '@millrace/diagnostics'
+import { spark } from '../../charts/spark.ts'
+import { countOf, countText, sizeText, speedText } from '../../text/numbers.ts'
+import { durationText } from '../../text/times.ts'
+import { choiceOf, footOf, matching, rowsIn } from '../lists.ts'
+import { addressOf, type Page, type PageRequest, type PageView } from '../page.ts'
+
+const SHOWN = {
+  '': { name: 'All', has: () => true },
+  risk: { name: 'At risk', has: ({ risk }: TopicState) => risk !== null },
+  unread: { name: 'Without readers', has: ({ groups, isInternal }: TopicState) => groups.length === 0 && !isInternal },
+  internal: { name: 'Internal', has: ({ isInternal }: TopicState) => isInternal },
+} as const
+
+const byNumber =
+  (number: (topic: TopicState) => number | null) =>
+  (a: TopicState, b: TopicState): number =>
+    (number(b) ?? 0) - (number(a) ?? 0) || (a.name < b.name ? -1 : 1)
+
+const SORTED = {
+  '': { name: 'risk, then size', compare: byRisk },
+  name: { name: 'name', compare: (a: TopicState, b: TopicState) => (a.name < b.name ? -1 : 1) },
+  size: { name: 'size', compare: byNumber(({ bytesOnDisks }) => bytesOnDisks) },
+  written: { name: 'written', compare: byNumber(({ writtenPerSecond }) => writtenPerSecond) },
+} as const
+
+/** The list of all topics: those that need somebody first. */
+export const topicsPage: Page = { path: '/topics', place: 'topics', show: async (request) => view(request) }
+
+function view(request: PageRequest): PageView {
+  const { snapshot, query } = request
+  const all = [...snapshot.topics.values()]
+  const show = choiceOf(SHOWN, query['show'])
+  const sort = choiceOf(SORTED, query['sort'])
+  const found = all
+    .filter(SHOWN[show].has)
+    .filter(matching(query['q'] ?? ''))
+    .toSorted(SORTED[sort].compare)
+  const rows = found.slice(0, rowsIn(query))
+  const atRisk = all.filter(SHOWN.risk.has).length
+  return {
+    title: 'Topics',
+    main: html`<h1>${headingOf(all.length, atRisk)}</h1>
+      ${filterForm(all, { q: query['q'] ?? '', show, sort })} ${tableOf(rows, request)}
+      ${footOf('topics', query, { found: found.length, shown: rows.length })}`,
+    data: { total: all.length, found: found.length, topics: rows.map(dataOf) },
+  }
+}
+
+function headingOf(total: number, atRisk: number): string {
+  if (total === 0) return 'There are no topics yet.'
+  if (atRisk === 0)
+    return total === 1 ? 'The only topic is not at risk.' : `None of ${countText(total)} topics is at risk.`
+  return `${countText(atRisk)} of ${countOf(total, 'topic')} ${atRisk === 1 ? 'is' : 'are'} at risk.`
+}
+
+interface Given {
+  readonly q: string
+  readonly show: keyof typeof SHOWN
+  readonly sort: keyof typeof SORTED
+}
+
+function filterForm(all: readonly TopicState[], { q, show, sort }: Given): Markup {
+  const choices = Object.entries(SHOWN).map(([value, { name, has }]) => {
+    const count = value === '' ? '' : `, ${countText(all.filter(has).length)}`
+    return html`<label class="${value === '' || value === 'risk' ? '' : 'wide'}"
+      ><input type="radio" name="show" value="${value}" ${value === show && html`checked`} />${name}${count}</label
+    >`
+  })
+  const orders = Object.entries(SORTED).map(
+    ([value, { name }]) => html`<option value="${value}" ${value === sort && html`selected`}>${name}</option>`,
+  )
+  return html`<form class="bar gap" action="/topics" data-live-form>
+    <label class="sr" for="q">Filter topics by name</label>
+    <input
+      class="grow"
+      id="q"
+      name="q"
+      value="${q}"
+      type="search"
+      placeholder="Name, such as orders or seller.*.stock"
+    />
+    <fieldset class="seg">
+      <legend class="sr">Show</legend>
+      ${choices}
+    </fieldset>
+    <label for="sort" class="wide">Sort by</label
+    ><select id="sort" name="sort" class="wide">
+      ${orders}
+    </select>
+    <a class="b" href="/topics/new">New topic…</a>
+  </form>`
+}
+
+function tableOf(topics: readonly TopicState[], { history }: PageRequest): Markup {
+  if (topics.length === 0)
+    return html`<p class="none">No topic fits. The filter looks for a part of the name; * stands for any text.</p>`
+  return html`<table class="list long gap">
+    <thead>
+      <tr>
+        <th>Topic</th>
+        <th class="wide">Risk</th>
+        <th class="r wide">Partitions</th>
+        <th class="r">On disks</th>
+        <th class="r">Written</th>
+        <th class="wide">1 hour</th>
+        <th class="wide">Kept</th>
+        <th class="r wide">Groups</th>
+      </tr>
+    </thead>
+    <tbody>
+      ${topics.map(
+        (topic) =>
+          html`<tr>
+            <th scope="row">
+              <a href="${addressOf(['topics', topic.name])}">${topic.name}</a
+              >${topic.risk !== null && html`<span class="phone">${riskOf(topic)}</span>`}
+            </th>
+            <td class="wide">${riskOf(topic)}</td>
+            <td class="r wide">${countText(topic.partitions.length)}</td>
+            <td class="r">${topic.bytesOnDisks === null ? '' : sizeText(topic.bytesOnDisks)}</td>
+            <td class="r">${writtenOf(topic)}</td>
+            <td class="wide">${spark(history.writtenTo(topic.name), topic.risk?.severity === 'problem' ? 'e' : '')}</td>
+            <td class="wide">${keptText(topic.settings)}</td>
+            <td class="r wide">${countText(topic.groups.length)}</td>
+          </tr>`,
+      )}
+    </tbody>
+  </table>`
+}
+
+function riskOf({ risk }: TopicState): Markup | null {
+  return risk === null
+    ? null
+    : html`<span class="${risk.severity === 'problem' ? 'err' : 'warn'} is">${risk.brief}</span>`
+}
+
+function writtenOf({ writtenPerSecond, recordsPerSecond }: TopicState): string {
+  if (writtenPerSecond !== null) return speedText(writtenPerSecond)
+  return recordsPerSecond === null ? '' : `${countText(Math.round(recordsPerSecond))} records/s`
+}
+
+/** How long records stay, in the words of the drawing: `7 days`, `latest per key`. */
+export function keptText(settings: ReadonlyMap<string, string>): string {
+  const policy = settings.get('cleanup.policy') ?? 'delete'
+  const kept = settings.get('retention.ms')
+  const time = kept === undefined ? 'default' : kept === '-1' ? 'for ever' : durationText(Number(kept))
+  if (!policy.includes('compact')) return time
+  return policy.includes('delete') ? `latest per key, ${time}` : 'latest per key'
+}
+
+function dataOf({ partitions, settings, ...topic }: TopicState): object {
+  return { ...topic, partitions: partitions.length, settings: Object.fromEntries(settings) }
+}
+
+function byRisk(a: TopicState, b: TopicState): number {
+  return weightOf(b) - weightOf(a) || SORTED.size.compare(a, b)
+}
+
+function weightOf({ risk }: TopicState): number {
+  return risk === null ? 0 : risk.severity === 'problem' ? 2 : 1
+}

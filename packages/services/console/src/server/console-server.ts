@@ -1,0 +1,208 @@
+import { hostname } from 'node:os'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Logger } from '@millrace/base'
+import type { ClusterView } from '@millrace/diagnostics'
+import { isOfBrowser, localDomains, strangerIn } from '@millrace/http-auth'
+import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify'
+import type { ConsoleCluster } from '../cluster.ts'
+import type { ProgramWatches } from '../connect/connect-watch.ts'
+import { frame } from '../frame/frame.ts'
+import { CHANGES, PAGES } from '../pages/pages.ts'
+import { type Change, type Page, type PageRequest, type PageView, Refusal } from '../pages/page.ts'
+import type { Sessions } from '../visitors/sessions.ts'
+import type { Visitor } from '../visitors/visitor.ts'
+import { Assets } from './assets.ts'
+import { compressAnswers } from './compression.ts'
+import { secretIn } from './cookies.ts'
+import { addLogin, loginAddress } from './login-routes.ts'
+import { Notices } from './notices.ts'
+import { problemOf, waitingView } from './problems.ts'
+
+/** A request that comes right after the start waits so often and so long for the first snapshot. */
+const FIRST_WAITS = 60
+const FIRST_WAIT_MS = 50
+const MAX_BODY_BYTES = 1 << 20
+const MAX_PARAMETER_CHARACTERS = 1_000
+const ADVICE = {
+  name: 'In a browser, use the address of the console or the name of its machine. With logins it may have any name.',
+  origin: 'Only its own pages may.',
+}
+/** Nothing comes from another server, and text that gets into a page by mistake can neither run nor load anything. */
+const POLICY =
+  "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+
+export interface ConsoleParts {
+  readonly cluster: ConsoleCluster
+  readonly watch: ClusterView
+  readonly programs: ProgramWatches
+  readonly sessions: Sessions
+  readonly log: Logger
+}
+
+/** Answers the pages of the console, and the same as JSON. */
+export function createConsoleServer(parts: ConsoleParts): FastifyInstance {
+  const server = fastify({
+    bodyLimit: MAX_BODY_BYTES,
+    forceCloseConnections: true,
+    routerOptions: { ignoreTrailingSlash: true, maxParamLength: MAX_PARAMETER_CHARACTERS },
+  })
+  server.removeAllContentTypeParsers()
+  server.addContentTypeParser('application/x-www-form-urlencoded', { parseAs: 'string' }, (_, body, done) =>
+    done(null, Object.fromEntries(new URLSearchParams(body.toString()))),
+  )
+  protect(server, parts.sessions)
+  compressAnswers(server)
+  const answers = new PageAnswers(parts)
+  answers.assets.serve(server)
+  server.setErrorHandler((error, request, reply) => answers.problem(error, request, reply))
+  server.setNotFoundHandler(async ({ url }) => {
+    throw new Refusal(404, `The console has no page ${url.split('?')[0] ?? ''}.`)
+  })
+  if (parts.sessions.hasLogin) addLogin(server, parts.sessions, answers.assets)
+  for (const page of PAGES) server.get(page.path, (request, reply) => answers.page(page, request, reply))
+  for (const change of CHANGES) server.post(change.path, (request, reply) => answers.change(change, request, reply))
+  return server
+}
+
+/**
+ * A page of a stranger may not use the console from a browser in its network. Forms are accepted only from the console's own pages. With logins the console may have
+ * any name, such as that of a proxy, because browsers send the cookie of a session only to the name where it began.
+ */
+function protect(server: FastifyInstance, { hasLogin }: Sessions): void {
+  const further = hasLogin ? ['*'] : []
+  const names = { own: [hostname()], domains: localDomains(), further, origin: '', advice: ADVICE }
+  server.addHook('onRequest', async ({ headers, method }, reply) => {
+    reply
+      .header('content-security-policy', POLICY)
+      .header('x-content-type-options', 'nosniff')
+      .header('referrer-policy', 'same-origin')
+      .header('cache-control', 'no-store')
+    const isForm = method !== 'GET' && method !== 'HEAD'
+    const problem = isForm || isOfBrowser(headers) ? strangerIn(headers, names) : null
+    if (problem !== null) throw new Refusal(403, problem)
+  })
+}
+
+class PageAnswers {
+  readonly assets = new Assets()
+  private readonly parts: ConsoleParts
+  private readonly notices = new Notices()
+
+  constructor(parts: ConsoleParts) {
+    this.parts = parts
+  }
+
+  async page(page: Page, request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
+    const visitor = this.visitorOf(request)
+    if (visitor === null) return wantsJson(request) ? loginNeeded() : reply.redirect(loginAddress(request.url), 303)
+    const asked = await this.requestOf(request, visitor)
+    return this.answer(page, asked === null ? waitingView(this.parts.watch) : await page.show(asked), request, reply)
+  }
+
+  async change(change: Change, request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
+    const visitor = this.visitorOf(request)
+    if (visitor === null)
+      return wantsJson(request)
+        ? loginNeeded()
+        : reply.redirect(loginAddress(pageOfForm(request), { isChange: true }), 303)
+    if (!visitor.mayChange && change.changesNothing !== true)
+      throw new Refusal(
+        403,
+        'This console only shows the cluster, because nobody logs in.',
+        'Use the command that the page shows, or let people log in.',
+      )
+    const asked = await this.requestOf(request, visitor)
+    if (asked === null) throw new Refusal(503, 'The cluster has not been read yet.', 'Try again in a few seconds.')
+    const form = (request.body ?? {}) as Readonly<Record<string, string>>
+    const { message, to } = await change.make({ ...asked, form })
+    return wantsJson(request)
+      ? reply.send({ message })
+      : reply.redirect(message === null ? to : this.notices.add(message, to), 303)
+  }
+
+  async problem(error: unknown, request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
+    const view = problemOf(error)
+    if ((view.status ?? 500) >= 500) this.parts.log.warn({ error, url: request.url }, 'a page of the console failed')
+    // What is missing or refused can come back. The address of a form has no page that could be asked for again.
+    return this.answer(null, request.method === 'GET' ? view : { ...view, refreshMs: Infinity }, request, reply)
+  }
+
+  private visitorOf(request: FastifyRequest): Visitor | null {
+    return this.parts.sessions.visitorOf(secretIn(request))
+  }
+
+  /** Null if the cluster has not been read yet. */
+  private async requestOf(request: FastifyRequest, visitor: Visitor): Promise<PageRequest | null> {
+    const { cluster, programs, watch } = this.parts
+    watch.lookedAt()
+    for (let waits = 0; waits < FIRST_WAITS && watch.snapshot === null && watch.problem === null; waits++)
+      await sleep(FIRST_WAIT_MS)
+    if (watch.snapshot === null) return null
+    const leaving = new AbortController()
+    request.raw.once('close', () => leaving.abort())
+    return {
+      params: request.params as Readonly<Record<string, string>>,
+      query: lastOfEach(request.query as Readonly<Record<string, string | readonly string[]>>),
+      visitor,
+      snapshot: await visitor.partOf(watch.snapshot),
+      history: watch.history,
+      cluster,
+      programs,
+      nowMs: Date.now(),
+      signal: leaving.signal,
+    }
+  }
+
+  private async answer(
+    page: Page | null,
+    view: PageView,
+    request: FastifyRequest,
+    reply: FastifyReply,
+  ): Promise<FastifyReply> {
+    reply.code(view.status ?? 200)
+    if (wantsJson(request)) return reply.type('application/json; charset=utf-8').send(JSON.stringify(view.data))
+    if (view.file !== undefined)
+      return reply
+        .type(view.file.type)
+        .header('content-disposition', `attachment; filename="${view.file.name}"`)
+        .send(view.file.text)
+    if (view.to !== undefined) return reply.redirect(view.to, 303)
+    const { watch } = this.parts
+    const visitor = this.visitorOf(request)
+    // The cluster may not tell the rights of this person, which can be the problem that the page is about.
+    const snapshot =
+      watch.snapshot === null || visitor === null ? null : await visitor.partOf(watch.snapshot).catch(() => null)
+    const text = frame({
+      view,
+      place: page?.place ?? null,
+      clusterName: this.parts.cluster.name ?? null,
+      snapshot,
+      problem: watch.problem,
+      user: visitor?.name ?? null,
+      notice: this.notices.take((request.query as { readonly notice?: string }).notice),
+      assets: { style: this.assets.style, script: await this.assets.scriptAddress() },
+    })
+    return reply.type('text/html; charset=utf-8').send(text)
+  }
+}
+
+function lastOfEach(
+  query: Readonly<Record<string, string | readonly string[]>>,
+): Readonly<Record<string, string | undefined>> {
+  return Object.fromEntries(Object.entries(query).map(([name, value]) => [name, [value].flat().at(-1)]))
+}
+
+function wantsJson({ headers: { accept = '' } }: FastifyRequest): boolean {
+  return accept.includes('application/json') && !accept.includes('text/html')
+}
+
+function loginNeeded(): never {
+  throw new Refusal(401, 'Log in first.', 'Open the console in a browser.')
+}
+
+/** The address of the page with the form that was sent. */
+function pageOfForm({ headers: { referer = '' } }: FastifyRequest): string {
+  if (!URL.canParse(referer)) return '/'
+  const { pathname, search } = new URL(referer)
+  return `${pathname}${search}`
+}

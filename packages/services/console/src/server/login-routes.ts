@@ -1,0 +1,78 @@
+import { html, type Markup } from '@millrace/base'
+import type { FastifyInstance } from 'fastify'
+import { documentOf } from '../frame/document.ts'
+import { addressOf } from '../pages/page.ts'
+import type { Sessions } from '../visitors/sessions.ts'
+import type { Assets } from './assets.ts'
+import { clearedCookie, cookieWith, secretIn } from './cookies.ts'
+
+interface LoginForm {
+  readonly user?: string
+  readonly password?: string
+  readonly to?: string
+  /** Whether somebody wanted to change something after the end of a login. */
+  readonly ended?: string
+}
+
+/** A longer address would not fit into a request. */
+const MAX_CHARACTERS = 10_000
+const ENDED = 'Your login has ended, so nothing was changed. Log in, then do it again.'
+
+/** The login for a person who was at this address. */
+export function loginAddress(to: string, { isChange = false } = {}): string {
+  const isKept = to !== '/' && encodeURIComponent(to).length <= MAX_CHARACTERS
+  return addressOf(['login'], { ended: isChange ? 1 : null, to: isKept ? to : null })
+}
+
+/** The login of people. They use the names and passwords that they have on the cluster. */
+export function addLogin(server: FastifyInstance, sessions: Sessions, assets: Assets): void {
+  const page = async (form: LoginForm, refusal: string | null): Promise<string> =>
+    documentOf('Log in', loginForm(form, refusal), {
+      style: assets.style,
+      script: await assets.scriptAddress(),
+    })
+  server.get<{ Querystring: LoginForm }>('/login', async ({ query: { to = '/', ended } }, reply) =>
+    reply.type('text/html; charset=utf-8').send(await page({ to }, ended === undefined ? null : ENDED)),
+  )
+  server.post<{ Body: LoginForm | null }>('/login', async (request, reply) => {
+    const { body, ip: host, socket } = request
+    const { user = '', password = '', to = '/' } = body ?? {}
+    const { certificateSubject } = socket as { readonly certificateSubject?: string }
+    const entered = await sessions.enter({ user, password, host, certificateSubject })
+    if ('refusal' in entered)
+      return reply
+        .code(401)
+        .type('text/html; charset=utf-8')
+        .send(await page({ user, to }, entered.refusal))
+    return reply.header('set-cookie', cookieWith(entered.secret, request)).redirect(ownAddress(to), 303)
+  })
+  server.post('/logout', async (request, reply) => {
+    await sessions.leave(secretIn(request))
+    return reply.header('set-cookie', clearedCookie(request)).redirect('/login', 303)
+  })
+}
+
+/** A link could send people to another server after their login. */
+function ownAddress(to: string): string {
+  const base = 'http://console'
+  const url = URL.canParse(to, base) ? new URL(to, base) : null
+  if (url === null || url.origin !== base) return '/'
+  // A path with two slashes at its beginning would name a server.
+  return `${url.pathname.replace(/^\/+/, '/')}${url.search}`
+}
+
+function loginForm({ user = '', to = '/' }: LoginForm, refusal: string | null): Markup {
+  return html`<main id="main" class="login">
+    <h1>Log in</h1>
+    <p class="soft">With a user of the cluster. You may do here what this user may do there.</p>
+    ${refusal !== null && html`<p class="note err" role="alert">${refusal}</p>`}
+    <form method="post" action="/login">
+      <input type="hidden" name="to" value="${to}" />
+      <label for="user">User</label>
+      <input id="user" name="user" value="${user}" autocomplete="username" required autofocus />
+      <label for="password">Password</label>
+      <input id="password" name="password" type="password" autocomplete="current-password" required />
+      <button class="go">Log in</button>
+    </form>
+  </main>`
+}

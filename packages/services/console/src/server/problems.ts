@@ -1,0 +1,75 @@
+import { ErrorCode, html, isRetriable } from '@millrace/base'
+import { BatchError, KafkaError } from '@millrace/client'
+import type { ClusterView } from '@millrace/diagnostics'
+import { type PageView, Refusal } from '../pages/page.ts'
+
+interface Problem {
+  readonly status: number
+  readonly message: string
+  readonly fix: string | null
+}
+
+/** The page for an error. */
+export function problemOf(error: unknown): PageView {
+  const { status, message, fix } = described(error)
+  return {
+    title: TITLES[status] ?? 'This does not work',
+    status,
+    main: html`<h1>${message}</h1>
+      ${fix !== null && html`<p class="gap">${fix}</p>`}`,
+    data: { error: message, fix },
+    ...(status >= 500 && { refreshMs: 5_000 }),
+  }
+}
+
+const TITLES: Readonly<Record<number, string>> = {
+  401: 'Log in',
+  403: 'Not allowed',
+  404: 'Not found',
+  503: 'Not possible now',
+}
+
+function described(error: unknown): Problem {
+  if (error instanceof Refusal) return error
+  const { message = String(error), fix = null, statusCode } = error as Partial<Problem> & { statusCode?: number }
+  // If all items were refused, the first refusal says it better than their number.
+  if (error instanceof BatchError && error.outcomes.every((outcome) => outcome instanceof Error))
+    return described(error.cause)
+  if (error instanceof BatchError) return { status: 409, message, fix }
+  if (error instanceof KafkaError) {
+    if (NOT_ALLOWED.has(error.code)) return { status: 403, message, fix: fix ?? ASK }
+    if (UNKNOWN.has(error.code)) return { status: 404, message, fix }
+    return { status: isRetriable(error) ? 503 : 409, message, fix }
+  }
+  // Fastify refuses requests itself, such as one that is too large.
+  if (typeof statusCode === 'number') return { status: statusCode, message, fix }
+  return { status: isRetriable(error) ? 503 : 500, message, fix }
+}
+
+const ASK = 'Somebody who may change the rules of the cluster can allow it: millrace acl add'
+const NOT_ALLOWED: ReadonlySet<ErrorCode> = new Set([
+  ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+  ErrorCode.GROUP_AUTHORIZATION_FAILED,
+  ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
+  ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+])
+const UNKNOWN: ReadonlySet<ErrorCode> = new Set([
+  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+  ErrorCode.UNKNOWN_TOPIC_ID,
+  ErrorCode.GROUP_ID_NOT_FOUND,
+])
+
+/** What every page shows until the cluster has been read for the first time. */
+export function waitingView({ problem }: Pick<ClusterView, 'problem'>): PageView {
+  const heading = problem === null ? 'The console reads the cluster.' : 'The cluster cannot be reached.'
+  const why = problem?.message ?? 'This page appears by itself in a few seconds.'
+  return {
+    title: 'Please wait',
+    facts: '',
+    status: 503,
+    main: html`<h1>${heading}</h1>
+      <p class="gap">${why}</p>`,
+    data: { error: heading, message: why },
+    refreshMs: 1_000,
+  }
+}

@@ -1,0 +1,88 @@
+import type { Server } from 'node:http'
+import { addressText, type Logger, MillraceError } from '@millrace/base'
+import type { ClusterView, Finding } from '@millrace/diagnostics'
+import type { ConsoleCluster } from '../cluster.ts'
+import { ConnectWatch } from '../connect/connect-watch.ts'
+import { Topologies } from '../connect/topologies.ts'
+import { startCounting } from '../pages/clients/traffic.ts'
+import { Sessions } from '../visitors/sessions.ts'
+import { createConsoleServer } from './console-server.ts'
+
+export interface ConsoleOptions {
+  readonly cluster: ConsoleCluster
+  /** Reads the cluster again and again. */
+  readonly watch: ClusterView & {
+    start(): void
+    stop(): void
+    report?(source: string, findings: readonly Finding[]): void
+  }
+  /**
+   * Addresses of the REST API of Kafka Connect, one for each group of workers, such as `http://connect-1:8083`. They can have a user and password. Default: those
+   * that workers tell each other, if the console reaches them there.
+   */
+  readonly connectUrls?: readonly string[]
+  readonly log: Logger
+  readonly host: string
+  /** 0 takes any free one. */
+  readonly port: number
+  /** Serves at `host` and `port` in another way than Node's own, such as with TLS. */
+  readonly serve?: (server: Server, at: { readonly host: string; readonly port: number }) => Promise<Served>
+}
+
+interface Served {
+  readonly url: string
+  close(answered?: Promise<void>): Promise<void>
+}
+
+/** A running console. */
+export interface Console {
+  readonly url: string
+  /** Ends the sessions of all people, and the clients of the cluster. */
+  close(): Promise<void>
+}
+
+/** Starts a console. It answers at once, and begins to read the cluster. */
+export async function startConsole(options: ConsoleOptions): Promise<Console> {
+  const { cluster, watch, log, host, port, serve, connectUrls: urls = [] } = options
+  const { client } = cluster
+  const groups = (): readonly string[] =>
+    [...(watch.snapshot?.groups.values() ?? [])].flatMap((one) => (one.protocolType === 'connect' ? [one.name] : []))
+  const report = (findings: readonly Finding[]): void => watch.report?.('connectors', findings)
+  const connect = new ConnectWatch({ client, groups, urls, report })
+  const sessions = new Sessions(cluster)
+  const server = createConsoleServer({
+    cluster,
+    watch,
+    programs: { connect, topologies: new Topologies(client) },
+    sessions,
+    log,
+  })
+  let bound: Served | null = null
+  const closing = new AbortController()
+  const close = async (): Promise<void> => {
+    closing.abort()
+    watch.stop()
+    connect.stop()
+    await bound?.close()
+    await server.close()
+    await sessions.close()
+    await client.close({ timeoutMs: 0 })
+  }
+  try {
+    await server.ready()
+    bound = serve === undefined ? null : await serve(server.server, { host, port })
+    const url = bound?.url ?? (await server.listen({ host, port }))
+    watch.start()
+    connect.start()
+    void startCounting(cluster, watch, closing.signal)
+    return { url, close }
+  } catch (error) {
+    await close()
+    throw (error as NodeJS.ErrnoException).code === 'EADDRINUSE' ? portTaken({ host, port }, error) : error
+  }
+}
+
+function portTaken(address: { readonly host: string; readonly port: number }, cause: unknown): MillraceError {
+  const message = `The console cannot listen on ${addressText(address)}, because the port is in use.`
+  return new MillraceError('PORT_TAKEN', message, { cause, fix: 'Stop the other program, or choose another port.' })
+}

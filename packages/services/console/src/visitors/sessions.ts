@@ -1,0 +1,95 @@
+import { randomBytes } from 'node:crypto'
+import type { ConsoleCluster, ConsoleLogin } from '../cluster.ts'
+import { Visitor } from './visitor.ts'
+
+const IDLE_MS = 3_600_000
+/** After this time people log in again, so that a password that was changed does not stay useful for ever. */
+const LONGEST_MS = 12 * 3_600_000
+const MOST = 1_000
+/** The oldest one ends when a user logs in once more. */
+const MAX_OF_A_USER = 20
+const CLEANING_MS = 60_000
+
+interface Session {
+  readonly visitor: Visitor
+  readonly startedMs: number
+  usedMs: number
+}
+
+/** The people who use a console now. Sessions live in the memory of the process: after its restart people log in again. */
+export class Sessions {
+  private readonly cluster: ConsoleCluster
+  private readonly nowMs: () => number
+  /** By the secret that the browser has in its cookie, the most recently used last. */
+  private readonly sessions = new Map<string, Session>()
+  private readonly everybody: Visitor | null
+  private readonly cleaning: NodeJS.Timeout
+
+  constructor(cluster: ConsoleCluster, nowMs: () => number = () => performance.now()) {
+    const { client, entrance } = cluster
+    this.cluster = cluster
+    this.nowMs = nowMs
+    this.everybody =
+      entrance.kind === 'open' ? new Visitor({ name: null, client, mayChange: entrance.mayChange }) : null
+    this.cleaning = setInterval(() => void this.clean(), CLEANING_MS).unref()
+  }
+
+  /** Whether people have to log in. */
+  get hasLogin(): boolean {
+    return this.everybody === null
+  }
+
+  /** Null if the person has to log in first. */
+  visitorOf(secret: string | undefined): Visitor | null {
+    if (this.everybody !== null) return this.everybody
+    const session = this.sessions.get(secret ?? '')
+    if (session === undefined || this.isOver(session)) return null
+    session.usedMs = this.nowMs()
+    this.sessions.delete(secret as string)
+    this.sessions.set(secret as string, session)
+    return session.visitor
+  }
+
+  /** The secret for the cookie, or why the person is not let in. */
+  async enter(login: ConsoleLogin): Promise<{ readonly secret: string } | { readonly refusal: string }> {
+    const { entrance } = this.cluster
+    if (entrance.kind === 'open') return { refusal: 'This console has no login.' }
+    const entered = await entrance.enter(login)
+    if ('refusal' in entered) return entered
+    const { user: name, client } = entered
+    const now = this.nowMs()
+    const secret = randomBytes(32).toString('base64url')
+    this.sessions.set(secret, {
+      visitor: new Visitor({ name, client, mayChange: true }),
+      startedMs: now,
+      usedMs: now,
+    })
+    const own = [...this.sessions].filter(([, { visitor }]) => visitor.name === name)
+    const surplus = [...own.slice(0, -MAX_OF_A_USER), ...[...this.sessions].slice(0, -MOST)]
+    await Promise.all(surplus.map(([one]) => this.leave(one)))
+    return { secret }
+  }
+
+  async leave(secret: string | undefined): Promise<void> {
+    const session = this.sessions.get(secret ?? '')
+    this.sessions.delete(secret ?? '')
+    await session?.visitor.leave()
+  }
+
+  async close(): Promise<void> {
+    clearInterval(this.cleaning)
+    const visitors = [...this.sessions.values()].map(({ visitor }) => visitor)
+    this.sessions.clear()
+    await Promise.all(visitors.map((visitor) => visitor.close()))
+  }
+
+  private async clean(): Promise<void> {
+    const over = [...this.sessions].filter(([, session]) => this.isOver(session))
+    await Promise.all(over.map(([secret]) => this.leave(secret)))
+  }
+
+  private isOver({ startedMs, usedMs }: Session): boolean {
+    const now = this.nowMs()
+    return now - usedMs > IDLE_MS || now - startedMs > LONGEST_MS
+  }
+}

@@ -1,0 +1,200 @@
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
+import { MemoryLogger } from '@millrace/runtime'
+import { type Client, createClient } from '@millrace/client'
+import { createTestCluster, type TestCluster } from '@millrace/testing'
+import { type Console, startConsole } from '../../src/index.ts'
+import { MoveJob } from '../../src/pages/brokers/moves/move-job.ts'
+import { type MadePlan, planFor } from '../../src/pages/brokers/moves/plans.ts'
+import { progressPart } from '../../src/pages/brokers/moves/progress.ts'
+import type { Visitor } from '../../src/visitors/visitor.ts'
+import { broker, snapshot, topic, view } from '../snapshot.ts'
+
+let cluster: TestCluster
+let console: Console
+
+beforeAll(async () => {
+  cluster = await createTestCluster({ nodes: 3 })
+  // Everything is on broker 1 and 2, so that there is something to balance.
+  await cluster.client.admin.createTopic({
+    name: 'orders',
+    assignments: Array.from({ length: 6 }, () => [1, 2]),
+  })
+  console = await startConsole({
+    cluster: {
+      client: createClient({ bootstrap: cluster.bootstrap }),
+      nodes: null,
+      entrance: { kind: 'open', mayChange: true },
+    },
+    watch: {
+      ...view(snapshot({ brokers: [broker(1), broker(2), broker(3)], topics: [topic('orders')] })),
+      start: () => undefined,
+      stop: () => undefined,
+    },
+    log: new MemoryLogger(),
+    host: '127.0.0.1',
+    port: 0,
+  })
+})
+
+afterAll(async () => {
+  await console.close()
+  await cluster.close()
+})
+
+async function read(address: string): Promise<string> {
+  const text = await (await fetch(`${console.url}${address}`, { headers: { accept: 'text/html' } })).text()
+  return text.slice(text.indexOf('<main'))
+}
+
+const wordsIn = (page: string): string => page.replaceAll(/<[^>]*>/g, ' ').replaceAll(/\s+/g, ' ')
+
+/** A page with a plan, which takes longer on a busy machine. */
+async function readPlan(address: string): Promise<string> {
+  let page = await read(address)
+  while (page.includes('The plan is being made.')) page = await read(address)
+  return page
+}
+
+/** Sends the form that a page has for a change, as it is. */
+async function submit(page: string, action: string): Promise<{ readonly status: number; readonly words: string }> {
+  expect(page).toContain(`action="${action}"`)
+  const form = page.slice(page.indexOf(`action="${action}"`))
+  const fields = Array.from(form.slice(0, form.indexOf('</form>')).matchAll(/name="(\w+)" value="([^"]*)"/g))
+  const body = new URLSearchParams(Object.fromEntries(fields.map(([, name = '', value = '']) => [name, value])))
+  const answer = await fetch(`${console.url}${action}`, { method: 'POST', body, headers: { accept: 'text/html' } })
+  return { status: answer.status, words: wordsIn(await answer.text()) }
+}
+
+async function replicasOn(id: number): Promise<number> {
+  const { partitions } = await cluster.client.admin.describeTopic('orders')
+  return partitions.filter(({ replicas }) => replicas.includes(id)).length
+}
+
+it('shows what balancing would move, moves it, and then has nothing to do', async () => {
+  await expect.poll(async () => wordsIn(await read('/brokers'))).toMatch(/Balance… [4-6] partitions move/)
+  const page = await readPlan('/brokers?change=balance')
+  expect(page).toContain('millrace cluster balance --throttle 50MB')
+  expect(wordsIn(page)).toMatch(/1 6 → 4 .*2 6 → 4 .*3 0 → 4/)
+  const { status, words } = await submit(page, '/brokers/balance')
+  expect(status).toBe(200)
+  expect(words).toContain('The console began to balance the cluster.')
+  await expect.poll(async () => wordsIn(await read('/brokers'))).toContain('The cluster is balanced:')
+  expect(await replicasOn(3)).toBe(4)
+  await expect
+    .poll(async () => wordsIn(await read('/brokers')))
+    .toContain('The brokers have their shares of replicas, leaders and data.')
+})
+
+it('does not carry out a plan that the person has not seen', async () => {
+  const body = new URLSearchParams({ plan: 'another', limit: '50' })
+  const answer = await fetch(`${console.url}/brokers/balance`, {
+    method: 'POST',
+    body,
+    headers: { accept: 'text/html' },
+  })
+  expect(answer.status).toBe(409)
+  expect(await answer.text()).toContain('This plan is too old.')
+})
+
+it('empties a broker, and lets it get partitions again', async () => {
+  const page = await readPlan('/brokers/3?change=drain')
+  expect(wordsIn(page)).toContain(
+    'Broker 3 gets no new partitions any more. Then broker 3 can be stopped. It is also a controller',
+  )
+  expect((await submit(page, '/brokers/3/drain')).status).toBe(200)
+  await expect.poll(() => replicasOn(3)).toBe(0)
+  await expect.poll(async () => wordsIn(await read('/brokers'))).toContain('Broker 3 has no partitions any more:')
+  const drained = await read('/brokers/3')
+  expect(wordsIn(drained)).toContain('It gets no new partitions, because it was drained.')
+  expect((await submit(drained, '/brokers/3/open')).words).toContain('Broker 3 gets new partitions again.')
+  expect(wordsIn(await read('/brokers/3'))).not.toContain('It gets no new partitions')
+})
+
+it('empties a broker that has got its first partition since the plan', async () => {
+  const { admin } = cluster.client
+  const page = await readPlan('/brokers/3?change=drain')
+  await admin.createTopic({ name: 'late', assignments: [[3], [1], [2]] })
+  // Then each broker that the console may ask knows the topic.
+  const stored = async () => (await admin.logDirs.describe([1, 2, 3])).flatMap(({ replicas }) => replicas)
+  await expect.poll(async () => (await stored()).filter((one) => one.topic === 'late')).toHaveLength(3)
+  expect((await submit(page, '/brokers/3/drain')).status).toBe(200)
+  await expect.poll(async () => wordsIn(await read('/brokers'))).toContain('Broker 3 has no partitions any more:')
+  await expect.poll(async () => (await admin.describeTopic('late')).partitions[0]?.replicas).not.toContain(3)
+  expect((await submit(await read('/brokers/3'), '/brokers/3/open')).status).toBe(200)
+})
+
+it('begins one of two plans that are sent at the same time', async () => {
+  const [balance, drain] = [await readPlan('/brokers?change=balance'), await readPlan('/brokers/2?change=drain')]
+  const answers = await Promise.all([submit(balance, '/brokers/balance'), submit(drain, '/brokers/2/drain')])
+  expect(answers.map(({ status }) => status).toSorted((a, b) => a - b)).toEqual([200, 409])
+  expect(answers.find(({ status }) => status === 409)?.words).toMatch(
+    /Partitions are being moved already\.|This plan is too old\./,
+  )
+  await expect
+    .poll(async () => wordsIn(await read('/brokers')))
+    .toMatch(/The cluster is balanced:|Broker 2 has no partitions any more:/)
+  await cluster.client.admin.configs.alter([{ type: 'broker', name: '2', changes: { 'cordoned.log.dirs': null } }])
+})
+
+it('says why a broker cannot be drained instead of offering it', async () => {
+  await cluster.client.admin.createTopic({ name: 'everywhere', partitions: 1, replicationFactor: 3 })
+  const page = await readPlan('/brokers/2?change=drain')
+  expect(wordsIn(page)).toContain('the others are too few for the replication factor of everywhere (3 replicas)')
+  expect(page).not.toContain('action="/brokers/2/drain"')
+})
+
+it('names the controllers, and how many of them may stop', async () => {
+  expect(wordsIn(await read('/brokers'))).toMatch(/Controllers (all must run|\d of \d may stop) Node Role/)
+})
+
+it('has no page for a broker that is not there', async () => {
+  const answer = await fetch(`${console.url}/brokers/9`, { headers: { accept: 'application/json' } })
+  expect(answer.status).toBe(404)
+  expect(await answer.json()).toMatchObject({ error: 'There is no broker 9.' })
+})
+
+it('shows moves of others that cannot end, and cancels them', async () => {
+  await cluster.client.admin.createTopic({ name: 'payments', assignments: [[1, 2]] })
+  await cluster.stop(3)
+  await cluster.client.admin.reassign('payments', [{ partition: 0, replicas: [1, 3] }])
+  expect(wordsIn(await read('/brokers'))).toContain('payments 0 3 2')
+  const page = await read('/brokers?change=cancel')
+  expect(wordsIn(page)).toContain('1 partition stays on the brokers where it was before')
+  expect((await submit(page, '/brokers/moves/cancel')).words).toContain('1 partition stays on the old brokers.')
+  expect(await cluster.client.admin.reassignments()).toEqual([])
+})
+
+it('shows how far its moves are, and estimates the rest once something is copied', () => {
+  // The job runs for as long as the cluster does not answer.
+  const client = { admin: { describeCluster: () => new Promise(() => undefined) } } as unknown as Client
+  const made = { purpose: { kind: 'drain', broker: 3 }, afterwards: '' } as MadePlan
+  const job = new MoveJob(client, { made, bytesPerSecond: null, by: 'ada' })
+  const request = { nowMs: job.startedMs + 60_000, query: {}, visitor: { mayChange: true } as Visitor }
+  const words = (): string => wordsIn(progressPart(job, [], request).text)
+  job.expect(4, 400)
+  expect(words()).toMatch(/Broker 3 is being drained since .*, by ada 0 of 4 partitions/)
+  expect(words()).not.toContain('left')
+  job.moved(1, 100)
+  expect(words()).toContain('1 of 4 partitions, 100 B of 400 B, about 3 min left')
+})
+
+it('lets other work run while it makes a plan that takes long', async () => {
+  const partitions = Array.from({ length: 4 }, (_, partition) => ({ partition, replicas: [1] }))
+  const admin = {
+    describeCluster: async () => ({ brokers: [1, 2].map((id) => ({ id, rack: null, fenced: false })) }),
+    listTopics: async () => [{ name: 'orders', partitions }],
+    reassignments: async () => [],
+    logDirs: { describe: async () => [] },
+  }
+  const visitor = { client: { admin } } as unknown as Visitor
+  // The first step uses up its slice.
+  const clock = vi.spyOn(performance, 'now').mockReturnValueOnce(Number.NEGATIVE_INFINITY)
+  onTestFinished(() => clock.mockRestore())
+  let hasOtherWorkRun = false
+  // Runs only if the chain of promises pauses. A timer could come after the end of that pause on a busy machine.
+  process.nextTick(() => (hasOtherWorkRun = true))
+  let planning = await planFor(visitor, { kind: 'balance' })
+  while (planning.state === 'working') planning = await planFor(visitor, { kind: 'balance' })
+  expect(planning).toMatchObject({ state: 'made', made: { plan: { moves: [{ to: [2] }, { to: [2] }] } } })
+  expect(hasOtherWorkRun).toBe(true)
+})

@@ -1,0 +1,114 @@
+import type { ClusterSnapshot } from '@millrace/diagnostics'
+import { expect, test } from 'vitest'
+import type { Newest } from '../../src/pages/overview/newest.ts'
+import { viewOf } from '../../src/pages/overview/overview-page.ts'
+import type { PageRequest } from '../../src/pages/page.ts'
+import { shop } from '../shop.ts'
+import { broker, finding, group, NO_HISTORY, NOW_MS, series, snapshot, topic } from '../snapshot.ts'
+import { requestFor, textOf } from '../pages.ts'
+
+const NOTHING_NEW: Newest = { changes: { changes: [], hasEarlier: false, unreadable: 0 }, traffic: 'unknown' }
+
+function shown(of: ClusterSnapshot, change: Partial<PageRequest> = {}): string {
+  return viewOf(NOTHING_NEW, requestFor(of, change)).main.text
+}
+
+function read(of: ClusterSnapshot, change: Partial<PageRequest> = {}): string {
+  return textOf(viewOf(NOTHING_NEW, requestFor(of, change)))
+}
+
+test('the worst finding is the heading, with its remedy and the way there', () => {
+  const page = shown(shop(10))
+  expect(page).toContain('<h1>The disk of broker 3 will be full on Thursday at about 03:00.</h1>')
+  expect(page).toContain('Lower retention.ms or retention.bytes of large topics.')
+  expect(page).toContain('href="/brokers/3">Show the disk')
+})
+
+test('without findings the overview says that all is well, and how much that is', () => {
+  const text = read(snapshot({ topics: [topic('orders')], groups: [group('billing')] }))
+  expect(text).toMatch(/^All is well: 3 brokers, 1 topic, 1 group\./)
+  expect(text).not.toContain('Also')
+  expect(text).toContain('All groups are less than 10 s behind.')
+})
+
+test('a finding names its topic as a link, also if another topic has a name that begins like it', () => {
+  const findings = [
+    finding({}),
+    finding({
+      message: 'orders-old is fine, but orders is <not>.',
+      subject: { type: 'topic', name: 'orders', partition: 9, offset: 7 },
+    }),
+  ]
+  const page = shown(snapshot({ findings }))
+  expect(page).toContain('orders-old is fine, but <a href="/topics/orders?open=9%3A7">orders</a> is &lt;not&gt;.')
+  expect(page).toContain('See the record')
+})
+
+test('only the brokers that need somebody are on the overview of a large cluster', () => {
+  const brokers = Array.from({ length: 40 }, (_, at) => broker(at, at === 33 ? { isRunning: false } : {}))
+  const page = shown(snapshot({ brokers }))
+  expect(page.match(/href="\/brokers\/\d+"/g)).toEqual([33, 0, 1, 2, 3].map((id) => `href="/brokers/${id}"`))
+  expect(page).toContain('All 40 brokers')
+})
+
+test('a disk that fills up is drawn until it is full', () => {
+  const brokers = [broker(3, { usedBytes: 900e9, growthBytesPerHour: 10e9, fullAtMs: NOW_MS + 10 * 3_600_000 })]
+  const page = shown(snapshot({ brokers }), { history: { ...NO_HISTORY, diskOf: () => series(890e9, 900e9) } })
+  expect(page).toContain('aria-label="Disk in use: broker 3 full Thu 00:32"')
+  // Ten hours after now, which is one hour after the left edge of 25 hours.
+  expect(page).toMatch(/class="e dash"\s+d="M\S+ \S+L440 0"/)
+})
+
+test('what a cluster does not tell is said instead of drawn', () => {
+  const none = { startMs: NOW_MS, stepMs: 10_000, values: [] }
+  const brokers = [broker(1, { usedBytes: null, totalBytes: null, growthBytesPerHour: null, writtenPerSecond: null })]
+  const text = read(snapshot({ brokers }), { history: { ...NO_HISTORY, written: none, read: none } })
+  expect(text).toContain('This cluster has not told yet how much is written and read.')
+  expect(text).toContain('This cluster does not tell how full its disks are.')
+})
+
+test('who may not see the brokers sees no charts of them', () => {
+  const text = read(snapshot({ brokers: [], topics: [topic('orders')] }))
+  expect(text).toMatch(/^All that you may see is well\./)
+  expect(text).not.toContain('Throughput')
+})
+
+test('groups that are late come first, with the reason', () => {
+  const text = read(shop(10))
+  expect(text).toContain('Groups that fall behind 2 of 3')
+  expect(text).toMatch(/billing 33 min 29 s 6,060 stops at one record fraud 48 s 1,966 reads in batches/)
+})
+
+test('the newest changes stand beside the busiest clients, and the last change of a topic is marked in the chart', () => {
+  const change = { type: 'topic', name: 'page-views', action: 'delete' }
+  const record = { atMs: NOW_MS - 600_000, user: 'mara', host: '10.0.0.7', clientId: null, change }
+  const client = { user: 'ann', clientId: 'notebook-7', requests: 9, busySeconds: 1, timed: 9, throttledSeconds: 214 }
+  const newest: Newest = {
+    changes: { changes: [record], hasEarlier: false, unreadable: 0 },
+    traffic: { spanMs: 60_000, silent: [], clients: [{ ...client, written: 0, read: 120e6 }] },
+  }
+  const view = viewOf(newest, requestFor(shop(10)))
+  expect(textOf(view)).toMatch(/14:22 mara deleted topic page-views All changes/)
+  expect(textOf(view)).toMatch(/Busiest clients last 1 min .* notebook-7 ann 0 B\/s 2 MB\/s 3 min 34 s/)
+  expect(view.main.text).toContain('>page-views deleted</text>')
+})
+
+test('what could not be read is not called quiet', () => {
+  const gaps = [{ what: 'Groups', why: 'Broker 2 does not answer.' }]
+  const traffic = { spanMs: 60_000, clients: [], silent: [{ node: 2, why: 'refused' }] }
+  const text = textOf(viewOf({ ...NOTHING_NEW, traffic }, requestFor(snapshot({ gaps, groups: [group('billing')] }))))
+  expect.soft(text).toContain('How far groups are behind is not known now. Broker 2 does not answer.')
+  expect.soft(text).not.toContain('less than 10 s behind')
+  expect.soft(text).toContain('Some nodes do not tell what their clients do.')
+})
+
+test('the throughput is a line also for the time in which nobody looked, and an old value is not the present one', () => {
+  const minutes = (known: number) => ({
+    startMs: NOW_MS - 3_600_000,
+    stepMs: 10_000,
+    values: Array.from({ length: 355 }, (_, at) => (at % 6 === 0 && at < 6 * known ? 2e6 : Number.NaN)),
+  })
+  const page = shown(snapshot(), { history: { ...NO_HISTORY, written: minutes(60), read: minutes(10) } })
+  expect.soft(page).toMatch(/class="a" d="M[^M"]+L[^M"]+"/)
+  expect.soft(page).toContain('now: read unknown, written 2 MB/s')
+})

@@ -1,0 +1,63 @@
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import type { Client } from '@millrace/client'
+import type { Finding } from '@millrace/diagnostics'
+import { expect, it, onTestFinished } from 'vitest'
+import { ConnectWatch } from '../../src/connect/connect-watch.ts'
+
+/** The states of the tasks of a connector; null while the worker refuses to answer. */
+async function watching(): Promise<(states: readonly string[] | null) => Promise<readonly Finding[]>> {
+  let tasks: readonly string[] | null = null
+  const server = createServer((_, answer) => {
+    if (tasks === null) return answer.writeHead(503).end()
+    const status = { connector: { state: 'RUNNING' }, tasks: tasks.map((state, id) => ({ id, state })), type: 'sink' }
+    return answer.end(JSON.stringify({ archive: { status, info: { config: { topics: 'orders' } } } }))
+  })
+  await new Promise<void>((resolve) => void server.listen(0, '127.0.0.1', resolve))
+  onTestFinished(() => void server.close())
+  let findings: readonly Finding[] = []
+  const { port } = server.address() as AddressInfo
+  const watch = new ConnectWatch({
+    client: {} as Client,
+    groups: () => [],
+    urls: [`http://127.0.0.1:${port}`],
+    report: (found) => (findings = found),
+  })
+  return async (states) => {
+    tasks = states
+    await watch.refresh()
+    return findings
+  }
+}
+
+it('says since when a task has failed only if it has seen it run, whatever its workers answer in between', async () => {
+  const look = await watching()
+  expect(await look(null)).toEqual([])
+  const [first] = await look(['FAILED', 'RUNNING'])
+  expect(first).toMatchObject({ brief: 'task 0 has failed', sinceMs: null })
+  expect(await look(null)).toEqual([])
+  const later = await look(['FAILED', 'FAILED'])
+  expect(later).toMatchObject([{ sinceMs: null }, { sinceMs: expect.any(Number) as number }])
+  await look(null)
+  expect(await look(['FAILED', 'FAILED'])).toEqual(later)
+  const again = await look(['RUNNING', 'FAILED'])
+  expect(again).toEqual([later[1]])
+  expect(await look(['FAILED', 'FAILED'])).toMatchObject([{ sinceMs: expect.any(Number) as number }, {}])
+})
+
+it('asks only so many groups of workers, because whoever may join groups can make any number', async () => {
+  const asked = new Set<string>()
+  const groups = {
+    describe: async ([name = '']: readonly string[]) => {
+      asked.add(name)
+      return []
+    },
+    memberMetadata: async () => new Map(),
+  }
+  const names = Array.from({ length: 5_000 }, (_, at) => `group-${at}`)
+  const client = { admin: { groups } } as unknown as Client
+  const watch = new ConnectWatch({ client, groups: () => names, urls: [], report: () => undefined })
+  await watch.refresh()
+  expect(asked.size).toBe(100)
+  expect(watch.gaps).toMatchObject([{ what: 'Connectors of 4900 groups' }])
+})

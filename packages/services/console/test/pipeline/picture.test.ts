@@ -1,0 +1,108 @@
+import { expect, test } from 'vitest'
+import { connectorsIn } from '../../src/connect/connector-state.ts'
+import type { FoundConnector } from '../../src/pages/pipeline/connectors.ts'
+import { MAX_BOXES, partOf, pictureOf } from '../../src/pages/pipeline/picture.ts'
+import { sentenceOf } from '../../src/pages/pipeline/pipeline-page.ts'
+import { type Program, programsOf } from '../../src/pages/pipeline/programs.ts'
+import { textOf } from '../pages.ts'
+import { shop } from '../shop.ts'
+import { group, snapshot, topic } from '../snapshot.ts'
+import { allConnectors, TOPOLOGIES, withPipeline } from './shop-connectors.ts'
+
+const SHOP = withPipeline(shop(0))
+const cluster = {
+  group: null,
+  address: { url: new URL('http://connect-1:8083'), host: null, login: null },
+  connectors: [],
+}
+const CONNECTORS: readonly FoundConnector[] = connectorsIn(allConnectors()).map((connector) => ({ cluster, connector }))
+
+function program(name: string, change: Partial<Program> = {}): Program {
+  return {
+    id: name,
+    name,
+    kind: 'readers',
+    tone: '',
+    tasks: '1 member',
+    about: 'program',
+    address: '/',
+    reads: [],
+    writes: [],
+    behindMs: null,
+    ...change,
+  }
+}
+
+test('connectors, applications and groups become programs with their topics', () => {
+  const found = new Map(programsOf(SHOP, CONNECTORS, new Map(Object.entries(TOPOLOGIES))).map((one) => [one.name, one]))
+  expect(found.get('search-index')).toMatchObject({ kind: 'sink', tone: 'err', tasks: '1 of 3 tasks failed' })
+  expect(found.get('archive')).toMatchObject({ tone: 'warn', tasks: '1 of 4 tasks paused', behindMs: 5_000 })
+  expect(found.get('shop-db')).toMatchObject({ kind: 'source', about: 'PostgreSQL, shop', tasks: '1 task' })
+  expect(found.get('fraud')).toMatchObject({ kind: 'application', writes: ['fraud-alerts'], tasks: '6 workers' })
+  expect(found.get('support-desk')).toMatchObject({ kind: 'readers', reads: ['fraud-alerts'] })
+  // The group of a sink is the sink.
+  expect(found.has('connect-archive')).toBe(false)
+})
+
+test('an application of Kafka Streams is known by its internal topics, which are not shown', () => {
+  const own = ['app-store-changelog', 'app-by-user-repartition']
+  const state = snapshot({
+    topics: ['orders', ...own].map((name) => topic(name)),
+    groups: [group('app', { topics: ['orders', ...own] }), group('ap', { topics: ['orders'] })],
+  })
+  expect(programsOf(state, [], new Map())).toMatchObject([
+    { name: 'app', kind: 'application', reads: ['orders'] },
+    { name: 'ap', kind: 'readers' },
+  ])
+})
+
+test('topics that a person may not see are left out', () => {
+  const hidden = { ...SHOP, topics: new Map([...SHOP.topics].filter(([name]) => name !== 'page-views')) }
+  const archive = programsOf(hidden, CONNECTORS, new Map()).find(({ name }) => name === 'archive')
+  expect(archive?.reads).toEqual(['warehouse.shipments'])
+})
+
+test('the sentence says what has failed, and whether all else works', () => {
+  const fails = { kind: 'sink', tone: 'err', tasks: '1 of 3 tasks failed' } as const
+  expect(sentenceOf([])).toBe('There are no connectors or stream applications.')
+  expect(sentenceOf([program('a', { kind: 'sink' })])).toBe('All is well: 1 connector.')
+  const rests = [program('a', { kind: 'sink', tone: 'warn' }), program('b', { kind: 'application' })]
+  expect(sentenceOf(rests)).toBe('Nothing has failed: 1 connector, 1 stream application. 1 does not run fully.')
+  expect(sentenceOf([program('a', { ...fails, behindMs: 720_000 })])).toBe(
+    'a is 12 min behind: 1 of 3 tasks failed. All else flows.',
+  )
+  expect(sentenceOf([program('a', fails), program('b', { tone: 'err' })])).toBe('a: 1 of 3 tasks failed.')
+  expect(sentenceOf([program('a', fails), program('b', fails)])).toBe('2 of 2 have failed: a and b.')
+})
+
+test('a large pipeline shows only the ways to what has failed', () => {
+  const many = Array.from({ length: 400 }, (_, at) => program(`source-${at}`, { kind: 'source', writes: [`t${at}`] }))
+  const failed = program('sink', { kind: 'sink', tone: 'err', reads: ['t7', 't9'] })
+  const { programs, left } = partOf([failed, ...many])
+  expect([left, programs.map(({ name }) => name)]).toEqual(['healthy', ['sink', 'source-7', 'source-9']])
+  const readers = Array.from({ length: 400 }, (_, at) => program(`reader-${at}`, { reads: ['t7'] }))
+  expect(partOf([failed, ...readers]).left).toBe('readers')
+  expect(partOf(many)).toMatchObject({ left: 'most', programs: { length: MAX_BOXES / 2 } })
+})
+
+test('the picture has a link for each box, long names are cut in the middle, and names with markup stay text', () => {
+  const long = 'orders.of.a.very.long.name.2026'
+  const reader = program('<b>app</b>', { reads: [long], address: '/groups/app' })
+  const main = pictureOf([reader], snapshot({ topics: [topic(long)] }))
+  const { text } = main
+  expect(text).toContain(`<a href="/topics/${long}"`)
+  expect(text).toContain('>orders.of.….name.2026</text>')
+  expect(text).toContain('&lt;b&gt;app&lt;/b&gt;')
+  expect(text).not.toContain('<b>')
+  expect(textOf({ main })).toMatch(/^Sources Topics Sinks/)
+})
+
+test('a pipeline without an order has a sentence instead of a picture', () => {
+  const programs = Array.from({ length: 150 }, (_, at) =>
+    program(`p${at}`, {
+      reads: [0, 1, 2, 3].map((step) => `t${(at * 7 + step * 31) % 150}`),
+      writes: [`t${at}`, `t${(at * 13) % 150}`],
+    }),
+  )
+  expect(textOf({ main: pictureOf(programs, snapshot()) })).toContain('There are too many ways between these programs')
+})

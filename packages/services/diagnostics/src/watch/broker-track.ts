@@ -1,0 +1,107 @@
+import { ErrorCode } from '@millrace/base'
+import type { LogDir } from '@millrace/client'
+import type { DirectoryState } from '../snapshot.ts'
+import type { Series } from '../view.ts'
+import { Samples } from './samples.ts'
+import type { Traffic } from './topic-track.ts'
+
+const HOUR_MS = 3_600_000
+const MINUTE_MS = 60_000
+/** A forecast needs so many samples of a minute. */
+const MIN_SAMPLES = 10
+/** What fills a disk in years is not worth a date. */
+const FORECAST_MS = 365 * 24 * HOUR_MS
+
+/** The disks and the traffic of a broker. */
+export class BrokerTrack {
+  readonly usedSamples = new Samples(MINUTE_MS)
+  directories: readonly DirectoryState[] = []
+  usedBytes: number | null = null
+  totalBytes: number | null = null
+  growthBytesPerHour: number | null = null
+  fullAtMs: number | null = null
+  writtenPerSecond: number | null = null
+  readPerSecond: number | null = null
+  private readonly disks = new Map<string, Samples>()
+  private traffic: { readonly atMs: number; readonly counts: Traffic } | null = null
+
+  directoriesAt(logDirs: readonly LogDir[], atMs: number): void {
+    this.directories = logDirs.map(toState)
+    const disks = disksOf(this.directories)
+    this.usedBytes = total(disks.map(({ usedBytes }) => usedBytes))
+    this.totalBytes = total(disks.map(({ totalBytes }) => totalBytes))
+    this.usedSamples.add(atMs, this.usedBytes)
+    const forecasts = disks.map((disk) => this.forecast(disk, atMs))
+    this.growthBytesPerHour = total(forecasts.map(({ growth }) => growth))
+    const dates = forecasts.flatMap(({ fullAtMs }) => (fullAtMs === null ? [] : [fullAtMs]))
+    this.fullAtMs = dates.length === 0 ? null : Math.min(...dates)
+  }
+
+  trafficAt(counts: Traffic, atMs: number): void {
+    const before = this.traffic
+    this.traffic = { atMs, counts }
+    if (before === null || atMs <= before.atMs) return
+    const rate = (now: number, then: number): number => (now < then ? now : now - then) / ((atMs - before.atMs) / 1000)
+    this.writtenPerSecond = rate(counts.written, before.counts.written)
+    this.readPerSecond = rate(counts.read, before.counts.read)
+  }
+
+  /** The broker does not answer any more. */
+  trafficUnknown(): void {
+    this.traffic = this.writtenPerSecond = this.readPerSecond = null
+  }
+
+  private forecast(
+    { path, usedBytes, freeBytes }: DirectoryState,
+    atMs: number,
+  ): { readonly growth: number | null; readonly fullAtMs: number | null } {
+    const samples = this.disks.get(path) ?? new Samples(MINUTE_MS)
+    this.disks.set(path, samples)
+    samples.add(atMs, usedBytes)
+    const growth = growthPerHour(samples.series())
+    if (growth === null || growth <= 0 || freeBytes === null) return { growth, fullAtMs: null }
+    const leftMs = (freeBytes / growth) * HOUR_MS
+    return { growth, fullAtMs: leftMs > FORECAST_MS ? null : atMs + leftMs }
+  }
+}
+
+/** The slope of the line that fits best, in units an hour; null if there are too few values. */
+export function growthPerHour({ stepMs, values }: Series): number | null {
+  const known = Array.from(values, (value, at) => ({ hours: (at * stepMs) / HOUR_MS, value })).filter(
+    ({ value }) => !Number.isNaN(value),
+  )
+  if (known.length < MIN_SAMPLES) return null
+  const mean = (of: (point: (typeof known)[number]) => number): number =>
+    known.reduce((sum, point) => sum + of(point), 0) / known.length
+  const [hours, level] = [mean((point) => point.hours), mean((point) => point.value)]
+  const spread = mean((point) => (point.hours - hours) ** 2)
+  return spread === 0 ? null : mean((point) => (point.hours - hours) * (point.value - level)) / spread
+}
+
+function toState({ path, error, totalBytes, usableBytes }: LogDir): DirectoryState {
+  return {
+    path,
+    usedBytes: totalBytes === null || usableBytes === null ? null : totalBytes - usableBytes,
+    totalBytes,
+    freeBytes: usableBytes,
+    error: error === null ? null : error.message,
+    ...(error?.code === ErrorCode.REQUEST_TIMED_OUT && { isStalled: true }),
+  }
+}
+
+/** One directory of each disk: those on the same disk have the same size and the same space, or nearly, while others write. */
+function disksOf(directories: readonly DirectoryState[]): readonly DirectoryState[] {
+  const isSame = (one: DirectoryState, other: DirectoryState): boolean =>
+    one.totalBytes === other.totalBytes &&
+    Math.abs((one.freeBytes ?? 0) - (other.freeBytes ?? 0)) <= (one.totalBytes ?? 0) / 10_000
+  return directories.filter(
+    (directory, at) =>
+      directory.totalBytes !== null && directories.findIndex((other) => isSame(directory, other)) === at,
+  )
+}
+
+/** Null if nothing is known. */
+function total(values: readonly (number | null)[]): number | null {
+  const known = values.filter((value) => value !== null)
+  return known.length === 0 ? null : known.reduce((sum, value) => sum + value, 0)
+}

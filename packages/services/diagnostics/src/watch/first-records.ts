@@ -1,0 +1,68 @@
+import type { FirstRecord } from '@millrace/client'
+import type { GroupTrack, Place } from './group-track.ts'
+import type { Reading } from './reading.ts'
+import type { NodeEndpoints } from './traffic-reader.ts'
+
+/** In one refresh. */
+const MAX_PLACES = 500
+const MAX_GROUPS = 20
+
+interface Doubt {
+  readonly track: GroupTrack
+  readonly place: Place
+}
+
+/** A partition in a node's answer to `/groups/NAME`. */
+interface ToldLag {
+  readonly topic: string
+  readonly partition: number
+  readonly offset: number
+  readonly logEnd: number | null
+  readonly lag: number | null
+}
+
+/**
+ * Behind the offset of a group that has read everything there can be markers of transactions and aborted records. Only reading tells them from records. Without the
+ * right to read, the group's coordinator is asked, if it is a node of Millrace.
+ */
+export async function findFirstRecords(
+  { admin, limits, slices, world }: Reading,
+  tracks: Iterable<GroupTrack>,
+  nodes: NodeEndpoints | null,
+): Promise<void> {
+  const doubts: Doubt[] = []
+  for (const track of tracks) {
+    for (const place of track.doubtful(world.wallMs())) doubts.push({ track, place })
+    await slices.pause()
+  }
+  const asked = doubts.sort((a, b) => a.place.lookAtMs - b.place.lookAtMs).slice(0, MAX_PLACES)
+  const found = await admin.firstRecords(
+    asked.map(({ place }) => place),
+    limits,
+  )
+  const denied = new Set(asked.filter((_, at) => found[at]?.state === 'denied').map(({ track }) => track))
+  const answers = [...denied].slice(0, MAX_GROUPS).map(async (track) => [track, await toldOf(track, nodes)] as const)
+  const told = new Map(await Promise.all(answers))
+  for (const [at, { track, place }] of asked.entries()) {
+    // It is among the first at the next refresh.
+    if (denied.has(track) && !told.has(track)) continue
+    const { offset, state } = found[at] as FirstRecord
+    track.foundAt(place, { offset: Math.max(offset, firstIn(told.get(track) ?? [], place)), state }, world.wallMs())
+  }
+}
+
+/** Empty if the coordinator does not tell it. */
+async function toldOf({ listing, roster }: GroupTrack, nodes: NodeEndpoints | null): Promise<readonly ToldLag[]> {
+  if (nodes === null || roster === null) return []
+  try {
+    const body = await nodes.get(roster.coordinator, `/groups/${encodeURIComponent(listing.groupId)}`)
+    return (JSON.parse(body) as { readonly partitions?: readonly ToldLag[] }).partitions ?? []
+  } catch {
+    return []
+  }
+}
+
+function firstIn(told: readonly ToldLag[], { topic, partition, committed }: Place): number {
+  const same = told.find((one) => one.topic === topic && one.partition === partition && one.offset === committed)
+  return same === undefined || same.logEnd === null || same.lag === null ? committed : same.logEnd - same.lag
+}

@@ -1,0 +1,146 @@
+import type { GroupListing, TopicPartition } from '@millrace/client'
+import { findFirstRecords } from './first-records.ts'
+import { GroupTrack } from './group-track.ts'
+import type { Mark } from './offset-trail.ts'
+import { chunksOf, Chore, partly, type Reading, sentence } from './reading.ts'
+import type { TopicTrack } from './topic-track.ts'
+import type { NodeEndpoints } from './traffic-reader.ts'
+
+const MINUTE_MS = 60_000
+/** So many are read in a few milliseconds. */
+const GROUPS = 50
+/** Where the brokers' time index is asked for the ages of records that are older than the watch. */
+const AGES_MS = [10_080, 4_320, 1_440, 720, 360, 180, 60, 20, 5, 1].map((minutes) => minutes * MINUTE_MS)
+const MAX_AGES = 1_000
+
+/** The types of groups whose members this client can ask for. An empty one is of a broker that does not report it. */
+const DESCRIBED: ReadonlySet<string> = new Set(['', 'classic', 'consumer'])
+
+type Topics = ReadonlyMap<string, TopicTrack>
+
+/** Keeps what is known of all groups. */
+export class GroupsReader {
+  tracks: ReadonlyMap<string, GroupTrack> = new Map()
+  private readonly rosters = new Chore(MINUTE_MS)
+  private readonly nodes: NodeEndpoints | null
+
+  constructor(nodes: NodeEndpoints | null) {
+    this.nodes = nodes
+  }
+
+  async refresh(reading: Reading, topics: Topics): Promise<void> {
+    const listed = await reading.gaps.around('Groups', () => reading.admin.groups.list(reading.limits))
+    if (listed === null) return
+    this.learn(listed)
+    await this.rosters.ifDue(reading.world, async () => {
+      await reading.gaps.around('Members of groups', () => this.readRosters(reading))
+    })
+    await reading.gaps.around('Offsets of groups', () => this.readOffsets(reading, topics))
+  }
+
+  private learn(listed: readonly GroupListing[]): void {
+    const found = new Map<string, GroupTrack>()
+    for (const listing of listed) {
+      const known = this.tracks.get(listing.groupId)
+      const track = known ?? new GroupTrack(listing)
+      // Members have come or gone.
+      if (known === undefined || known.listing.state !== listing.state) this.rosters.soon()
+      track.listing = listing
+      found.set(listing.groupId, track)
+    }
+    this.tracks = found
+  }
+
+  private async readRosters({ admin, gaps, limits, slices, world }: Reading): Promise<void> {
+    let refusal: string | null = null
+    const described = [...this.tracks.values()].filter(({ listing }) => DESCRIBED.has(listing.type))
+    for (const chunk of chunksOf(described, GROUPS)) {
+      const ids = chunk.map(({ listing }) => listing.groupId)
+      const found = await partly(admin.groups.describe(ids, limits), (error) => (refusal ??= sentence(error.message)))
+      for (const [at, track] of chunk.entries()) {
+        const group = found[at] ?? null
+        if (group !== null)
+          track.rosterAt({ members: group.members.length, coordinator: group.coordinator.id }, world.wallMs())
+      }
+      await slices.rest()
+    }
+    gaps.set('Members of some groups', refusal)
+    const others = this.tracks.size - described.length
+    const why = 'They are share or streams groups, whose members this client cannot ask for.'
+    gaps.set('Members of share and streams groups', others === 0 ? null : why)
+  }
+
+  private async readOffsets(reading: Reading, topics: Topics): Promise<void> {
+    const { admin, gaps, limits, slices, world } = reading
+    let refusal: string | null = null
+    const tracks = [...this.tracks.values()]
+    const share = tracks.filter(({ listing }) => listing.type === 'share')
+    const why = 'Brokers keep them for each record, and this client cannot ask for them.'
+    gaps.set('Progress of share groups', share.length === 0 ? null : why)
+    for (const chunk of chunksOf(
+      tracks.filter((track) => !share.includes(track)),
+      GROUPS,
+    )) {
+      const ids = chunk.map(({ listing }) => listing.groupId)
+      const found = await partly(
+        admin.groups.offsetsOfAll(ids, limits),
+        (error) => (refusal ??= sentence(error.message)),
+      )
+      await slices.rest()
+      for (const [at, track] of chunk.entries()) {
+        track.offsetsAt(found[at] ?? null, topics, world.wallMs())
+        await slices.pause()
+      }
+    }
+    gaps.set('Offsets of some groups', refusal)
+    await gaps.around('First unread records of groups', () => findFirstRecords(reading, tracks, this.nodes))
+    await gaps.around('Ages of old records', () => this.readAges(reading, topics))
+    for (const track of tracks) {
+      track.ageAt(topics, world.wallMs())
+      await slices.pause()
+    }
+  }
+
+  /** The trails of the partitions begin with this watch. For groups that were behind before, the brokers tell where the log was at some earlier times. */
+  private async readAges(reading: Reading, topics: Topics): Promise<void> {
+    const { slices, world } = reading
+    const asked = new Map<string, TopicPartition & { readonly marks: Mark[] }>()
+    for (const track of this.tracks.values()) {
+      for (const { topic, partition, offset } of track.waiting) {
+        const trail = topics.get(topic)?.trail(partition)
+        if (trail?.covers(offset) === false && !trail.hasOlder && asked.size < MAX_AGES)
+          asked.set(`${topic}/${partition}`, { topic, partition, marks: [] })
+      }
+      await slices.pause()
+    }
+    let partitions = [...asked.values()]
+    for (const age of AGES_MS) {
+      if (partitions.length === 0) return
+      const timeMs = world.wallMs() - age
+      const offsets = await endsAt(reading, partitions, timeMs)
+      // One without a leader is asked again at the next refresh.
+      partitions = partitions.filter((one, at) => {
+        const offset = offsets[at] ?? null
+        if (offset !== null) one.marks.push({ timeMs, offset })
+        return offset !== null
+      })
+      await slices.rest()
+    }
+    for (const { topic, partition, marks } of partitions) topics.get(topic)?.trail(partition).addOlder(marks)
+  }
+}
+
+/** Where the ends were at a time; null without a leader. */
+async function endsAt(
+  { admin, limits }: Reading,
+  partitions: readonly TopicPartition[],
+  timestamp: number,
+): Promise<readonly (number | null)[]> {
+  const places = partitions.map(({ topic, partition }) => ({ topic, partition }))
+  const found = await admin.partitionOffsets(places, { timestamp }, limits)
+  if (!found.includes(null)) return found
+  // Null is the answer without a record since then, but also without a leader. It counts if it comes before and after a leader has answered.
+  const ends = await admin.partitionOffsets(places, 'latest', limits)
+  const again = await admin.partitionOffsets(places, { timestamp }, limits)
+  return found.map((offset, at) => offset ?? again[at] ?? ends[at] ?? null)
+}

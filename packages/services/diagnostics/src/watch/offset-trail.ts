@@ -1,0 +1,103 @@
+/** Where the end of a partition was at a time: all records before this offset are older. */
+export interface Mark {
+  readonly offset: number
+  readonly timeMs: number
+}
+
+const MAX_MARKS = 60
+
+/**
+ * Remembers when the end of a partition was where, to tell how old the first record is that a group has not read. Kafka stores no such index; reading
+ * each record would be the only exact way. kafka-lag-exporter does the same.
+ */
+export class OffsetTrail {
+  /** Both rise. Where nothing was written the same offset stands twice, with the first and the last time. */
+  private offsets: number[] = []
+  private times: number[] = []
+  private readonly everyMs: number
+  /** Whether `addOlder` was called. */
+  hasOlder = false
+
+  /** Rising ends that come sooner than `everyMs` after each other are one mark. */
+  constructor(everyMs = 60_000) {
+    this.everyMs = everyMs
+  }
+
+  /** The end was here at this time. */
+  add({ offset, timeMs }: Mark): void {
+    const last = this.offsets.length - 1
+    // Records were lost in an election, or the clock was set back.
+    if (last >= 0 && (offset < this.offsetAt(last) || timeMs <= this.timeAt(last))) this.forget()
+    if (this.replacesLast({ offset, timeMs })) this.offsets.length = this.times.length = last
+    this.offsets.push(offset)
+    this.times.push(timeMs)
+    if (this.offsets.length > MAX_MARKS) this.thin()
+  }
+
+  /** Takes over older ends, the oldest first, for example those that the brokers' time index tells. */
+  addOlder(marks: readonly Mark[]): void {
+    this.hasOlder = true
+    const [offset, timeMs] = [this.offsets[0], this.times[0]]
+    if (offset === undefined || timeMs === undefined) return
+    let highest = 0
+    const older = marks
+      .filter((mark) => mark.timeMs < timeMs)
+      .map((mark) => {
+        highest = Math.max(highest, Math.min(mark.offset, offset))
+        return { offset: highest, timeMs: mark.timeMs }
+      })
+    this.offsets = [...older.map((mark) => mark.offset), ...this.offsets]
+    this.times = [...older.map((mark) => mark.timeMs), ...this.times]
+  }
+
+  /** Whether the record at this offset was written while the trail was made. */
+  covers(offset: number): boolean {
+    return offset >= (this.offsets[0] ?? Number.POSITIVE_INFINITY)
+  }
+
+  /** When the record at this offset was written, about; at the latest, if it is older than the trail. Null if it is not written yet. */
+  writtenAt(offset: number): number | null {
+    const after = this.offsets.findIndex((end) => end > offset)
+    if (after === -1) return null
+    if (after === 0) return this.timeAt(0)
+    // It was written when the end went to the offset after it.
+    const part = (offset + 1 - this.offsetAt(after - 1)) / (this.offsetAt(after) - this.offsetAt(after - 1))
+    return this.timeAt(after - 1) + part * (this.timeAt(after) - this.timeAt(after - 1))
+  }
+
+  /** A mark in the middle of a rise, or of a time without records, tells nothing. */
+  private replacesLast({ offset, timeMs }: Mark): boolean {
+    const last = this.offsets.length - 1
+    if (last < 1) return false
+    const [before, latest] = [this.offsetAt(last - 1), this.offsetAt(last)]
+    if (offset === latest) return before === latest
+    return before < latest && timeMs - this.timeAt(last - 1) < this.everyMs
+  }
+
+  /** Removes the mark whose neighbours are closest for their age. So older marks stand further apart, and the trail reaches back for days. */
+  private thin(): void {
+    const now = this.timeAt(this.times.length - 1)
+    let [least, chosen] = [Number.POSITIVE_INFINITY, 1]
+    for (let at = 1; at < this.times.length - 2; at++) {
+      const gap = (this.timeAt(at + 1) - this.timeAt(at - 1)) / (now - this.timeAt(at))
+      if (gap < least) [least, chosen] = [gap, at]
+    }
+    this.offsets.splice(chosen, 1)
+    this.times.splice(chosen, 1)
+  }
+
+  private forget(): void {
+    this.offsets = []
+    this.times = []
+    // The brokers can tell again how old the records before the new beginning are.
+    this.hasOlder = false
+  }
+
+  private offsetAt(at: number): number {
+    return this.offsets[at] as number
+  }
+
+  private timeAt(at: number): number {
+    return this.times[at] as number
+  }
+}

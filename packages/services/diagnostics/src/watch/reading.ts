@@ -1,0 +1,124 @@
+import { type Admin, BatchError, type CallOptions, type Client, ConnectionError, TimeoutError } from '@millrace/client'
+import type { Gap } from '../snapshot.ts'
+import type { Slices, WatchWorld } from './watch-world.ts'
+
+/** What each part of a refresh works with. */
+export interface Reading {
+  readonly client: Client
+  readonly admin: Admin
+  readonly world: WatchWorld
+  readonly slices: Slices
+  readonly gaps: Gaps
+  /** For each call to the cluster. */
+  readonly limits: CallOptions
+  /** Brokers that did not answer during this refresh. */
+  readonly silent: Set<number>
+}
+
+/** Asks one broker, whose silence is a gap. For the rest of the refresh it is not asked again: each question would wait as long as the first. */
+export async function askBroker(
+  { gaps, silent }: Reading,
+  { id, what }: { readonly id: number; readonly what: string },
+  ask: () => Promise<void>,
+): Promise<void> {
+  if (silent.has(id)) return
+  await gaps.aroundBroker(id, what, async () => {
+    try {
+      await ask()
+    } catch (error) {
+      if (isSilence(error) || isSilence((error as Error).cause)) silent.add(id)
+      throw error
+    }
+  })
+}
+
+function isSilence(error: unknown): boolean {
+  return error instanceof TimeoutError || error instanceof ConnectionError
+}
+
+/** What could not be read at the last attempt. */
+export class Gaps {
+  private readonly reasons = new Map<string, string>()
+  /** The brokers that gaps are about. */
+  private readonly brokers = new Map<string, number>()
+
+  /** Runs a part of a refresh. If it fails the others go on, and the gap says why. Null is returned then. */
+  async around<T>(what: string, read: () => Promise<T>): Promise<T | null> {
+    try {
+      const found = await read()
+      this.reasons.delete(what)
+      return found
+    } catch (error) {
+      this.set(what, sentence((error as Error).message))
+      return null
+    }
+  }
+
+  /** The same for what only one broker can tell. There is no such gap while it does not run. */
+  aroundBroker<T>(id: number, what: string, read: () => Promise<T>): Promise<T | null> {
+    const whose = `${what} of broker ${id}`
+    this.brokers.set(whose, id)
+    return this.around(whose, read)
+  }
+
+  /** `why` null: it is known now. */
+  set(what: string, why: string | null): void {
+    if (why === null) this.reasons.delete(what)
+    else this.reasons.set(what, why)
+  }
+
+  list(running: readonly number[]): readonly Gap[] {
+    const isOpen = ({ what }: Gap): boolean => running.includes(this.brokers.get(what) ?? running[0] ?? -1)
+    return Array.from(this.reasons, ([what, why]) => ({ what, why })).filter(isOpen)
+  }
+}
+
+/** The results of a call for several items, with null for those that were refused. `refused` gets the first error. */
+export async function partly<T>(
+  call: Promise<readonly T[]>,
+  refused: (error: Error) => void,
+): Promise<readonly (T | null)[]> {
+  try {
+    return await call
+  } catch (error) {
+    if (!(error instanceof BatchError)) throw error
+    const outcomes = error.outcomes as readonly (T | Error)[]
+    const first = outcomes.find((outcome) => outcome instanceof Error)
+    if (first !== undefined) refused(first)
+    return outcomes.map((outcome) => (outcome instanceof Error ? null : outcome))
+  }
+}
+
+export function sentence(message: string): string {
+  return `${message.charAt(0).toUpperCase()}${message.slice(1).replace(/\.$/, '')}.`
+}
+
+export function* chunksOf<T>(items: readonly T[], size: number): Iterable<readonly T[]> {
+  for (let at = 0; at < items.length; at += size) yield items.slice(at, at + size)
+}
+
+const MAX_MS = 600_000
+
+/** Work that is too much for each refresh. What takes long is done less often. */
+export class Chore {
+  private readonly everyMs: number
+  private dueMs = Number.NEGATIVE_INFINITY
+
+  constructor(everyMs: number) {
+    this.everyMs = everyMs
+  }
+
+  /** Runs it if it is due. */
+  async ifDue(world: WatchWorld, run: () => Promise<void>): Promise<void> {
+    const begunMs = world.now()
+    if (begunMs < this.dueMs) return
+    await run()
+    const endedMs = world.now()
+    this.dueMs = begunMs + Math.max(this.everyMs, Math.min(20 * (endedMs - begunMs), MAX_MS))
+  }
+
+  /** At the next refresh, for example because something new has come. */
+  soon(): void {
+    this.dueMs = Number.NEGATIVE_INFINITY
+  }
+}

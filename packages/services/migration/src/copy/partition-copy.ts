@@ -1,0 +1,378 @@
+import { ErrorCode, growingPause } from '@millrace/base'
+import {
+  type BatchReader,
+  type ClientWorld,
+  KafkaError,
+  type StoredBatches,
+  type TopicPartition,
+} from '@millrace/client'
+import {
+  isControl,
+  lastOffset,
+  baseOffset,
+  nextOffset,
+  producerId,
+  recordCount,
+  wholeBatchBytes,
+} from '@millrace/records'
+import type { CopiedPartition, CopyStatus, OpenTransaction } from './copied-partition.ts'
+import { Backlog, type GiveWay } from './give-way.ts'
+import { differingOffset } from './last-records.ts'
+import { isFiller, LostMarkers } from './lost-markers.ts'
+import { Losses } from './losses.ts'
+import { MarkerAges } from './marker-ages.ts'
+import { CopyStopped, otherRecordsAt } from './problems.ts'
+import { hasRecordsBefore, hasSameRecords, isRewritten, wholeBatches } from './same-records.ts'
+import type { SourceOffsets } from './source-offsets.ts'
+import type { SpeedLimit } from './speed-limit.ts'
+import { type CopiedEnd, copiedId, gaps, takeBatches } from './take-batches.ts'
+
+export interface CopyParts {
+  readonly local: CopiedPartition
+  readonly reader: Pick<BatchReader, 'read'>
+  readonly clock: ClientWorld
+  readonly offsets: Pick<SourceOffsets, 'range' | 'newestRecord'>
+  readonly limit: SpeedLimit
+  readonly giveWay: GiveWay
+  readonly warn: (warning: string) => void
+}
+
+const PAUSE = { first: 100, longest: 5_000 }
+const BUSY_MS = 20
+/** A source that has no new records answers twice a second. */
+const SILENT_MS = 5_000
+/** So much may wait for the followers before more is copied. */
+const MAX_UNCOMMITTED_BYTES = 32 * 1024 * 1024
+/** After so many answers without batches below the high watermark there are none: compaction has removed them. */
+const EMPTY_ANSWERS = 3
+const FEW_REPLICAS = 'too few replicas here have what was copied: look for brokers that are down'
+const UNKNOWN_TOPIC =
+  'if it was deleted, or if migration.source.config names another cluster than --from did, delete the copy'
+
+/** Copies one partition as long as this node leads it. */
+export class PartitionCopy {
+  readonly local: CopiedPartition
+  private readonly parts: CopyParts
+  private readonly losses: Losses
+  private readonly lostMarkers: LostMarkers
+  private readonly markerAges: MarkerAges
+  private readonly backlog = new Backlog()
+  private isOver = false
+  private isStopped = false
+  private problem: string | null = null
+  private failures = 0
+  /** The source has shown that it has what was copied. */
+  private isProven = false
+  /** The leader epoch that the next batch of the source may have without another proof; null for any. */
+  private sourceEpoch: number | null = null
+  /** The leader epoch of the batch that waits for the proof. */
+  private nextEpoch: number | null = null
+  /** The last batch of the source that this leader has copied. */
+  private lastTaken: CopiedEnd = { endOffset: 0, sourceEpoch: null }
+  private sourceStart = 0
+  private sourceEnd: number | null = null
+  private inStepMs: number
+  /** The same as far as the log can tell, so also before this node led it. */
+  private knownInStepMs: number
+  private uncommitted = { bytes: 0, end: 0 }
+  private emptyAnswers = { count: 0, highWatermark: -1 }
+
+  constructor(parts: CopyParts) {
+    this.parts = parts
+    this.local = parts.local
+    this.losses = new Losses(parts.local.endOffset, parts.warn)
+    this.lostMarkers = new LostMarkers(parts.local)
+    this.markerAges = new MarkerAges(parts.local, parts.clock)
+    this.inStepMs = parts.clock.now()
+    const isEmpty = parts.local.endOffset === parts.local.logStart
+    this.knownInStepMs = this.inStepMs - (isEmpty ? 0 : Math.max(0, parts.clock.wallMs() - parts.local.writtenMs))
+  }
+
+  get status(): CopyStatus {
+    const { topic, partition, source, endOffset } = this.local
+    const { sourceEnd, problem } = this
+    const behindMs = Math.round(this.parts.clock.now() - this.inStepMs)
+    const isInStep = sourceEnd !== null && endOffset >= sourceEnd && behindMs < SILENT_MS
+    const state = this.isStopped ? 'stopped' : isInStep ? 'in step' : 'copying'
+    const { warning } = this.losses
+    return { topic, partition, source: source.topic, state, endOffset, sourceEnd, behindMs, problem, warning }
+  }
+
+  end(): void {
+    this.isOver = true
+  }
+
+  /** Resolves when the copy has ended or stopped. Never rejects. */
+  async run(): Promise<void> {
+    while (!this.isOver) {
+      try {
+        await this.step()
+        this.problem = null
+        this.failures = 0
+      } catch (error) {
+        const { message } = error as Error
+        this.problem = message
+        if (error instanceof CopyStopped) {
+          this.isStopped = true
+          return
+        }
+        // Meanwhile the source may have become another one.
+        this.isProven = false
+        this.backlog.failed(this.parts.clock.now())
+        await this.pause(growingPause(PAUSE, this.failures++, () => this.parts.clock.random()))
+      }
+    }
+  }
+
+  private async step(): Promise<void> {
+    const { local, parts } = this
+    const askedMs = parts.clock.now()
+    // What follows in the answer that proves the copy belongs to it, whatever happens at the source later.
+    const proof = this.isProven ? null : await this.prove()
+    // The source may have deleted what comes next. Then its first batch tells how large the hole is.
+    const from = proof === null ? Math.max(local.endOffset, this.sourceStart) : local.endOffset
+    const answer = proof ?? (await this.read(from))
+    const answeredMs = parts.clock.now()
+    // Others have their turn between the answers for two partitions.
+    await new Promise<void>((resolve) => void parts.clock.afterReading(resolve))
+    if (answer === null || this.isOver) return
+    const { endOffset } = local
+    // Another leader of the source may still have what the last one had deleted.
+    if (from > endOffset && answer.logStart < from) return void (this.isProven = false)
+    const { batches, sourceEpoch, nextEpoch } = takeBatches(answer.bytes, { endOffset, sourceEpoch: this.sourceEpoch })
+    const taken = batches.length > 0 ? batches : await this.holeAtEnd(answer)
+    this.noteLateness(taken)
+    const whole = await this.withLostMarkers(taken, answer, askedMs)
+    const last = whole.at(-1)
+    const to = last === undefined ? endOffset : nextOffset(last, 0)
+    this.backlog.advance({ from: endOffset, to, sourceEnd: answer.highWatermark }, answeredMs)
+    await this.write(whole)
+    if (batches.length > 0) this.lastTaken = { endOffset: to, sourceEpoch }
+    this.losses.passedDeleted(endOffset, Math.min(answer.logStart, local.endOffset))
+    // A large batch may leave no room for the next one in the answer with the proof. That one is known by its epoch.
+    this.sourceEpoch = (batches.length === 0 ? this.nextEpoch : null) ?? sourceEpoch
+    this.nextEpoch = nextEpoch
+    if (nextEpoch !== null || answer.highWatermark < endOffset) this.isProven = false
+    this.follow(answer, answeredMs)
+  }
+
+  private withLostMarkers(
+    batches: readonly Uint8Array[],
+    answer: StoredBatches,
+    askedMs: number,
+  ): Promise<readonly Uint8Array[]> {
+    this.markerAges.answered({ leaderEpoch: answer.leaderEpoch, askedMs })
+    return this.lostMarkers.restore(batches, {
+      logStart: answer.logStart,
+      hasRecords: (open) => this.hasRecordsOf(open, answer),
+      keepsMarker: (open) => this.markerAges.isKept(open),
+    })
+  }
+
+  /** Null if the source has no such offset. */
+  private async read(offset: number): Promise<StoredBatches | null> {
+    const { reader, limit } = this.parts
+    // An answer would only wait in memory while the copy gives way.
+    const wait = (): Promise<void> | null => limit.wait() ?? this.givingWay
+    for (let pause = wait(); pause !== null && !this.isOver; pause = wait()) await pause
+    if (this.isOver) return null
+    const answer = await reader
+      .read({ ...this.local.source, partition: this.local.partition, offset })
+      .catch((error: unknown) => this.outside(error))
+    if (answer === null) return null
+    limit.count(answer.bytes.length)
+    this.sourceBeginsAt(answer.logStart)
+    return answer
+  }
+
+  /** Compares the last batch with the source, which may have lost it in an election, or may be another cluster. */
+  private async prove(): Promise<StoredBatches | null> {
+    const { local } = this
+    // What a new leader has above its high watermark may still be replaced.
+    await this.replicated(local.endOffset)
+    const copied = await this.lateRecords()
+    const answer = copied === null ? null : await this.batchesFrom(lastOffset(copied, 0))
+    if (copied !== null && answer !== null) {
+      if (!hasSameRecords(copied, answer.bytes) || isRewritten(answer.bytes, this.lastTaken))
+        throw otherRecordsAt(local.endOffset - 1)
+      if (answer.highWatermark < local.endOffset) await this.checkRange()
+    }
+    // A batch that compaction has removed proves nothing.
+    if (copied !== null && local.isCompacted && (answer === null || !hasRecordsBefore(answer.bytes, local.endOffset))) {
+      const range = { from: Math.max(local.logStart, this.sourceStart), to: baseOffset(copied, 0) }
+      const differing = await differingOffset(local, range, (offset) => this.batchesFrom(offset))
+      if (differing !== null) throw otherRecordsAt(differing)
+    }
+    this.sourceEpoch = null
+    this.isProven = true
+    return answer
+  }
+
+  /** The last batch of the copy, or an earlier one if that only fills a hole. Null if there are no records. */
+  private async lateRecords(): Promise<Uint8Array | null> {
+    const { local } = this
+    for (let back = 1, offset = local.endOffset; offset > local.logStart && !this.isOver; back *= 2) {
+      offset = Math.max(local.logStart, local.endOffset - back)
+      const batch = await local.batchAt(offset)
+      if (batch !== null && !isFiller(batch)) return batch
+    }
+    return null
+  }
+
+  /** What the source has from a copied offset on; null if it has deleted that, or has no batch from there on. */
+  private async batchesFrom(offset: number): Promise<StoredBatches | null> {
+    while (!this.isOver) {
+      const answer = await this.read(offset)
+      if (answer === null && this.sourceStart > offset) break
+      if (answer !== null) {
+        if (wholeBatchBytes(answer.bytes, 0) !== 0) return answer
+        if (answer.highWatermark <= offset) await this.checkRange()
+        else if (await this.hasNothingFrom(offset, answer)) break
+      }
+      await this.pause(BUSY_MS)
+    }
+    return null
+  }
+
+  /** Whether the replica that gave an answer still has any of the records that the copy has of a transaction. */
+  private async hasRecordsOf(transaction: OpenTransaction, { leaderEpoch }: StoredBatches): Promise<boolean> {
+    const { endOffset } = this.local
+    const isOfIt = (batch: Uint8Array): boolean =>
+      copiedId(producerId(batch, 0)) === transaction.producerId &&
+      baseOffset(batch, 0) < endOffset &&
+      recordCount(batch, 0) > 0 &&
+      !isControl(batch, 0)
+    for (let offset = transaction.txnStartOffset; offset < endOffset;) {
+      const answer = await this.batchesFrom(offset)
+      // Another replica may have records and their marker where the first one has a gap.
+      if (answer !== null && answer.leaderEpoch !== leaderEpoch) throw new Error('the source has got another leader')
+      const batches = answer === null ? [] : wholeBatches(answer.bytes)
+      if (batches.some(isOfIt)) return true
+      const last = batches.at(-1)
+      if (last === undefined && this.sourceStart <= offset) break
+      offset = last === undefined ? this.sourceStart : nextOffset(last, 0)
+    }
+    return false
+  }
+
+  private get givingWay(): Promise<void> | null {
+    return this.backlog.isAtWork ? this.parts.giveWay.wait() : null
+  }
+
+  private async write(batches: readonly Uint8Array[]): Promise<void> {
+    const { local, uncommitted } = this
+    if (batches.length === 0) return
+    this.emptyAnswers.count = 0
+    const bytes = batches.reduce((sum, { length }) => sum + length, 0)
+    while (!this.isOver) {
+      const pause = this.givingWay ?? this.append(batches, bytes)
+      if (pause === null) break
+      await pause
+    }
+    uncommitted.bytes += bytes
+    if (uncommitted.bytes < MAX_UNCOMMITTED_BYTES) return
+    await this.replicated(uncommitted.end)
+    this.uncommitted = { bytes: 0, end: local.endOffset }
+  }
+
+  /** Null if the batches are written; a pause if the disk does not keep up. */
+  private append(batches: readonly Uint8Array[], bytes: number): Promise<void> | null {
+    const { local, parts } = this
+    const beganMs = parts.clock.now()
+    const error = local.append(batches)
+    if (error === ErrorCode.REQUEST_TIMED_OUT) return this.pause(BUSY_MS)
+    if (error !== ErrorCode.NONE) throw new KafkaError(error, 'writing the copy')
+    const { endOffset } = local
+    if (this.backlog.isAtWork) parts.giveWay.wrote(bytes, beganMs, () => local.highWatermark >= endOffset)
+    return null
+  }
+
+  /** Waits until the followers have the log up to this offset. */
+  private async replicated(offset: number): Promise<void> {
+    const { clock } = this.parts
+    const beganMs = clock.now()
+    while (this.local.highWatermark < offset && !this.isOver) {
+      const isLong = clock.now() - beganMs >= SILENT_MS
+      if (isLong) this.problem = FEW_REPLICAS
+      await this.pause(isLong ? PAUSE.first : BUSY_MS)
+    }
+  }
+
+  /** The source may have deleted or compacted its last batches, and the copy must not stay behind for ever. Returns the gaps for them. */
+  private async holeAtEnd(answer: StoredBatches): Promise<readonly Uint8Array[]> {
+    const { endOffset } = this.local
+    const { bytes, logStart, highWatermark } = answer
+    if (bytes.length > 0 || highWatermark <= endOffset) return []
+    // A source that still has records may begin within a batch, so its start is no place for a copy to end.
+    const isHole = logStart >= highWatermark || (await this.hasNothingFrom(endOffset, answer))
+    return isHole ? gaps(endOffset, highWatermark) : []
+  }
+
+  /**
+   * Whether there are no records from an offset on, after an answer without batches. Only compaction removes records at the end, and a source that is slow may
+   * answer without batches, too: so it must do so several times with the same end, and know of no record there.
+   */
+  private async hasNothingFrom(offset: number, { wasFirst, highWatermark }: StoredBatches): Promise<boolean> {
+    if (!this.local.isCompacted) return false
+    if (this.emptyAnswers.highWatermark !== highWatermark) this.emptyAnswers = { count: 0, highWatermark }
+    if (!wasFirst || ++this.emptyAnswers.count < EMPTY_ANSWERS) return false
+    this.emptyAnswers.count = 0
+    return ((await this.parts.offsets.newestRecord(this.sourcePlace)) ?? -1) < offset
+  }
+
+  private noteLateness(batches: readonly Uint8Array[]): void {
+    const { isCompacted, deleteRetentionMs, logStart, endOffset } = this.local
+    const isLate = this.parts.clock.now() - this.knownInStepMs > deleteRetentionMs
+    if (isCompacted && isLate && endOffset > logStart) this.losses.cameLate(batches)
+  }
+
+  /** Begins where the source begins, and remembers how far that is. */
+  private follow({ highWatermark, lastStableOffset, logStart }: StoredBatches, answeredMs: number): void {
+    const { local } = this
+    const start = Math.min(logStart, local.highWatermark)
+    if (start > local.logStart) local.deleteBefore(start)
+    this.sourceEnd = highWatermark
+    if (local.endOffset < highWatermark) return
+    this.inStepMs = answeredMs
+    this.knownInStepMs = answeredMs
+    const isOver = ({ txnStartOffset: first }: OpenTransaction): boolean =>
+      first >= logStart && first < lastStableOffset
+    this.losses.withoutMarker = local.openTransactions().find(isOver)?.txnStartOffset ?? null
+  }
+
+  /** The source has no such offset. Records that it has deleted are missing here, too; but a log that has become shorter has lost some. */
+  private async outside(error: unknown): Promise<null> {
+    if (!(error instanceof KafkaError)) throw error
+    // A broker that has just started may not know its topics yet. Another topic with this name is never read, so it can be asked again.
+    if (error.code === ErrorCode.UNKNOWN_TOPIC_ID)
+      throw new Error(`the source does not know topic ${this.local.source.topic}: ${UNKNOWN_TOPIC}`, { cause: error })
+    if (error.code !== ErrorCode.OFFSET_OUT_OF_RANGE) throw error
+    // It may have grown again before it tells its end.
+    this.isProven = false
+    await this.checkRange()
+    return null
+  }
+
+  private async checkRange(): Promise<void> {
+    const { endOffset } = this.local
+    const { earliest, latest } = await this.parts.offsets.range(this.sourcePlace)
+    if (latest < endOffset)
+      throw new CopyStopped(
+        `the source ends at offset ${latest}, but was copied up to ${endOffset}: it has lost records`,
+      )
+    this.sourceBeginsAt(earliest)
+  }
+
+  private sourceBeginsAt(offset: number): void {
+    this.sourceStart = offset
+    this.losses.sourceBeginsAt(offset)
+  }
+
+  private get sourcePlace(): TopicPartition {
+    return { topic: this.local.source.topic, partition: this.local.partition }
+  }
+
+  private pause(ms: number): Promise<void> {
+    return new Promise((resolve) => void this.parts.clock.after(ms, resolve).unref())
+  }
+}

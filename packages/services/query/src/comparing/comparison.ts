@@ -1,0 +1,172 @@
+// The rules by which SQL and the search compare values. The process with SQLite loads this folder at each start, so it imports no other package.
+import { heldNumber, hexKey, numberKey } from './numbers.ts'
+import { timeIn, timeKey } from './times.ts'
+
+/** A value in a condition. `true` and `false` are 1 and 0; objects and lists are their JSON. */
+export type Scalar = number | bigint | string
+
+/** The signs of comparisons. */
+export type Operator = '=' | '!=' | '<' | '<=' | '>' | '>='
+
+export const OPERATORS: Readonly<Record<string, Operator>> = {
+  '=': '=',
+  '==': '=',
+  '!=': '!=',
+  '<>': '!=',
+  '<': '<',
+  '<=': '<=',
+  '>': '>',
+  '>=': '>=',
+}
+
+/** Told about a comparison that is probably not what its author meant. The sentence is only made if it is needed. */
+export type OnDoubt = (
+  sentence: () => string,
+  kind: 'no-number' | 'no-time' | 'seconds' | 'division' | 'digits',
+) => void
+
+/**
+ * - Two times are compared as instants, and two numbers with all their digits, also if they are text. But two spellings of a number, such as the versions
+ *   "1.10" and "1.1", are different texts.
+ * - Beside a number, text counts as the number that it spells, and a time as its milliseconds since 1970. Other text is neither less, equal nor greater.
+ * - All other text is compared by its code points.
+ */
+export function comparison(operator: Operator, onDoubt: OnDoubt = () => {}): (a: Scalar, b: Scalar) => boolean {
+  const holds = HOLDS[operator]
+  const isEquality = operator === '=' || operator === '!='
+  const doubts = { onDoubt, isEquality }
+  return (a, b) => {
+    if (typeof a !== 'string') return holds(typeof b === 'string' ? -orderBeside(b, a, doubts) : orderOfNumbers(a, b))
+    return holds(typeof b === 'string' ? orderOfTexts(a, b, doubts) : orderBeside(a, b, doubts))
+  }
+}
+
+const HOLDS: Readonly<Record<Operator, (order: number) => boolean>> = {
+  '=': (order) => order === 0,
+  '!=': (order) => order !== 0,
+  '<': (order) => order < 0,
+  '<=': (order) => order <= 0,
+  '>': (order) => order > 0,
+  '>=': (order) => order >= 0,
+}
+
+interface Doubts {
+  readonly onDoubt: OnDoubt
+  /** That two values of different kinds are not equal is no surprise. */
+  readonly isEquality: boolean
+}
+
+function orderOfNumbers(a: number | bigint, b: number | bigint): number {
+  // A large double stands for its shortest form, whose last digits are not those of its bits.
+  if (typeof a !== typeof b && Math.abs(Number(a)) > Number.MAX_SAFE_INTEGER)
+    return orderOfKeys(numberKey(a) as string, numberKey(b) as string)
+  return a < b ? -1 : Number(a > b)
+}
+
+/** As milliseconds, all seconds since 1970 up to the year 5000 are before 1974. */
+const MAX_SECONDS = 1e11
+
+function orderBeside(text: string, number: number | bigint, { onDoubt, isEquality }: Doubts): number {
+  const key = keyBesideNumber(text)
+  if (key === null && !isEquality)
+    onDoubt(() => `${shown(text)} is no number, so it is neither less nor greater than ${number}.`, 'no-number')
+  if (number > 0 && number < MAX_SECONDS && timeKey(text) !== null)
+    onDoubt(
+      () => `A time was compared with ${number}, which counts as milliseconds since 1970, not as seconds.`,
+      'seconds',
+    )
+  return key === null ? Number.NaN : orderOfKeys(key, numberKey(number) as string)
+}
+
+/** The `numberKey` that a value has when it is compared with a number; null for text that stands for none. */
+export function keyBesideNumber(value: Scalar): string | null {
+  if (typeof value !== 'string') return numberKey(value)
+  if (value === 'true' || value === 'false') return numberKey(Number(value === 'true'))
+  const ms = timeIn(value)
+  return numberKey(Number.isNaN(ms) ? value : ms)
+}
+
+function orderOfTexts(a: string, b: string, { onDoubt, isEquality }: Doubts): number {
+  if (a === b) return 0
+  const [first, second] = [timeKey(a), timeKey(b)]
+  if (first !== null && second !== null) return orderOfKeys(first, second)
+  if (first !== null || second !== null) {
+    const other = first === null ? a : b
+    if (!isEquality || /^\d{4}-\d/.test(other))
+      onDoubt(() => `${shown(other)} is no time, so it was compared with times as text.`, 'no-time')
+  }
+  const left = spelledKey(a)
+  const right = left === null ? null : spelledKey(b)
+  if (left !== null && right !== null) return orderOfKeys(left, right)
+  // JavaScript compares halves of surrogate pairs, and SQLite the bytes of UTF-8.
+  if (!isEquality && /[\u{10000}-\u{10ffff}]/u.test(a + b)) return Buffer.compare(Buffer.from(a), Buffer.from(b))
+  return orderOfKeys(a, b)
+}
+
+/** The `numberKey` of a text, and its spelling where that is not the usual one. A number that is text because it is too long has none. */
+function spelledKey(text: string): string | null {
+  const key = numberKey(text)
+  return key === null || (String(heldNumber(text)) === text && !/^-?0\d/.test(text)) ? key : `${key} ${text}`
+}
+
+function orderOfKeys(a: string, b: string): number {
+  return a < b ? -1 : Number(a > b)
+}
+
+/** Text by which values are sorted and grouped: numbers first, also those that are text, then times and other text. Values with the same key are equal. */
+export function sortKey(value: Scalar): string {
+  const number = typeof value === 'string' ? (spelledKey(value) ?? hexKey(value)) : numberKey(value)
+  return number ?? `t${timeKey(value as string) ?? value}`
+}
+
+const MAX_SHOWN = 40
+
+function shown(text: string): string {
+  return JSON.stringify(text.length > MAX_SHOWN ? `${text.slice(0, MAX_SHOWN)}…` : text)
+}
+
+/** `like` of SQL: % stands for any text, _ for one character, and small and capital letters are equal. Takes no longer than the product of both lengths. */
+export function isLike(text: string, pattern: string, escape?: string): boolean {
+  const [any, one] = escape === undefined ? ['%', '_'] : [WILDCARDS['%'], WILDCARDS['_']]
+  const [signs, wanted] = [folded(text), folded(escape === undefined ? pattern : withoutEscapes(pattern, escape))]
+  let [at, place] = [0, 0]
+  let [star, resumeAt] = [-1, 0]
+  while (at < signs.length)
+    if (wanted[place] === any) {
+      star = place++
+      resumeAt = at
+      if (place === wanted.length) return true
+    } else if (wanted[place] === one) {
+      at += (signs.codePointAt(at) as number) > 0xffff ? 2 : 1
+      place++
+    } else if (wanted[place] === signs[at]) {
+      at++
+      place++
+    } else if (star >= 0) {
+      place = star + 1
+      const next = wanted[place] as string
+      resumeAt = next === one ? resumeAt + 1 : signs.indexOf(next, resumeAt + 1)
+      if (resumeAt < 0) return false
+      at = resumeAt
+    } else return false
+  while (wanted[place] === any) place++
+  return place === wanted.length
+}
+
+/** `toLowerCase` alone makes two characters of İ, and another letter of a Σ that ends a word. */
+function folded(text: string): string {
+  return text.replaceAll('İ', 'i').toLowerCase().replaceAll('ς', 'σ')
+}
+
+/** Code points that are no characters stand for the wildcards where % and _ can stand for themselves. */
+const WILDCARDS: Readonly<Record<string, string>> = { '%': '\uffff', _: '\ufffe' }
+
+function withoutEscapes(pattern: string, escape: string): string {
+  if (!/^.$/su.test(escape)) throw new Error('After "escape" must stand one character.')
+  let isEscaped = false
+  return pattern.replaceAll(/./gsu, (sign) => {
+    const plain = isEscaped ? sign : (WILDCARDS[sign] ?? sign)
+    isEscaped = !isEscaped && sign === escape
+    return isEscaped ? '' : plain
+  })
+}

@@ -1,0 +1,149 @@
+import { isRetriable } from '@millrace/base'
+import type { ConsumedRecord, Format, FormatContext } from '@millrace/client'
+import {
+  type RecordValue,
+  RegistryError,
+  type SchemaKey,
+  schemaKeyOf,
+  type SchemaRegistry,
+  type SchemaType,
+} from '@millrace/registry'
+
+/** What a schema made of a key or value. */
+export type SchemaResult = {
+  /** The id or the GUID of the schema; null if the record names none. */
+  readonly schema: SchemaKey | null
+  /** Null if the schema is not known. */
+  readonly type: SchemaType | null
+} & ({ readonly value: RecordValue; readonly error: null } | { readonly error: string })
+
+/** What the registry has said about a schema. `isUnknown`: it has none of this name. */
+type Answer =
+  | { readonly type: SchemaType; readonly isOnlyForValues: boolean }
+  | { readonly missing: string; readonly isUnknown: boolean }
+
+/** Binary data can look as if each record named another schema. After so many that do not exist, the registry is not asked for further ones. */
+const MAX_MISSING = 200
+/** A missing schema may be imported later, or the right to read it given. */
+const ASK_AGAIN_MS = 60_000
+
+/** A number of 64 bits and a UUID. Those that begin with a zero look as if they named a schema: all numbers from 2^24 to 2^56 do. */
+const BINARY_LENGTHS: readonly number[] = [8, 16]
+
+interface SchemaDecoderOptions {
+  readonly registry: SchemaRegistry | null
+  readonly part: FormatContext['part']
+  /** The language in which all must be written. Null: each as it says. */
+  readonly type: SchemaType | null
+}
+
+/** Decodes keys or values with the schemas of a registry. What is wrong with one of them is a part of its result. */
+export class SchemaDecoder {
+  private readonly options: SchemaDecoderOptions
+  private readonly format: Format<RecordValue> | null
+  private readonly answers = new Map<SchemaKey, Answer>()
+  /** When the registry was last asked for each schema that is missing. */
+  private readonly missing = new Map<SchemaKey, number>()
+  /** Why the registry could not be asked the last time. */
+  private failure: string | null = null
+
+  constructor(options: SchemaDecoderOptions) {
+    const { registry, type } = options
+    this.options = options
+    this.format = registry?.values(type === null ? {} : { type }) ?? null
+  }
+
+  /** Loads the schemas that are missing; undefined if there are none. Rejects only if the registry cannot be asked. */
+  prepare(records: readonly ConsumedRecord[]): Promise<void> | undefined {
+    const { registry, part } = this.options
+    if (registry === null) return undefined
+    const open = new Map<SchemaKey, ConsumedRecord>()
+    for (const record of records) {
+      const bytes = record[part]
+      const key = bytes === null ? null : schemaKeyOf(bytes, this.contextOf(record))
+      if (key !== null && this.mustAsk(key)) open.set(key, record)
+    }
+    return open.size === 0 ? undefined : this.load(registry, open)
+  }
+
+  private mustAsk(key: SchemaKey): boolean {
+    const askedMs = this.missing.get(key)
+    if (askedMs !== undefined) return performance.now() - askedMs >= ASK_AGAIN_MS
+    return !this.answers.has(key) && this.missing.size < MAX_MISSING
+  }
+
+  private async load(registry: SchemaRegistry, open: ReadonlyMap<SchemaKey, ConsumedRecord>): Promise<void> {
+    for (const [key, record] of open) {
+      if (!this.mustAsk(key)) continue
+      try {
+        await this.format?.prepareDecode?.(record[this.options.part] as Uint8Array, this.contextOf(record))
+        const { type } = await registry.admin.schemaWithId(key)
+        this.answers.set(key, { type, isOnlyForValues: await this.isOnlyForValues(registry, key) })
+        this.missing.delete(key)
+      } catch (error) {
+        const { message } = error as Error
+        if (isRetriable(error)) {
+          this.failure = message
+          if (!this.missing.has(key)) throw error
+          // The earlier answers hold until the registry is back.
+          for (const one of this.missing.keys()) this.missing.set(one, performance.now())
+          continue
+        }
+        this.answers.set(key, { missing: message, isUnknown: error instanceof RegistryError && error.status === 404 })
+        this.missing.set(key, performance.now())
+      }
+    }
+  }
+
+  /** A key such as 20,000,000 begins like a record of schema 1, which could decode the rest by chance. A registry that refuses to tell changes nothing. */
+  private async isOnlyForValues({ admin }: SchemaRegistry, key: SchemaKey): Promise<boolean> {
+    if (this.options.part !== 'key' || typeof key !== 'number') return false
+    const versions = await admin.versionsWithId(key).catch((error: unknown) => {
+      if (isRetriable(error)) throw error
+      return []
+    })
+    return versions.length > 0 && versions.every(({ subject }) => subject.endsWith('-value'))
+  }
+
+  /** Null for a key or value that was written without a schema, if it needs none. */
+  decode(record: ConsumedRecord): SchemaResult | null {
+    const { part, type } = this.options
+    const bytes = record[part]
+    if (bytes === null) return null
+    const context = this.contextOf(record)
+    const key = schemaKeyOf(bytes, context)
+    if (key === null) return type === null ? null : { schema: null, type, error: this.withoutSchema }
+    const answer = this.answers.get(key) ?? this.notAsked(key)
+    const mayBeBinary = type === null && BINARY_LENGTHS.includes(bytes.length) && schemaKeyOf(bytes, { part }) === key
+    // Keys are often binary. A value is rather a damaged record, unless the registry has no such schema.
+    const isBinaryKey = mayBeBinary && part === 'key'
+    if ('missing' in answer) {
+      const isBinary = answer.isUnknown ? mayBeBinary : isBinaryKey && this.format === null
+      return isBinary ? null : { schema: key, type, error: answer.missing }
+    }
+    if (isBinaryKey && answer.isOnlyForValues) return null
+    try {
+      const value = (this.format as Format<RecordValue>).decode(bytes, context)
+      return { schema: key, type: answer.type, value, error: null }
+    } catch (error) {
+      return isBinaryKey ? null : { schema: key, type: answer.type, error: (error as Error).message }
+    }
+  }
+
+  private get withoutSchema(): string {
+    return this.format === null ? 'no schema registry is given' : 'it was not written with a schema registry'
+  }
+
+  private notAsked(key: SchemaKey): Answer {
+    if (this.format === null)
+      return { missing: `it was written with schema ${key}, and no schema registry is given`, isUnknown: false }
+    if (this.missing.size < MAX_MISSING)
+      return { missing: this.failure ?? `schema ${key} is not loaded`, isUnknown: false }
+    const missing = `the registry was not asked for schema ${key}, because it does not have ${MAX_MISSING} others`
+    return { missing, isUnknown: true }
+  }
+
+  private contextOf({ topic, headers }: ConsumedRecord): FormatContext {
+    return { topic, part: this.options.part, headers }
+  }
+}

@@ -1,0 +1,255 @@
+// Runs in a process of its own, which is killed when a statement takes too long: nothing else ends SQLite in the middle of one, and a thread that
+// computes cannot be stopped.
+import { writeFileSync } from 'node:fs'
+import type { DatabaseSync, StatementSync } from 'node:sqlite'
+import { Worker } from 'node:worker_threads'
+import { unmarked } from '../comparing/marked-json.ts'
+import type { ResultNote } from '../notes.ts'
+import { tokensOf } from '../tokens.ts'
+import { addFunctions } from './functions.ts'
+import { rewrittenWithIndexes } from './joins.ts'
+import {
+  type Answer,
+  type AnyAsk,
+  type Checked,
+  COLUMNS,
+  type RequestName,
+  type Requests,
+  type ShownNames,
+  sizeOfRow,
+  type SqlValue,
+  type TopicRow,
+} from './messages.ts'
+import { quoted, rewritten } from './rewriting/statement.ts'
+import { Spellings } from './spellings.ts'
+
+const { DatabaseSync: Database } = process.getBuiltinModule('node:sqlite')
+
+/** The view with the statement of the user. No topic can have this name. */
+const RESULT = 'the result'
+const LARGEST_ANSWER = 4e6
+const LARGEST_ROW = 150e6
+/** Several rows in one statement take half the time. */
+const ROWS_AT_ONCE = 20
+/** With more records a join must not compare each one with each. */
+const MAX_WITHOUT_INDEX = 1_000
+
+/** Answers the requests of the parent process. */
+export function serve(): void {
+  const [, , mostMemoryBytes] = process.argv
+  watch(Number(mostMemoryBytes))
+  beKilledFirst()
+  const program = new Program()
+  process.on('message', (ask: AnyAsk) => {
+    let answer: Answer
+    try {
+      answer = { answer: program.answer(ask) }
+    } catch (error) {
+      answer = { problem: (error as Error).message }
+    }
+    process.send?.(answer)
+  })
+  process.on('disconnect', () => process.exit())
+  // Ctrl-C in a terminal is for the parent, which decides how this process ends.
+  for (const signal of ['SIGINT', 'SIGHUP']) process.on(signal, () => {})
+}
+
+/** Ends this process when it needs too much memory, or when its parent has ended, which this thread would not notice during a statement. */
+function watch(mostMemoryBytes: number): void {
+  const code = `
+    const { workerData: { most, parent } } = require('node:worker_threads')
+    setInterval(() => {
+      const isFull = process.memoryUsage.rss() > most
+      if (isFull) require('node:fs').writeSync(2, 'OUT OF MEMORY')
+      if (isFull || process.ppid !== parent) process.kill(process.pid, 'SIGKILL')
+    }, 10)`
+  new Worker(code, { eval: true, workerData: { most: mostMemoryBytes, parent: process.ppid } }).unref()
+}
+
+/** A statement can fill a container between two checks. Linux should then kill this process, and not the node beside it. */
+function beKilledFirst(): void {
+  try {
+    writeFileSync('/proc/self/oom_score_adj', '1000', { flag: 'r+' })
+  } catch {
+    // Other systems have no such file.
+  }
+}
+
+class Program {
+  private readonly db: DatabaseSync = new Database(':memory:')
+  private readonly insertions = new Map<string, StatementSync>()
+  private readonly topics: string[] = []
+  private columns: readonly string[] = []
+  private rows: Iterator<Record<string, SqlValue>> | null = null
+  private statement: StatementSync | null = null
+  private inserted = 0
+  private mostRowBytes = LARGEST_ROW
+  private spellings: Spellings | null = null
+  private notes: ResultNote[] = []
+  /** The kinds of doubt that have a note. A harmless one must not hide another. */
+  private readonly doubted = new Set<string>()
+
+  constructor() {
+    // Large sorts stay in memory, whose size is watched, and do not fill the disk.
+    this.db.exec('pragma temp_store = memory; pragma journal_mode = off')
+    addFunctions(this.db, (sentence, kind) => {
+      if (!this.doubted.has(kind)) this.inexact(sentence())
+      this.doubted.add(kind)
+    })
+  }
+
+  answer(ask: AnyAsk): unknown {
+    return (this.handlers[ask.name] as (ask: AnyAsk) => unknown)(ask)
+  }
+
+  private readonly handlers: { readonly [N in RequestName]: (ask: Requests[N]['ask']) => Requests[N]['answer'] } = {
+    check: ({ sql }) => this.check(sql),
+    create: ({ topic }) => {
+      this.db.exec(`create table ${quoted(topic)} (${TABLE})`)
+      this.topics.push(topic)
+      return null
+    },
+    insert: ({ topic, rows }) => {
+      this.insert(topic, rows)
+      return null
+    },
+    run: ({ sql, mostRowBytes = LARGEST_ROW, names = new Map() }) => {
+      this.mostRowBytes = mostRowBytes
+      return { columns: this.run(sql, names) }
+    },
+    next: ({ most }) => this.next(most),
+    notes: () => [...this.notes, ...(this.spellings?.notes ?? [])],
+    clear: ({ topic }) => {
+      this.db.exec(`delete from ${quoted(topic)}`)
+      return null
+    },
+  }
+
+  /** A view can only be made of a query, so what passes here neither writes nor attaches anything. */
+  private check(sql: string): Checked {
+    const whole = asView(sql)
+    try {
+      const { sourceSQL } = this.db.prepare(whole)
+      const rest = tokensOf(whole.slice(sourceSQL.length))
+      if (rest.some(({ kind, text }) => kind !== 'end' && text !== ';')) return { is: 'several' }
+    } catch (error) {
+      if (!/^(?:select|with|values)$/.test(tokensOf(sql)[0]?.text ?? '')) return { is: 'no-query' }
+      throw error
+    }
+    try {
+      this.db.prepare(sql)
+      return { is: 'good' }
+    } catch (error) {
+      const [, table] = /^no such table: ([^]*)$/.exec((error as Error).message) ?? []
+      if (table !== undefined) return { is: 'missing', table }
+      throw error
+    }
+  }
+
+  private insert(topic: string, rows: readonly TopicRow[]): void {
+    this.db.exec('begin')
+    const together = rows.length - (rows.length % ROWS_AT_ONCE)
+    for (let at = 0; at < together; at += ROWS_AT_ONCE)
+      this.insertion(topic, ROWS_AT_ONCE).run(...rows.slice(at, at + ROWS_AT_ONCE).flat())
+    for (const row of rows.slice(together)) this.insertion(topic, 1).run(...row)
+    this.db.exec('commit')
+    this.inserted += rows.length
+  }
+
+  private insertion(topic: string, rows: number): StatementSync {
+    const name = `${rows} ${topic}`
+    const known = this.insertions.get(name)
+    if (known !== undefined) return known
+    const row = `(${COLUMNS.map(() => '?').join()})`
+    const values = Array.from({ length: rows }, () => row).join()
+    const statement = this.db.prepare(`insert into ${quoted(topic)} values ${values}`)
+    this.insertions.set(name, statement)
+    return statement
+  }
+
+  private inexact(message: string): void {
+    this.notes.push({ kind: 'inexact', message })
+  }
+
+  /** The statement with the rules of `comparing/`. */
+  private withRules(sql: string, names: ShownNames): string {
+    try {
+      const found =
+        this.inserted > MAX_WITHOUT_INDEX
+          ? rewrittenWithIndexes(this.db, sql, this.topics, names)
+          : rewritten(sql, new Set(), new Set(), names)
+      this.db.prepare(found.sql)
+      for (const column of found.inexactJoins)
+        this.inexact(
+          `The join on ${column} has more than ${MAX_WITHOUT_INDEX} records, so it finds only values that are written alike: not a number and its text, or a time in two zones.`,
+        )
+      for (const key of found.inexactKeys)
+        this.inexact(
+          `"by ${key}" compares times, and numbers that are text, as text. Write select * from (…) around the query, and name the column.`,
+        )
+      return found.sql
+    } catch (error) {
+      this.inexact(
+        `This statement compares times, and numbers that are text, as text. It could not be rewritten: ${(error as Error).message}.`,
+      )
+      return sql
+    }
+  }
+
+  /** The view gives each column a name of its own. */
+  private run(sql: string, names: ShownNames): readonly string[] {
+    this.rows?.return?.()
+    this.notes = []
+    this.doubted.clear()
+    this.spellings = Spellings.of(sql)
+    this.db.exec(`drop view if exists ${quoted(RESULT)}`)
+    this.db.prepare(asView(this.withRules(sql, names))).run()
+    const columns = this.db.prepare(`pragma table_info(${quoted(RESULT)})`).all()
+    this.columns = columns.map(({ name }) => String(name))
+    this.statement = this.db.prepare(`select * from ${quoted(RESULT)}`)
+    this.statement.setReadBigInts(true)
+    this.rows = this.statement.iterate() as Iterator<Record<string, SqlValue>>
+    return this.columns
+  }
+
+  private next(most: number): readonly (readonly SqlValue[])[] {
+    const found: (readonly SqlValue[])[] = []
+    let size = 0
+    while (found.length < most && size < LARGEST_ANSWER) {
+      const { value, done = false } = this.rows?.next() ?? { value: null, done: true }
+      if (done) {
+        this.rows = null
+        break
+      }
+      const row = value as Record<string, SqlValue>
+      const values = this.columns.map((name) => shownValue(row[name] ?? null))
+      const bytes = sizeOfRow(values)
+      // The caller must have room for it, too.
+      if (bytes > LARGEST_ROW) throw new Error(`A row of the result has more than ${LARGEST_ROW / 1e6} MB.`)
+      if (bytes > this.mostRowBytes) {
+        const message = `The result ends before a row of more than ${this.mostRowBytes / 1e6} MB. Choose less in the statement.`
+        this.notes.push({ kind: 'row-limit', message })
+        this.rows = null
+        break
+      }
+      size += bytes
+      this.spellings?.add(values)
+      found.push(values)
+    }
+    return found
+  }
+}
+
+/** Keys and values are text, so that `key = 5` finds the key "5". */
+const TABLE = COLUMNS.map((name) => `${name} ${name === 'partition' || name === 'offset' ? 'integer' : 'text'}`).join()
+
+function asView(sql: string): string {
+  return `create temp view ${quoted(RESULT)} as ${sql}`
+}
+
+function shownValue(value: SqlValue): SqlValue {
+  if (typeof value === 'string') return unmarked(value)
+  if (typeof value !== 'bigint') return value
+  const number = Number(value)
+  return Number.isSafeInteger(number) ? number : value
+}

@@ -1,0 +1,162 @@
+// What an expression that compares becomes. Each result is a call or stands in parentheses, so it fits wherever the expression stood.
+import type { Operator } from '../../comparing/comparison.ts'
+import { FUNCTIONS } from '../functions.ts'
+
+/** An expression, rewritten. */
+export interface Term {
+  readonly sql: string
+  /** If it is only a column: its name in small letters. */
+  readonly column?: string
+  /** If it is only a literal: what is compared. A number that SQLite would round is text here. */
+  readonly literal?: string
+  /** If it is a row such as `(a, b)`. */
+  readonly parts?: readonly Term[]
+  /** It names a collation, so its author has chosen how it is compared. */
+  readonly isCollated?: boolean
+  /** It is valid JSON or null. */
+  readonly isJson?: boolean
+  /** It is what `->>` gives. */
+  readonly isField?: boolean
+  /** It is a query in parentheses. */
+  readonly isQuery?: boolean
+}
+
+const LIST = '"the list"'
+
+/** Whether it has another value each time, so that it must not be written twice. */
+export function isRandom({ sql }: Term): boolean {
+  return /\brandom(?:blob)?\(/.test(sql)
+}
+
+export function sortKeyOf(term: Term): string {
+  return term.isCollated === true ? term.sql : `${FUNCTIONS.sortKey}(${term.literal ?? term.sql})`
+}
+
+export function compared(a: Term, operator: Operator, b: Term): string {
+  if (a.isCollated === true || b.isCollated === true) return `((${a.sql}) ${operator} (${b.sql}))`
+  if (a.parts !== undefined && b.parts !== undefined) return comparedRows(a.parts, operator, b.parts)
+  const width = (a.parts ?? b.parts)?.length
+  if (width !== undefined) return `(${rowKeys(a, width)} ${operator} ${rowKeys(b, width)})`
+  return `${FUNCTIONS[operator]}(${a.literal ?? a.sql}, ${b.literal ?? b.sql})`
+}
+
+/** The first pair that differs decides. */
+function comparedRows(a: readonly Term[], operator: Operator, b: readonly Term[]): string {
+  const first = (sign: Operator): string => compared(a[0] as Term, sign, b[0] as Term)
+  if (a.length === 1) return first(operator)
+  const rest = comparedRows(a.slice(1), operator, b.slice(1))
+  if (operator === '=') return `(${first('=')} and ${rest})`
+  if (operator === '!=') return `(${first('!=')} or ${rest})`
+  return `(${first(operator.startsWith('<') ? '<' : '>')} or ${first('=')} and ${rest})`
+}
+
+/** SQLite drops the remainder of two integers. That surprises with fields, because the double 5.0 of a record is the 5 of JSON. */
+export function divided(a: Term, b: Term): string {
+  const hasField = /->>|json_extract\(/.test(a.sql + b.sql)
+  return `${hasField ? `${FUNCTIONS.dividend}(${a.sql}, ${b.sql})` : a.sql} / ${b.sql}`
+}
+
+/** `is`: the same as `=`, and true for two nulls. */
+export function same(a: Term, b: Term): string {
+  const native = `((${a.sql}) is (${b.sql}))`
+  return /^(?:null|true|false)$/i.test(b.sql) ? native : `coalesce(${compared(a, '=', b)}, ${native})`
+}
+
+/** What an index for a join has of a value. */
+export function joinKeyOf({ sql, literal }: Term): string {
+  return `${FUNCTIONS.joinKey}(${literal ?? sql})`
+}
+
+/** A field that becomes text keeps all its digits, and a value is the text that people see. */
+export function asText({ sql, isField, column }: Term): string {
+  return isField === true || column === 'value' ? `${FUNCTIONS.text}(${sql})` : sql
+}
+
+type KeyOf = (term: Term, at: number) => string
+
+/** A row, or a query with one. */
+function rowKeys({ sql, parts }: Term, width: number, keyOf: KeyOf = sortKeyOf): string {
+  if (parts !== undefined) return `(${parts.map(keyOf).join()})`
+  const names = Array.from({ length: width }, (_, at) => `v${at}`)
+  const keys = names.map((name, at) => keyOf({ sql: name }, at))
+  return `(with ${LIST}(${names.join()}) as (select * from ${sql}) select ${keys.join()} from ${LIST})`
+}
+
+/** So many values are compared one by one. SQLite looks the others up. */
+const MAX_COMPARED = 8
+
+export function inList(term: Term, list: readonly Term[]): string {
+  const [first, second] = list
+  if (first === undefined) return '0'
+  if (first.isQuery === true && second === undefined) return inQuery(term, `select * from ${first.sql}`)
+  if (isRandom(term)) return `((${term.sql}) in (${list.map(({ sql }) => sql).join(', ')}))`
+  if (list.length > MAX_COMPARED && list.every(({ literal }) => literal !== undefined))
+    return inQuery(term, `values ${list.map(({ literal }) => `(${literal})`).join()}`)
+  return `(${list.map((one) => compared(term, '=', one)).join(' or ')})`
+}
+
+export function inQuery(term: Term, query: string): string {
+  if (term.isCollated === true || isRandom(term)) return `((${term.sql}) in (${query}))`
+  const width = term.parts?.length
+  if (width !== undefined) return rowInQuery(term, width, query)
+  const { sortKey, crossKey } = FUNCTIONS
+  const among = (key: string): string => `in (with ${LIST}(v) as (${query}) select ${key} from ${LIST})`
+  const value = term.literal ?? term.sql
+  return `(${sortKey}(${value}) ${among(`${sortKey}(v)`)} or ${crossKey}(${value}, 1) ${among(`${crossKey}(v, 0)`)})`
+}
+
+const MAX_COLUMNS = 5
+
+/** Each column is equal by its sort key or by its cross key. SQLite only runs the query for these if the keys of a join are equal. */
+function rowInQuery(row: Term, width: number, query: string): string {
+  const among = (left: KeyOf, right = left): string =>
+    `${rowKeys(row, width, left)} in ${rowKeys({ sql: `(${query})` }, width, right)}`
+  if (row.parts?.some(({ isCollated }) => isCollated === true) === true) return `(${among(sortKeyOf)})`
+  if (width > MAX_COLUMNS) throw new Error(`a row before "in" has more than ${MAX_COLUMNS} columns`)
+  const keys =
+    (crossed: number, side: number): KeyOf =>
+    (term, at) =>
+      (crossed >> at) % 2 === 0 ? sortKeyOf(term) : `${FUNCTIONS.crossKey}(${term.literal ?? term.sql}, ${side})`
+  const others = Array.from({ length: 2 ** width - 1 }, (_, at) => among(keys(at + 1, 1), keys(at + 1, 0)))
+  return `(${among(sortKeyOf)} or ${among(joinKeyOf)} and (${others.join(' or ')}))`
+}
+
+/** Accepts JSON as RFC 8259 has it, and SQLite's binary form of it. */
+const JSON_FORMS = 5
+
+/** SQLite ends a statement with an error when it looks for a field in text that is no JSON. One such record must not hide the others. */
+export function onlyJson({ sql, literal, isJson }: Term): string {
+  return literal !== undefined || isJson === true ? sql : `iif(json_valid(${sql}, ${JSON_FORMS}), ${sql}, null)`
+}
+
+export interface Call {
+  readonly name: string
+  readonly isDistinct: boolean
+  readonly values: readonly Term[]
+  /** What stands after the last argument, such as `order by` or the type of a cast. */
+  readonly rest: string
+  /** `filter` and `over`. */
+  readonly clauses: string
+}
+
+export const READS_JSON = /^jsonb?_(?:extract|each|tree|type|array_length)$/
+
+const READS_TEXT = /^(?:group_concat|string_agg|concat|concat_ws|replace|substr|substring|instr|length|[lr]?trim)$/
+const WRITES_JSON = /^jsonb?_(?:array|object|group_array|group_object|insert|replace|set|quote)$/
+
+export function called({ name, isDistinct, values, rest, clauses }: Call): string {
+  const call = (all: readonly string[]): string =>
+    `${name}(${isDistinct ? 'distinct ' : ''}${all.join(', ')} ${rest}) ${clauses}`
+  const [first, second] = values
+  const plain = values.map(({ sql }) => sql)
+  if (first === undefined || values.some(({ isCollated }) => isCollated === true)) return call(plain)
+  if (name === 'min' || name === 'max')
+    return `${FUNCTIONS.unranked}(${call(values.map(({ sql, literal }) => `${FUNCTIONS.ranked}(${literal ?? sql})`))})`
+  if (name === 'count' && isDistinct) return call([sortKeyOf(first)])
+  if (name === 'nullif' && second !== undefined && !isRandom(first))
+    return `iif(${compared(first, '=', second)}, null, ${first.sql})`
+  if (READS_TEXT.test(name) || (name === 'cast' && /text|char|clob/i.test(rest))) return call(values.map(asText))
+  if (WRITES_JSON.test(name))
+    return call(values.map(({ sql, isField }) => (isField === true ? `${FUNCTIONS.forJson}(${sql})` : sql)))
+  return call(READS_JSON.test(name) ? [onlyJson(first), ...plain.slice(1)] : plain)
+}

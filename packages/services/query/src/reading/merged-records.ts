@@ -1,0 +1,139 @@
+import type { Client, ConsumedRecord } from '@millrace/client'
+import { type OffsetRange, offsetsIn, readRanges } from './ranges.ts'
+import { type Held, PartitionRecords, type Room } from './partition-records.ts'
+import { bytesOf, copyOf, withoutData } from './sizes.ts'
+
+/** Which end of the ranges is read. */
+export type Side = 'newest' | 'oldest'
+
+interface Wanted {
+  readonly side: Side
+  readonly count: number
+  /** The result ends with the record that reaches so many bytes. Default: no limit. */
+  readonly mostBytes?: number | undefined
+  readonly signal?: AbortSignal | undefined
+  /** Returns what is kept of a record until all were read: itself, or only its place and time. Throws to stop. */
+  readonly keep?: ((record: ConsumedRecord) => ConsumedRecord) | undefined
+}
+
+/** Records in the order of their time; those of a partition in the order of their offsets. */
+export interface MergedRecords {
+  readonly records: readonly ConsumedRecord[]
+  /** What is left of the ranges: the records before the newest ones, or after the oldest ones. */
+  readonly rest: readonly OffsetRange[]
+  /** Whether `mostBytes` has left records out. */
+  readonly isFull: boolean
+}
+
+/** So many times the bytes of the result stay in memory. Of further records only the places are kept, and the chosen ones are read again. */
+const KEPT_RESULTS = 3
+/** After so many bytes of partitions that have enough, the others are read without them. */
+const MAX_WASTED_BYTES = 4e6
+
+/** The newest or oldest records of partitions together. Reads little more than these, also where compaction and transactions leave gaps. */
+export async function mergedRecords(
+  client: Client,
+  ranges: readonly OffsetRange[],
+  { side, count, mostBytes = Number.POSITIVE_INFINITY, signal, keep = (record) => record }: Wanted,
+): Promise<MergedRecords> {
+  const size = Math.ceil(count / Math.max(1, ranges.filter(({ start, end }) => end > start).length))
+  const partitions = ranges.map((range) => new PartitionRecords(range, side, size))
+  let keptBytes = 0
+  const kept = (record: ConsumedRecord): ConsumedRecord => {
+    if (mostBytes === Number.POSITIVE_INFINITY) return keep(record)
+    keptBytes += bytesOf(record)
+    return keep(keptBytes > KEPT_RESULTS * mostBytes ? withoutData(record) : copyOf(record))
+  }
+  let open = count === 0 ? [] : partitions.filter(({ isAtEnd }) => !isAtEnd)
+  let taken: readonly Held[] = []
+  while (open.length > 0) {
+    await readWindows(client, open, { room: { count, bytes: mostBytes / open.length }, signal, keep: kept })
+    const all = mergeOrder(
+      partitions.map((one) => one.records),
+      side,
+    )
+    taken = withinBytes(all.slice(0, count), mostBytes)
+    const counts = Map.groupBy(taken, ({ record }) => record.partition)
+    for (const one of partitions) one.taken = counts.get(one.range.partition)?.length ?? 0
+    // Where all records are taken, the next ones could belong to the result, too.
+    open = partitions.filter((one) => !one.isAtEnd && one.taken === one.records.length)
+    if (taken.reduce((sum, { bytes }) => sum + bytes, 0) >= mostBytes)
+      open = open.filter((one) => one.records.at(-1) !== taken.at(-1))
+  }
+  const rest = partitions.map((one) => one.rest)
+  const chosen = (side === 'newest' ? taken.toReversed() : taken).map(({ record }) => record)
+  const records = keptBytes > KEPT_RESULTS * mostBytes ? await readAgain(client, chosen, signal) : chosen
+  return { records, rest, isFull: taken.length < count && offsetsIn(rest) > 0 }
+}
+
+function withinBytes(records: readonly Held[], mostBytes: number): readonly Held[] {
+  let sum = 0
+  const last = records.findIndex(({ bytes }) => (sum += bytes) >= mostBytes)
+  return last === -1 ? records : records.slice(0, last + 1)
+}
+
+interface Round extends Pick<Wanted, 'signal'> {
+  readonly room: Room
+  readonly keep: (record: ConsumedRecord) => ConsumedRecord
+}
+
+/** Reads the next window of each partition, until it ends or the partition has enough. */
+async function readWindows(
+  client: Client,
+  partitions: readonly PartitionRecords[],
+  { room, signal, keep }: Round,
+): Promise<void> {
+  const byNumber = new Map(partitions.map((one) => [one.range.partition, one]))
+  const reading = new Set(partitions)
+  for (const one of partitions) one.beginWindow(room)
+  while (reading.size > 0) {
+    const windows = Array.from(reading, (one) => one.unread)
+    let wastedBytes = 0
+    for await (const records of readRanges(client, windows, { signal, mostRecords: room.count + 1 })) {
+      const own = byNumber.get((records[0] as ConsumedRecord).partition) as PartitionRecords
+      for (const record of records)
+        if (!own.add(record, keep)) {
+          reading.delete(own)
+          wastedBytes += 1 + bytesOf(record)
+        }
+      if (reading.size === 0 || wastedBytes > MAX_WASTED_BYTES) break
+    }
+    signal?.throwIfAborted()
+    if (wastedBytes <= MAX_WASTED_BYTES) break
+  }
+  for (const one of partitions) one.endWindow()
+}
+
+/** The records with their data. Those that were deleted meanwhile are left out. */
+async function readAgain(
+  client: Client,
+  places: readonly ConsumedRecord[],
+  signal: AbortSignal | undefined,
+): Promise<readonly ConsumedRecord[]> {
+  const ranges = Array.from(Map.groupBy(places, ({ partition }) => partition).values(), (own) => {
+    const { topic, partition, offset } = own[0] as ConsumedRecord
+    return { topic, partition, start: offset, end: (own.at(-1) as ConsumedRecord).offset + 1 }
+  })
+  const found = new Map<string, ConsumedRecord>()
+  for await (const records of readRanges(client, ranges, { signal }))
+    for (const record of records) found.set(`${record.partition} ${record.offset}`, copyOf(record))
+  signal?.throwIfAborted()
+  return places.flatMap(({ partition, offset }) => found.get(`${partition} ${offset}`) ?? [])
+}
+
+interface Timed {
+  readonly timestamp: number
+}
+
+/**
+ * The order in which a merge takes records of several partitions, each of which begins with its newest or oldest one. A partition keeps its order where its times go
+ * back: a record waits for those before it.
+ */
+export function mergeOrder<T extends Timed>(partitions: readonly (readonly T[])[], side: Side): readonly T[] {
+  const sign = side === 'newest' ? -1 : 1
+  const all = partitions.flatMap((records) => {
+    let time = Number.NEGATIVE_INFINITY
+    return records.map((record) => ({ record, time: (time = Math.max(time, sign * record.timestamp)) }))
+  })
+  return all.sort((a, b) => a.time - b.time).map(({ record }) => record)
+}

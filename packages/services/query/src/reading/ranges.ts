@@ -1,0 +1,132 @@
+import { BUDGETS, ErrorCode, MillraceError } from '@millrace/base'
+import { type Client, type ConsumedRecord, KafkaError, type StartPosition, type TopicPartition } from '@millrace/client'
+
+/** The offsets of a partition from `start` to before `end`. Not each of them needs to have a record. */
+export interface OffsetRange extends TopicPartition {
+  readonly start: number
+  readonly end: number
+}
+
+/** Where to read in a topic. The end is that of the committed records at the time of the call. */
+export interface TopicBounds {
+  readonly from?: StartPosition | undefined
+  /** Reading stops before this offset, or before the first record at or after this time. */
+  readonly to?: StartPosition | undefined
+  /** Default: all. */
+  readonly partitions?: readonly number[] | undefined
+  /** Whether partitions without a leader are left out. Default: they are an error. */
+  readonly onlyLed?: boolean | undefined
+}
+
+/** Finds the offsets of a topic that are within bounds, for each partition. Throws for a topic or partition that does not exist. */
+export async function rangesOf(
+  { admin }: Client,
+  topic: string,
+  { from = 'earliest', to = 'latest', partitions, onlyLed = false }: TopicBounds = {},
+): Promise<readonly OffsetRange[]> {
+  const known = (await admin.describeTopic(topic)).partitions.map(({ partition }) => partition)
+  const missing = partitions?.find((one) => !known.includes(one))
+  if (missing !== undefined)
+    throw new KafkaError(
+      ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+      `partition ${missing} of topic ${topic}`,
+      `it has partitions 0 to ${known.length - 1}`,
+    )
+  const places = known.filter((one) => partitions?.includes(one) ?? true).map((partition) => ({ topic, partition }))
+  const [first, last] = await Promise.all([
+    admin.partitionOffsets(places, 'earliest'),
+    admin.partitionOffsets(places, 'last-stable'),
+  ])
+  const whole = places.flatMap((place, at) => {
+    const [start, end] = [first[at] ?? null, last[at] ?? null]
+    if (start !== null && end !== null) return { ...place, start, end }
+    if (onlyLed) return []
+    throw withoutLeader(place)
+  })
+  const [starts, ends] = [await offsetsOf(admin, whole, from), await offsetsOf(admin, whole, to)]
+  return whole.flatMap((range, at) => {
+    const [least, most] = [starts[at] ?? null, ends[at] ?? null]
+    if (least === null || most === null) {
+      if (onlyLed) return []
+      throw withoutLeader(range)
+    }
+    const start = Math.max(range.start, least)
+    return { ...range, start, end: Math.max(start, Math.min(range.end, most)) }
+  })
+}
+
+function withoutLeader({ topic, partition }: TopicPartition): MillraceError {
+  return new MillraceError('UNREACHABLE', `Partition ${partition} of topic ${topic} has no leader.`, {
+    retriable: true,
+    fix: 'Check which brokers are down, or read other partitions.',
+  })
+}
+
+/** Null for a partition that has lost its leader. */
+async function offsetsOf(
+  admin: Client['admin'],
+  ranges: readonly OffsetRange[],
+  place: StartPosition,
+): Promise<readonly (number | null)[]> {
+  if (place === 'earliest') return ranges.map(({ start }) => start)
+  if (place === 'latest') return ranges.map(({ end }) => end)
+  if ('offset' in place) return ranges.map(() => place.offset)
+  const found = await admin.partitionOffsets(ranges, { timestamp: place.timestamp })
+  if (!found.includes(null)) return found
+  // No offset means that no record is so late, or that there is no leader. The answer counts after a leader was seen.
+  const led = await admin.partitionOffsets(ranges, 'earliest')
+  const again = await admin.partitionOffsets(ranges, { timestamp: place.timestamp })
+  return ranges.map(({ end }, at) => found[at] ?? again[at] ?? (led[at] === null ? null : end))
+}
+
+/** Offsets and records are asked for by the name of their topic. They only belong together if it still has its id afterwards. */
+export async function checkSameTopic({ admin }: Client, topic: string, topicId: string): Promise<void> {
+  if ((await admin.describeTopic(topic)).topicId === topicId) return
+  throw new MillraceError('REQUEST_REFUSED', `The topic ${topic} was deleted and created again while it was read.`, {
+    fix: 'Begin again.',
+  })
+}
+
+/** How many offsets the ranges have, which is at least the number of their records. */
+export function offsetsIn(ranges: readonly OffsetRange[]): number {
+  return ranges.reduce((sum, { start, end }) => sum + end - start, 0)
+}
+
+interface Reading {
+  readonly signal?: AbortSignal | undefined
+  /** How many records of a partition will be used, if that is less than its range may have. */
+  readonly mostRecords?: number
+}
+
+/** Reads the committed records of ranges, in batches of one partition each. What was deleted meanwhile is left out. Ends early when `signal` is aborted. */
+export async function* readRanges(
+  client: Client,
+  ranges: readonly OffsetRange[],
+  { signal, mostRecords = Number.POSITIVE_INFINITY }: Reading = {},
+): AsyncGenerator<readonly ConsumedRecord[]> {
+  const assign = ranges
+    .filter(({ start, end }) => end > start)
+    .map(({ topic, partition, start, end }) => ({ topic, partition, from: { offset: start }, to: end }))
+  if (assign.length === 0) return
+  const consumer = client.consumer({
+    assign,
+    until: 'end',
+    onOutOfRange: 'earliest',
+    prefetchBytes: BUDGETS.readAheadBytes,
+    // Of a few records the fetched bytes should be few, too.
+    maxPartitionBytes: Math.min(
+      MAX_PARTITION_BYTES,
+      Math.max(...assign.map(({ from, to }) => bytesFor(Math.min(mostRecords, to - from.offset)))),
+    ),
+    ...(signal !== undefined && { signal }),
+  })
+  yield* consumer.batches()
+}
+
+const MAX_PARTITION_BYTES = 1 << 20
+/** More than most records have. */
+const LIKELY_RECORD_BYTES = 1_000
+
+function bytesFor(records: number): number {
+  return Math.max(16_384, records * LIKELY_RECORD_BYTES)
+}

@@ -1,0 +1,231 @@
+import { BUDGETS, MillraceError } from '@millrace/base'
+import type { Client, ConsumedRecord, StartPosition } from '@millrace/client'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import type { RecordDecoder } from '../decoding/record-decoder.ts'
+import { type Gap, Gaps, leaderNotes, type ResultNote, transactionNotes } from '../notes.ts'
+import { checkSameTopic, type OffsetRange, offsetsIn, rangesOf, readRanges } from '../reading/ranges.ts'
+import type { Offsets } from '../reading/read-page.ts'
+import type { RecordFilter } from './filter.ts'
+import { NewestFound } from './newest-found.ts'
+
+export interface SearchOptions {
+  readonly client: Client
+  readonly topic: string
+  readonly filter: RecordFilter
+  readonly decode: RecordDecoder
+  readonly from?: StartPosition | undefined
+  readonly to?: StartPosition | undefined
+  readonly partitions?: readonly number[] | undefined
+  /** A run ends after so many records were found, or after 10 MB of them. */
+  readonly mostFound: number
+  /** Where another search of the same topic has stopped. */
+  readonly position?: SearchPosition | undefined
+}
+
+/** Where a search goes on: before these offsets. */
+export interface SearchPosition {
+  readonly topicId: string
+  readonly before: Offsets
+}
+
+export interface SearchState {
+  /** Keys, values and headers. `totalBytes` is estimated from what was read. */
+  readonly readBytes: number
+  readonly totalBytes: number
+  /** Counted by offsets, of which compaction and transactions leave some without a record. */
+  readonly readRecords: number
+  readonly totalRecords: number
+  /** The time of the oldest record that was read; null before the first one. */
+  readonly oldestMs: number | null
+  /** The newest first. */
+  readonly found: readonly ConsumedRecord[]
+  /** How many of them come before the newest record that has not been read. Fewer than all only after `extend`. */
+  readonly foundInOrder: number
+  /** Null before the search has begun. */
+  readonly position: SearchPosition | null
+  readonly isDone: boolean
+  /** Partitions that are not searched, because they had no leader at the start, or at the last `extend`. */
+  readonly withoutLeader: readonly number[]
+  /** What the search has left out so far. */
+  readonly notes: readonly ResultNote[]
+}
+
+/** Offsets that were the newest ones at some time. */
+interface Stretch {
+  /** What has not been read yet. */
+  left: readonly OffsetRange[]
+  found: readonly ConsumedRecord[]
+}
+
+type PlacedGap = readonly [Gap, Pick<ConsumedRecord, 'topic' | 'partition' | 'offset'>]
+
+const FIRST_SLICE = 2_000
+const LARGEST_SLICE = 100_000
+const MAX_FOUND_BYTES = 10_000_000
+/** Others get their turn after this time. */
+const TURN_MS = 15
+
+/** Looks through a topic from its newest records to its oldest ones, all partitions at the same pace. */
+export class TopicSearch {
+  private readonly options: SearchOptions
+  private topicId = ''
+  /** The newest first. Only the last one can have been read to its end; there is none before the first run. */
+  private stretches: Stretch[] = []
+  /** Up to where the stretches reach, by partition. */
+  private readonly ends = new Map<number, number>()
+  private withoutLeader: readonly number[] = []
+  /** About the transactions that were open at the last `extend`. */
+  private held: readonly ResultNote[] = []
+  private total = 0
+  private readBytes = 0
+  private bytesOf = 0
+  private oldestMs: number | null = null
+  private readonly gaps = new Gaps()
+
+  constructor(options: SearchOptions) {
+    this.options = options
+  }
+
+  get state(): SearchState {
+    const { stretches, total, readBytes, oldestMs, topicId, withoutLeader } = this
+    const [first] = stretches
+    const readRecords = total - offsetsIn(stretches.flatMap(({ left }) => left))
+    const ends = stretches
+      .toReversed()
+      .flatMap(({ left }) => left.map(({ partition, end }) => [partition, end] as const))
+    return {
+      readBytes,
+      totalBytes: this.bytesOf === 0 ? 0 : Math.round((readBytes / this.bytesOf) * total),
+      readRecords,
+      totalRecords: total,
+      oldestMs,
+      found: stretches.flatMap(({ found }) => found),
+      foundInOrder: first?.found.length ?? 0,
+      position: first === undefined ? null : { topicId, before: Object.fromEntries(ends) },
+      isDone: first !== undefined && readRecords === total,
+      withoutLeader,
+      notes: [...leaderNotes(this.options.topic, withoutLeader), ...this.held, ...this.gaps.notes],
+    }
+  }
+
+  /**
+   * Searches until `mostFound` more records or 10 MB were found, all was read, or `signal` is aborted. After `extend` it also ends where the earlier search
+   * began. The next run goes on there.
+   */
+  async run(signal: AbortSignal): Promise<void> {
+    if (this.stretches.length === 0) await this.extend()
+    else await this.partitionsOfSameTopic()
+    const stretch = this.stretches[0] as Stretch
+    const most = stretch.found.length + this.options.mostFound
+    let size = FIRST_SLICE
+    let isFull = false
+    while (!signal.aborted && !isFull && stretch.found.length < most && offsetsIn(stretch.left) > 0) {
+      isFull = await this.searchSlice(stretch, { size, room: most - stretch.found.length, signal })
+      size = Math.min(2 * size, LARGEST_SLICE)
+    }
+    const at = this.stretches.indexOf(stretch)
+    const older = this.stretches[at + 1]
+    if (older === undefined || offsetsIn(stretch.left) > 0) return
+    older.found = [...stretch.found, ...older.found]
+    this.stretches.splice(at, 1)
+  }
+
+  /**
+   * Adds the records that were written since the search began, and partitions that are new or have a leader again. They are read next. Returns whether there are any.
+   * Found records that are before the start of their partition now are forgotten.
+   */
+  async extend(): Promise<boolean> {
+    const { client, topic, from, to, partitions, position } = this.options
+    const known = await this.partitionsOfSameTopic()
+    const all = await rangesOf(client, topic, { from, to, partitions, onlyLed: true })
+    await this.forgetDeleted(all)
+    const written = await client.admin.partitionOffsets(all, 'latest')
+    this.held = transactionNotes(all, written, await client.admin.partitionOffsets(all, 'last-stable'))
+    this.withoutLeader = (partitions ?? known).filter((one) => !all.some(({ partition }) => partition === one))
+    const added = all.map((range) => {
+      const start = Math.max(range.start, this.ends.get(range.partition) ?? 0)
+      return { ...range, start, end: Math.max(start, range.end) }
+    })
+    const isFirst = this.stretches.length === 0
+    if (!isFirst && offsetsIn(added) === 0) return false
+    for (const { partition, end } of added) this.ends.set(partition, end)
+    this.total += offsetsIn(added)
+    const left = added.map((range) => {
+      const end = (isFirst ? position?.before[range.partition] : undefined) ?? range.end
+      return { ...range, end: Math.max(range.start, Math.min(range.end, end)) }
+    })
+    this.stretches = [{ left, found: [] }, ...this.stretches]
+    return true
+  }
+
+  private async forgetDeleted(ranges: readonly OffsetRange[]): Promise<void> {
+    if (this.stretches.every(({ found }) => found.length === 0)) return
+    const firsts = await this.options.client.admin.partitionOffsets(ranges, 'earliest')
+    const starts = new Map(ranges.map(({ partition }, at) => [partition, firsts[at]]))
+    for (const stretch of this.stretches)
+      stretch.found = stretch.found.filter(({ partition, offset }) => offset >= (starts.get(partition) ?? 0))
+  }
+
+  private async partitionsOfSameTopic(): Promise<readonly number[]> {
+    const { client, topic, position } = this.options
+    const description = await client.admin.describeTopic(topic)
+    const { topicId } = description
+    const known = this.topicId || (position?.topicId ?? topicId)
+    if (known !== topicId)
+      throw new MillraceError('REQUEST_REFUSED', `The topic ${topic} was deleted and created again.`, {
+        fix: 'Begin a new search.',
+      })
+    this.topicId = topicId
+    return description.partitions.map(({ partition }) => partition)
+  }
+
+  /** Returns whether it has found more than there is room for. */
+  private async searchSlice(
+    stretch: Stretch,
+    { size, room, signal }: { readonly size: number; readonly room: number; readonly signal: AbortSignal },
+  ): Promise<boolean> {
+    const { client, topic, filter, decode } = this.options
+    const slices = slicesOf(stretch.left, size)
+    const gaps: PlacedGap[] = []
+    const found = new NewestFound(
+      slices.map(({ partition }) => partition),
+      { records: room, bytes: Math.min(MAX_FOUND_BYTES, BUDGETS.readAheadBytes) },
+    )
+    const read = { bytes: 0, oldestMs: this.oldestMs ?? Number.POSITIVE_INFINITY }
+    let since = performance.now()
+    for await (const records of readRanges(client, slices, { signal })) {
+      const loading = decode.prepare(records, filter.parts)
+      if (loading !== undefined) await loading
+      for (const record of records) {
+        read.bytes += (record.key?.length ?? 0) + (record.value?.length ?? 0)
+        read.oldestMs = Math.min(read.oldestMs, record.timestamp)
+        const { partition, offset } = record
+        if (filter.matches(record, decode, (gap) => gaps.push([gap, { topic, partition, offset }]))) found.add(record)
+      }
+      if (performance.now() - since < TURN_MS) continue
+      await nextTurn()
+      since = performance.now()
+    }
+    // A slice that was not read to its end is read again.
+    if (signal.aborted) return false
+    await checkSameTopic(client, topic, this.topicId)
+    const { records, leftOut } = found.take()
+    stretch.found = [...stretch.found, ...records]
+    for (const [gap, place] of gaps) if (place.offset > (leftOut.get(place.partition) ?? -1)) this.gaps.add(gap, place)
+    // The search goes on with the first record that was left out.
+    stretch.left = slices.map((slice, at) => {
+      const next = leftOut.get(slice.partition)
+      return { ...(stretch.left[at] as OffsetRange), end: next === undefined ? slice.start : next + 1 }
+    })
+    this.readBytes += read.bytes
+    this.bytesOf += offsetsIn(slices)
+    if (read.oldestMs < Number.POSITIVE_INFINITY) this.oldestMs = read.oldestMs
+    return leftOut.size > 0
+  }
+}
+
+/** The ends of ranges, about `size` offsets together. Each range gives the same share. */
+function slicesOf(ranges: readonly OffsetRange[], size: number): readonly OffsetRange[] {
+  const share = Math.min(1, size / offsetsIn(ranges))
+  return ranges.map((range) => ({ ...range, start: range.end - Math.ceil((range.end - range.start) * share) }))
+}

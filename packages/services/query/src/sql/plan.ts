@@ -1,0 +1,165 @@
+import { byLikeness, MillraceError, nearestName } from '@millrace/base'
+import type { Client } from '@millrace/client'
+import { timeIn } from '../comparing/times.ts'
+import type { Engine } from '../engine/engine.ts'
+import { type OffsetRange, offsetsIn, rangesOf } from '../reading/ranges.ts'
+import { type QueryBounds, DEFAULTS } from './bounds.ts'
+import { type Shortcuts, shortcutsOf } from './shortcuts.ts'
+import { type Uses, usesOf } from './uses.ts'
+
+/** What is read of a topic. */
+export interface TopicPlan {
+  readonly topic: string
+  readonly topicId: string
+  readonly ranges: readonly OffsetRange[]
+  /** For each range, where its partition ends with the records of open transactions. */
+  readonly written: readonly (number | null)[]
+  /** The offsets of the partitions as a whole. */
+  readonly ofRecords: number
+  /** How many partitions the topic has, also those that are not read. */
+  readonly ofPartitions: number
+  readonly mostRecords: number
+  readonly isFromStart: boolean
+}
+
+export interface QueryPlan {
+  readonly sql: string
+  readonly shortcuts: Shortcuts
+  readonly uses: Uses
+  readonly topics: readonly TopicPlan[]
+}
+
+/** Finds out which topics a statement reads, and what of them. Creates their tables. Throws for a statement that cannot be run. */
+export async function planQuery(client: Client, engine: Engine, sql: string, bounds: QueryBounds): Promise<QueryPlan> {
+  const names = await topicsIn(client, engine, sql)
+  const shortcuts = shortcutsOf(sql)
+  const fromMs = Math.max(shortcuts.fromMs ?? 0, await timeOf(engine, shortcuts.fromSql))
+  const topics = await Promise.all(names.map((topic) => planTopic(client, topic, { bounds, shortcuts, fromMs })))
+  return { sql, shortcuts, uses: usesOf(sql), topics }
+}
+
+/** SQLite names the tables that it misses one by one, and knows best which names are topics. */
+async function topicsIn(client: Client, engine: Engine, sql: string): Promise<readonly string[]> {
+  const topics: string[] = []
+  for (;;) {
+    const found = await engine.ask('check', { sql }).catch((error: Error) => {
+      throw withAdvice(error)
+    })
+    if (found.is === 'good') return topics
+    if (found.is !== 'missing') throw new MillraceError('REQUEST_REFUSED', PROBLEMS[found.is], { fix: ONE_QUERY })
+    if (topics.length === MAX_TOPICS)
+      throw new MillraceError('REQUEST_REFUSED', `The statement names more than ${MAX_TOPICS} topics.`)
+    // Without quotation marks SQLite takes `shop.orders` for the table `orders` of a database.
+    if (topics.includes(found.table))
+      throw new MillraceError('REQUEST_REFUSED', `The name of the topic ${found.table} needs quotation marks.`, {
+        fix: `Write "${found.table}".`,
+      })
+    await checkTopic(client, found.table, sql)
+    await engine.ask('create', { topic: found.table })
+    topics.push(found.table)
+  }
+}
+
+const MAX_TOPICS = 20
+const PROBLEMS = {
+  several: 'There is more than one statement.',
+  'no-query': 'The statement is no query.',
+}
+const ONE_QUERY = 'Write one statement that begins with select, with or values. Queries change nothing.'
+
+async function checkTopic(client: Client, name: string, sql: string): Promise<void> {
+  const names = (await client.admin.listTopics()).map((topic) => topic.name)
+  if (!names.includes(name)) throw unknownTopic(name, names)
+  const twin = names.find((one) => one !== name && one.toLowerCase() === name.toLowerCase() && sql.includes(one))
+  if (twin !== undefined)
+    throw new MillraceError('REQUEST_REFUSED', `SQL cannot distinguish the topics ${name} and ${twin}.`, {
+      fix: 'Use one of them in a statement.',
+    })
+}
+
+function unknownTopic(name: string, names: readonly string[]): Error {
+  const nearest = nearestName(name, names)
+  const similar = [...new Set([...(nearest === null ? [] : [nearest]), ...byLikeness(name, names)])].slice(0, 3)
+  return new MillraceError('REQUEST_REFUSED', `There is no topic ${name}.`, {
+    fix:
+      similar.length === 0
+        ? 'The cluster has no topics that you may read.'
+        : `Similar topics: ${similar.map(asTable).join(', ')}.`,
+  })
+}
+
+/** As the name is written in a statement. */
+function asTable(topic: string): string {
+  return /^[a-z_]\w*$/i.test(topic) ? topic : `"${topic}"`
+}
+
+async function timeOf(engine: Engine, expression: string | null): Promise<number> {
+  if (expression === null) return 0
+  await engine.ask('run', { sql: `select ${expression}` })
+  const [[time] = []] = await engine.ask('next', { most: 1 })
+  return timeIn(String(time)) || 0
+}
+
+interface Limits {
+  readonly bounds: QueryBounds
+  readonly shortcuts: Shortcuts
+  readonly fromMs: number
+}
+
+async function planTopic(client: Client, topic: string, { bounds, shortcuts, fromMs }: Limits): Promise<TopicPlan> {
+  const { to, sinceMs, mostRecords } = bounds
+  const from = sinceMs === undefined ? bounds.from : { timestamp: Math.max(0, Date.now() - sinceMs) }
+  const { topicId, partitions: described } = await client.admin.describeTopic(topic)
+  const known = described.map(({ partition }) => partition)
+  const partitions = partitionsToRead(known, { bounds, shortcuts })
+  const all = await rangesOf(client, topic, { partitions })
+  const given = from === undefined && to === undefined ? all : await rangesOf(client, topic, { from, to, partitions })
+  const later = fromMs === 0 ? all : await rangesOf(client, topic, { from: { timestamp: fromMs }, partitions })
+  const ranges = given.map((range, at) => {
+    const start = Math.max(range.start, later[at]?.start ?? 0, shortcuts.startOffset)
+    return { ...range, start, end: Math.max(start, Math.min(range.end, shortcuts.endOffset)) }
+  })
+  const isBounded =
+    from !== undefined || fromMs > 0 || shortcuts.startOffset > 0 || shortcuts.endOffset < Number.POSITIVE_INFINITY
+  return {
+    topic,
+    topicId,
+    ranges,
+    written: await client.admin.partitionOffsets(ranges, 'latest'),
+    ofRecords: offsetsIn(all),
+    ofPartitions: known.length,
+    mostRecords: mostRecords ?? (isBounded ? Number.POSITIVE_INFINITY : DEFAULTS.mostRecords),
+    isFromStart: bounds.from !== undefined,
+  }
+}
+
+/** Only these need a leader. A partition of the options must exist; one of the statement has no records otherwise. */
+function partitionsToRead(
+  known: readonly number[],
+  { bounds, shortcuts }: Omit<Limits, 'fromMs'>,
+): readonly number[] | undefined {
+  if (shortcuts.partitions === null) return bounds.partitions
+  const named = shortcuts.partitions.filter((one) => known.includes(one))
+  return bounds.partitions === undefined
+    ? named
+    : bounds.partitions.filter((one) => !known.includes(one) || named.includes(one))
+}
+
+const ADVICE = [
+  [
+    /^no such column/,
+    "The columns are partition, offset, time, key, value, headers and error. A field of the value is value->>'name', and text stands in 'single quotes'.",
+  ],
+  [
+    /^near /,
+    'Names of topics with dots or hyphens, and those that are words of SQL, stand in double quotes: "shop.orders", "group".',
+  ],
+  [/malformed JSON/, 'Some values are not JSON. Leave them out with: where json_valid(value)'],
+] as const
+
+/** What a user can do about an error of SQLite. */
+export function withAdvice(error: Error): Error {
+  const fix = ADVICE.find(([pattern]) => pattern.test(error.message))?.[1]
+  if (fix === undefined || !(error instanceof MillraceError)) return error
+  return new MillraceError(error.code, error.message, { fix, cause: error })
+}

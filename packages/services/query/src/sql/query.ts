@@ -1,0 +1,136 @@
+import type { Client } from '@millrace/client'
+import type { RecordDecoder } from '../decoding/record-decoder.ts'
+import { Engine } from '../engine/engine.ts'
+import { sizeOfRow, type SqlValue } from '../engine/messages.ts'
+import { QueryLimitError } from '../limits.ts'
+import type { ResultNote } from '../notes.ts'
+import { DEFAULTS, type QueryBounds } from './bounds.ts'
+import { loadTopic, type TopicSeen } from './load.ts'
+import { planQuery, type TopicPlan, withAdvice } from './plan.ts'
+import { RowWriter } from './rows.ts'
+
+export interface QueryOptions extends QueryBounds {
+  readonly decode: RecordDecoder
+  readonly signal?: AbortSignal | undefined
+  /** Called while a topic is read. */
+  readonly onProgress?: ((seen: TopicSeen) => void) | undefined
+  /** The result ends before a row that has more, and a note says so. Default: a row of more than 150 MB is an error. */
+  readonly mostRowBytes?: number | undefined
+}
+
+export type QueryRow = readonly SqlValue[]
+
+/** A statement that has read its topics and returns its rows. */
+export interface OpenQuery {
+  /** Each has a name of its own: the second `key` is `key:1`. */
+  readonly columns: readonly string[]
+  readonly seen: readonly TopicSeen[]
+  /** The rows in batches. SQLite computes them as they are asked for. */
+  readonly rows: AsyncIterable<readonly QueryRow[]>
+  /** What the result has left out, and what may not be exact in it. Some of it is only known after the rows were read. */
+  readonly notes: () => Promise<readonly ResultNote[]>
+}
+
+const ROWS_PER_BATCH = 1_000
+
+/** Reads the topics of a statement, and calls `use` with its result. The process that has the copy of the records ends with `use`. */
+export async function withQuery<T>(
+  client: Client,
+  sql: string,
+  options: QueryOptions,
+  use: (query: OpenQuery) => Promise<T>,
+): Promise<T> {
+  const mostMs = options.mostMs ?? DEFAULTS.mostMs
+  const timeout = new AbortController()
+  const timer = setTimeout(() => timeout.abort(tooLong(mostMs)), Math.min(mostMs, MAX_TIMER_MS))
+  const signal = AbortSignal.any([timeout.signal, ...(options.signal === undefined ? [] : [options.signal])])
+  try {
+    await using engine = new Engine({ mostMemoryBytes: options.mostMemoryBytes ?? DEFAULTS.mostMemoryBytes, signal })
+    const plan = await planQuery(client, engine, sql, options)
+    const { mostBytes = DEFAULTS.mostBytes, mostRowBytes = Number.POSITIVE_INFINITY, onProgress = () => {} } = options
+    const seen: TopicSeen[] = []
+    const ofRecords: ResultNote[] = []
+    const names = new Map<string, Set<string>>()
+    for (const topic of plan.topics) {
+      const writer = new RowWriter(options.decode, plan, names)
+      const own = await loadTopic(topic, { client, engine, writer, mostBytes, signal, onProgress })
+      seen.push(own.seen)
+      ofRecords.push(...(own.seen.isCut ? [cutNote(topic)] : []), ...own.notes, ...writer.gaps.notes)
+    }
+    const { columns } = await engine.ask('run', { sql, mostRowBytes, names })
+    const notes = async (): Promise<readonly ResultNote[]> => [...ofRecords, ...(await engine.ask('notes', {}))]
+    return await use({ columns, seen, rows: rowsOf(engine), notes })
+  } catch (error) {
+    signal.throwIfAborted()
+    throw withAdvice(error as Error)
+  } finally {
+    clearTimeout(timer)
+  }
+}
+
+function cutNote({ topic, mostRecords, isFromStart }: TopicPlan): ResultNote {
+  const message = `Only the ${isFromStart ? 'first' : 'last'} ${mostRecords} of the records of ${topic} were read.`
+  return { kind: 'record-limit', message, topic, count: mostRecords }
+}
+
+/** A longer timer of Node would end at once. */
+const MAX_TIMER_MS = 2 ** 31 - 1
+
+function tooLong(mostMs: number): QueryLimitError {
+  return new QueryLimitError('time', `The query took longer than ${mostMs / 1_000} s.`)
+}
+
+/** What is left of the result of the statement that runs. */
+export async function* rowsOf(engine: Engine): AsyncGenerator<readonly QueryRow[]> {
+  for (;;) {
+    const rows = await engine.ask('next', { most: ROWS_PER_BATCH })
+    if (rows.length === 0) return
+    yield rows
+  }
+}
+
+export interface QueryResult {
+  readonly columns: readonly string[]
+  readonly rows: readonly QueryRow[]
+  /** Whether there are more rows than these. */
+  readonly isCut: boolean
+  readonly seen: readonly TopicSeen[]
+  /** What the result has left out, and what may not be exact in it. */
+  readonly notes: readonly ResultNote[]
+}
+
+export interface ResultLimits {
+  /** Default 1,000. */
+  readonly mostRows?: number | undefined
+  /** No more rows are returned after so many bytes, and none that is larger. Default 20 MB. */
+  readonly mostResultBytes?: number | undefined
+}
+
+/** Reads the topics of a statement and returns its first rows. Rejects with `MillraceError`, whose `fix` says what to do. */
+export function runQuery(
+  client: Client,
+  sql: string,
+  { mostRows = 1_000, mostResultBytes = 20e6, ...options }: QueryOptions & ResultLimits,
+): Promise<QueryResult> {
+  return withQuery(client, sql, { mostRowBytes: mostResultBytes, ...options }, async ({ columns, seen, ...query }) => {
+    const { rows, hasMore } = await firstRows(query.rows, { mostRows, mostResultBytes })
+    const message = `The result has more rows than these ${rows.length}.`
+    const notes = [...(await query.notes()), ...(hasMore ? [{ kind: 'row-limit', message } as const] : [])]
+    return { columns, rows, isCut: notes.some(({ kind }) => kind === 'row-limit'), seen, notes }
+  })
+}
+
+async function firstRows(
+  all: OpenQuery['rows'],
+  { mostRows, mostResultBytes }: { readonly mostRows: number; readonly mostResultBytes: number },
+): Promise<{ readonly rows: readonly QueryRow[]; readonly hasMore: boolean }> {
+  const rows: QueryRow[] = []
+  let bytes = 0
+  for await (const batch of all)
+    for (const row of batch) {
+      if (rows.length === mostRows || bytes > mostResultBytes) return { rows, hasMore: true }
+      rows.push(row)
+      bytes += sizeOfRow(row)
+    }
+  return { rows, hasMore: false }
+}

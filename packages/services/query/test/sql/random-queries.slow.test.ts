@@ -1,0 +1,78 @@
+import { SeededRandom } from '@millrace/runtime'
+import { createTestCluster } from '@millrace/testing'
+import { expect, inject, it } from 'vitest'
+import { RecordDecoder, runQuery } from '../../src/index.ts'
+
+const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
+
+interface Value {
+  readonly a: number
+  readonly b?: string
+}
+
+interface Sample {
+  readonly partition: number
+  readonly offset: number
+  readonly key: string | null
+  readonly value: Value | null
+}
+
+/** Records as they will be in the topic, by partition. */
+function samples(random: SeededRandom): readonly Sample[] {
+  const ends = [0, 0, 0]
+  return Array.from({ length: random.below(400) }, () => {
+    const partition = random.below(3)
+    const value =
+      random.below(8) === 0 ? null : { a: random.below(20), ...(random.below(3) > 0 && { b: `b${random.below(4)}` }) }
+    const key = random.below(5) === 0 ? null : `k${random.below(6)}`
+    return { partition, offset: (ends[partition] as number)++, key, value }
+  })
+}
+
+type Condition = readonly [sql: string, fits: (record: Sample) => boolean]
+
+/** Some of them make the query read less, others must not. */
+function condition(random: SeededRandom): Condition {
+  const number = random.below(60)
+  const all: readonly Condition[] = [
+    [`offset >= ${number}`, ({ offset }) => offset >= number],
+    [`offset between 5 and ${number}`, ({ offset }) => offset >= 5 && offset <= number],
+    [`partition = ${number % 3}`, ({ partition }) => partition === number % 3],
+    [`key = 'k${number % 6}'`, ({ key }) => key === `k${number % 6}`],
+    [`value->>'a' < ${number % 20}`, ({ value }) => value !== null && value.a < number % 20],
+    [`value->>'a' = ${number % 20}`, ({ value }) => value?.a === number % 20],
+    [`d.value->>'b' = 'b${number % 4}'`, ({ value }) => value?.b === `b${number % 4}`],
+    ["value->>'b' is null", ({ value }) => value?.b === undefined],
+    [`(offset = ${number} or key = 'k1')`, ({ offset, key }) => offset === number || key === 'k1'],
+    ['value is not null', ({ value }) => value !== null],
+  ]
+  return all[random.below(all.length)] as Condition
+}
+
+it('a query finds what a program finds', async () => {
+  await using cluster = await createTestCluster({ nodes: 1 })
+  for (let seed = FIRST; seed < FIRST + 3 * inject('depth'); seed++) {
+    const random = new SeededRandom(`queries ${seed}`)
+    const topic = `drawn-${seed}`
+    const records = samples(random)
+    await cluster.client.admin.createTopic({ name: topic, partitions: 3 })
+    await cluster.client
+      .producer()
+      .sendAll(
+        records.map(({ partition, key, value }) => ({ topic, partition, key, value: value && JSON.stringify(value) })),
+      )
+    const conditions = Array.from({ length: 1 + random.below(3) }, () => condition(random))
+    const where = conditions.map(([sql]) => sql).join(' and ')
+    const sql = `select value->>'b' as b, count(*), sum(value->>'a') from "${topic}" as d where ${where} group by 1 order by 1`
+    const groups = Map.groupBy(
+      records.filter((record) => conditions.every(([, fits]) => fits(record))),
+      ({ value }) => value?.b ?? null,
+    )
+    const expected = Array.from(groups, ([b, own]) => {
+      const known = own.flatMap(({ value }) => value?.a ?? [])
+      return [b, own.length, known.length === 0 ? null : known.reduce((sum, a) => sum + a, 0)] as const
+    })
+    const { rows } = await runQuery(cluster.client, sql, { decode: new RecordDecoder() })
+    expect(rows, `seed ${seed}: ${sql}`).toEqual(expected.toSorted(([a], [b]) => ((a ?? '') < (b ?? '') ? -1 : 1)))
+  }
+})

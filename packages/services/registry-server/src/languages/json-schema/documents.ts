@@ -1,0 +1,116 @@
+import { allReferences, parseExactJson } from '@millrace/schema-model'
+import { InvalidSchema, type ResolvedReference } from '../parsed-schema.ts'
+
+/** A place in one of the documents. */
+export interface Place {
+  readonly schema: unknown
+  readonly document: Document
+  /** The URI against which references are resolved. */
+  readonly base: string
+}
+
+interface Document {
+  readonly root: unknown
+  readonly uri: string
+  /** Schemas with an `$id` or `$anchor` of their own, by URI. Filled when the first reference needs it. */
+  named?: ReadonlyMap<string, Place>
+}
+
+/** The base URI of a schema without an `$id`, so that `a.json` and `./a.json` are the same file there, too. */
+const NOWHERE = 'schema:///'
+
+/** A schema and all that it refers to. */
+export class Documents {
+  readonly root: Place
+  private readonly byName = new Map<string, Document>()
+
+  constructor(schema: unknown, references: readonly ResolvedReference[]) {
+    const main = { root: schema, uri: absolute(idOf(schema) ?? '', NOWHERE) }
+    this.root = { schema, document: main, base: main.uri }
+    for (const { name, schema: text } of allReferences(references)) {
+      const root = parseExactJson(text)
+      const uri = absolute(name, main.uri)
+      const document = { root, uri: absolute(idOf(root) ?? '', uri) }
+      for (const key of [name, absolute(name, NOWHERE), uri, document.uri])
+        this.byName.set(withoutFragment(key), document)
+    }
+    this.byName.set(withoutFragment(main.uri), main)
+  }
+
+  /** What a `$ref` means; null for a schema that was not given, such as one on the web. */
+  find(reference: string, from: Place): Place | null {
+    const [file = '', fragment = ''] = reference.split('#', 2)
+    const uri = withoutFragment(absolute(file, from.base))
+    // A part with an `$id` counts as a schema of its own, but some refer to the whole from inside of it.
+    const inside = namedIn(from.document).get(uri)
+    const document = file === '' ? from.document : (this.byName.get(uri) ?? this.byName.get(file))
+    const outside = document === undefined ? null : { schema: document.root, document, base: document.uri }
+    const places = [inside, outside].filter((place) => place !== undefined && place !== null)
+    if (places.length === 0) return null
+    const found = places.map((place) => partOf(place, fragment)).find((part) => part !== null)
+    if (found === undefined) throw new InvalidSchema(`the schema has no part ${JSON.stringify(reference)}`)
+    return found
+  }
+}
+
+function partOf(place: Place, fragment: string): Place | null {
+  if (fragment === '' || fragment.startsWith('/')) return atPointer(place, fragment)
+  return namedIn(place.document).get(`${withoutFragment(place.base)}#${fragment}`) ?? null
+}
+
+export function idOf(schema: unknown): string | null {
+  if (typeof schema !== 'object' || schema === null) return null
+  const { $id, id } = schema as { $id?: unknown; id?: unknown }
+  // Before draft 6 it had another name, which may also be that of a property.
+  return typeof $id === 'string' ? $id : typeof id === 'string' ? id : null
+}
+
+/** References are resolved against the URI around them, which takes long if that is very long. */
+const MAX_IN_URI = 4000
+
+export function absolute(reference: string, base: string): string {
+  if (reference === '') return base
+  const uri = URL.parse(reference, base)?.href ?? reference
+  return uri.length > MAX_IN_URI ? base : uri
+}
+
+function withoutFragment(uri: string): string {
+  return uri.split('#', 1)[0] ?? ''
+}
+
+function atPointer(place: Place, pointer: string): Place | null {
+  let { schema, base } = place
+  for (const step of pointer.split('/').slice(1)) {
+    const key = decoded(step).replaceAll('~1', '/').replaceAll('~0', '~')
+    if (typeof schema !== 'object' || schema === null || !Object.hasOwn(schema, key)) return null
+    schema = (schema as Record<string, unknown>)[key]
+    base = absolute(idOf(schema) ?? '', base)
+  }
+  return { schema, document: place.document, base }
+}
+
+function decoded(step: string): string {
+  try {
+    return decodeURIComponent(step)
+  } catch {
+    return step
+  }
+}
+
+function namedIn(document: Document): ReadonlyMap<string, Place> {
+  if (document.named !== undefined) return document.named
+  const named = new Map<string, Place>()
+  const search = (schema: unknown, outer: string): void => {
+    if (typeof schema !== 'object' || schema === null) return
+    const id = Array.isArray(schema) ? null : idOf(schema)
+    const base = id === null ? outer : absolute(id, outer)
+    if (id !== null && schema !== document.root) named.set(base, { schema, document, base })
+    const { $anchor, $dynamicAnchor } = schema as { readonly [keyword: string]: unknown }
+    for (const anchor of [$anchor, $dynamicAnchor])
+      if (typeof anchor === 'string') named.set(`${withoutFragment(base)}#${anchor}`, { schema, document, base })
+    for (const part of Object.values(schema)) search(part, base)
+  }
+  search(document.root, document.uri)
+  document.named = named
+  return named
+}

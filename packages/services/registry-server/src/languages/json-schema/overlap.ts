@@ -1,0 +1,85 @@
+import { compare, type Parts } from './compare.ts'
+import { haveNoCommonText, schemasOf } from './objects.ts'
+import { isCombination, type Limits, type Objects, type Part, resolved } from './parts.ts'
+
+/** What tells schemas apart is near their top, and they may contain themselves. */
+const MAX_DEPTH = 12
+
+/** Whether surely no value fits both. Schemas that the registry does not have are not compared. */
+export function areDisjoint(parts: Parts, some: Part, other: Part, depth = 0): boolean {
+  parts.lookUp(1)
+  const [a, b] = [resolved(some), resolved(other)]
+  if ([a.kind, b.kind].some((kind) => kind === 'nothing' || kind === 'elsewhere')) return true
+  if (depth >= MAX_DEPTH) return false
+  const inner = (one: Part, another: Part): boolean => areDisjoint(parts, one, another, depth + 1)
+  for (const [one, another] of [
+    [a, b],
+    [b, a],
+  ] as const) {
+    if (one.kind === 'not' && compare(parts, one.part, another, '#').length === 0) return true
+    if (!isCombination(one)) continue
+    const isApart = (part: Part): boolean => inner(part, another)
+    return one.kind === 'allOf' ? one.parts.some(isApart) : one.parts.every(isApart)
+  }
+  if (a.kind === 'objects' && b.kind === 'objects') return differInProperty(parts, [a, b], inner)
+  if (a.kind === 'arrays' && b.kind === 'arrays') {
+    const isFilled = [a, b].some(({ limits }) => (limits['minItems'] ?? 0) > 0)
+    return areApart(a.limits, b.limits) || (isFilled && inner(a.first[0] ?? a.others, b.first[0] ?? b.others))
+  }
+  return arePlainDisjoint(parts, a, b)
+}
+
+/** A property that one of both demands, and of which no value fits both. */
+function differInProperty(
+  parts: Parts,
+  [a, b]: readonly [Objects, Objects],
+  inner: (a: Part, b: Part) => boolean,
+): boolean {
+  return [...a.required, ...b.required].some((name) => {
+    const others = schemasOf(parts, b, name)
+    return schemasOf(parts, a, name).some((one) => others.some((other) => inner(one, other)))
+  })
+}
+
+function arePlainDisjoint(parts: Parts, a: Part, b: Part): boolean {
+  if (a.kind === 'enumeration') {
+    parts.lookUp(a.values.size)
+    return [...a.values].every((value) =>
+      b.kind === 'enumeration' ? !b.values.has(value) : hasType(b) && kindOf(value) !== b.kind,
+    )
+  }
+  if (b.kind === 'enumeration') return arePlainDisjoint(parts, b, a)
+  if (a.kind === 'text' && b.kind === 'text' && haveNoCommonText(a.pattern ?? '', b.pattern ?? '')) return true
+  if (a.kind === 'numbers' && b.kind === 'numbers' && a.hasIntegers !== b.hasIntegers) return true
+  if (a.kind === b.kind) return 'limits' in a && 'limits' in b && areApart(a.limits, b.limits)
+  return hasType(a) && hasType(b)
+}
+
+const KINDS: Readonly<Record<string, Part['kind']>> = {
+  '"': 'text',
+  '{': 'objects',
+  '[': 'arrays',
+  t: 'boolean',
+  f: 'boolean',
+  n: 'null',
+}
+
+function kindOf(json: string): Part['kind'] {
+  return KINDS[json.charAt(0)] ?? 'numbers'
+}
+
+function hasType({ kind }: Part): boolean {
+  return kind === 'numbers' || Object.values(KINDS).includes(kind)
+}
+
+/** Whether a lower limit of one is above an upper limit of the other. */
+function areApart(a: Limits, b: Limits): boolean {
+  const isAbove = (lower: Limits, upper: Limits): boolean =>
+    Object.entries(lower).some(([least, from]) =>
+      Object.entries(upper).some(([most, to]) => {
+        if (!/min/i.test(least) || !/max/i.test(most)) return false
+        return `${least}${most}`.includes('exclusive') ? from >= to : from > to
+      }),
+    )
+  return isAbove(a, b) || isAbove(b, a)
+}

@@ -1,0 +1,184 @@
+import {
+  type Enum,
+  escaped,
+  type Extension,
+  type Field,
+  InvalidSchema,
+  type Message,
+  type Method,
+  type Oneof,
+  type Option,
+  type OptionValue,
+  type ProtoFile,
+  type Service,
+  withoutIndexes,
+} from '@millrace/schema-model'
+
+/** Spaces before the lines of a file: twice what the largest record can have. */
+const MAX_INDENTATION = 2 << 20
+
+/** The text of a file in the form in which Confluent's registry stores it: a fixed order of declarations, two spaces for each level. */
+export function writeProto(file: ProtoFile): string {
+  if (indentationOf(file, -1) > MAX_INDENTATION)
+    throw new InvalidSchema(
+      'the .proto file is too large when it is indented: nest fewer messages, or shorten comments',
+    )
+  const syntax = file.syntax === null ? '' : `syntax = "${file.syntax}";\n`
+  const edition = file.edition === null ? '' : `edition = "${file.edition}";\n`
+  const space = file.package === '' ? '' : `package ${file.package};\n`
+  return (
+    syntax +
+    edition +
+    space +
+    section(file.imports, ({ path, kind }) => `import ${kind}${kind === '' ? '' : ' '}${quoted(path)};\n`) +
+    section(file.options, optionStatement) +
+    section(file.types, typeText) +
+    section(file.extensions, extensionText) +
+    section(file.services, serviceText)
+  )
+}
+
+/** The text that earlier releases wrote: without notes of indexes, with letters for bytes, and indented after Unicode's separators of lines. */
+export function formerProto(file: ProtoFile): string {
+  const plain = JSON.stringify(file, (key, value: unknown) => (key === 'bytes' ? undefined : value))
+  return withoutIndexes(writeProto(JSON.parse(plain) as ProtoFile)).replaceAll(
+    /( {0,32})[^\n\r]*/g,
+    (line, spaces: string) => line.replaceAll(/[\u2028\u2029]/g, `$&${spaces}`),
+  )
+}
+
+/** About how many spaces the lines of this part get. Each member of a list has a line, one level deeper. */
+function indentationOf(part: unknown, level: number): number {
+  if (typeof part !== 'object' || part === null) return 0
+  if (Array.isArray(part))
+    return part.reduce((sum: number, one: unknown) => sum + 2 * (level + 1) + indentationOf(one, level + 1), 0)
+  const { comment = '' } = part as { readonly comment?: string }
+  const own = 2 * level * (comment.match(/[\n\r\u2028\u2029]/g)?.length ?? 0)
+  return Object.values(part).reduce((sum: number, one: unknown) => sum + indentationOf(one, level), own)
+}
+
+/** After an empty line. */
+function section<T>(parts: readonly T[], text: (part: T) => string): string {
+  return parts.length === 0 ? '' : `\n${parts.map(text).join('')}`
+}
+
+/** The same inside of a block, where the line of the bracket ends instead of an empty line before the first section. */
+function members<T>(parts: readonly T[], text: (part: T) => string): string {
+  return parts.length === 0 ? '' : `\n${indented(parts.map(text).join(''))}`
+}
+
+/** Also indents the empty lines, as the original does. Unicode's separators of lines may stand within quotes, and don't count. */
+function indented(text: string): string {
+  return text.replaceAll(/(?<![^\n\r])(?=[^])/g, '  ')
+}
+
+function typeText(type: Message | Enum): string {
+  return type.kind === 'enum' ? enumText(type) : commentText(type) + messageText(headOf(type), type)
+}
+
+function headOf({ visibility, kind, name }: Message | Enum): string {
+  return `${visibility === undefined ? '' : `${visibility} `}${kind} ${name}`
+}
+
+function messageText(head: string, message: Message): string {
+  const content = [
+    members(message.reserved, (ranges) => `reserved ${ranges};\n`),
+    members(message.options, optionStatement),
+    members(
+      message.fields.filter(({ group }) => group === null),
+      fieldText,
+    ),
+    members(message.oneofs, oneofText),
+    members(
+      message.fields.filter(({ group }) => group !== null),
+      fieldText,
+    ),
+    members(message.ranges, (ranges) => `extensions ${ranges};\n`),
+    members(message.types, typeText),
+    members(message.extensions, extensionText),
+  ]
+  return `${head} {${content.join('')}}\n`
+}
+
+function fieldText(field: Field): string {
+  const label = field.label === null ? '' : `${field.label} `
+  const options = optionsText(field.options)
+  if (field.group !== null)
+    return commentText(field) + messageText(`${label}group ${field.name} = ${field.number}${options}`, field.group)
+  return `${commentText(field)}${label}${field.type} ${field.name} = ${field.number}${options};\n`
+}
+
+function oneofText(oneof: Oneof): string {
+  return (
+    commentText(oneof) +
+    `oneof ${oneof.name} {${members(oneof.options, optionStatement)}${members(oneof.fields, fieldText)}}\n`
+  )
+}
+
+function enumText(type: Enum): string {
+  const content = [
+    ...type.reserved.map((ranges) => `reserved ${ranges};\n`),
+    ...type.options.map(optionStatement),
+    ...type.values.map(
+      (value) => `${commentText(value)}${value.name} = ${value.number}${optionsText(value.options)};\n`,
+    ),
+  ]
+  return `${commentText(type)}${headOf(type)} {${members(content, (line) => line)}}\n`
+}
+
+function extensionText(extension: Extension): string {
+  return `${commentText(extension)}extend ${extension.name} {${members(extension.fields, fieldText)}}\n`
+}
+
+function serviceText(service: Service): string {
+  const content = members(service.options, optionStatement) + members(service.methods, methodText)
+  return `${commentText(service)}service ${service.name} {${content}}\n`
+}
+
+function methodText(method: Method): string {
+  const input = `${method.isInputStream ? 'stream ' : ''}${method.input}`
+  const output = `${method.isOutputStream ? 'stream ' : ''}${method.output}`
+  const head = `${commentText(method)}rpc ${method.name} (${input}) returns (${output})`
+  if (method.options.length === 0) return `${head};\n`
+  return `${head} {\n${indented(method.options.map(optionStatement).join(''))}};\n`
+}
+
+function commentText({ comment }: { readonly comment: string }): string {
+  return comment === '' ? '' : `${comment.replaceAll(/^/gm, '// ')}\n`
+}
+
+function optionStatement(option: Option): string {
+  return `option ${optionText(option)};\n`
+}
+
+function optionsText(options: readonly Option[]): string {
+  if (options.length === 0) return ''
+  const [only] = options
+  if (options.length === 1 && only !== undefined) return ` [${optionText(only)}]`
+  return ` [\n${indented(`${options.map(optionText).join(',\n')}\n`)}]`
+}
+
+function optionText({ name, value }: Option): string {
+  return `${name} = ${valueText(value)}`
+}
+
+function valueText(value: OptionValue): string {
+  if (value.kind === 'text')
+    return value.bytes === undefined ? quoted(value.text) : `"${escaped(value.bytes, /[^ -~]|["\\]/g)}"`
+  if (value.kind === 'list') return enclosed('[', value.values.map(valueText), ']')
+  if (value.kind === 'message') return enclosed('{', value.members.map(memberText), '}')
+  return value.text
+}
+
+function memberText({ name, value }: Option): string {
+  return `${name}: ${valueText(value)}`
+}
+
+function enclosed(open: string, parts: readonly string[], close: string): string {
+  return parts.length === 0 ? open + close : `${open}\n${indented(`${parts.join(',\n')}\n`)}${close}`
+}
+
+function quoted(text: string): string {
+  // eslint-disable-next-line no-control-regex
+  return `"${escaped(text, /["\\\x00-\x1f\x7f]/g)}"`
+}

@@ -1,0 +1,108 @@
+import type { FastifyRequest } from 'fastify'
+import { LANGUAGES, type SchemaType } from '../languages/language.ts'
+import { checkedMetadata, checkedRuleSet } from '../subjects/contract.ts'
+import type { GivenSchema } from '../subjects/draft.ts'
+import { plainSubject } from '../subjects/names.ts'
+import { refusals, RegistryRefusal } from '../subjects/refusal.ts'
+import { checkedReferences, HIGHEST_ID } from '../subjects/stored-schema.ts'
+
+/** Names, versions or ids in one answer. */
+const MAX_LISTED = 20_000
+
+type Members = Readonly<Record<string, unknown>>
+
+/** The parameters of a request's address. */
+export class Parameters {
+  private readonly path: Readonly<Record<string, string>>
+  private readonly query: Readonly<Record<string, string | readonly string[] | undefined>>
+
+  constructor({ params, query }: FastifyRequest) {
+    this.path = params as Readonly<Record<string, string>>
+    this.query = query as Readonly<Record<string, string | readonly string[] | undefined>>
+  }
+
+  get subject(): string {
+    return plainSubject(this.path['subject'] ?? '')
+  }
+
+  /** -1 means the latest, too. */
+  get version(): number | 'latest' {
+    const text = this.path['version'] ?? ''
+    if (text === 'latest' || text === '-1') return 'latest'
+    if (!isId(text)) throw refusals.invalidVersion(text)
+    return Number(text)
+  }
+
+  get id(): number {
+    const text = this.path['id'] ?? ''
+    if (!isId(text)) throw refusals.noSchema(text)
+    return Number(text)
+  }
+
+  inPath(name: string): string {
+    return this.path[name] ?? ''
+  }
+
+  flag(name: string): boolean {
+    return this.text(name).toLowerCase() === 'true'
+  }
+
+  text(name: string): string {
+    return this.texts(name)[0] ?? ''
+  }
+
+  texts(name: string): readonly string[] {
+    return [this.query[name] ?? []].flat()
+  }
+
+  /** The part of the list that `offset` and `limit` ask for. */
+  page<T>(list: readonly T[], most = MAX_LISTED): readonly T[] {
+    const [offset, limit] = ['offset', 'limit'].map((name) => this.integer(name)) as [number, number]
+    const first = Math.max(0, offset)
+    return list.slice(first, first + (limit > 0 ? Math.min(limit, most) : most))
+  }
+
+  private integer(name: string): number {
+    const text = this.text(name)
+    if (!/^-?\d{0,15}$/.test(text)) throw new RegistryRefusal(404, 404, `${name} must be a number, not '${text}'.`)
+    return Number(text)
+  }
+}
+
+function isId(text: string): boolean {
+  return /^\d{1,10}$/.test(text) && Number(text) >= 1 && Number(text) <= HIGHEST_ID
+}
+
+export function bodyOf({ body }: FastifyRequest): Members {
+  if (typeof body === 'object' && body !== null && !Array.isArray(body)) return body as Members
+  throw new RegistryRefusal(422, 422, 'The body of the request must be a JSON object.')
+}
+
+export function givenSchema(body: Members): GivenSchema {
+  const { schemaType, schema, references, metadata, ruleSet } = body
+  for (const tags of ['schemaTagsToAdd', 'schemaTagsToRemove'])
+    if (body[tags])
+      throw refusals.invalidSchema(`${tags} is not supported: write the tags into the schema or its metadata.`)
+  const type = schemaType || 'AVRO'
+  if (typeof type !== 'string' || !Object.hasOwn(LANGUAGES, type))
+    throw refusals.invalidSchema(
+      `Invalid schema type ${String(schemaType)}. Use one of ${Object.keys(LANGUAGES).join(', ')}.`,
+    )
+  if (typeof schema !== 'string') throw refusals.invalidSchema('Empty schema')
+  return {
+    schemaType: type as SchemaType,
+    schema,
+    references: checkedReferences(references ?? []),
+    metadata: checkedMetadata(metadata),
+    ruleSet: checkedRuleSet(ruleSet),
+    isImported: chosenNumber(body, 'id') !== null,
+  }
+}
+
+/** An id or version that the client chooses. Clients send 0 or -1 if the registry shall choose. */
+export function chosenNumber(body: Members, name: string): number | null {
+  const value = body[name] ?? -1
+  if (!Number.isSafeInteger(value) || (value as number) > HIGHEST_ID)
+    throw refusals.invalidSchema(`The ${name} ${JSON.stringify(value)} is not a number up to ${HIGHEST_ID}.`)
+  return (value as number) <= 0 ? null : (value as number)
+}

@@ -1,0 +1,108 @@
+import { hostname } from 'node:os'
+import { HTTP_CHALLENGE, isRetriable, type Logger, RateLimitedLog } from '@millrace/base'
+import { answerBadAddress, answerUnknownPaths, isOfBrowser, localDomains, strangerIn } from '@millrace/http-auth'
+import fastify, { type FastifyInstance, type FastifyRequest } from 'fastify'
+import { InvalidSchema } from '../languages/language.ts'
+import { RegistryRefusal } from '../subjects/refusal.ts'
+import { addAccess, type RegistryAccess } from './access.ts'
+import { addCompatibilityRoutes } from './compatibility-routes.ts'
+import { withoutContext } from './context-path.ts'
+import type { Requests } from './requests.ts'
+import { addSchemaRoutes } from './schema-routes.ts'
+import { addServerRoutes, type ServerInfo, type ShownInfo } from './server-routes.ts'
+import { addSettingRoutes } from './setting-routes.ts'
+import { addSubjectRoutes } from './subject-routes.ts'
+
+/** The largest schema, with quotes and line ends escaped. */
+const MAX_BODY_BYTES = 4 << 20
+const REQUEST_MS = 30_000
+/** Of a subject in an address, with each character escaped. */
+const MAX_PARAMETER_CHARACTERS = 10_000
+
+const CONTENT_TYPE = 'application/vnd.schemaregistry.v1+json'
+/** Not those that a form in a web page can send without being asked. */
+const BODY_TYPES = [CONTENT_TYPE, 'application/vnd.schemaregistry+json', 'application/json', 'application/octet-stream']
+
+const ADVICE = {
+  name: 'In a browser, use the address of the registry or the name of its machine.',
+  origin: 'Only programs and its own pages may.',
+}
+
+const CLOCK = { monotonicUs: () => performance.now() * 1000, wallMs: () => Date.now() }
+
+export interface RestServerParts {
+  readonly info: ServerInfo
+  readonly log: Logger
+  readonly access: RegistryAccess | null
+}
+
+/** Confluent's REST API. */
+export function createRestServer(requests: Requests, { info, log, access }: RestServerParts): FastifyInstance {
+  const server = fastify({
+    bodyLimit: MAX_BODY_BYTES,
+    forceCloseConnections: true,
+    frameworkErrors: answerBadAddress,
+    requestTimeout: REQUEST_MS,
+    routerOptions: { ignoreTrailingSlash: true, maxParamLength: MAX_PARAMETER_CHARACTERS },
+    rewriteUrl: ({ url = '/' }) => withoutContext(url),
+  })
+  server.removeAllContentTypeParsers()
+  server.addContentTypeParser(BODY_TYPES, { parseAs: 'string' }, (_, body, done) => {
+    try {
+      done(null, body === '' ? undefined : JSON.parse(body.toString()))
+    } catch (error) {
+      done(new RegistryRefusal(400, 400, `The body of the request is not JSON: ${(error as Error).message}`))
+    }
+  })
+  server.addHook('onRequest', async (request, reply) => {
+    reply.type(answerType(request)).header('cache-control', 'no-cache, no-store, must-revalidate')
+  })
+  refuseStrangers(server)
+  addAccess(server, requests.state, access)
+  // Clients repeat their requests while the cluster cannot serve them.
+  const failures = new RateLimitedLog(log, CLOCK)
+  server.setErrorHandler(async (error, request, reply) => {
+    const { errorCode, status, message } = refusalFor(error)
+    if (status >= 500 && !(error instanceof RegistryRefusal))
+      failures.error(String(status), { error, url: request.url }, 'a request to the schema registry failed')
+    if (status === 401) reply.header('www-authenticate', HTTP_CHALLENGE)
+    if (status === 429) reply.header('retry-after', '1')
+    return reply.code(status).type(answerType(request)).send({ error_code: errorCode, message })
+  })
+  answerUnknownPaths(server)
+  addRoutes(server, requests, { ...info, isOpen: access === null })
+  return server
+}
+
+export function addRoutes(server: FastifyInstance, requests: Requests, info: ShownInfo): void {
+  addServerRoutes(server, requests, info)
+  addSubjectRoutes(server, requests)
+  addSchemaRoutes(server, requests)
+  addCompatibilityRoutes(server, requests)
+  addSettingRoutes(server, requests)
+}
+
+/** Programs may call the registry by any name. A page of a stranger may not use it from a browser in its network. */
+function refuseStrangers(server: FastifyInstance): void {
+  const names = { own: [hostname()], domains: localDomains(), further: [], origin: '', advice: ADVICE }
+  server.addHook('onRequest', async ({ headers }) => {
+    const problem = isOfBrowser(headers) ? strangerIn(headers, names) : null
+    if (problem !== null) throw new RegistryRefusal(403, 403, problem)
+  })
+}
+
+function answerType({ headers: { accept = '' } }: FastifyRequest): string {
+  return accept.includes('application/json') && !accept.includes('schemaregistry') ? 'application/json' : CONTENT_TYPE
+}
+
+function refusalFor(error: unknown): RegistryRefusal {
+  if (error instanceof RegistryRefusal) return error
+  if (error instanceof InvalidSchema) return new RegistryRefusal(42201, 422, error.message)
+  const { statusCode, message, code } = error as { readonly [name: string]: unknown }
+  // Fastify refuses requests itself, such as one that is too large.
+  if (typeof statusCode === 'number') return new RegistryRefusal(statusCode, statusCode, String(message))
+  // Clients repeat a request after this status, perhaps at another instance.
+  return code === 'TIMED_OUT' || isRetriable(error)
+    ? new RegistryRefusal(50002, 503, `Operation timed out: ${String(message)}`)
+    : new RegistryRefusal(50001, 500, `Error in the backend data store: ${String(message ?? error)}`)
+}

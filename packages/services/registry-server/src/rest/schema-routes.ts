@@ -1,0 +1,130 @@
+import { Readable } from 'node:stream'
+import type { FastifyInstance, FastifyRequest } from 'fastify'
+import { LANGUAGES } from '../languages/language.ts'
+import { ruleTypes } from '../subjects/contract.ts'
+import { parseSubject, plainSubject, subjectFilter } from '../subjects/names.ts'
+import { listed, mainUse, schemaWithId, usesOf } from '../subjects/queries.ts'
+import { refusals } from '../subjects/refusal.ts'
+import { withoutAlias } from '../subjects/settings.ts'
+import type { RegistryState } from '../subjects/state.ts'
+import type { StoredSchema, Version } from '../subjects/stored-schema.ts'
+import { rightsOf } from './access.ts'
+import { schemaAnswer, shownAs, textOf, versionAnswer } from './answers.ts'
+import { Parameters } from './parameters.ts'
+import type { Requests } from './requests.ts'
+
+/** With their texts. */
+const MAX_SCHEMAS = 1000
+
+type Aliases = ReadonlyMap<string, readonly string[]>
+const NO_ALIASES: Aliases = new Map()
+
+/** Schemas by id, by guid, and all of them. */
+export function addSchemaRoutes(server: FastifyInstance, requests: Requests): void {
+  server.get('/schemas/types', async () => Object.keys(LANGUAGES))
+  addListRoute(server, requests)
+  addIdRoutes(server, requests)
+  addGuidRoutes(server, requests)
+}
+
+function addListRoute(server: FastifyInstance, requests: Requests): void {
+  const { state, schemas } = requests
+  server.get('/schemas', async (request) => {
+    const parameters = new Parameters(request)
+    const { sees } = rightsOf(request)
+    const [aliases, all] = await requests.latest(() => {
+      const known = parameters.flag('aliases') ? aliasesBySubject(state) : NO_ALIASES
+      return [known, versionsFor(state, parameters, known).filter(({ subject }) => sees(subject))]
+    })
+    const shown = { ...shownAs(parameters), format: '' }
+    // Written bit by bit, because all schemas together can be large.
+    return Readable.from(
+      jsonList(parameters.page(all, MAX_SCHEMAS), (version) => {
+        const own = (aliases.get(version.subject) ?? []).filter(sees)
+        return { ...versionAnswer(schemas, version, shown), ...(own.length > 0 && { aliases: own }) }
+      }),
+    )
+  })
+}
+
+function* jsonList<T>(items: readonly T[], shown: (item: T) => object): Generator<string> {
+  yield '['
+  for (const [at, item] of items.entries()) yield `${at === 0 ? '' : ','}${JSON.stringify(shown(item))}`
+  yield ']'
+}
+
+function versionsFor(state: RegistryState, parameters: Parameters, aliases: Aliases): readonly Version[] {
+  // Only schemas with an association have these, and there are none.
+  if (['resourceType', 'associationType', 'lifecycle'].some((name) => parameters.text(name) !== '')) return []
+  const isWanted = subjectFilter(parameters.text('subjectPrefix'))
+  const listing = { deleted: parameters.flag('deleted'), deletedOnly: false }
+  const ruleType = parameters.text('ruleType')
+  return state.schemas.names
+    .filter((subject) => [subject, ...(aliases.get(subject) ?? [])].some((name) => isWanted(parseSubject(name))))
+    .flatMap((subject) => {
+      const versions = listed(state, subject, listing)
+      return parameters.flag('latestOnly') ? versions.slice(-1) : versions
+    })
+    .filter(({ schema }) => ruleType === '' || ruleTypes(schema.ruleSet).includes(ruleType))
+}
+
+function aliasesBySubject(state: RegistryState): Aliases {
+  const aliases = [...state.configs.keys()].filter((name) => withoutAlias(state, name) !== name)
+  return Map.groupBy(aliases, (alias) => withoutAlias(state, alias))
+}
+
+function addIdRoutes(server: FastifyInstance, requests: Requests): void {
+  const { state, schemas } = requests
+  const schemaFor = (request: FastifyRequest): StoredSchema => {
+    const parameters = new Parameters(request)
+    const subject = plainSubject(parameters.text('subject'))
+    return rightsOf(request).readable([schemaWithId(state, parameters.id, subject)], subject)[0]
+  }
+  const find = (request: FastifyRequest): Promise<StoredSchema> => requests.known(() => schemaFor(request))
+  const findUses = async (request: FastifyRequest): Promise<readonly Version[]> => {
+    const parameters = new Parameters(request)
+    const wanted = { subject: parameters.text('subject'), deleted: parameters.flag('deleted') }
+    const { sees } = rightsOf(request)
+    return requests.latest(() => usesOf(state, schemaFor(request), wanted).filter(({ subject }) => sees(subject)))
+  }
+  server.get('/schemas/ids/:id', async (request) => {
+    const parameters = new Parameters(request)
+    const schema = await find(request)
+    const maxId = parameters.flag('fetchMaxId') ? { maxId: state.schemas.highestId(schema.context) } : {}
+    const { reads } = rightsOf(request)
+    const { subject, version } = mainUse(state, schema, { subject: parameters.text('subject'), reads }) ?? {}
+    return { subject, version, ...schemaAnswer(schemas, schema, shownAs(parameters)), ...maxId }
+  })
+  server.get('/schemas/ids/:id/schema', async (request) => {
+    const parameters = new Parameters(request)
+    return textOf(schemas, await find(request), parameters.text('format'))
+  })
+  server.get('/schemas/ids/:id/subjects', async (request) => {
+    const parameters = new Parameters(request)
+    const subjects = new Set((await findUses(request)).map(({ subject }) => subject))
+    return parameters.page([...subjects])
+  })
+  server.get('/schemas/ids/:id/versions', async (request) => {
+    const parameters = new Parameters(request)
+    const versions = parameters.page(await findUses(request))
+    return versions.map(({ subject, version }) => ({ subject, version }))
+  })
+}
+
+function addGuidRoutes(server: FastifyInstance, requests: Requests): void {
+  const { state, schemas } = requests
+  const find = (request: FastifyRequest): Promise<readonly [StoredSchema, ...StoredSchema[]]> =>
+    requests.known(() => {
+      const guid = new Parameters(request).inPath('guid')
+      const found = state.schemas.withGuid(guid.toLowerCase())
+      if (found.length === 0) throw refusals.noSchema(guid)
+      return rightsOf(request).readable(found)
+    })
+  server.get('/schemas/guids/:guid', async (request) => {
+    return schemaAnswer(schemas, (await find(request))[0], shownAs(new Parameters(request)))
+  })
+  server.get('/schemas/guids/:guid/ids', async (request) => {
+    const all = await find(request)
+    return all.map(({ context, id }) => ({ context, id }))
+  })
+}

@@ -1,0 +1,112 @@
+import { checkedMetadata, checkedRuleSet, type Metadata, type RuleSet } from './contract.ts'
+import { refusals } from './refusal.ts'
+
+export const LEVELS = [
+  'NONE',
+  'BACKWARD',
+  'BACKWARD_TRANSITIVE',
+  'FORWARD',
+  'FORWARD_TRANSITIVE',
+  'FULL',
+  'FULL_TRANSITIVE',
+] as const
+export type Level = (typeof LEVELS)[number]
+
+export const MODES = ['READWRITE', 'READONLY', 'READONLY_OVERRIDE', 'IMPORT'] as const
+export type Mode = (typeof MODES)[number]
+
+/** The settings of a subject, a context or all of them. What is missing comes from the wider one. */
+export interface Config {
+  readonly compatibilityLevel?: Level
+  /** The subject that is meant instead of this one. */
+  readonly alias?: string
+  readonly aliasForDeks?: string
+  readonly normalize?: boolean
+  readonly validateFields?: boolean
+  readonly validateNewSchemas?: boolean
+  readonly validateRules?: boolean
+  readonly compatibilityPolicy?: string
+  /** The property of the metadata that divides the versions of a subject into groups. Only versions of one group must be compatible. */
+  readonly compatibilityGroup?: string
+  readonly defaultMetadata?: Metadata
+  readonly overrideMetadata?: Metadata
+  readonly defaultRuleSet?: RuleSet
+  readonly overrideRuleSet?: RuleSet
+}
+
+const MAX_CHARACTERS = 1000
+
+type Check = (value: unknown, name: string) => unknown
+
+const text: Check = (value, name) => {
+  if (typeof value !== 'string' || value.length > MAX_CHARACTERS)
+    throw refusals.invalidLevel(`${name} must be a string with up to ${MAX_CHARACTERS} characters.`)
+  // An empty text takes a setting back, like null.
+  return value === '' ? null : value
+}
+const flag: Check = (value, name) => {
+  if (typeof value !== 'boolean') throw refusals.invalidLevel(`${name} must be true or false.`)
+  return value
+}
+
+const CHECKS: Readonly<Record<keyof Config, Check>> = {
+  alias: text,
+  aliasForDeks: text,
+  normalize: flag,
+  validateFields: flag,
+  validateNewSchemas: flag,
+  validateRules: flag,
+  compatibilityLevel: levelOf,
+  compatibilityPolicy: text,
+  compatibilityGroup: text,
+  defaultMetadata: checkedMetadata,
+  overrideMetadata: checkedMetadata,
+  defaultRuleSet: checkedRuleSet,
+  overrideRuleSet: checkedRuleSet,
+}
+
+function levelOf(value: unknown): Level {
+  const level = String(value).toUpperCase() as Level
+  if (!LEVELS.includes(level))
+    throw refusals.invalidLevel(`Invalid compatibility level '${String(value)}'. Use one of ${LEVELS.join(', ')}.`)
+  return level
+}
+
+/** Requests name the level `compatibility`, answers and records `compatibilityLevel`. */
+const nameIn = (request: Readonly<Record<string, unknown>>, setting: string): string =>
+  setting === 'compatibilityLevel' && !(setting in request) ? 'compatibility' : setting
+
+/** Changes what the request names. Null takes a setting back. */
+export function changedConfig(before: Config, request: Readonly<Record<string, unknown>>): Config {
+  const config: Record<string, unknown> = { ...before }
+  for (const [setting, check] of Object.entries(CHECKS)) {
+    const name = nameIn(request, setting)
+    const given = request[name]
+    if (given === undefined) continue
+    const value = given === null ? null : check(given, name)
+    if (value === null) delete config[setting]
+    else config[setting] = value
+  }
+  return config
+}
+
+/** A record of the topic. Rules that another registry took are not judged again; members that are not known here are left out. */
+export function storedConfig(value: Readonly<Record<string, unknown>>): Config {
+  const known = Object.keys(CHECKS).flatMap((setting) => {
+    const stored = value[setting] ?? null
+    return stored === null ? [] : [[setting, setting === 'compatibilityLevel' ? levelOf(stored) : stored]]
+  })
+  return Object.fromEntries(known) as Config
+}
+
+export function modeOf(value: unknown): Mode {
+  const mode = String(value).toUpperCase() as Mode
+  if (!MODES.includes(mode))
+    throw refusals.invalidMode(`Invalid mode '${String(value)}'. Use one of ${MODES.join(', ')}.`)
+  return mode
+}
+
+/** A context that Confluent's registry forwards to another registry takes no schemas here. */
+export function storedMode(value: unknown): Mode {
+  return value === 'FORWARD' ? 'READONLY' : modeOf(value)
+}

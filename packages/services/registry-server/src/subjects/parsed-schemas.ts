@@ -1,0 +1,127 @@
+import { hash } from 'node:crypto'
+import { BUDGETS } from '@millrace/base'
+import { InvalidSchema, LANGUAGES, type ParsedSchema, type ResolvedReference } from '../languages/language.ts'
+import { subjectOfReference } from './names.ts'
+import type { SchemaIndex } from './schema-index.ts'
+import { MAX_REFERENCES, type Reference, type StoredSchema, type Version } from './stored-schema.ts'
+import type { Work } from './work.ts'
+
+/** Forms of a schema that are the same for schemas that mean the same. */
+export type Form = 'canonical' | 'normalized' | 'resolved'
+
+/** Reads stored schemas with their references, and remembers those that were used last. */
+export class ParsedSchemas {
+  private readonly index: SchemaIndex
+  /** Those that were used last are at the end. */
+  private readonly recent = new Map<StoredSchema, { readonly parsed: ParsedSchema; readonly characters: number }>()
+  private characters = 0
+  private forms = noForms()
+  private meanings = 0
+
+  constructor(index: SchemaIndex) {
+    this.index = index
+  }
+
+  /** Throws `InvalidSchema` if it can't be read, such as one of another registry. */
+  read(schema: StoredSchema): ParsedSchema {
+    this.forgetOldMeanings()
+    const known = this.recent.get(schema)
+    if (known !== undefined) {
+      this.recent.delete(schema)
+      this.recent.set(schema, known)
+      return known.parsed
+    }
+    const references = this.resolved(schema.context, schema.references)
+    const parsed = LANGUAGES[schema.schemaType].parse(schema.schema, references)
+    const characters = schema.schema.length + charactersOf(references)
+    this.recent.set(schema, { parsed, characters })
+    this.characters += characters
+    for (const [oldest, { characters }] of this.recent) {
+      if (this.characters <= BUDGETS.parsedSchemaCharacters) break
+      this.recent.delete(oldest)
+      this.characters -= characters
+    }
+    return parsed
+  }
+
+  /** A short text that two schemas share if they have the same form. Null if the schema can't be read. */
+  *formOf(schema: StoredSchema, form: Form): Work<string | null> {
+    this.forgetOldMeanings()
+    const known = this.forms[form].get(schema)
+    if (known !== undefined) return known
+    yield
+    const found = this.readForm(schema, form)
+    this.forms[form].set(schema, found)
+    return found
+  }
+
+  private forgetOldMeanings(): void {
+    if (this.meanings === this.index.meanings) return
+    this.meanings = this.index.meanings
+    this.recent.clear()
+    this.characters = 0
+    this.forms = noForms()
+  }
+
+  private readForm(schema: StoredSchema, form: Form): string | null {
+    try {
+      return hashOfForm(this.read(schema), form)
+    } catch (error) {
+      if (error instanceof InvalidSchema) return null
+      throw error
+    }
+  }
+
+  /** What references mean now. Throws `InvalidSchema` if one is missing. */
+  resolved(context: string, references: readonly Reference[]): readonly ResolvedReference[] {
+    return this.resolve(context, references, new Map())
+  }
+
+  private resolve(
+    context: string,
+    references: readonly Reference[],
+    known: Map<StoredSchema, readonly ResolvedReference[]>,
+  ): readonly ResolvedReference[] {
+    return references.map((reference) => {
+      const { schema } = targetOf(this.index, context, reference)
+      let further = known.get(schema)
+      if (further === undefined) {
+        if (known.size >= MAX_REFERENCES)
+          throw new InvalidSchema(`the schema has more than ${MAX_REFERENCES} references, with those of its references`)
+        // An import can make schemas refer to each other in a circle.
+        known.set(schema, [])
+        further = this.resolve(schema.context, schema.references, known)
+        known.set(schema, further)
+      }
+      return { name: reference.name, schema: schema.schema, references: further }
+    })
+  }
+}
+
+function noForms(): Readonly<Record<Form, WeakMap<StoredSchema, string | null>>> {
+  return { canonical: new WeakMap(), normalized: new WeakMap(), resolved: new WeakMap() }
+}
+
+/** Each list of references once, because several schemas may share it. */
+function charactersOf(references: readonly ResolvedReference[], seen = new Set<unknown>()): number {
+  if (seen.has(references)) return 0
+  seen.add(references)
+  return references.reduce((sum, { schema, references }) => sum + schema.length + charactersOf(references, seen), 0)
+}
+
+/** Null if the language does not have this form. */
+export function hashOfForm(schema: ParsedSchema, form: Form): string | null {
+  const text = form === 'resolved' ? schema.formatted(form) : schema[form]
+  return text === null ? null : hash('sha256', text, 'base64')
+}
+
+export function targetOf(index: SchemaIndex, context: string, reference: Reference): Version {
+  const target = index.referenced(subjectOfReference(reference.subject, context), reference.version)
+  if (target === null) throw new InvalidSchema(missing(reference))
+  return target
+}
+
+/** Why a schema with this reference can't be read. */
+export function missing({ name, subject, version }: Reference): string {
+  return `the reference ${name} needs ${version === -1 ? 'a version' : `version ${version}`} of subject '${subject}', which doesn't exist`
+}

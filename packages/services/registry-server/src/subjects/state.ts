@@ -1,0 +1,190 @@
+import { LANGUAGES, type SchemaType } from '../languages/language.ts'
+import type { LoggedRecord, NewRecord } from '../topic/registry-log.ts'
+import { encodeKey, type SchemaKey } from '../topic/schema-key.ts'
+import { type Config, type Mode, storedConfig, storedMode } from './config.ts'
+import { parseSubject, plainSubject } from './names.ts'
+import { SchemaIndex } from './schema-index.ts'
+import { checkedReferences, type SchemaContent, type Version } from './stored-schema.ts'
+
+/** A record that could not be used. */
+export interface BrokenRecord {
+  readonly offset: number
+  readonly reason: string
+  /** Of the schema in it, if it has one. */
+  readonly id?: number
+  readonly subject?: string
+}
+
+const MAX_BROKEN = 1000
+
+/** What the records of `_schemas` say. Only its records change it. */
+export class RegistryState {
+  readonly schemas = new SchemaIndex()
+  /** By subject or context. The empty name stands for the default context. */
+  readonly configs = new Map<string, Config>()
+  readonly modes = new Map<string, Mode>()
+  readonly namedContexts = new Set<string>()
+  /** So that the operator finds them; the others are still served. */
+  readonly broken: BrokenRecord[] = []
+  /** How often the topic was replaced, and the state began anew. */
+  restarts = 0
+  /** The highest ids that `NOOP` records have, by the context in their key. */
+  readonly recordedIds = new Map<string | null, Readonly<Record<string, unknown>>>()
+  private readonly otherKeys = new Map<string, readonly Uint8Array[]>()
+  private readonly report: (record: BrokenRecord) => void
+
+  constructor(report: (record: BrokenRecord) => void) {
+    this.report = report
+  }
+
+  readonly apply = (record: LoggedRecord): void => {
+    try {
+      this.rememberKey(record)
+      this.use(record, record.value as Record<string, unknown> | null)
+    } catch (error) {
+      const { id, subject } = (record.value ?? {}) as Readonly<Record<string, unknown>>
+      const schema = typeof id === 'number' && typeof subject === 'string' ? { id, subject } : {}
+      this.keepVersion(record.key)
+      this.addBroken({ offset: record.offset, reason: (error as Error).message, ...schema })
+    }
+  }
+
+  /** The topic is another one now, whose records follow. */
+  readonly restart = (): void => {
+    this.restarts++
+    this.schemas.clear()
+    for (const known of [this.configs, this.modes, this.namedContexts, this.recordedIds, this.otherKeys]) known.clear()
+    this.broken.length = 0
+  }
+
+  /** See `Preview`. Most changes add one version, so only these are taken back. */
+  readonly preview = (records: readonly NewRecord[], offset: number): (() => void) | null => {
+    const [{ key, value } = { key: null, value: null }] = records
+    if (records.length !== 1 || key === null || key instanceof Uint8Array || key.keytype !== 'SCHEMA') return null
+    const { schemas } = this
+    const { version } = key
+    const subject = plainSubject(key.subject)
+    if (value === null || version <= schemas.latestNumber(subject)) return null
+    // What stood in its place would not come back.
+    if (schemas.referenced(subject, version) !== null || schemas.clearedOf(subject).includes(version)) return null
+    const { context } = parseSubject(subject)
+    const highestId = schemas.highestId(context)
+    this.useSchema({ subject, version, offset }, value as Record<string, unknown>)
+    return () => {
+      schemas.remove(subject, version)
+      schemas.restoreHighestId(context, highestId)
+    }
+  }
+
+  readonly markBroken = (offset: number, reason: string, key: SchemaKey | null): void => {
+    if (key !== null) this.keepVersion(key)
+    this.addBroken({ offset, reason })
+  }
+
+  /** So that the next version does not replace the record, which somebody may want to repair. */
+  private keepVersion(key: SchemaKey): void {
+    if (key.keytype === 'SCHEMA') this.schemas.keepBroken(plainSubject(key.subject), key.version)
+  }
+
+  private addBroken(record: BrokenRecord): void {
+    if (this.broken.length >= MAX_BROKEN) return
+    this.broken.push(record)
+    this.report(record)
+  }
+
+  /**
+   * The bytes of all records that have this key. Old releases wrote the members in another order, and compaction keeps such a record for ever unless a deletion
+   * has the same bytes.
+   */
+  keysOf(key: SchemaKey): readonly (SchemaKey | Uint8Array)[] {
+    return [key, ...(this.otherKeys.get(JSON.stringify(key)) ?? [])]
+  }
+
+  private rememberKey({ key: written, keyBytes, value }: LoggedRecord): void {
+    const key = plainKey(written)
+    if (Buffer.compare(keyBytes, encodeKey(key)) === 0) return
+    const text = JSON.stringify(key)
+    const others = (this.otherKeys.get(text) ?? []).filter((other) => Buffer.compare(other, keyBytes) !== 0)
+    const known = value === null ? others : [...others, keyBytes]
+    if (known.length === 0) this.otherKeys.delete(text)
+    else this.otherKeys.set(text, known)
+  }
+
+  private use({ key, offset }: LoggedRecord, value: Record<string, unknown> | null): void {
+    switch (key.keytype) {
+      case 'SCHEMA':
+        return this.useSchema({ ...key, subject: plainSubject(key.subject), offset }, value)
+      case 'DELETE_SUBJECT':
+        if (value !== null) this.schemas.markDeleted(plainSubject(key.subject ?? ''), Number(value['version']))
+        return
+      case 'CLEAR_SUBJECT':
+        if (value !== null) this.schemas.forgetDeleted(parseSubject(key.subject ?? ''))
+        return
+      case 'CONFIG':
+        return replace(this.configs, key.subject, value === null ? null : storedConfig(value))
+      case 'MODE':
+        return replace(this.modes, key.subject, value === null ? null : storedMode(value['mode']))
+      case 'CONTEXT':
+        return this.useContext(key.context, value !== null)
+      case 'NOOP':
+        return this.useIds(key.context ?? null, (value?.['highestIds'] ?? {}) as Record<string, unknown>)
+    }
+  }
+
+  private useIds(owner: string | null, ids: Readonly<Record<string, unknown>>): void {
+    this.recordedIds.set(owner, ids)
+    for (const [context, id] of Object.entries(ids)) this.schemas.raiseHighestId(context, Number(id))
+    if (owner !== null) this.schemas.forgetContext(owner)
+  }
+
+  private useContext(context: string, exists: boolean): void {
+    if (exists) {
+      this.namedContexts.add(context)
+      return
+    }
+    this.namedContexts.delete(context)
+    this.schemas.forgetContext(context)
+  }
+
+  private useSchema(
+    { subject, version, offset }: Pick<Version, 'subject' | 'version' | 'offset'>,
+    value: Record<string, unknown> | null,
+  ): void {
+    if (value === null) return this.schemas.remove(subject, version)
+    const { id, deleted, retained, meant } = value
+    if (!Number.isSafeInteger(id)) throw new Error(`version ${version} of subject '${subject}' has no id`)
+    if (retained === true)
+      return this.schemas.retain({ subject, version, offset, deleted: true }, id as number, contentOf(value))
+    // Also if the rest can't be used, so that no other schema gets this id.
+    this.schemas.raiseHighestId(parseSubject(subject).context, id as number)
+    const place = { subject, version, offset, deleted: deleted === true, ...(meant === true && { isMeant: true }) }
+    this.schemas.put(place, id as number, contentOf(value))
+  }
+}
+
+function plainKey(key: SchemaKey): SchemaKey {
+  if (!('subject' in key) || key.subject === null) return key
+  const subject = plainSubject(key.subject)
+  return key.keytype !== 'SCHEMA' && subject === '' ? { ...key, subject: null } : { ...key, subject }
+}
+
+function replace<T>(settings: Map<string, T>, subject: string | null, value: T | null): void {
+  const name = plainSubject(subject ?? '')
+  if (value === null) settings.delete(name)
+  else settings.set(name, value)
+}
+
+/** Metadata and rules that another registry took are not judged again. */
+function contentOf(value: Record<string, unknown>): SchemaContent {
+  const { schema, schemaType, references, metadata, ruleSet } = value
+  if (typeof schema !== 'string') throw new Error('the record has no schema')
+  const type = schemaType ?? 'AVRO'
+  if (!Object.hasOwn(LANGUAGES, type as string)) throw new Error(`the type ${JSON.stringify(type)} is not known`)
+  return {
+    schemaType: type as SchemaType,
+    schema,
+    references: checkedReferences(references ?? []),
+    metadata: metadata ?? null,
+    ruleSet: ruleSet ?? null,
+  }
+}

@@ -1,0 +1,155 @@
+import { isRetriable, type Logger, MillraceError } from '@millrace/base'
+import { AbortError, type Client } from '@millrace/client'
+import { type Clock, PROCESS_CLOCK } from './clock.ts'
+import type { Decision, OpenRegistryLog, Preview, RegistryLog } from './registry-log.ts'
+import { SchemasTopic } from './schemas-topic.ts'
+import { type ReaderListener, TopicReader } from './topic-reader.ts'
+import { TopicWriter } from './topic-writer.ts'
+
+export interface TopicLogOptions {
+  /** It stays open when the log is closed. */
+  readonly client: Client
+  /** Default `_schemas`. */
+  readonly topic?: string
+  /** Instances with the same topic must have the same group. Default `schema-registry`, as in the original. */
+  readonly group?: string
+  /** After this time without a new record `current` and `write` fail. Default 10 s. */
+  readonly timeoutMs?: number
+  /** After this time opening the log no longer waits for the cluster. Default: `timeoutMs`. */
+  readonly openTimeoutMs?: number
+  readonly log?: Logger
+  /** Default: that of this process. */
+  readonly clock?: Clock
+}
+
+const DEFAULT_TOPIC = '_schemas'
+/** Who writes when many others do waits for them so many times as long. The clients of registries wait for up to a minute. */
+const MAX_WAITS = 5
+
+/** The log of a registry in a topic of the cluster. */
+export function topicLog(options: TopicLogOptions): OpenRegistryLog {
+  return async (apply, broken, restarted = () => refuseOther(options.topic), preview = () => null) => {
+    const log = new TopicLog(options, { apply, broken, restarted }, preview)
+    await log.open()
+    return log
+  }
+}
+
+class TopicLog implements RegistryLog {
+  private readonly topic: string
+  private readonly timeoutMs: number
+  private readonly openTimeoutMs: number
+  private readonly clock: Clock
+  private readonly reader: TopicReader
+  private readonly writer: TopicWriter
+  private readonly closing = new AbortController()
+
+  constructor(options: TopicLogOptions, listener: ReaderListener, preview: Preview) {
+    const { client, topic = DEFAULT_TOPIC, group = 'schema-registry', timeoutMs = 10_000, log = null } = options
+    const { clock = PROCESS_CLOCK } = options
+    const transactionalId = `schema-registry-${group}`
+    this.topic = topic
+    this.timeoutMs = timeoutMs
+    this.openTimeoutMs = options.openTimeoutMs ?? timeoutMs
+    this.clock = clock
+    this.reader = new TopicReader({
+      client,
+      clock,
+      log,
+      topic: new SchemasTopic(topic, client.admin, transactionalId),
+      listener: {
+        apply: (record) => {
+          this.writer.applied(record.offset)
+          listener.apply(record)
+        },
+        broken: (offset, reason, key) => {
+          this.writer.applied(offset)
+          listener.broken(offset, reason, key)
+        },
+        restarted: (cause) => {
+          listener.restarted(cause)
+          if (cause === 'replaced') this.writer.restarted()
+        },
+      },
+    })
+    const { reader } = this
+    this.writer = new TopicWriter({
+      client,
+      clock,
+      reader,
+      preview,
+      topic,
+      transactionalId,
+      transactionTimeoutMs: timeoutMs,
+    })
+  }
+
+  /** Resolves when the topic was read. If the cluster does not answer in time, the log goes on trying. Rejects if the topic can't be used. */
+  async open(): Promise<void> {
+    try {
+      await this.inTime(async (signal) => {
+        await this.reader.start(signal)
+        await this.reader.readToEnd(signal)
+      }, this.openTimeoutMs)
+    } catch (error) {
+      if (isRetriable(error)) return
+      await this.close()
+      throw error
+    }
+  }
+
+  current(): Promise<void> {
+    return this.inTime((signal) => this.reader.readToEnd(signal))
+  }
+
+  write<T>(decide: () => Decision<T>): Promise<T> {
+    return this.inTime(async (signal) => {
+      // Most programs register schemas that are there already. What changes nothing needs no transaction, which would interrupt those of other instances.
+      await this.reader.readToEnd(signal)
+      const { records, answer } = decide()
+      return records.length === 0 ? answer : this.writer.write(decide, signal)
+    })
+  }
+
+  async close(): Promise<void> {
+    this.closing.abort(new MillraceError('REQUEST_REFUSED', 'The schema registry was stopped.'))
+    this.writer.close()
+    await this.reader.close()
+  }
+
+  private async inTime<T>(work: (signal: AbortSignal) => Promise<T>, timeoutMs = this.timeoutMs): Promise<T> {
+    const late = new AbortController()
+    const wait = (waits: number): ReturnType<Clock['after']> => {
+      const { position } = this.reader
+      return this.clock.after(timeoutMs, () => {
+        if (waits < MAX_WAITS && this.reader.position !== position) timer = wait(waits + 1)
+        else late.abort(this.timedOut(waits * timeoutMs))
+      })
+    }
+    let timer = wait(1)
+    const signal = AbortSignal.any([late.signal, this.closing.signal])
+    try {
+      return await work(signal)
+    } catch (error) {
+      throw error instanceof AbortError ? signal.reason : error
+    } finally {
+      timer.cancel()
+    }
+  }
+
+  private timedOut(afterMs: number): MillraceError {
+    const failure = this.reader.failure ?? this.writer.failure
+    const why = failure === null ? 'it did not answer' : failure.message
+    const what = `The schema registry could not use its topic ${this.topic} within ${afterMs} ms: ${why}.`
+    const fix = `Check that the brokers are running and that the topic has a leader: millrace topic describe ${this.topic}. If it was deleted, restore it, or restart the registry, which then begins with an empty one.`
+    return new MillraceError('TIMED_OUT', what, { retriable: true, fix, ...(failure !== null && { cause: failure }) })
+  }
+}
+
+function refuseOther(topic = DEFAULT_TOPIC): never {
+  throw new MillraceError(
+    'STORE_DAMAGED',
+    `The topic ${topic} of the schema registry was deleted and created again, or has lost records.`,
+    { fix: 'Restart the registry, which then reads the topic as it is now.' },
+  )
+}

@@ -1,0 +1,278 @@
+import { ErrorCode, growingPause, isRetriable, MillraceError } from '@millrace/base'
+import { type Client, KafkaError, type Producer, type Transaction } from '@millrace/client'
+import { type Clock, unlessAborted } from './clock.ts'
+import { type Decide, decided, decidedTogether, type Outcome } from './decisions.ts'
+import { type Decision, encodeRecord, type NewRecord, type Preview } from './registry-log.ts'
+import type { TopicReader } from './topic-reader.ts'
+
+export interface WriterParts {
+  readonly client: Client
+  readonly clock: Clock
+  readonly reader: TopicReader
+  readonly preview: Preview
+  readonly topic: string
+  readonly transactionalId: string
+  readonly transactionTimeoutMs: number
+}
+
+/** Records that were sent in a transaction whose commit was asked for. */
+interface Written {
+  readonly first: number
+  readonly last: number
+  /** `lost`: the topic is another one now, or has lost them. */
+  state: 'unknown' | 'committed' | 'lost'
+}
+
+/** One call of `write`. */
+interface Call {
+  readonly decide: Decide
+  readonly signal: AbortSignal
+  readonly settled: PromiseWithResolvers<unknown>
+  turn: Turn | null
+  /** Whether it gets a transaction of its own, because one that it shared was refused. */
+  isAlone: boolean
+}
+
+/** Calls with one transaction. An attempt that was given up may still run, so it must not touch the state of the next turn. */
+interface Turn {
+  calls: Call[]
+  /** What each call comes to when the transaction is committed. */
+  outcomes: readonly Outcome[]
+  written: Written | null
+  /** Aborted when nobody waits for one of the calls any more. */
+  readonly abandoned: AbortController
+}
+
+/** Calls that share a transaction. They are decided without a pause for other requests. */
+const MAX_CALLS = 50
+
+/** How long an instance that was interrupted waits for a record of the other one, which may have died. Random, so that those who wait do not begin in step. */
+const PAUSES = { first: 200, longest: 2_000, spread: 2 }
+
+/**
+ * Writes in transactions, under a transactional id that all instances share. To begin one ends those of the others, so that nothing is left open by an
+ * instance that has died. That no decision is made on an old state follows from the offsets: the records must be directly behind the last one that was
+ * applied when it was made, otherwise they are not committed. Calls that come during a transaction share the next one.
+ */
+export class TopicWriter {
+  private readonly parts: WriterParts
+  private producer: Producer | null = null
+  /** Whether another instance has written since this one, so that the epoch of the producer is outdated. */
+  private isOutdated = false
+  private waiting: Call[] = []
+  private turn: Turn | null = null
+  private lastError: Error | null = null
+  /** The number of records that were applied. */
+  private seen = 0
+  private restarts = 0
+
+  constructor(parts: WriterParts) {
+    this.parts = parts
+  }
+
+  /** Why the last attempt to write has failed; null if it has not. */
+  get failure(): Error | null {
+    return this.lastError
+  }
+
+  /** See `RegistryLog.write`. Rejects with the reason of the signal. */
+  async write<T>(decide: () => Decision<T>, signal: AbortSignal): Promise<T> {
+    const call: Call = { decide, signal, settled: Promise.withResolvers(), turn: null, isAlone: false }
+    this.waiting.push(call)
+    if (this.turn === null) void this.work()
+    try {
+      return (await unlessAborted(call.settled.promise, signal)) as T
+    } catch (error) {
+      if (!signal.aborted) throw error
+      const { turn } = call
+      if (turn !== null && !turn.calls.some(isAwaited)) turn.abandoned.abort(signal.reason)
+      throw explained(call, signal.reason)
+    }
+  }
+
+  /** Called for each record of the log, in order. */
+  applied(offset: number): void {
+    this.seen++
+    const written = this.turn?.written ?? null
+    if (written === null || offset < written.first || offset > written.last) this.isOutdated = true
+    else if (offset === written.last) {
+      written.state = 'committed'
+      this.isOutdated = false
+    }
+  }
+
+  /** Called when the records that were applied belong to another log. */
+  restarted(): void {
+    this.restarts++
+    const written = this.turn?.written ?? null
+    if (written !== null) written.state = 'lost'
+  }
+
+  close(): void {
+    this.renew()
+  }
+
+  private async work(): Promise<void> {
+    while (this.waiting.length > 0) {
+      const turn: Turn = { calls: [], outcomes: [], written: null, abandoned: new AbortController() }
+      this.turn = turn
+      try {
+        let failures = 0
+        while (!(await this.tried(turn, failures))) failures++
+        for (const [at, call] of turn.calls.entries()) settle(call, turn.outcomes[at] as Outcome)
+      } catch (error) {
+        this.fail(turn, error)
+      }
+    }
+    this.turn = null
+  }
+
+  /** What one call wants to write must not keep the others from writing. */
+  private fail({ calls, abandoned }: Turn, error: unknown): void {
+    if (abandoned.signal.aborted) return
+    if (calls.length === 1) return calls[0]?.settled.reject(error)
+    for (const call of calls) call.isAlone = true
+    this.waiting.unshift(...calls)
+  }
+
+  /** Resolves with false if another attempt may succeed, after a pause. */
+  private async tried(turn: Turn, failures: number): Promise<boolean> {
+    const { signal } = turn.abandoned
+    signal.throwIfAborted()
+    try {
+      if (turn.written === null) this.join(turn)
+      if (turn.calls.length > 0) await unlessAborted(this.attempt(turn), signal)
+      this.lastError = null
+      return true
+    } catch (error) {
+      this.renew()
+      // After a commit was asked for, the next attempt finds out what has become of it, whatever the error was.
+      if (signal.aborted || !(turn.written !== null || isRetriable(error) || isFenced(error))) throw error
+      this.lastError = isFenced(error) ? interrupted('other instances were writing') : (error as Error)
+      await this.giveWay(failures, signal)
+      return false
+    }
+  }
+
+  /** Takes in those who wait, but answers the first of them at once if they need no records: others may have written the same meanwhile. */
+  private join(turn: Turn): void {
+    const calls = [...turn.calls, ...this.waiting].filter(isAwaited)
+    while (calls[0] !== undefined && this.parts.reader.isWhole) {
+      const { records, outcome } = decided(calls[0].decide)
+      if (records.length > 0) break
+      settle(calls[0], outcome)
+      calls.shift()
+    }
+    turn.calls = calls.splice(0, calls[0]?.isAlone === true ? 1 : MAX_CALLS)
+    this.waiting = calls
+    for (const call of turn.calls) call.turn = turn
+  }
+
+  /** Who begins again at once interrupts the other instance, which does the same. */
+  private async giveWay(failures: number, signal: AbortSignal): Promise<void> {
+    const { clock, reader } = this.parts
+    const { seen } = this
+    let isOver = false
+    const timer = clock.after(
+      growingPause(PAUSES, failures, () => clock.random()),
+      () => (isOver = true),
+    )
+    await reader.until(() => isOver || this.seen > seen, signal).finally(() => timer.cancel())
+  }
+
+  private async attempt(turn: Turn): Promise<void> {
+    const { signal } = turn.abandoned
+    if (this.isOutdated) this.renew()
+    this.producer ??= this.newProducer()
+    await this.producer.transaction((transaction) => this.inTransaction(transaction, turn), { signal })
+    const { written } = turn
+    if (written === null) return
+    await this.parts.reader.until(() => written.state !== 'unknown', signal)
+    if (written.state === 'lost') throw interrupted('the topic was deleted')
+  }
+
+  /** Everything between the begin of a transaction and its commit. */
+  private async inTransaction(transaction: Transaction, turn: Turn): Promise<void> {
+    const { reader } = this.parts
+    await reader.readToEnd(turn.abandoned.signal)
+    const { written } = turn
+    if (written?.state === 'committed') return
+    // The producer of this transaction has ended the one before, but its end may not be in the log yet.
+    if (written?.state === 'unknown' && reader.position <= written.last)
+      throw interrupted('the transaction before has not ended')
+    turn.written = null
+    const records = this.decide(turn)
+    if (records.length > 0) turn.written = { ...(await this.send(transaction, records)), state: 'unknown' }
+  }
+
+  /** Those behind a change that can't be previewed wait for the next transaction. */
+  private decide(turn: Turn): readonly NewRecord[] {
+    const { preview, reader } = this.parts
+    turn.calls = turn.calls.filter(isAwaited)
+    const all = decidedTogether(
+      turn.calls.map(({ decide }) => decide),
+      { preview, offset: reader.position },
+    )
+    this.waiting.unshift(...turn.calls.splice(all.length))
+    turn.outcomes = all.map(({ outcome }) => outcome)
+    return all.flatMap(({ records }) => records)
+  }
+
+  /** Resolves with the first and the last offset. */
+  private async send(
+    transaction: Transaction,
+    records: readonly NewRecord[],
+  ): Promise<Pick<Written, 'first' | 'last'>> {
+    const { reader, topic } = this.parts
+    const first = reader.position
+    const { restarts } = this
+    const sent = await transaction.sendAll(records.map((record) => ({ topic, partition: 0, ...encodeRecord(record) })))
+    if (this.restarts !== restarts) throw interrupted('the topic was deleted')
+    if (sent.some(({ offset }, at) => offset !== first + at))
+      throw interrupted('another program has written to the topic meanwhile')
+    return { first, last: first + records.length - 1 }
+  }
+
+  /** Ends the producer without waiting for it. The next one ends its transaction, or finds out that it was committed. */
+  private renew(): void {
+    void this.producer?.close({ timeoutMs: 0 })
+    this.producer = null
+    this.isOutdated = false
+  }
+
+  private newProducer(): Producer {
+    const { client, transactionalId, transactionTimeoutMs } = this.parts
+    return client.producer({ transactionalId, transactionTimeoutMs, lingerMs: 0 })
+  }
+}
+
+function isAwaited({ signal }: Call): boolean {
+  return !signal.aborted
+}
+
+function settle({ settled }: Call, outcome: Outcome): void {
+  try {
+    settled.resolve(outcome())
+  } catch (error) {
+    settled.reject(error)
+  }
+}
+
+function explained(call: Call, error: unknown): unknown {
+  const isSent = call.turn !== null && call.turn.written !== null && call.turn.calls.includes(call)
+  if (!isSent || !(error instanceof MillraceError)) return error
+  return new MillraceError(error.code, `${error.message} It is not known whether the change was made.`, {
+    cause: error.cause,
+    retriable: error.retriable,
+    ...(error.fix !== null && { fix: error.fix }),
+  })
+}
+
+/** Whether another instance has begun a transaction. */
+function isFenced(error: unknown): boolean {
+  return error instanceof KafkaError && error.code === ErrorCode.PRODUCER_FENCED
+}
+
+function interrupted(why: string): MillraceError {
+  return new MillraceError('UNREACHABLE', why, { retriable: true })
+}

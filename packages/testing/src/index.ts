@@ -1,8 +1,0 @@
-export { json, text } from '@millrace/client'
-export type { Cut } from '@millrace/host'
-export type { ReadOptions, StableOptions, WaitOptions } from './cluster-states.ts'
-export { type MortalWorld, mortalWorld } from '@millrace/host'
-export { freePorts } from './ports.ts'
-export type { Duration } from './test-clock.ts'
-export { createTestCluster, type Delays, type End, type TestCluster, type TestClusterOptions } from './test-cluster.ts'
-export type { TestRecord, TestTopic } from './test-topics.ts'

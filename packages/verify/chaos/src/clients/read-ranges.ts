@@ -1,0 +1,70 @@
+import { nameOf, type Place } from '@millrace/history-checker'
+import type { NamedValue } from './values.ts'
+
+/** Records of a partition that a client has read in a row. */
+export interface ReadRange extends Place {
+  /** The position of the client before; null if it was not known. */
+  readonly from: number | null
+  next: number
+  readonly values: NamedValue[]
+  readonly invokedUs: number
+  endedUs: number
+}
+
+const LONGEST_US = 1_000_000
+
+/** Joins the batches that a client reads within a second, so that the history has one operation for them. */
+export class ReadRanges {
+  private readonly nowUs: () => number
+  private readonly keep: (range: ReadRange) => void
+  private readonly open = new Map<string, ReadRange>()
+  private readonly positions = new Map<string, number>()
+
+  /** `keep` gets each range when it is complete. */
+  constructor(nowUs: () => number, keep: (range: ReadRange) => void) {
+    this.nowUs = nowUs
+    this.keep = keep
+  }
+
+  /** The offset after the last record that was read. */
+  position(place: Place): number | null {
+    return this.positions.get(nameOf(place)) ?? null
+  }
+
+  /** The client goes on at another offset, or at an unknown one. */
+  moved(place: Place, to: number | null = null): void {
+    const name = nameOf(place)
+    this.close(name)
+    if (to === null) this.positions.delete(name)
+    else this.positions.set(name, to)
+  }
+
+  /** Adds a batch, which must not be empty. */
+  add({ topic, partition }: Place, values: readonly NamedValue[]): void {
+    const nowUs = this.nowUs()
+    for (const [name, { invokedUs }] of this.open) if (nowUs - invokedUs > LONGEST_US) this.close(name)
+    const name = nameOf({ topic, partition })
+    const next = (values.at(-1)?.offset ?? -1) + 1
+    const range = this.open.get(name)
+    if (range === undefined) {
+      const from = this.positions.get(name) ?? null
+      this.open.set(name, { topic, partition, from, next, values: [...values], invokedUs: nowUs, endedUs: nowUs })
+    } else {
+      range.values.push(...values)
+      range.next = next
+      range.endedUs = nowUs
+    }
+    this.positions.set(name, next)
+  }
+
+  /** Completes all ranges. */
+  end(): void {
+    for (const name of this.open.keys()) this.close(name)
+  }
+
+  private close(name: string): void {
+    const range = this.open.get(name)
+    this.open.delete(name)
+    if (range !== undefined) this.keep(range)
+  }
+}

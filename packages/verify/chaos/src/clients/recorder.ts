@@ -1,0 +1,68 @@
+import { Ledger, type Operation, type Place } from '@millrace/history-checker'
+import { SentValues } from './values.ts'
+
+/** An error that a client got. It went on afterwards. */
+export interface ClientTrouble {
+  readonly client: string
+  readonly atUs: number
+  readonly message: string
+}
+
+/** Receives what all clients of a run do and see. */
+export class Recorder {
+  readonly history: Operation[] = []
+  readonly ledger = new Ledger()
+  readonly values = new SentValues()
+  /** Microseconds since the start of the run. */
+  readonly nowUs: () => number
+  private readonly tell: (trouble: ClientTrouble) => void
+  private readonly lastMessages = new Map<string, string>()
+  private successes = 0
+
+  constructor(nowUs: () => number, tell: (trouble: ClientTrouble) => void = () => undefined) {
+    this.nowUs = nowUs
+    this.tell = tell
+  }
+
+  /** The number of operations and transactions that have succeeded. */
+  get progress(): number {
+    return this.successes
+  }
+
+  /** Adds an operation that begins now. `end` must follow. */
+  begin(operation: Pick<Operation, 'client' | 'kind' | 'values'> & Place & Partial<Operation>): Operation {
+    const begun: Operation = {
+      invokedUs: this.nowUs(),
+      endedUs: Number.POSITIVE_INFINITY,
+      outcome: 'info',
+      ...operation,
+    }
+    this.history.push(begun)
+    return begun
+  }
+
+  end(operation: Operation, outcome: Operation['outcome']): void {
+    operation.endedUs = this.nowUs()
+    operation.outcome = outcome
+    if (outcome === 'ok') this.succeeded()
+  }
+
+  /** Adds an operation that has succeeded. */
+  add(operation: Omit<Operation, 'outcome'>): void {
+    this.history.push({ ...operation, outcome: 'ok' })
+    this.succeeded()
+  }
+
+  /** Counts a success that is not in the history of operations. */
+  succeeded(): void {
+    this.successes++
+  }
+
+  /** Reports an error, unless the client had the same one before. */
+  trouble(client: string, error: unknown): void {
+    const message = error instanceof Error ? `${error.name}: ${error.message}` : String(error)
+    if (this.lastMessages.get(client) === message) return
+    this.lastMessages.set(client, message)
+    this.tell({ client, atUs: this.nowUs(), message })
+  }
+}

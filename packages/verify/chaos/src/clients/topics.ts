@@ -1,0 +1,62 @@
+import type { Client, NewTopic } from '@millrace/client'
+import { COPIES_TOPIC, type Place, TRANSFERS_TOPIC } from '@millrace/history-checker'
+
+/** Records that all in-sync replicas acknowledge. */
+export const WRITES_TOPIC = 'writes'
+/** Records that only the leader acknowledges. They may be lost until a client has read them. */
+export const QUICK_TOPIC = 'quick'
+
+const PARTITIONS: Readonly<Record<string, number>> = {
+  [WRITES_TOPIC]: 6,
+  [QUICK_TOPIC]: 3,
+  [TRANSFERS_TOPIC]: 3,
+  [COPIES_TOPIC]: 3,
+}
+const MAX_REPLICAS = 3
+
+/** The names of topics, groups and transactional ids in the cluster. They begin with a prefix, which the history leaves out. */
+export class Names {
+  readonly prefix: string
+
+  constructor(prefix: string) {
+    this.prefix = prefix
+  }
+
+  real(name: string): string {
+    return this.prefix + name
+  }
+
+  plain(name: string): string {
+    return name.slice(this.prefix.length)
+  }
+}
+
+/** All partitions of these topics. */
+export function placesOf(...topics: readonly string[]): readonly Place[] {
+  return topics.flatMap((topic) =>
+    Array.from({ length: PARTITIONS[topic] ?? 0 }, (_, partition) => ({ topic, partition })),
+  )
+}
+
+/** Creates the topics. With three replicas one node may fail. */
+export async function createTopics({ admin }: Client, names: Names): Promise<void> {
+  const { brokers } = await admin.describeCluster()
+  const replicationFactor = Math.min(MAX_REPLICAS, brokers.length)
+  const minInSync = Math.max(1, replicationFactor - 1)
+  const topics: NewTopic[] = Object.entries(PARTITIONS).map(([name, partitions]) => ({
+    name: names.real(name),
+    partitions,
+    replicationFactor,
+    configs: { 'min.insync.replicas': String(minInSync), 'retention.ms': '-1', 'retention.bytes': '-1' },
+  }))
+  await admin.createTopics(topics)
+}
+
+/** Deletes the topics and groups with the prefix. */
+export async function deleteAll({ admin }: Client, names: Names): Promise<void> {
+  const hasPrefix = (name: string): boolean => name.startsWith(names.prefix)
+  const topics = (await admin.listTopics()).map(({ name }) => name).filter(hasPrefix)
+  if (topics.length > 0) await admin.deleteTopics(topics)
+  const groups = (await admin.groups.list()).map(({ groupId }) => groupId).filter(hasPrefix)
+  if (groups.length > 0) await admin.groups.deleteAll(groups)
+}

@@ -1,0 +1,106 @@
+import type { Producer, Transaction } from '@millrace/client'
+import {
+  type LedgerTransaction,
+  type TransactionalWrite,
+  type TransactionOutcome,
+  TRANSFERS_TOPIC,
+} from '@millrace/history-checker'
+import { CLOSE, pause, type Role, untilStopped } from './role.ts'
+import { placesOf } from './topics.ts'
+import { encodeValue } from './values.ts'
+
+const PAUSE_MS = 200
+const ABORT_PERCENT = 15
+/** After this time the cluster aborts a transaction whose producer is gone. */
+export const TRANSACTION_MS = 10_000
+
+/** The function of a transaction throws it to abort the transaction. */
+class Aborted extends Error {}
+
+/** Writes transfers between accounts, each in a transaction: the amounts add up to 0. */
+export async function transfer(role: Role): Promise<void> {
+  const client = role.connect()
+  const producer = client.producer(transactional(role))
+  let count = 0
+  await untilStopped(role, async () => {
+    const transaction = begin(role, count++)
+    await runInLedger(role, { producer, transaction, topic: TRANSFERS_TOPIC }, (open) =>
+      send(role, open, { transaction, writes: draw(role, transaction.name) }),
+    )
+    await pause(role, role.draw.around(PAUSE_MS))
+  })
+  await client.close(CLOSE)
+}
+
+/** The options of a transactional producer. Its transactional id is that of the role, also when it starts again. */
+export function transactional({ names, name }: Role) {
+  return {
+    transactionalId: names.real(name),
+    transactionTimeoutMs: TRANSACTION_MS,
+    requestTimeoutMs: 5_000,
+    lingerMs: 0,
+  }
+}
+
+/** Begins the next transaction of the role in the ledger. */
+export function begin({ recorder, name }: Role, count: number): LedgerTransaction {
+  return recorder.ledger.begin(name, `${name}:${count}`, recorder.nowUs())
+}
+
+interface Running {
+  readonly producer: Producer
+  readonly transaction: LedgerTransaction
+  /** Where it writes. */
+  readonly topic: string
+}
+
+/** Runs a transaction and notes how it ended. Some are aborted on purpose. Rejects with every other error. */
+export async function runInLedger(
+  { recorder, draw, name: client }: Role,
+  { producer, transaction, topic }: Running,
+  work: (open: Transaction) => Promise<void>,
+): Promise<void> {
+  const operation = recorder.begin({ client, kind: 'transaction', topic, partition: -1, values: [] })
+  try {
+    await producer.transaction(async (open) => {
+      await work(open)
+      if (draw.chance(ABORT_PERCENT)) throw new Aborted()
+    })
+    transaction.outcome = 'committed'
+    recorder.end(operation, 'ok')
+  } catch (error) {
+    transaction.outcome = outcomeOf(error)
+    recorder.end(operation, transaction.outcome === 'unknown' ? 'info' : 'fail')
+    if (!(error instanceof Aborted)) throw error
+  }
+}
+
+/** Only an error that says so leaves open whether the transaction was committed. */
+function outcomeOf(error: unknown): TransactionOutcome {
+  return (error as { readonly maybeCommitted?: boolean }).maybeCommitted === true ? 'unknown' : 'aborted'
+}
+
+interface Written {
+  readonly transaction: LedgerTransaction
+  readonly writes: readonly TransactionalWrite[]
+}
+
+/** Sends values in a transaction, and notes their offsets. */
+export async function send({ names }: Role, open: Transaction, { transaction, writes }: Written): Promise<void> {
+  transaction.writes.push(...writes)
+  const records = writes.map(({ topic, partition, value }) => ({
+    topic: names.real(topic),
+    partition,
+    value: encodeValue(value),
+  }))
+  const sent = await open.sendAll(records)
+  writes.forEach((write, at) => (write.offset = sent[at]?.offset ?? -1))
+}
+
+/** Takes amounts from some accounts and gives them to another one. */
+function draw({ draw: random }: Role, name: string): readonly TransactionalWrite[] {
+  const accounts = placesOf(TRANSFERS_TOPIC)
+  const taken = Array.from({ length: random.between(1, 3) }, () => -random.between(1, 9))
+  const amounts = [...taken, -taken.reduce((sum, amount) => sum + amount, 0)]
+  return amounts.map((amount, at) => ({ ...random.pick(accounts), value: `${name}/${at}=${amount}`, offset: -1 }))
+}

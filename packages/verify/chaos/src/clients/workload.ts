@@ -1,0 +1,131 @@
+import { Draw } from '@millrace/base'
+import { type Client, type ClientConfig, createClient } from '@millrace/client'
+import { SeededRandom } from '@millrace/runtime'
+import type { Ledger } from '@millrace/history-checker'
+import type { Workload } from '../types.ts'
+import { CommitLog } from './commit-log.ts'
+import { watchCommitted } from './committed-offsets.ts'
+import { copy } from './copier.ts'
+import { readEverything } from './final-read.ts'
+import { join } from './member.ts'
+import { followLedger, followWrites } from './reader.ts'
+import { type ClientTrouble, Recorder } from './recorder.ts'
+import { CLOSE, type Role } from './role.ts'
+import { createTopics, deleteAll, Names, QUICK_TOPIC, WRITES_TOPIC } from './topics.ts'
+import { transfer } from './transfers.ts'
+import { write } from './writer.ts'
+
+/** What a workload needs. */
+export interface WorkloadOptions {
+  /** `host:port` of one or more brokers. */
+  readonly bootstrap: readonly string[]
+  /** How clients encrypt their connections and log in. */
+  readonly connection?: ClientConfig
+  /** What clients draw depends on it. When they do it depends on the cluster, so two runs differ. */
+  readonly seed: number
+  /** Microseconds since the start of the run. */
+  readonly nowUs: () => number
+  /** The names of all topics, groups and transactional ids begin with it. Default `chaos-`. */
+  readonly prefix?: string
+  /** Deletes the topics and groups in `close`. */
+  readonly deletesAll?: boolean
+  /** Called with the errors that clients get. The clients go on. */
+  readonly onTrouble?: (trouble: ClientTrouble) => void
+}
+
+const GROUPS = ['readers', 'classic'] as const
+const REQUEST_MS = 5_000
+
+/** Creates the clients of a run. They connect at `start`. */
+export function createWorkload(options: WorkloadOptions): ClientWorkload {
+  return new ClientWorkload(options)
+}
+
+/** Writers, readers, members of groups, and transactions, which record what they are told. */
+export class ClientWorkload implements Workload {
+  private readonly options: WorkloadOptions
+  private readonly random: SeededRandom
+  private readonly recorder: Recorder
+  private readonly names: Names
+  private readonly stopping = new AbortController()
+  private readonly commits = new CommitLog()
+  private clients: readonly Promise<void>[] = []
+
+  constructor(options: WorkloadOptions) {
+    this.options = options
+    this.random = new SeededRandom(`clients ${options.seed}`)
+    this.recorder = new Recorder(options.nowUs, options.onTrouble)
+    this.names = new Names(options.prefix ?? 'chaos-')
+  }
+
+  get history(): Recorder['history'] {
+    return this.recorder.history
+  }
+
+  get ledger(): Ledger {
+    return this.recorder.ledger
+  }
+
+  get progress(): number {
+    return this.recorder.progress
+  }
+
+  async start(): Promise<void> {
+    await this.once((client) => createTopics(client, this.names))
+    const { commits } = this
+    const member = (group: (typeof GROUPS)[number]) => (role: Role) =>
+      join(role, { group, protocol: group === 'classic' ? 'classic' : 'auto', commits })
+    this.clients = [
+      this.run('w1', (role) => write(role, { topic: WRITES_TOPIC, acks: 'all' })),
+      this.run('w2', (role) => write(role, { topic: WRITES_TOPIC, acks: 'all' })),
+      this.run('w3', (role) => write(role, { topic: WRITES_TOPIC, acks: 'all', isLarge: true })),
+      this.run('q1', (role) => write(role, { topic: QUICK_TOPIC, acks: 1 })),
+      this.run('r1', followWrites),
+      this.run('r2', followWrites),
+      ...['m1', 'm2', 'm3'].map((name) => this.run(name, member('readers'))),
+      ...['m4', 'm5'].map((name) => this.run(name, member('classic'))),
+      ...GROUPS.map((group) => this.run(`${group}-offsets`, (role) => watchCommitted(role, group))),
+      ...['t1', 't2'].map((name) => this.run(name, transfer)),
+      ...['c1', 'c2'].map((name) => this.run(name, copy)),
+      this.run('l1', followLedger),
+    ]
+  }
+
+  async quiesce(): Promise<void> {
+    this.stopping.abort()
+    await Promise.all(this.clients)
+  }
+
+  async readAll(timeoutMs: number): Promise<void> {
+    await readEverything(this.role('final', AbortSignal.timeout(Math.ceil(timeoutMs))), GROUPS)
+  }
+
+  async close(): Promise<void> {
+    await this.quiesce()
+    this.commits[Symbol.dispose]()
+    if (this.options.deletesAll === true) await this.once((client) => deleteAll(client, this.names))
+  }
+
+  private run(name: string, client: (role: Role) => Promise<void>): Promise<void> {
+    return client(this.role(name, this.stopping.signal))
+  }
+
+  private role(name: string, signal: AbortSignal): Role {
+    const { recorder, names, random } = this
+    return { name, recorder, names, draw: new Draw(random.fork(name)), signal, connect: () => this.connect(name) }
+  }
+
+  private connect(name: string): Client {
+    const { bootstrap, connection = {} } = this.options
+    return createClient({ ...connection, bootstrap, clientId: name, requestTimeoutMs: REQUEST_MS })
+  }
+
+  private async once(use: (client: Client) => Promise<void>): Promise<void> {
+    const client = this.connect('chaos')
+    try {
+      await use(client)
+    } finally {
+      await client.close(CLOSE)
+    }
+  }
+}

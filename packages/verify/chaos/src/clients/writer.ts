@@ -1,0 +1,72 @@
+import { type Producer, SendAllError, type SendError } from '@millrace/client'
+import { nameOf, type Operation, type Place } from '@millrace/history-checker'
+import { CLOSE, pause, type Role, untilStopped } from './role.ts'
+import { placesOf } from './topics.ts'
+import { encodeValue, LARGE_PADDING, MAX_PADDING } from './values.ts'
+
+const MAX_RECORDS = 4
+/** The mean pause between two batches for one partition. */
+const PAUSE_MS = 150
+/** The same for large batches. They add some 300 MB to each node in an hour. */
+const LARGE_PAUSE_MS = 10_000
+/** A batch without an acknowledgement is given up after this time. Its outcome is then unknown. */
+const DELIVERY_MS = 15_000
+const REQUEST_MS = 5_000
+/** Without idempotence each retry may write the batch once more. This is more than the retries within the delivery timeout. */
+const MAX_COPIES = 1_000
+
+export interface WriterStyle {
+  readonly topic: string
+  readonly acks: 'all' | 1
+  /** Each batch is so large that nodes sync it in its segment instead of their journal. */
+  readonly isLarge?: boolean
+}
+
+/** Writes batches to all partitions of a topic, one after the other in each. So a partition without a leader does not stop the others. */
+export async function write(role: Role, { topic, acks, isLarge = false }: WriterStyle): Promise<void> {
+  const client = role.connect()
+  const producer = client.producer({ acks, lingerMs: 0, deliveryTimeoutMs: DELIVERY_MS, requestTimeoutMs: REQUEST_MS })
+  await Promise.all(
+    placesOf(topic).map((place) =>
+      untilStopped(role, async () => {
+        await writeBatch(role, producer, { ...place, acks: acks === 'all' ? -1 : 1, isLarge })
+        await pause(role, role.draw.around(isLarge ? LARGE_PAUSE_MS : PAUSE_MS))
+      }),
+    ),
+  )
+  await client.close(CLOSE)
+}
+
+interface Batch extends Place {
+  readonly acks: 1 | -1
+  readonly isLarge: boolean
+}
+
+async function writeBatch(role: Role, producer: Producer, place: Batch): Promise<void> {
+  const { recorder, names, draw, name } = role
+  const { topic, partition, acks, isLarge } = place
+  const client = `${name}/${partition}`
+  const values = recorder.values.next(`${name}/${nameOf(place)}`, draw.between(1, MAX_RECORDS))
+  const copies = acks === -1 ? {} : { copies: MAX_COPIES }
+  const operation = recorder.begin({ client, kind: 'send', topic, partition, acks, ...copies, values })
+  const records = values.map(({ value }, at) => ({
+    topic: names.real(topic),
+    partition,
+    value: encodeValue(value, isLarge && at === 0 ? LARGE_PADDING : draw.rate(50, MAX_PADDING)),
+  }))
+  try {
+    const sent = await producer.sendAll(records)
+    values.forEach((value, at) => (value.offset = sent[at]?.offset ?? -1))
+    // A broker that recognises a repeated batch need not know its offsets any more.
+    recorder.end(operation, values.every(({ offset }) => offset >= 0) ? 'ok' : 'info')
+  } catch (error) {
+    recorder.end(operation, outcomeOf(error))
+    throw error
+  }
+}
+
+/** Only if the client is certain about each record that it was not written, the batch has failed. */
+export function outcomeOf(error: unknown): Operation['outcome'] {
+  const errors = error instanceof SendAllError ? error.outcomes : [error]
+  return errors.every((one) => (one as Partial<SendError>).maybeWritten === false) ? 'fail' : 'info'
+}

@@ -1,0 +1,30 @@
+import { thisSystem } from '@millrace/runtime'
+import { freePorts } from '@millrace/testing'
+import { fixedLinks, type Machines, type NodeSettings, withoutDrops } from './machines.ts'
+import { ProcessNode } from './process-node.ts'
+import type { NodeAddress } from './properties.ts'
+
+const LINKS = 'the nodes are processes on 127.0.0.1, so their links cannot fail; root on Linux can use namespaces'
+const DISK = 'the nodes share the disk of this machine; root on Linux can use namespaces'
+const IMPOSSIBLE: Machines['impossible'] = {
+  ...withoutDrops(LINKS),
+  'slow-links': LINKS,
+  'full-disk': DISK,
+  'hanging-disk': DISK,
+  'power-cut': DISK,
+  ...(thisSystem().hasSignals ? {} : { pause: 'Windows cannot pause a process' }),
+}
+
+/** Plain processes of this machine, each with its own ports. Works everywhere. Starts nothing yet. */
+export async function createProcesses(count: number, settings: NodeSettings): Promise<Machines> {
+  const ports = await freePorts(count * 3)
+  const addresses = Array.from({ length: count }, (_, at): NodeAddress => {
+    const [port = 0, peerPort = 0, httpPort = 0] = ports.slice(at * 3)
+    return { host: '127.0.0.1', port, peerPort, httpPort }
+  })
+  const nodes = addresses.map((_, at) => new ProcessNode(at + 1, { ...settings, addresses }))
+  const remove = (): void => {
+    for (const node of nodes) node.killNow()
+  }
+  return { nodes, addresses, impossible: IMPOSSIBLE, links: fixedLinks(LINKS), remove }
+}

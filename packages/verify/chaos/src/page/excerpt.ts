@@ -1,0 +1,106 @@
+import { nameOf, type Operation, tellDetails } from '@millrace/history-checker'
+import type { ChaosReport } from '../types.ts'
+
+const S = 1_000_000
+/** Operations that began or ended so long before or after one that contradicts another. */
+const AROUND_US = 1 * S
+/** At most so many operations are shown around all violations, around one, and as a sample of the run. */
+const MAX_AROUND = 6_000
+const MAX_AROUND_ONE = 300
+const MAX_SAMPLED = 600
+
+/** An operation as a row of the page. */
+export interface Row {
+  readonly client: string
+  readonly kind: string
+  readonly outcome: string
+  readonly place: string
+  readonly from: number
+  /** Null if it never ended. */
+  readonly to: number | null
+  readonly details: string
+}
+
+/** The part of the history that the page contains. */
+export interface Excerpt {
+  readonly rows: readonly Row[]
+  /** For each violation, the rows of the operations that contradict each other, and of those around them. */
+  readonly violations: readonly { readonly own: readonly number[]; readonly around: readonly number[] }[]
+  /** Rows from the whole run. */
+  readonly sample: readonly number[]
+}
+
+/** Chooses the operations around the violations, and a sample of all. */
+export function excerptOf({ history, violations }: Pick<ChaosReport, 'history' | 'violations'>): Excerpt {
+  const rows: Row[] = []
+  const known = new Map<Operation, number>()
+  const rowOf = (operation: Operation): number => {
+    const at = known.get(operation) ?? rows.push(toRow(operation)) - 1
+    known.set(operation, at)
+    return at
+  }
+  const most = Math.min(MAX_AROUND_ONE, Math.ceil(MAX_AROUND / Math.max(1, violations.length)))
+  const near = nearOf(history, violations)
+  return {
+    violations: violations.map(({ operations = [] }, at) => ({
+      own: operations.map(rowOf),
+      around: nearest(near[at] ?? [], operations, most).map(rowOf),
+    })),
+    sample: sampleOf(history).map(rowOf),
+    rows,
+  }
+}
+
+/** For each violation the operations of the same seconds. */
+function nearOf(history: readonly Operation[], violations: ChaosReport['violations']): readonly Operation[][] {
+  const near = violations.map((): Operation[] => [])
+  const bySecond = new Map<number, Set<number>>()
+  for (const [at, { operations = [] }] of violations.entries())
+    for (const us of operations.flatMap(timesOf))
+      for (const second of [us - AROUND_US, us, us + AROUND_US].map((time) => Math.floor(time / S)))
+        bySecond.set(second, (bySecond.get(second) ?? new Set()).add(at))
+  if (bySecond.size === 0) return near
+  for (const operation of history) {
+    const [begun, ended] = [operation.invokedUs, operation.endedUs].map((us) => bySecond.get(Math.floor(us / S)))
+    if (begun === undefined && ended === undefined) continue
+    for (const at of new Set([...(begun ?? []), ...(ended ?? [])])) near[at]?.push(operation)
+  }
+  return near
+}
+
+/** The operations that contradict each other, then those on the same partition, then the nearest in time; in the order of their beginning. */
+function nearest(near: readonly Operation[], own: readonly Operation[], most: number): readonly Operation[] {
+  const times = own.flatMap(timesOf)
+  const places = new Set(own.map(nameOf))
+  const distance = (one: Operation): number =>
+    Math.min(...timesOf(one).flatMap((time) => times.map((other) => Math.abs(time - other))))
+  const ranked = near
+    .filter((one) => !own.includes(one))
+    .map((one) => ({ one, rank: distance(one) + (places.has(nameOf(one)) ? 0 : 10 * S) }))
+    .sort((a, b) => a.rank - b.rank)
+  const chosen = [...own, ...ranked.slice(0, Math.max(0, most - own.length)).map(({ one }) => one)]
+  return chosen.sort((a, b) => a.invokedUs - b.invokedUs)
+}
+
+/** Evenly chosen operations. Failed and unanswered ones are rare, so they get as many as the successful ones. */
+function sampleOf(history: readonly Operation[]): readonly Operation[] {
+  const groups = [...Map.groupBy(history, ({ outcome }) => outcome).values()]
+  const each = Math.floor(MAX_SAMPLED / Math.max(1, groups.length))
+  return groups
+    .flatMap((group) => {
+      const step = Math.max(1, group.length / each)
+      return Array.from({ length: Math.min(each, group.length) }, (_, at) => group[Math.floor(at * step)] as Operation)
+    })
+    .sort((a, b) => a.invokedUs - b.invokedUs)
+}
+
+function toRow(operation: Operation): Row {
+  const { client, kind, outcome, invokedUs, endedUs } = operation
+  const to = Number.isFinite(endedUs) ? endedUs / S : null
+  const details = tellDetails(operation)
+  return { client, kind, outcome, place: nameOf(operation), from: invokedUs / S, to, details }
+}
+
+function timesOf({ invokedUs, endedUs }: Operation): readonly number[] {
+  return Number.isFinite(endedUs) ? [invokedUs, endedUs] : [invokedUs]
+}

@@ -1,0 +1,91 @@
+import type { Operation, OperationKind } from '@millrace/history-checker'
+import type { ChaosReport } from '../types.ts'
+import { type Bar, barsOf } from './fault-bars.ts'
+import { type Excerpt, excerptOf } from './excerpt.ts'
+
+const S = 1_000_000
+/** A shorter time without a write is normal: clients pause, and leaders move. */
+const MIN_GAP_US = 2 * S
+
+/** What the script of the page gets. All times are seconds since the start of the run. */
+export interface PageData extends Excerpt {
+  readonly seconds: number
+  /** When all faults had ended. */
+  readonly healed: number
+  /** For each second, how many operations of a kind succeeded. */
+  readonly succeeded: readonly { readonly kind: string; readonly counts: readonly number[] }[]
+  /** For each second, how many operations failed, and how many ended without an answer. */
+  readonly failed: readonly number[]
+  readonly unknown: readonly number[]
+  readonly bars: readonly Bar[]
+  /** The times in which no write succeeded. */
+  readonly gaps: readonly Gap[]
+}
+
+export interface Gap {
+  readonly from: number
+  readonly to: number
+}
+
+/** The kinds of operations in the order of the timeline. Claims are not requests. */
+const KINDS: Readonly<Partial<Record<OperationKind, string>>> = {
+  send: 'writes',
+  poll: 'reads',
+  transaction: 'transactions',
+  commit: 'commits of offsets',
+  committed: 'reads of committed offsets',
+  lookup: 'lookups of offsets',
+  admin: 'admin requests',
+}
+
+/** Summarises a report in the seconds of its run, so that the page stays small. */
+export function pageDataOf(report: ChaosReport): PageData {
+  const seconds = Math.max(1, Math.ceil(endOf(report) / S))
+  const zeros = (): number[] => Array.from({ length: seconds }, () => 0)
+  const counts = new Map<OperationKind, number[]>()
+  const [failed, unknown] = [zeros(), zeros()]
+  for (const { kind, outcome, invokedUs, endedUs } of report.history) {
+    if (KINDS[kind] === undefined) continue
+    let into = outcome === 'fail' ? failed : unknown
+    if (outcome === 'ok') {
+      into = counts.get(kind) ?? zeros()
+      counts.set(kind, into)
+    }
+    const second = Math.min(seconds - 1, Math.floor((Number.isFinite(endedUs) ? endedUs : invokedUs) / S))
+    into[second] = (into[second] ?? 0) + 1
+  }
+  return {
+    seconds,
+    healed: report.healedUs / S,
+    succeeded: Object.entries(KINDS).flatMap(([kind, name]) => {
+      const found = counts.get(kind as OperationKind)
+      return found === undefined ? [] : [{ kind: name, counts: found }]
+    }),
+    failed,
+    unknown,
+    bars: barsOf(report.faults),
+    gaps: gapsOf(report.history),
+    ...excerptOf(report),
+  }
+}
+
+function endOf({ readUs, healedUs, faults, history }: ChaosReport): number {
+  let end = Math.max(readUs, healedUs)
+  for (const { endedUs } of faults) end = Math.max(end, endedUs)
+  for (const { endedUs } of history) if (endedUs > end && Number.isFinite(endedUs)) end = endedUs
+  return end
+}
+
+/** The times between two acknowledgements that are longer than normal, from the first write to the last one. */
+export function gapsOf(history: readonly Operation[]): readonly Gap[] {
+  const writes = history.filter(({ kind }) => kind === 'send')
+  const [first] = writes
+  if (first === undefined) return []
+  const ends = Float64Array.from(writes.filter(({ outcome }) => outcome === 'ok').map(({ endedUs }) => endedUs)).sort()
+  const last = writes.reduce((latest, { invokedUs }) => Math.max(latest, invokedUs), 0)
+  const times = [first.invokedUs, ...ends, Math.max(last, ends.at(-1) ?? 0)]
+  return times.flatMap((to, at) => {
+    const from = times[at - 1] ?? to
+    return to - from < MIN_GAP_US ? [] : [{ from: from / S, to: to / S }]
+  })
+}

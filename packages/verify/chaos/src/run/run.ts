@@ -1,0 +1,225 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { MillraceError } from '@millrace/base'
+import { SeededRandom } from '@millrace/runtime'
+import { type ClientWorkload, createWorkload, type WorkloadOptions } from '../clients/workload.ts'
+import { type ChaosReport, type Environment, type FaultKind, type FaultRecord, FAULTS } from '../types.ts'
+import { FaultRunner } from './fault-runner.ts'
+import { Health } from './health.ts'
+import { type Mix, schedule } from './schedule.ts'
+import { checkClients, checkProgress, type Verdict, violation } from './verdict.ts'
+
+/** A run of clients and faults. */
+export interface ChaosOptions {
+  /** The nodes that are not running are started. The caller closes it. */
+  readonly environment: Environment
+  /** How long faults happen. */
+  readonly minutes: number
+  /** The schedule of the faults depends on it. */
+  readonly seed: number
+  /** Default: all that the environment can cause. */
+  readonly kinds?: readonly FaultKind[]
+  /** Faults that replace those of the seed. */
+  readonly mixes?: Iterable<Mix>
+  /** Ends the faults when the clients have seen a violation. Only for short runs: it checks the whole history again and again. */
+  readonly untilViolation?: boolean
+  readonly clients?: Pick<WorkloadOptions, 'prefix' | 'deletesAll' | 'onTrouble'>
+  /** The version of Millrace, for the report. */
+  readonly version: string
+  /** Ends the faults early. Then everything is read and checked as after a complete run. */
+  readonly signal?: AbortSignal
+  /** Called every second. */
+  readonly onProgress?: (progress: ChaosProgress) => void
+}
+
+/** How a run stands. */
+export interface ChaosProgress {
+  readonly phase: 'starting' | 'faults' | 'healing' | 'reading' | 'checking'
+  readonly elapsedMs: number
+  /** The number of operations that have succeeded. */
+  readonly operations: number
+  /** The faults that are active now. */
+  readonly faults: readonly Pick<FaultRecord, 'kind' | 'detail'>[]
+}
+
+const START_MS = 120_000
+/** After the end of all faults the cluster must be whole, and everything must be read, within this time. */
+const RECOVERY_MS = 60_000
+const RECOVERED = `${RECOVERY_MS / 1_000} s after the end of all faults`
+/** Reading gets this time also when the cluster was not whole in time, so that the report says what is lost. */
+const MIN_READ_MS = 20_000
+/** Faults begin when the clients have done so much. */
+const FIRST_OPERATIONS = 100
+
+/**
+ * Runs clients against a cluster while faults happen, then ends all faults, reads everything and checks it. Rejects with `MillraceError` if the cluster does
+ * not start.
+ */
+export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
+  const run = new ChaosRun(options)
+  try {
+    return await run.run()
+  } finally {
+    await run.close()
+  }
+}
+
+/** Aborted when the time for the recovery is over, or together with the other signal. */
+function soon(signal: AbortSignal): AbortSignal {
+  return AbortSignal.any([signal, AbortSignal.timeout(RECOVERY_MS)])
+}
+
+class ChaosRun {
+  private readonly options: ChaosOptions
+  private readonly since = performance.now()
+  private readonly startedMs = Date.now()
+  private readonly workload: ClientWorkload
+  private readonly health: Health
+  private readonly runner: FaultRunner
+  /** Aborted when the faults have to end. */
+  private readonly ending = new AbortController()
+  private readonly telling: NodeJS.Timeout
+  private phase: ChaosProgress['phase'] = 'starting'
+
+  constructor(options: ChaosOptions) {
+    const { environment, seed, clients = {}, signal } = options
+    const { bootstrap, connection = {}, nodes } = environment
+    this.options = options
+    const { prefix = 'chaos-' } = clients
+    this.workload = createWorkload({ bootstrap, connection, seed, nowUs: this.nowUs, prefix, ...clients })
+    this.health = new Health({ bootstrap, connection, brokers: nodes.length, prefix })
+    this.runner = new FaultRunner({
+      environment,
+      nowUs: this.nowUs,
+      progress: () => this.workload.progress,
+      inSync: (until) => this.health.whole(until),
+      onProblem: this.onProblem,
+      signal: this.ending.signal,
+      random: new SeededRandom(`damage ${seed}`),
+    })
+    this.telling = setInterval(() => this.tell(), 1_000)
+    signal?.addEventListener('abort', () => this.ending.abort(), { once: true })
+    if (signal?.aborted === true) this.ending.abort()
+  }
+
+  async run(): Promise<ChaosReport> {
+    await this.start()
+    this.enter('faults')
+    await this.causeFaults()
+    this.enter('healing')
+    const healedUs = this.nowUs()
+    const unhealed = await this.heal()
+    this.enter('reading')
+    const unread = await this.readAll(healedUs)
+    const readUs = this.nowUs()
+    this.enter('checking')
+    const { environment, seed, version } = this.options
+    const faults = this.runner.records.toSorted((a, b) => a.startedUs - b.startedUs)
+    return {
+      seed,
+      environment: environment.name,
+      version,
+      startedMs: this.startedMs,
+      healedUs,
+      readUs,
+      faults,
+      schedule: { minutes: this.options.minutes, nodes: environment.nodes.length, kinds: this.possible },
+      skipped: this.skipped,
+      history: this.workload.history,
+      violations: [
+        ...unhealed,
+        ...unread,
+        ...checkProgress(faults),
+        ...checkClients(this.workload, unread.length === 0),
+      ],
+    }
+  }
+
+  async close(): Promise<void> {
+    clearInterval(this.telling)
+    await this.workload.close().catch((error: Error) => this.onProblem(error.message))
+    await this.health[Symbol.asyncDispose]()
+  }
+
+  private async start(): Promise<void> {
+    const { nodes } = this.options.environment
+    const late = AbortSignal.timeout(START_MS)
+    await Promise.all(nodes.filter(({ running }) => !running).map((node) => node.start()))
+    const missing = await this.health.whole(late)
+    if (missing !== null)
+      throw new MillraceError('UNREACHABLE', `The cluster did not start within ${START_MS / 1_000} s: ${missing}.`, {
+        fix: 'See the logs of the nodes.',
+      })
+    await this.workload.start()
+    while (this.workload.progress < FIRST_OPERATIONS && !late.aborted && !this.ending.signal.aborted) await sleep(100)
+  }
+
+  private async causeFaults(): Promise<void> {
+    const { environment, minutes, seed, mixes, untilViolation = false } = this.options
+    const { signal } = this.ending
+    const timer = setTimeout(() => this.ending.abort(), minutes * 60_000)
+    const nodes = environment.nodes.map(({ id }) => id)
+    for (const mix of mixes ?? schedule({ seed, nodes, kinds: this.possible })) {
+      if (signal.aborted) break
+      // No fault is active now, so the cluster must recover as at the end. If it does not, more faults would only hide why.
+      if (mix.needsSync && (await this.health.whole(soon(signal))) !== null) break
+      await this.runner.run(mix)
+      if (untilViolation && checkClients(this.workload, false).length > 0) break
+    }
+    clearTimeout(timer)
+  }
+
+  /** Ends all faults, and waits until the cluster is whole again. */
+  private async heal(): Promise<Verdict> {
+    const { environment } = this.options
+    const late = AbortSignal.timeout(RECOVERY_MS)
+    await environment.links({})
+    const stopped = environment.nodes.filter(({ running }) => !running)
+    const starts = await Promise.allSettled(stopped.map((node) => node.start()))
+    const failures = starts.flatMap((one) => (one.status === 'rejected' ? [String(one.reason)] : []))
+    const missing = failures[0] ?? (await this.health.whole(late))
+    return missing === null ? [] : [violation('not-whole', `${RECOVERED} the cluster is not whole: ${missing}`)]
+  }
+
+  /** Lets the clients finish, and reads everything as new clients. */
+  private async readAll(healedUs: number): Promise<Verdict> {
+    await this.workload.quiesce()
+    const leftMs = RECOVERY_MS - Math.round((this.nowUs() - healedUs) / 1_000)
+    try {
+      await this.workload.readAll(Math.max(leftMs, MIN_READ_MS))
+      return []
+    } catch (error) {
+      return [violation('unreadable', `${RECOVERED} ${(error as Error).message}`)]
+    }
+  }
+
+  private get possible(): readonly FaultKind[] {
+    return this.wanted.filter((kind) => this.options.environment.cannot(kind) === null)
+  }
+
+  private get wanted(): readonly FaultKind[] {
+    return this.options.kinds ?? FAULTS
+  }
+
+  private get skipped(): ChaosReport['skipped'] {
+    return this.wanted.flatMap((kind) => {
+      const reason = this.options.environment.cannot(kind)
+      return reason === null ? [] : [{ kind, reason }]
+    })
+  }
+
+  private enter(phase: ChaosProgress['phase']): void {
+    this.phase = phase
+    this.tell()
+  }
+
+  private tell(): void {
+    const { workload, runner, phase } = this
+    const elapsedMs = performance.now() - this.since
+    this.options.onProgress?.({ phase, elapsedMs, operations: workload.progress, faults: runner.present })
+  }
+
+  private readonly nowUs = (): number => Math.round((performance.now() - this.since) * 1_000)
+
+  private readonly onProblem = (message: string): void =>
+    this.options.clients?.onTrouble?.({ client: 'faults', atUs: this.nowUs(), message })
+}

@@ -1,0 +1,178 @@
+import { Draw } from '@millrace/base'
+import { SeededRandom } from '@millrace/runtime'
+import type { FaultKind } from '../types.ts'
+import { drawNetwork, type NetworkKind, type NetworkState, shuffled } from './links.ts'
+
+/** A fault of the schedule. */
+export interface PlannedFault {
+  readonly kind: FaultKind
+  /** Milliseconds since the start of its mix. */
+  readonly fromMs: number
+  readonly forMs: number
+  /** The nodes that it hits; empty for faults of links. */
+  readonly nodes: readonly number[]
+  readonly network?: NetworkState
+  /** Clock jumps: how far. */
+  readonly byMs?: number
+}
+
+/** Faults of up to two kinds that belong together. All end within the length of the mix. */
+export interface Mix {
+  readonly lengthMs: number
+  /**
+   * Whether all replicas must be in sync before it starts. Otherwise a fault that destroys files could hit the only replica with an acknowledged record, and
+   * a cluster without two of its three voters would be blamed for standing still.
+   */
+  readonly needsSync: boolean
+  /** In the order of their starts. */
+  readonly faults: readonly PlannedFault[]
+}
+
+export interface ScheduleOptions {
+  readonly seed: number
+  readonly nodes: readonly number[]
+  /** The kinds of faults that the environment can cause. */
+  readonly kinds: readonly FaultKind[]
+}
+
+const S = 1_000
+/** A mix without a long fault lasts about 30 s. */
+const LENGTH = [25 * S, 33 * S] as const
+/** The time between the starts of two faults. */
+const EVERY = [5 * S, 10 * S] as const
+/** One of so many mixes has no faults. */
+const QUIET_OF = 4
+
+/** How long a fault lasts. */
+const LASTS: Readonly<Record<FaultKind, readonly [number, number]>> = {
+  kill: [1 * S, 15 * S],
+  pause: [5 * S, 60 * S],
+  'cut-one-way': [5 * S, 20 * S],
+  'cut-both-ways': [5 * S, 25 * S],
+  'cut-partly': [5 * S, 20 * S],
+  'cut-ring': [5 * S, 15 * S],
+  'slow-links': [5 * S, 20 * S],
+  'lossy-links': [5 * S, 20 * S],
+  'full-disk': [10 * S, 20 * S],
+  'hanging-disk': [15 * S, 30 * S],
+  'damaged-files': [2 * S, 10 * S],
+  'wiped-node': [2 * S, 10 * S],
+  'power-cut': [2 * S, 10 * S],
+  'rolling-restart': [25 * S, 30 * S],
+  'clock-jump': [5 * S, 20 * S],
+}
+
+/** They may destroy files that no other replica has. */
+const HARMFUL: ReadonlySet<FaultKind> = new Set(['full-disk', 'damaged-files', 'wiped-node', 'power-cut'])
+/** They occur once in a mix, and only together with mild ones. */
+const DEMANDING: ReadonlySet<FaultKind> = new Set([...HARMFUL, 'hanging-disk', 'rolling-restart'])
+/** All nodes work on. */
+const MILD: ReadonlySet<FaultKind> = new Set(['slow-links', 'lossy-links', 'clock-jump'])
+/** So many pairs are made of 100 kinds. */
+const PAIRS_PERCENT = 40
+
+/**
+ * The schedule of faults of a run, without an end. It depends only on the options. In each round of about eight minutes every kind occurs, some alone and some
+ * mixed, and a quarter of the mixes is quiet.
+ */
+export function* schedule(options: ScheduleOptions): Generator<Mix, never> {
+  const draw = new Draw(new SeededRandom(`faults ${options.seed}`))
+  for (let isDamaged = false; ;)
+    for (const mix of round(options, draw)) {
+      const isHarmful = mix.faults.some(({ kind }) => HARMFUL.has(kind))
+      yield { ...mix, needsSync: isHarmful || isDamaged }
+      isDamaged = isHarmful
+    }
+}
+
+/** The mixes in which every kind occurs. With few kinds each occurs several times. */
+function round({ kinds, nodes }: ScheduleOptions, draw: Draw): readonly Omit<Mix, 'needsSync'>[] {
+  const mixes: Omit<Mix, 'needsSync'>[] = []
+  while (kinds.length > 0 && mixes.length < QUIET_OF - 1)
+    mixes.push(...paired(shuffled(kinds, draw), draw).map((pair) => mixOf(pair, nodes, draw)))
+  if (kinds.includes('pause') && kinds.includes('power-cut') && nodes.length >= 3) mixes.push(handOver(nodes, draw))
+  const quiet = Math.max(1, Math.round(mixes.length / (QUIET_OF - 1)))
+  for (let count = 0; count < quiet; count++) mixes.push({ lengthMs: draw.between(...LENGTH), faults: [] })
+  return shuffled(mixes, draw)
+}
+
+/** Puts most kinds into pairs, where they go together. */
+function paired(kinds: readonly FaultKind[], draw: Draw): readonly (readonly FaultKind[])[] {
+  const rest = [...kinds]
+  const all: (readonly FaultKind[])[] = []
+  let pairs = Math.floor((kinds.length * PAIRS_PERCENT + draw.between(0, 99)) / 100)
+  for (let one = rest.shift(); one !== undefined; one = rest.shift()) {
+    const first = one
+    const at = pairs > 0 ? rest.findIndex((other) => goTogether(first, other)) : -1
+    if (at >= 0) pairs--
+    all.push(at < 0 ? [first] : [first, ...rest.splice(at, 1)])
+  }
+  return all
+}
+
+function goTogether(one: FaultKind, other: FaultKind): boolean {
+  return MILD.has(one) || MILD.has(other) || !(DEMANDING.has(one) || DEMANDING.has(other))
+}
+
+/** Faults of these kinds, one every few seconds. No kind is active twice at a time, and only one fault harms files. */
+function mixOf(kinds: readonly FaultKind[], nodes: readonly number[], draw: Draw): Omit<Mix, 'needsSync'> {
+  const faults: PlannedFault[] = []
+  const length = draw.between(...LENGTH)
+  let count = 0
+  for (let fromMs = 0; fromMs < length - 5 * S; fromMs += draw.between(...EVERY)) {
+    const kind = kinds[count++ % kinds.length] as FaultKind
+    const same = faults.filter((fault) => fault.kind === kind)
+    if (same.some((fault) => DEMANDING.has(kind) || endOf(fault) > fromMs)) continue
+    const busy = faults.filter((fault) => endOf(fault) > fromMs).flatMap((fault) => fault.nodes)
+    faults.push(faultOf(kind, { fromMs, nodes, busy }, draw))
+  }
+  const ends = Math.max(...faults.map(endOf))
+  // Nothing else would happen after a fault that occurs only once.
+  return {
+    lengthMs: kinds.every((kind) => DEMANDING.has(kind)) ? ends + draw.between(...EVERY) : Math.max(length, ends),
+    faults,
+  }
+}
+
+interface Place {
+  readonly fromMs: number
+  readonly nodes: readonly number[]
+  /** The nodes that another fault hits at this time. */
+  readonly busy: readonly number[]
+}
+
+function faultOf(kind: FaultKind, { fromMs, nodes, busy }: Place, draw: Draw): PlannedFault {
+  const fault = { kind, fromMs, forMs: draw.between(...LASTS[kind]) }
+  if (isOfLinks(kind)) return { ...fault, nodes: [], network: drawNetwork(kind, nodes, draw) }
+  if (kind === 'rolling-restart') return { ...fault, nodes: shuffled(nodes, draw) }
+  const idle = nodes.filter((node) => !busy.includes(node))
+  // A rolling restart has all nodes, and clocks may jump meanwhile.
+  const victim = [draw.pick(idle.length > 0 ? idle : nodes)]
+  if (kind !== 'clock-jump') return { ...fault, nodes: victim }
+  return { ...fault, nodes: victim, byMs: draw.between(1, 600) * S * draw.pick([1, -1]) }
+}
+
+/**
+ * All responsibility passes to nodes that know little: a minority is paused while clients write, the power of another node fails, and the rest is paused when
+ * the minority resumes and that node starts. What was acknowledged meanwhile must be there.
+ */
+function handOver(nodes: readonly number[], draw: Draw): Omit<Mix, 'needsSync'> {
+  const order = shuffled(nodes, draw)
+  const stale = Math.ceil(nodes.length / 2) - 1
+  return {
+    lengthMs: 62 * S,
+    faults: [
+      { kind: 'pause', fromMs: 0, forMs: 35 * S, nodes: order.slice(0, stale) },
+      { kind: 'power-cut', fromMs: 30 * S, forMs: 5 * S, nodes: order.slice(stale, stale + 1) },
+      { kind: 'pause', fromMs: 32 * S, forMs: 25 * S, nodes: order.slice(stale + 1) },
+    ],
+  }
+}
+
+function isOfLinks(kind: FaultKind): kind is NetworkKind {
+  return kind.startsWith('cut-') || kind.endsWith('-links')
+}
+
+function endOf({ fromMs, forMs }: PlannedFault): number {
+  return fromMs + forMs
+}

@@ -1,0 +1,38 @@
+import { checkHistory, checkLedger, Violation } from '@millrace/history-checker'
+import type { ChaosReport, FaultRecord, Workload } from '../types.ts'
+
+/** While a majority works, so many operations must succeed during a fault. */
+export const MIN_OPERATIONS = 100
+/** Only faults that last this long count: after a failure the clients need a few seconds until they have found the new leaders. */
+export const FAIR_US = 15_000_000
+
+export type Verdict = ChaosReport['violations']
+
+/** A violation that no single operation shows. */
+export function violation(invariant: string, detail: string): Violation {
+  return new Violation(invariant, detail)
+}
+
+/**
+ * Checks what the clients were told. If not everything could be read at the end, a record that was not read need not be lost, so only what clients saw during
+ * the run is compared.
+ */
+export function checkClients({ history, ledger }: Workload, isComplete: boolean): Verdict {
+  const seen = isComplete ? history : history.filter(({ final }) => final !== true)
+  return [...checkHistory(seen), ...(isComplete ? checkLedger(ledger) : [])]
+}
+
+/** Checks that the clients went on during each fault that leaves a majority. */
+export function checkProgress(faults: readonly FaultRecord[]): Verdict {
+  return faults
+    .filter(({ majority, startedUs, endedUs }) => majority && endedUs - startedUs >= FAIR_US)
+    .filter(({ succeeded }) => succeeded < MIN_OPERATIONS)
+    .map(({ kind, detail, startedUs, endedUs, succeeded }) => {
+      const [from, to] = [startedUs, endedUs].map((us) => (us / 1_000_000).toFixed(1))
+      const when = `from ${from} to ${to} s`
+      return violation(
+        'no-progress',
+        `only ${succeeded} operations succeeded during ${kind} (${detail}), ${when}, although a majority worked`,
+      )
+    })
+}

@@ -1,0 +1,130 @@
+import type { ClientConfig } from '@millrace/client'
+import type { Ledger, Operation, Violation } from '@millrace/history-checker'
+
+/** The kinds of faults. `docs/testing.md` says what each does. */
+export const FAULTS = [
+  'kill',
+  'pause',
+  'cut-one-way',
+  'cut-both-ways',
+  'cut-partly',
+  'cut-ring',
+  'slow-links',
+  'lossy-links',
+  'full-disk',
+  'hanging-disk',
+  'damaged-files',
+  'wiped-node',
+  'power-cut',
+  'rolling-restart',
+  'clock-jump',
+] as const
+export type FaultKind = (typeof FAULTS)[number]
+
+/** A link between two nodes, in one direction. */
+export interface Link {
+  readonly from: number
+  readonly to: number
+}
+
+/** A node of the cluster under test. Its files remain when its process ends, except after `wipe`. */
+export interface ChaosNode {
+  readonly id: number
+  readonly running: boolean
+  /** Starts the process. Resolves when it accepts clients. */
+  start(): Promise<void>
+  /** Ends the process at once (SIGKILL). */
+  kill(): Promise<void>
+  /** Ends the process with a controlled shutdown (SIGTERM). */
+  stop(): Promise<void>
+  pause(): Promise<void>
+  resume(): Promise<void>
+  /** The power of the machine fails: the process ends, and so do writes that were not synced. The node must not run afterwards. */
+  cutPower(): Promise<void>
+  /** Fills the disk of the node, or makes room again. */
+  fillDisk(full: boolean): Promise<void>
+  /** Lets the disk of the running node stop answering, or answer again. Ending the node ends that, too. */
+  hangDisk(hangs: boolean): Promise<void>
+  /** Deletes all files of a stopped node. */
+  wipe(): Promise<void>
+  /** Flips bits in files of a stopped node. Returns what was damaged. */
+  damage(random: { below(limit: number): number }): Promise<readonly string[]>
+  /** Moves the wall clock of the node. */
+  shiftClock(byMs: number): Promise<void>
+}
+
+/** The machines that the cluster runs on: containers, network namespaces, or plain processes. */
+export interface Environment {
+  readonly name: 'containers' | 'namespaces' | 'processes' | 'own'
+  readonly nodes: readonly ChaosNode[]
+  /** Where clients connect. */
+  readonly bootstrap: readonly string[]
+  /** How clients encrypt their connections and log in, if the cluster asks for it. */
+  readonly connection?: ClientConfig
+  /** Why this environment cannot cause a kind of fault; null if it can. */
+  cannot(kind: FaultKind): string | null
+  /** Replaces the state of the network: packets on these links are dropped, late or lost. Links that are not named work. Clients reach every node. */
+  links(state: {
+    readonly cut?: readonly Link[]
+    readonly delayMs?: number
+    /** In percent. */
+    readonly loss?: number
+  }): Promise<void>
+  /** Ends everything and deletes the files, unless `keep` is set. */
+  close(options?: { readonly keep?: boolean }): Promise<void>
+}
+
+/** The clients of a run and the history of their operations. Times are microseconds since the start of the run, from one monotonic clock. */
+export interface Workload {
+  readonly history: readonly Operation[]
+  /** The transactions, which the history does not have. */
+  readonly ledger: Ledger
+  /** The number of successful operations and transactions so far. */
+  readonly progress: number
+  /** Creates the topics and starts the clients. */
+  start(): Promise<void>
+  /** Starts no new operations. Resolves when all have ended. */
+  quiesce(): Promise<void>
+  /** New clients read everything from the log start. Their polls and lookups are added to the history with `final`. */
+  readAll(timeoutMs: number): Promise<void>
+  close(): Promise<void>
+}
+
+/** A fault that was active during a run. */
+export interface FaultRecord {
+  readonly kind: FaultKind
+  /** For people: the nodes, links or files. */
+  readonly detail: string
+  readonly startedUs: number
+  readonly endedUs: number
+  /** Whether a majority of the nodes worked and were connected, so that clients must make progress. */
+  readonly majority: boolean
+  /** The number of operations that succeeded in this time. */
+  readonly succeeded: number
+}
+
+export interface FaultSchedule {
+  readonly minutes: number
+  readonly nodes: number
+  readonly kinds: readonly FaultKind[]
+}
+
+/** What a run found. It is written as JSON, and shown on the page. */
+export interface ChaosReport {
+  readonly seed: number
+  readonly environment: Environment['name']
+  readonly version: string
+  /** When the run started, in milliseconds since 1970. */
+  readonly startedMs: number
+  /** When all faults had ended, and when everything was read. */
+  readonly healedUs: number
+  readonly readUs: number
+  readonly faults: readonly FaultRecord[]
+  /** What the schedule of the faults depends on besides the seed. Reports of earlier versions do not have it. */
+  readonly schedule?: FaultSchedule
+  /** Kinds of faults that this environment cannot cause, with the reason. */
+  readonly skipped: readonly { readonly kind: FaultKind; readonly reason: string }[]
+  readonly history: readonly Operation[]
+  /** With the operations that contradict each other, where there are any: the page shows what happened around them. */
+  readonly violations: readonly (Pick<Violation, 'invariant' | 'message'> & Partial<Pick<Violation, 'operations'>>)[]
+}

@@ -1,0 +1,153 @@
+import { SeededRandom } from '@millrace/runtime'
+import { describe, expect, test } from 'vitest'
+import { FaultRunner } from '../../src/run/fault-runner.ts'
+import type { PlannedFault } from '../../src/run/schedule.ts'
+import type { ChaosNode, Environment, FaultKind } from '../../src/types.ts'
+
+/** Machines that only note what is done to them. */
+class NotingMachines implements Environment {
+  readonly name = 'processes'
+  readonly bootstrap = []
+  readonly done: string[] = []
+  readonly nodes = [1, 2, 3].map((id) => this.node(id))
+  /** The step that fails. */
+  failing = ''
+
+  cannot(): null {
+    return null
+  }
+
+  links(state: Parameters<Environment['links']>[0]): Promise<void> {
+    return this.note(`links ${JSON.stringify(state)}`)
+  }
+
+  close(): Promise<void> {
+    return this.note('close')
+  }
+
+  private async note(what: string): Promise<void> {
+    this.done.push(what)
+    if (what === this.failing) throw new Error(`cannot ${what}`)
+  }
+
+  private node(id: number): ChaosNode {
+    const step = (name: string) => (): Promise<void> => this.note(`${name} ${id}`)
+    return {
+      id,
+      running: true,
+      start: step('start'),
+      kill: step('kill'),
+      stop: step('stop'),
+      pause: step('pause'),
+      resume: step('resume'),
+      cutPower: step('cut power of'),
+      wipe: step('wipe'),
+      fillDisk: (full) => this.note(`${full ? 'fill' : 'empty'} ${id}`),
+      hangDisk: (hangs) => this.note(`${hangs ? 'hang' : 'release'} ${id}`),
+      shiftClock: (byMs) => this.note(`clock ${id} ${byMs}`),
+      damage: () => this.note(`damage ${id}`).then(() => ['a.log']),
+    }
+  }
+}
+
+function runnerOf(machines: Environment, signal = new AbortController().signal) {
+  let operations = 0
+  const problems: string[] = []
+  const runner = new FaultRunner({
+    environment: machines,
+    nowUs: () => Math.round(performance.now() * 1_000),
+    progress: () => (operations += 10),
+    inSync: () => Promise.resolve(null),
+    onProblem: (message) => problems.push(message),
+    signal,
+    random: new SeededRandom('1'),
+  })
+  return { runner, problems }
+}
+
+const fault = (kind: FaultKind, nodes: readonly number[], more: Partial<PlannedFault> = {}): PlannedFault => ({
+  kind,
+  nodes,
+  fromMs: 0,
+  forMs: 20,
+  ...more,
+})
+
+describe('a fault', () => {
+  test.each<[PlannedFault, readonly string[]]>([
+    [fault('kill', [2]), ['kill 2', 'start 2']],
+    [fault('pause', [1, 3]), ['pause 1', 'pause 3', 'resume 1', 'resume 3']],
+    [fault('full-disk', [1]), ['fill 1', 'empty 1']],
+    [fault('hanging-disk', [3]), ['hang 3', 'release 3']],
+    [fault('damaged-files', [1]), ['kill 1', 'damage 1', 'start 1']],
+    [fault('wiped-node', [1]), ['kill 1', 'wipe 1', 'start 1']],
+    [fault('power-cut', [1]), ['cut power of 1', 'start 1']],
+    [fault('rolling-restart', [2, 1, 3]), ['stop 2', 'start 2', 'stop 1', 'start 1', 'stop 3', 'start 3']],
+    [fault('clock-jump', [1], { byMs: -7 }), ['clock 1 -7', 'clock 1 7']],
+    [fault('slow-links', [], { network: { delayMs: 5 } }), ['links {"delayMs":5}', 'links {}']],
+  ])('begins and ends: %j', async (planned, done) => {
+    const machines = new NotingMachines()
+    const { runner, problems } = runnerOf(machines)
+    await runner.run({ faults: [planned], lengthMs: 30 })
+    expect(machines.done).toEqual(done)
+    expect(runner.records).toMatchObject([{ kind: planned.kind, succeeded: 10 }])
+    expect(runner.present).toEqual([])
+    expect(problems).toEqual([])
+  })
+
+  test('ends at once when the run ends, and nothing new begins', async () => {
+    const machines = new NotingMachines()
+    const ending = new AbortController()
+    const { runner } = runnerOf(machines, ending.signal)
+    const running = runner.run({
+      faults: [fault('pause', [1], { forMs: 60_000 }), fault('kill', [2], { fromMs: 50_000 })],
+      lengthMs: 70_000,
+    })
+    await expect.poll(() => runner.present).toEqual([{ kind: 'pause', detail: 'node 1' }])
+    ending.abort()
+    await running
+    expect(machines.done).toEqual(['pause 1', 'resume 1'])
+  })
+
+  test('that cannot be caused ends all the same, and is reported', async () => {
+    const machines = new NotingMachines()
+    machines.failing = 'wipe 2'
+    const { runner, problems } = runnerOf(machines)
+    await runner.run({ faults: [fault('wiped-node', [2])], lengthMs: 0 })
+    expect(machines.done).toEqual(['kill 2', 'wipe 2', 'start 2'])
+    expect(problems).toEqual(['wiped-node, node 2: cannot wipe 2'])
+  })
+
+  test('of the network shares its state with others that are active', async () => {
+    const machines = new NotingMachines()
+    const { runner } = runnerOf(machines)
+    const cut = [
+      { from: 1, to: 2 },
+      { from: 2, to: 1 },
+      { from: 3, to: 1 },
+    ]
+    const faults = [
+      fault('slow-links', [], { forMs: 200, network: { delayMs: 5 } }),
+      fault('cut-one-way', [], { fromMs: 50, forMs: 50, network: { cut } }),
+    ]
+    await runner.run({ faults, lengthMs: 0 })
+    const both = JSON.stringify({ cut, delayMs: 5 })
+    expect(machines.done).toEqual(['links {"delayMs":5}', `links ${both}`, 'links {"delayMs":5}', 'links {}'])
+    expect(runner.records.map(({ detail }) => detail)).toEqual(['1 ↔ 2, 3 → 1', 'all links, 5 ms'])
+  })
+
+  test('leaves no majority if another one has a second of three nodes meanwhile', async () => {
+    const { runner } = runnerOf(new NotingMachines())
+    const faults = [
+      fault('pause', [1], { forMs: 150 }),
+      fault('kill', [2], { fromMs: 50 }),
+      fault('kill', [1], { fromMs: 250 }),
+    ]
+    await runner.run({ faults, lengthMs: 0 })
+    expect(runner.records.map(({ kind, majority }) => [kind, majority])).toEqual([
+      ['kill', false],
+      ['pause', false],
+      ['kill', true],
+    ])
+  })
+})

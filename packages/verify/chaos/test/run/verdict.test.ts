@@ -1,0 +1,62 @@
+import { describe, expect, test } from 'vitest'
+import { Ledger, type Operation } from '@millrace/history-checker'
+import { summaryOf } from '../../src/run/summary.ts'
+import { checkClients, checkProgress } from '../../src/run/verdict.ts'
+import type { FaultRecord, Workload } from '../../src/types.ts'
+
+const S = 1_000_000
+
+function fault(more: Partial<FaultRecord>): FaultRecord {
+  return { kind: 'kill', detail: 'node 1', startedUs: 0, endedUs: 20 * S, majority: true, succeeded: 5_000, ...more }
+}
+
+function sent(atUs: number): Operation {
+  const operation = { client: 'w1', kind: 'send', topic: 'writes', partition: 0, acks: -1, outcome: 'ok' } as const
+  return { ...operation, invokedUs: atUs, endedUs: atUs + 1, values: [{ value: `w1:${atUs}`, offset: atUs / S }] }
+}
+
+describe('clients that stand still', () => {
+  test('violate a rule if a majority of the nodes works, and the fault lasts long enough', () => {
+    const faults = [
+      fault({ succeeded: 99, kind: 'pause' }),
+      fault({ succeeded: 100 }),
+      fault({ succeeded: 0, majority: false }),
+      fault({ succeeded: 0, endedUs: 5 * S }),
+    ]
+    expect(checkProgress(faults).map(({ invariant, message }) => [invariant, message])).toEqual([
+      [
+        'no-progress',
+        'no-progress: only 99 operations succeeded during pause (node 1), from 0.0 to 20.0 s, although a majority worked',
+      ],
+    ])
+  })
+
+  test('are summarised by kind, with the longest time without a write', () => {
+    const history = [1, 2, 3, 9, 10, 31, 32].map((second) => sent(second * S))
+    const faults = [
+      fault({}),
+      fault({ startedUs: 30 * S, endedUs: 36 * S }),
+      fault({ kind: 'pause', startedUs: 3 * S, endedUs: 8 * S }),
+    ]
+    const [kill, pause] = summaryOf({ faults, history })
+    expect(kill).toMatchObject({ kind: 'kill', times: 2, seconds: 26, operations: 10_000 })
+    expect(kill?.longestStopMs).toBeCloseTo(10_000, -1)
+    expect(pause?.longestStopMs).toBeCloseTo(5_000, -1)
+  })
+})
+
+test('a record that new clients do not find is lost, but not if they could not read everything', () => {
+  const final = {
+    client: 'final',
+    kind: 'lookup',
+    topic: 'writes',
+    partition: 0,
+    asked: 'earliest',
+    answer: 0,
+    final: true,
+  } as const
+  const history: Operation[] = [sent(1), { ...final, invokedUs: 5, endedUs: 6, outcome: 'ok', values: [] }]
+  const workload = { history, ledger: new Ledger() } as unknown as Workload
+  expect(checkClients(workload, true).map(({ invariant }) => invariant)).toEqual(['unseen'])
+  expect(checkClients(workload, false)).toEqual([])
+})

@@ -1,0 +1,57 @@
+import { Violation } from './violation.ts'
+import { nameOf, type Operation } from './operation.ts'
+
+/** The largest number of reported violations of one invariant. */
+const MAX_OF_A_KIND = 5
+
+/** Collects the violations in a history. */
+export class Findings {
+  readonly violations: Violation[] = []
+  private readonly counts = new Map<string, number>()
+
+  add(invariant: string, detail: string, ...operations: readonly (Operation | undefined)[]): void {
+    const count = (this.counts.get(invariant) ?? 0) + 1
+    this.counts.set(invariant, count)
+    if (count > MAX_OF_A_KIND) return
+    const known = operations.filter((operation) => operation !== undefined)
+    const told = known.map((each) => `\n  ${tell(each)}`)
+    this.violations.push(new Violation(invariant, detail + told.join(''), known))
+  }
+}
+
+/** Describes an operation in one line. */
+export function tell(operation: Operation): string {
+  const { client, kind, invokedUs, endedUs, outcome } = operation
+  const asked = operation.asked === undefined ? '' : ` ${operation.asked}`
+  return `${seconds(invokedUs)} to ${seconds(endedUs)} ${client} ${kind}${asked} ${nameOf(operation)}: ${outcome}, ${tellDetails(operation)}`
+}
+
+/** Describes what an operation has sent and what it was told. */
+export function tellDetails(operation: Operation): string {
+  const { values, acks, from, error, transaction } = operation
+  const details = [
+    acks === undefined ? '' : `acks ${acks}`,
+    from === undefined ? '' : `from ${from}`,
+    operation.answer === undefined ? '' : `answer ${operation.answer}`,
+    operation.copies === undefined ? '' : `copies ${operation.copies}`,
+    operation.connection === undefined ? '' : `connection ${operation.connection}`,
+    operation.epoch === undefined ? '' : `epoch ${operation.epoch}`,
+    operation.highWatermark === undefined ? '' : `watermark ${operation.highWatermark}`,
+    operation.logStart === undefined ? '' : `log start ${operation.logStart}`,
+    operation.generation === undefined ? '' : `generation ${operation.generation}`,
+    transaction === undefined ? '' : `transaction ${transaction.name} ${transaction.outcome}`,
+    error === undefined || error === 0 ? '' : `error ${error}`,
+    tellValues(values),
+  ]
+  return details.filter((detail) => detail !== '').join(', ')
+}
+
+function tellValues(values: Operation['values']): string {
+  const one = (at: number): string => `${values[at]?.value} at ${values[at]?.offset}`
+  if (values.length === 0) return ''
+  return values.length === 1 ? one(0) : `${values.length} values: ${one(0)} to ${one(values.length - 1)}`
+}
+
+function seconds(us: number): string {
+  return Number.isFinite(us) ? (us / 1e6).toFixed(6) : 'never'
+}

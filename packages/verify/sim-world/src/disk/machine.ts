@@ -1,0 +1,240 @@
+import { IoError } from '@millrace/base'
+import type { Done, Random } from '@millrace/base'
+import { answerWith, type System } from '@millrace/runtime'
+import { CHANCES, FaultyDisk, type FaultyDiskParts } from '../faults/disk.ts'
+import type { Ailment, DiskFaults, Life } from '../interfaces.ts'
+import type { FileContent } from './file-content.ts'
+import { filesWithin, Folder, Names } from './names.ts'
+
+/** What the storage of a machine needs. */
+export interface MachineParts extends FaultyDiskParts {
+  readonly capacityBytes: number
+  readonly system: System
+  readonly ignoresCase: boolean
+  /** The folders in which disks are mounted; null if nodes cannot see that. */
+  readonly mounts: Set<string> | null
+  /** The machine's wall clock, for file times. */
+  readonly wallMs: () => number
+}
+
+/** A call whose effect may be complete, partial or absent if the process dies before the answer. */
+interface InFlight {
+  readonly life: Life
+  /** Called if the process dies: decides how much of the call takes effect. */
+  readonly abandon: (random: Random) => void
+}
+
+/** What a call does when it ends, and when its process dies before. */
+export interface Call<T> {
+  readonly work: () => T
+  readonly abandon: InFlight['abandon']
+}
+
+/** The process that makes a call, and the path that it is for; null if it is answered without the disk. */
+export interface Caller {
+  readonly life: Life
+  readonly path: string | null
+}
+
+/** A full disk has room again after at most this time. */
+const FULL_MAX_US = 20_000_000
+
+/** The storage of one machine for all its processes: file names and space. */
+export class Machine extends FaultyDisk {
+  readonly names: Names
+  /** What processes have done to the files of other programs. */
+  readonly harm: string[] = []
+  /** Random numbers for what the machine does by itself. */
+  readonly fate: Random
+  readonly sectorBytes: number
+  /** The open files of all processes, if they can prevent a rename. */
+  readonly handles = new Set<{ readonly life: Life; readonly content: FileContent }>()
+  usedBytes = 0
+  openedStores = 0
+  private readonly parts: MachineParts
+  private readonly inFlight = new Set<InFlight>()
+  private readonly watched = new Set<Life>()
+  /** Lets the calls that hang go on. */
+  private hanging: (() => void)[] = []
+  private fullUntilUs = 0
+  private roomWhenFull = 0
+  private untilWriteBack = 1
+
+  constructor(parts: MachineParts, faults: DiskFaults) {
+    super(parts, faults)
+    this.parts = parts
+    this.names = new Names(parts)
+    this.fate = parts.random.fork('fate')
+    this.sectorBytes = this.fate.below(2) === 0 ? 512 : 4096
+  }
+
+  get faults(): DiskFaults {
+    return this.rates
+  }
+
+  set faults(faults: DiskFaults) {
+    const begins = faults.fullPer100k >= CHANCES && !this.full
+    this.rates = faults
+    if (begins) this.fillUp()
+  }
+
+  get wallMs(): number {
+    return this.parts.wallMs()
+  }
+
+  /** Does `work` and answers after a random delay, so that a later call may complete before an earlier one. */
+  answer<T>(caller: Caller, done: Done<T>, work: () => T): void {
+    const extraUs = this.ailmentOf(caller.path)?.extraUs ?? 0
+    if (extraUs === Infinity) this.hanging.push(() => this.answer(caller, done, work))
+    else this.schedule.post(this.delayUs() + extraUs, caller.life, () => answerWith(done, work))
+  }
+
+  /** Replaces the ailment of the disk. Calls that hang start again. */
+  ail(ailment: Ailment | null): void {
+    this.ailment = ailment
+    for (const again of this.hanging.splice(0)) again()
+  }
+
+  /** Like `answer`, for calls that may take effect even if the process dies before the answer. */
+  begin<T>(caller: Caller, done: Done<T>, call: Call<T>): void {
+    this.answer(caller, done, this.underWay(caller.life, call))
+  }
+
+  /** Returns what ends the call. Until then the death of the process abandons it. */
+  private underWay<T>(life: Life, call: Call<T>): () => T {
+    this.watch(life)
+    const inFlight = { life, abandon: call.abandon }
+    this.inFlight.add(inFlight)
+    return () => {
+      this.inFlight.delete(inFlight)
+      return call.work()
+    }
+  }
+
+  /** Takes `bytes` of space, or frees them if negative. Throws ENOSPC if the disk is full. */
+  take(bytes: number, path: string): void {
+    if (bytes > 0) {
+      const drawn = this.chance.below(CHANCES) < this.rates.fullPer100k
+      if (drawn && !this.full) this.fillUp()
+      if (bytes > this.freeBytes) throw new IoError('ENOSPC', path, 'the disk is full')
+    }
+    this.usedBytes += bytes
+  }
+
+  get system(): System {
+    return this.parts.system
+  }
+
+  /** Throws EBUSY if the system refuses to rename because the file at `to`, or one in the folder `from`, is open. */
+  checkNotOpen(from: string, to: string): void {
+    if (this.handles.size === 0) return
+    const [moved, replaced] = [this.names.find(from), this.names.find(to)]
+    if (moved === undefined || replaced instanceof Folder) return
+    const affected = moved instanceof Folder ? filesWithin(moved) : [replaced]
+    for (const { content } of this.handles)
+      if (affected.includes(content)) throw new IoError('EBUSY', from, 'a file is open')
+  }
+
+  get mounts(): Set<string> | null {
+    return this.parts.mounts
+  }
+
+  get capacityBytes(): number {
+    return this.parts.capacityBytes
+  }
+
+  get freeBytes(): number {
+    const free = this.full ? this.roomWhenFull : this.capacityBytes
+    return Math.max(0, free - this.usedBytes)
+  }
+
+  /** Frees the space of removed files. */
+  unnamed(contents: readonly FileContent[]): void {
+    for (const content of contents) {
+      if (content.named) this.usedBytes -= content.size
+      content.named = false
+    }
+  }
+
+  /** Called after a write. Sometimes the kernel then writes back a page. */
+  wrote(content: FileContent): void {
+    if (--this.untilWriteBack > 0) return
+    this.untilWriteBack = 1 + this.fate.below(64)
+    if (this.fate.below(100) < this.rates.survivesPercent) content.writeBackOne(this.fate)
+  }
+
+  /** Decides the effect of the unanswered calls of a process when it ends. */
+  watch(life: Life): void {
+    if (this.watched.has(life)) return
+    this.watched.add(life)
+    life.atEnd(() => {
+      this.watched.delete(life)
+      for (const handle of this.handles) if (handle.life === life) this.handles.delete(handle)
+      for (const call of this.inFlight) {
+        if (call.life !== life) continue
+        this.inFlight.delete(call)
+        call.abandon(this.fate)
+      }
+    })
+  }
+
+  /** Whether no process runs on this machine. */
+  get idle(): boolean {
+    for (const life of this.watched) if (!life.over) return false
+    return true
+  }
+
+  powerCut(): void {
+    const { survivesPercent, garbagePercent } = this.rates
+    const rules = { sectorBytes: this.sectorBytes, survivesPercent, garbagePercent }
+    this.names.powerCut(this.fate, survivesPercent)
+    for (const { content } of this.names.allFiles()) content.powerCut(this.fate, rules)
+    this.measure()
+  }
+
+  /** Replaces the content of the disk with a backup. */
+  restore(copy: Folder): void {
+    this.names.restore(copy)
+    this.measure()
+    this.ordered = []
+  }
+
+  private measure(): void {
+    this.usedBytes = 0
+    for (const { content } of this.names.allFiles()) {
+      content.named = true
+      this.usedBytes += content.size
+    }
+  }
+
+  /** Replaces the disk with this folder by another one, or by an empty one. After a power cut the folder may be missing. */
+  replaceFolder(path: string, by: Folder | null): void {
+    const { names } = this
+    if (names.find(path) !== undefined)
+      for (const { name } of names.list(path)) {
+        const inner = `${path}/${name}`
+        this.unnamed(names.remove(inner, this.wallMs))
+        names.drop(names.place(inner))
+      }
+    if (by === null) return
+    names.fill(path, by, this.wallMs)
+    this.measure()
+  }
+
+  wipe(): void {
+    this.names.wipe()
+    this.usedBytes = 0
+    this.ordered = []
+  }
+
+  /** Whether the disk is full: permanently by its fault rates, or until a random time. */
+  private get full(): boolean {
+    const { fullPer100k } = this.rates
+    return fullPer100k >= CHANCES || (fullPer100k > 0 && this.schedule.nowUs < this.fullUntilUs)
+  }
+
+  private fillUp(): void {
+    this.fullUntilUs = this.schedule.nowUs + 1 + this.fate.below(FULL_MAX_US)
+    this.roomWhenFull = this.usedBytes + (this.fate.below(2) === 0 ? 0 : this.fate.below(64 * 1024))
+  }
+}

@@ -1,0 +1,254 @@
+import { gathered, IoError } from '@millrace/base'
+import type { Done, File, OpenHow, Random } from '@millrace/base'
+import { closedError } from '@millrace/runtime'
+import type { Life } from '../interfaces.ts'
+import { type FileContent, PAGE_BYTES } from './file-content.ts'
+import type { Call, Caller, Machine } from './machine.ts'
+
+/** The file that is opened, and how. */
+export interface Opened {
+  readonly path: string
+  readonly content: FileContent
+  readonly how: OpenHow
+}
+
+/**
+ * An open file of one process. It appends where it assumes the end to be. So two processes that append to the same file overwrite each other's data.
+ */
+export class SimFile implements File {
+  readonly path: string
+  private readonly machine: Machine
+  readonly life: Life
+  readonly content: FileContent
+  private readonly caller: Caller
+  private readonly how: OpenHow
+  private length: number
+  private poison: IoError | null = null
+  private inFlight = 0
+  private closing: Done<void> | null = null
+
+  constructor(machine: Machine, life: Life, opened: Opened) {
+    this.machine = machine
+    this.life = life
+    this.path = opened.path
+    this.caller = { life, path: opened.path }
+    this.content = opened.content
+    this.how = opened.how
+    this.length = opened.content.size
+    if (machine.system.openFilesBlockRenames) machine.handles.add(this)
+  }
+
+  get size(): number {
+    return this.length
+  }
+
+  sizeNow(): number {
+    return this.content.size
+  }
+
+  appendNow(parts: readonly Uint8Array[]): void {
+    this.checkWritable()
+    let total = 0
+    for (const part of parts) total += part.length
+    if (total === 0) return
+    this.failWrite(parts)
+    this.takeRoom(this.length + total)
+    const { content, machine } = this
+    machine.schedule.note('append', content.id)
+    let at = this.length
+    for (const part of parts) {
+      content.write(at, part)
+      machine.schedule.note('bytes', part)
+      at += part.length
+    }
+    this.length = at
+    content.modifiedMs = machine.wallMs
+    machine.wrote(content)
+  }
+
+  read(at: number, into: Uint8Array, done: Done<number>): void {
+    if (this.closing !== null) return this.refuse(done)
+    this.start(done, () => this.readContent(at, into))
+  }
+
+  readNow(at: number, into: Uint8Array): number {
+    if (this.closing !== null || this.life.over) throw closedError(this.path)
+    return this.readContent(at, into)
+  }
+
+  truncateNow(size: number): void {
+    this.checkWritable()
+    this.machine.check('append', this.path)
+    this.takeRoom(size)
+    this.machine.schedule.note('truncate', this.content.id)
+    this.machine.schedule.note('size', size)
+    this.content.resize(size)
+    this.content.modifiedMs = this.machine.wallMs
+    this.length = size
+  }
+
+  /** Reads the buffers only when the write ends. A caller that reuses them too early therefore writes wrong data. */
+  writeAt(at: number, parts: readonly Uint8Array[], done: Done<void>): void {
+    const refusal = this.overwriteRefusal()
+    if (refusal !== null) return this.machine.answer({ life: this.life, path: null }, done, () => throwing(refusal))
+    this.inFlight++
+    const { machine, caller } = this
+    const ended = this.ending(done)
+    const written: Done<void> = (error) =>
+      error !== null || machine.system.syncsOnWrite ? ended(error) : machine.begin(caller, ended, this.syncing())
+    machine.begin(caller, written, this.writing(at, parts))
+  }
+
+  sync(done: Done<void>): void {
+    if (this.closing !== null) return this.refuse(done)
+    if (this.poison !== null) {
+      const { poison } = this
+      return this.start(done, () => throwing(poison))
+    }
+    this.inFlight++
+    this.machine.begin(this.caller, this.ending(done), this.syncing())
+  }
+
+  private syncing(): Call<void> {
+    const { content, machine } = this
+    const capture = content.capture()
+    const work = (): void => {
+      if (this.poison !== null) {
+        content.dismiss(capture)
+        throw this.poison
+      }
+      try {
+        machine.check('sync', this.path)
+      } catch (error) {
+        // A durable write that found no room is repeated as a whole.
+        if (this.how !== 'overwrite' || (error as IoError).code !== 'ENOSPC') this.poison = error as IoError
+        content.lose(capture, machine.fate, machine.faults.survivesPercent)
+        throw error
+      }
+      machine.schedule.note('synced', content.id)
+      content.promote(capture)
+    }
+    // After the death of the process the kernel may still complete the sync.
+    const abandon = (random: Random): void => {
+      if (random.below(2) === 0) content.promote(capture)
+      else content.dismiss(capture)
+    }
+    return { work, abandon }
+  }
+
+  close(done: Done<void>): void {
+    if (this.closing !== null) return this.refuse(done)
+    this.closing = done
+    if (this.inFlight === 0) this.closed()
+  }
+
+  private readContent(at: number, into: Uint8Array): number {
+    this.machine.check('read', this.path)
+    if (this.content.isUnreadable) throw new IoError('EIO', this.path, 'a sector is bad')
+    return this.content.read(at, into)
+  }
+
+  private writing(at: number, parts: readonly Uint8Array[]): Call<void> {
+    return {
+      work: () => this.overwrite(at, gathered(parts)),
+      abandon: (random) => this.writeSome(at, gathered(parts), random),
+    }
+  }
+
+  private overwrite(at: number, bytes: Uint8Array): void {
+    const { content, machine } = this
+    try {
+      machine.check('append', this.path)
+      this.takeRoom(at + bytes.length)
+    } catch (error) {
+      this.writeSome(at, bytes, machine.fate)
+      // A full disk loses no pages; after any other failure earlier pages may be lost, so the file accepts no more writes.
+      if ((error as IoError).code !== 'ENOSPC') this.poison ??= error as IoError
+      throw error
+    }
+    machine.schedule.note('write', content.id)
+    machine.schedule.note('at', at)
+    machine.schedule.note('bytes', bytes)
+    if (machine.system.syncsOnWrite) content.writeThrough(at, bytes)
+    else content.write(at, bytes)
+    content.modifiedMs = machine.wallMs
+    this.length = Math.max(this.length, at + bytes.length)
+  }
+
+  /** After a failed write, or the death of the process, all of the data or its first pages are in the page cache. */
+  private writeSome(at: number, bytes: Uint8Array, random: Random): void {
+    const { content, machine } = this
+    const pages = Math.ceil(bytes.length / PAGE_BYTES)
+    const written = random.below(2) === 0 ? bytes : bytes.subarray(0, random.below(pages + 1) * PAGE_BYTES)
+    const grows = at + written.length - content.size
+    if (written.length === 0 || (grows > 0 && content.named && grows > machine.freeBytes)) return
+    if (grows > 0 && content.named) machine.usedBytes += grows
+    machine.schedule.note('write in part', content.id)
+    machine.schedule.note('bytes', written)
+    content.write(at, written)
+  }
+
+  /** Undoes a failed append. If that fails, too, the file ends with a part of the data, and accepts no more writes. */
+  private failWrite(parts: readonly Uint8Array[]): void {
+    const { machine, content } = this
+    try {
+      machine.check('append', this.path)
+    } catch (error) {
+      if (machine.fate.below(4) === 0) {
+        this.poison = error as IoError
+        const some = gathered(parts)
+        const left = some.subarray(0, machine.fate.below(some.length + 1))
+        if (content.named) machine.usedBytes += Math.max(0, this.length + left.length - content.size)
+        content.write(this.length, left)
+      }
+      throw error
+    }
+  }
+
+  private takeRoom(size: number): void {
+    if (this.content.named) this.machine.take(size - this.content.size, this.path)
+  }
+
+  private refusal(): IoError | null {
+    if (this.closing !== null || this.life.over) return closedError(this.path)
+    if (this.how === 'read' || this.how === 'overwrite')
+      return new IoError('EACCES', this.path, `it is open to ${this.how} only`)
+    return this.poison
+  }
+
+  private overwriteRefusal(): IoError | null {
+    if (this.closing !== null || this.life.over) return closedError(this.path)
+    return this.how === 'overwrite' ? this.poison : new IoError('EACCES', this.path, 'it is not open to overwrite')
+  }
+
+  private checkWritable(): void {
+    const refusal = this.refusal()
+    if (refusal !== null) throw refusal
+  }
+
+  private refuse<T>(done: Done<T>): void {
+    this.machine.answer({ life: this.life, path: null }, done, () => throwing(closedError(this.path)))
+  }
+
+  private start<T>(done: Done<T>, work: () => T): void {
+    this.inFlight++
+    this.machine.answer(this.caller, this.ending(done), work)
+  }
+
+  /** Counts the call as completed before its callback runs. */
+  private ending<T>(done: Done<T>): Done<T> {
+    return (error, value) => {
+      this.inFlight--
+      if (this.closing !== null && this.inFlight === 0) this.closed()
+      done(error, value)
+    }
+  }
+
+  private closed(): void {
+    this.machine.answer(this.caller, this.closing as Done<void>, () => void this.machine.handles.delete(this))
+  }
+}
+
+function throwing(error: IoError): never {
+  throw error
+}

@@ -1,0 +1,268 @@
+import { assert } from '@millrace/base'
+import type { Disk, IoErrorCode, RaftStoreFactory, Random } from '@millrace/base'
+import { type System, SYSTEMS } from '@millrace/runtime'
+import type {
+  Ailment,
+  DiskCopy,
+  DiskFaults,
+  FaultBudget,
+  Life,
+  RaftMirror,
+  Schedule,
+  SimStorage,
+  Spoiling,
+} from '../interfaces.ts'
+import { Damager, type DamageKind } from '../faults/damage.ts'
+import { FileContent } from './file-content.ts'
+import type { Operation } from '../faults/disk.ts'
+import { Machine } from './machine.ts'
+import { type Entry, filesWithin, Folder, mixWithEarlier } from './names.ts'
+import { SimDisk } from './sim-disk.ts'
+import { SimRaftStores } from './sim-raft-store.ts'
+
+const CAPACITY_BYTES = 2 ** 38
+/** The wall clock at the start, in milliseconds since 1970. */
+const BEGIN_MS = 1_700_000_000_000
+
+export interface SimStorageOptions {
+  readonly schedule: Schedule
+  /** Not shared with anything else. */
+  readonly random: Random
+  /** The id of the node in the fault budget. */
+  readonly node: number
+  readonly faults: DiskFaults
+  readonly faultBudget: FaultBudget
+  /** The size of the disk. The default is 256 GiB. */
+  readonly capacityBytes?: number
+  /** The folders in which disks are mounted, so that nodes can see whether one is missing. The default is that they cannot. */
+  readonly mounts?: readonly string[]
+  /** Whose rules the disk plays. The default is Linux. */
+  readonly system?: System['name']
+  /** Whether names that differ only in case are the same. The default is what is usual on the system. */
+  readonly ignoresCase?: boolean
+  /** The machine's wall clock, for file times. The default is the virtual time. */
+  readonly wallMs?: () => number
+}
+
+/** Creates the disk and the Raft stores of one machine. */
+export function createSimStorage(options: SimStorageOptions): SimStorage {
+  return new MachineStorage(options)
+}
+
+class MachineStorage implements SimStorage {
+  private readonly machine: Machine
+  private damager: Damager
+  private readonly random: Random
+
+  constructor(options: SimStorageOptions) {
+    const { schedule, random, node, faultBudget, faults } = options
+    const system = SYSTEMS[options.system ?? 'linux']
+    this.random = random
+    this.machine = new Machine(
+      {
+        schedule,
+        random,
+        node,
+        faultBudget,
+        capacityBytes: options.capacityBytes ?? CAPACITY_BYTES,
+        system,
+        ignoresCase: options.ignoresCase ?? system.ignoresCase,
+        mounts: options.mounts === undefined ? null : new Set(options.mounts),
+        wallMs: options.wallMs ?? (() => BEGIN_MS + Math.floor(schedule.nowUs / 1000)),
+      },
+      faults,
+    )
+    this.damager = this.newDamager()
+  }
+
+  get faults(): DiskFaults {
+    return this.machine.faults
+  }
+
+  set faults(faults: DiskFaults) {
+    this.machine.faults = faults
+  }
+
+  get intact(): boolean {
+    return this.damager.intact
+  }
+
+  get raftMirrors(): readonly RaftMirror[] {
+    const stores = this.machine.names.raftStores().filter(({ raft }) => raft.opening > 0)
+    const [last] = stores.sort((a, b) => b.raft.opening - a.raft.opening)
+    return last === undefined ? [] : [last.raft]
+  }
+
+  disk(life: Life): Disk {
+    return new SimDisk(this.machine, life)
+  }
+
+  raftStores(life: Life): RaftStoreFactory {
+    return new SimRaftStores(this.machine, life)
+  }
+
+  killed(): void {
+    this.checkIdle()
+    this.machine.schedule.note('killed', this.machine.node)
+  }
+
+  powerCut(): void {
+    this.checkIdle()
+    this.machine.schedule.note('power cut', this.machine.node)
+    this.machine.powerCut()
+  }
+
+  wipe(): void {
+    this.checkIdle()
+    this.machine.schedule.note('wiped', this.machine.node)
+    this.machine.wipe()
+    this.damager = this.newDamager()
+    this.machine.faultBudget.wiped(this.machine.node)
+  }
+
+  copy(): DiskCopy | null {
+    // A backup with damaged files would be a second fault. Backups are about old data only.
+    if (!this.intact || !this.machine.broken.none) return null
+    const { names } = this.machine
+    let files = names.copied()
+    const peek = (path: string, at: number, into: Uint8Array): number => {
+      const found = names.find(path, files)
+      return found instanceof FileContent ? found.read(at, into) : -1
+    }
+    const prolong = (): void => {
+      if (!this.intact || !this.machine.broken.none) return
+      const later = names.copied()
+      mixWithEarlier(later, files, this.random.fork('backup'))
+      files = later
+    }
+    return { peek, prolong, restore: (onto = this) => (onto as MachineStorage).restore(files) }
+  }
+
+  addForeign(path: string, original?: string): boolean {
+    const { names, wallMs, schedule } = this.machine
+    const folder = original === undefined ? null : names.find(original)
+    if (folder !== null && !(folder instanceof Folder)) return false
+    const entry = folder === null ? textFile('not written by a node') : names.copied(folder)
+    if (!names.put(path, entry, wallMs)) return false
+    schedule.note(`foreign ${path}`)
+    for (const file of filesWithin(entry)) {
+      file.isForeign = true
+      this.machine.usedBytes += file.size
+    }
+    return true
+  }
+
+  get files(): readonly string[] {
+    const own = this.machine.names.allFiles().filter(({ content }) => content.size > 0 && !content.isForeign)
+    return own.map(({ path }) => path).sort()
+  }
+
+  get harm(): readonly string[] {
+    return this.machine.harm
+  }
+
+  unmount(path: string): (() => void) | null {
+    const { machine } = this
+    const { schedule, node, faultBudget, names } = machine
+    const folder = names.find(path)
+    if (!this.intact || !machine.broken.none || !(folder instanceof Folder)) return null
+    this.checkIdle()
+    const content = names.copied(folder)
+    const isMount = machine.mounts?.delete(path) === true
+    const replace = (what: string, by: Folder | null): void => {
+      this.checkIdle()
+      schedule.note(`${what} ${path}`, node)
+      machine.replaceFolder(path, by)
+      this.damager = this.newDamager()
+      faultBudget.damaged(node)
+    }
+    replace('unmounted', null)
+    return () => {
+      if (isMount) machine.mounts?.add(path)
+      replace('mounted', content)
+    }
+  }
+
+  private restore(files: Folder): void {
+    this.checkIdle()
+    const { schedule, node, faultBudget } = this.machine
+    schedule.note('restored', node)
+    this.machine.restore(files)
+    this.damager = this.newDamager()
+    faultBudget.damaged(node)
+  }
+
+  damage(kind: DamageKind): string | null {
+    const { faultBudget, node, schedule } = this.machine
+    if (!faultBudget.mayDamage(node)) return null
+    const what = this.damager.damage(kind)
+    if (what === null) return null
+    schedule.note(what)
+    faultBudget.damaged(node)
+    return what
+  }
+
+  spoil(path: string, how: Spoiling): boolean {
+    const { faultBudget, node, schedule } = this.machine
+    if (!this.damager.spoil(path, how)) return false
+    schedule.note(`${how} ${path}`, node)
+    faultBudget.damaged(node)
+    return true
+  }
+
+  ail(ailment: Ailment | null): void {
+    this.machine.schedule.note('ailment', this.machine.node)
+    this.machine.ail(ailment)
+  }
+
+  breakFolder(path: string): void {
+    this.machine.schedule.note(`broken ${path}`, this.machine.node)
+    this.machine.broken.add(path)
+  }
+
+  mendFolder(path: string, how: 'whole' | 'empty'): void {
+    const { schedule, faultBudget, node, broken } = this.machine
+    schedule.note(`mended ${path} ${how}`, node)
+    broken.delete(path)
+    if (how === 'whole') return
+    this.checkIdle()
+    this.machine.replaceFolder(path, null)
+    faultBudget.damaged(node)
+  }
+
+  peek(path: string, at: number, into: Uint8Array): number {
+    const found = this.machine.names.find(path)
+    return found instanceof FileContent ? found.read(at, into) : -1
+  }
+
+  folders(path: string): readonly string[] {
+    const { names } = this.machine
+    const folder = names.find(path)
+    if (!(folder instanceof Folder)) return []
+    const isOwn = (entry: Entry): boolean =>
+      entry instanceof Folder && !filesWithin(entry).some(({ isForeign }) => isForeign)
+    return [...folder.entries].flatMap(([name, entry]) => (isOwn(entry) ? [name] : [])).sort()
+  }
+
+  isEmpty(path: string): boolean {
+    return this.machine.names.list(path).length === 0
+  }
+
+  failNext(operation: Operation, code: IoErrorCode, within = ''): void {
+    this.machine.order(operation, code, within)
+  }
+
+  private newDamager(): Damager {
+    return new Damager(this.machine, this.random.fork('damage'))
+  }
+
+  private checkIdle(): void {
+    assert(this.machine.idle, 'a process still runs on this machine')
+  }
+}
+
+function textFile(text: string): FileContent {
+  const content = new FileContent(0)
+  content.writeThrough(0, Buffer.from(text))
+  return content
+}

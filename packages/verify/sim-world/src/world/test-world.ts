@@ -1,0 +1,47 @@
+import { BrokenInvariant } from '@millrace/base'
+import type { World } from '@millrace/base'
+import { MemoryLogger, SeededRandom } from '@millrace/runtime'
+import { VirtualStreams } from '../network/virtual-streams.ts'
+import { SimCompute } from './compute.ts'
+import { VirtualTime } from './virtual-time.ts'
+
+/** The world of a class under test. */
+export interface TestWorld extends World {
+  readonly time: VirtualTime
+  /** The test is the client at the other end. */
+  readonly streams: VirtualStreams
+  readonly log: MemoryLogger
+}
+
+/**
+ * A world whose time the test moves. It has neither disk, peers nor Raft stores: a class that uses one throws, unless `parts` provides it.
+ */
+export function testWorld(
+  parts: Partial<Pick<World, 'disk' | 'peers' | 'raftStore' | 'random'>> = {},
+  time = new VirtualTime(),
+): TestWorld {
+  const random = new SeededRandom('test world')
+  return {
+    time,
+    clock: time,
+    timers: time,
+    random,
+    streams: new VirtualStreams(time),
+    log: new MemoryLogger(),
+    compute: new SimCompute(time.schedule, time.life, random.fork('compute')),
+    disk: missing('disk'),
+    peers: missing('peers'),
+    raftStore: missing('raftStore'),
+    fatal: (code, cause) => {
+      throw new BrokenInvariant(`${code}: ${String(cause)}`)
+    },
+    ...parts,
+  }
+}
+
+function missing<Part extends 'disk' | 'peers' | 'raftStore'>(part: Part): World[Part] {
+  const get = (_: object, name: string | symbol): never => {
+    throw new BrokenInvariant(`this test provides no ${part}, and ${String(name)} was used`)
+  }
+  return new Proxy({}, { get }) as World[Part]
+}

@@ -1,0 +1,34 @@
+import { describe, expect, test } from 'vitest'
+import { diskContract, raftStoreContract } from '@millrace/runtime'
+import type { ContractCase, DiskHost, RaftStoreHost, System } from '@millrace/runtime'
+import { Bench, SYSTEM_NAMES } from './fixture.ts'
+
+function holdTo(what: string, cases: readonly ContractCase[]): void {
+  describe(`The contract of ${what}`, () => {
+    test.for(cases)('$name', async ({ run }) => {
+      await expect(run()).resolves.toBeUndefined()
+    })
+  })
+}
+
+async function diskHost(system: System['name']): Promise<DiskHost> {
+  const bench = new Bench('disk', { system })
+  const until = async (condition: () => boolean, what: string): Promise<void> => bench.until(condition, what)
+  return { disk: bench.disk, root: '', until, end: async () => {} }
+}
+
+async function raftHost(): Promise<RaftStoreHost> {
+  const bench = new Bench('raft')
+  const until = async (condition: () => boolean, what: string): Promise<void> => bench.until(condition, what)
+  const spoil = (): void => {
+    while (bench.storage.damage('bit-rot') === null);
+  }
+  return { stores: bench.storage.raftStores(bench.life), path: '/raft', spoil, until, end: async () => {} }
+}
+
+for (const system of SYSTEM_NAMES)
+  holdTo(
+    `the simulated disk of ${system}`,
+    diskContract(() => diskHost(system)),
+  )
+holdTo('the simulated Raft store', raftStoreContract(raftHost))

@@ -1,0 +1,38 @@
+import type { Uuid } from '@millrace/base'
+import type { SimStorage } from '@millrace/sim-world'
+import { demand } from './demand.ts'
+
+/** A machine with log directories. */
+export interface MachineFolders {
+  readonly host: string
+  readonly storage: Pick<SimStorage, 'peek'>
+  readonly config: { readonly logDirs: readonly string[] }
+}
+
+const MAX_BYTES = 4096
+
+/** There is one cluster: all log directories of all nodes have its id, which never changes after the first committed entry. */
+export class ClusterIds {
+  private known: Uuid | null = null
+
+  /** Before `isFounded` a cluster may vanish with the only disk that knew of it. */
+  check(machines: readonly MachineFolders[], isFounded: boolean): void {
+    let first = this.known
+    for (const { host, storage, config } of machines)
+      for (const path of config.logDirs) {
+        const id = clusterIdIn(storage, path)
+        if (id === null) continue
+        first ??= id
+        demand(id === first, 'OneCluster', () => `${path} of ${host} belongs to cluster ${id}, others to ${first}`)
+      }
+    if (isFounded) this.known = first
+  }
+}
+
+/** From Kafka's file with the ids of a log directory. */
+function clusterIdIn(storage: Pick<SimStorage, 'peek'>, path: string): Uuid | null {
+  const bytes = new Uint8Array(MAX_BYTES)
+  const length = storage.peek(`${path}/meta.properties`, 0, bytes)
+  const text = new TextDecoder().decode(bytes.subarray(0, Math.max(0, length)))
+  return /^cluster\.id=(\S+)$/m.exec(text)?.[1] ?? null
+}

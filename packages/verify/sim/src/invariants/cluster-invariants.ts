@@ -1,0 +1,390 @@
+import { TRANSACTION_STATE_TOPIC, type Uuid, type World } from '@millrace/base'
+import type { TopicLife } from '@millrace/history-checker'
+import type { BrokerInspection, ReplicaInspection } from '@millrace/broker'
+import { type ClusterImage, minInsyncReplicas, type PartitionImage } from '@millrace/metadata'
+import type { NodeView } from '@millrace/server'
+import { DISK_FAILED } from '@millrace/sim-world'
+import { COMPACTED_TOPIC } from '../workload/compacted/compacted-topic.ts'
+import { CoordinatedTransactions, type EndedTransaction } from './coordinated-transactions.ts'
+import type { Denial } from './denials.ts'
+import { demand } from './demand.ts'
+import { MetadataChecks, partitionKey } from './metadata-checks.ts'
+import { PartitionModel } from './partition-model.ts'
+import {
+  allowsUncleanElection,
+  hasRetention,
+  type InvariantCounts,
+  type PartitionRules,
+  zeroCounts,
+} from './partition-rules.ts'
+import { checkQuiet } from './quiet-checks.ts'
+import { RaftChecks } from './raft-checks.ts'
+import type { RaftWatch } from './raft-watch.ts'
+import { ReplicaMirror } from './replica-mirror.ts'
+import { ReplicaWatch } from './replica-watch.ts'
+import { TopicLives } from './topic-lives.ts'
+import { tapPeers, tapRaftStores } from './taps.ts'
+import type { InvariantsOptions, Invariants } from './invariants.ts'
+
+/** One process of a node. */
+interface NodeWatch {
+  readonly life: string
+  readonly raft: RaftWatch
+  view: NodeView | null
+  committedIndex: number
+  imageIndex: number
+  replicaSteps: number
+  pass: number
+  readonly replicas: Map<ReplicaInspection, ReplicaWatch>
+  /** Its replica of the compacted topic, whose log is not compared with others. */
+  compacted: ReplicaInspection | null
+}
+
+export class ClusterInvariants implements Invariants {
+  private readonly options: InvariantsOptions
+  private readonly fsync: boolean
+  private readonly raft: RaftChecks
+  private readonly metadata: MetadataChecks
+  private readonly topics: TopicLives
+  /** Also those of deleted topics, because brokers that do not know of the deletion yet go on with them, and may even create their replicas. */
+  private readonly partitions = new Map<string, PartitionModel>()
+  private readonly rules: PartitionRules
+  private readonly nodes = new Map<number, NodeWatch>()
+  private readonly brokerEpochs = new Map<number, number>()
+  private readonly wipes = new Map<number, number>()
+  /** The transactions that a coordinator has completed in this event. */
+  private readonly completed: EndedTransaction[] = []
+  private events = 0
+
+  constructor(options: InvariantsOptions) {
+    const { fsync = true, uncleanElection = false } = options
+    this.options = options
+    this.fsync = fsync
+    this.topics = new TopicLives(options.nowUs ?? (() => 0))
+    this.raft = new RaftChecks({
+      entryCommitted: (index, kind, payload) => {
+        if (kind === 'data') this.topics.entryCommitted(payload)
+        this.metadata.entryCommitted(index, kind, payload)
+      },
+      mayForget: (node) => this.mayForget(node),
+    })
+    this.metadata = new MetadataChecks((now, old) => this.decided(now, old))
+    this.rules = {
+      fsync,
+      counts: zeroCounts(),
+      uncleanElection: (topic) => allowsUncleanElection(this.metadata.image, topic) ?? uncleanElection,
+      minInsyncReplicas: (topic) => minInsyncReplicas(this.metadata.image, topic),
+      limited: (topic) => hasRetention(this.metadata.image, topic),
+      brokerEpoch: (id) => this.metadata.image.brokers.get(id)?.epoch,
+      isFull: ({ replicas, directories }, id) =>
+        this.metadata.image.brokers.get(id)?.fullDirectories.includes(directories[replicas.indexOf(id)] as Uuid) ===
+        true,
+      damageCost: options.damageCost ?? (() => {}),
+    }
+  }
+
+  get counts(): InvariantCounts {
+    const { commits, elections, snapshots, transfers } = this.raft.counts
+    const { images } = this.metadata.counts
+    const { events } = this
+    return {
+      ...this.rules.counts,
+      events,
+      raftCommits: commits,
+      raftElections: elections,
+      raftSnapshots: snapshots,
+      raftTransfers: transfers,
+      promises: this.raft.promises.checked,
+      images,
+    }
+  }
+
+  // Processes.
+
+  nodeSpawned(node: number, life: string, world: World): World {
+    const raft = this.raft.started(node)
+    this.nodes.set(node, {
+      life,
+      raft,
+      view: null,
+      committedIndex: 0,
+      imageIndex: 0,
+      replicaSteps: 0,
+      pass: 0,
+      replicas: new Map(),
+      compacted: null,
+    })
+    return {
+      ...world,
+      peers: tapPeers(world.peers, 'raft', (from, to, frame) => this.raft.sent(raft, from, to, frame)),
+      raftStore: tapRaftStores(world.raftStore, () => this.raft.storeTap(raft)),
+    }
+  }
+
+  nodeStarted(node: number, view: NodeView): void {
+    const watch = this.nodes.get(node)
+    if (watch !== undefined) watch.view = view
+  }
+
+  nodeEnded(node: number, how: 'killed' | 'power-cut' | 'by-itself'): void {
+    this.raft.ended(node)
+    for (const watch of this.nodes.get(node)?.replicas.values() ?? []) {
+      watch.model.watches.delete(watch)
+      if (how === 'by-itself') this.lastEvent(watch)
+    }
+    this.nodes.delete(node)
+    for (const { mirrors } of this.partitions.values()) mirrors.get(node)?.ended(how === 'power-cut', this.fsync)
+  }
+
+  diskRestored(node: number): void {
+    this.raft.restored(node)
+  }
+
+  get image(): ClusterImage {
+    return this.metadata.image
+  }
+
+  get topicLives(): readonly TopicLife[] {
+    return this.topics.lives
+  }
+
+  /** In the event in which a process stopped itself it may have written and acknowledged records, or have been in the middle of a truncation. */
+  private lastEvent(watch: ReplicaWatch): void {
+    const { mirror, model, replica } = watch
+    if (mirror.next(replica.log) === 'on') mirror.follow(replica.log)
+    if (replica.machine.role !== 'leader') model.promises.followed(watch)
+    mirror.mayBeCut(mirror.list.agreement(model.committed))
+  }
+
+  /** Whether the disk has lost data since the last call. */
+  private mayForget(node: number): boolean {
+    const wipes = this.options.wipes(node)
+    const wiped = wipes !== (this.wipes.get(node) ?? 0)
+    this.wipes.set(node, wipes)
+    return wiped || this.options.damaged(node)
+  }
+
+  // Checks after an event.
+
+  nodeRan(node: number): void {
+    const watch = this.nodes.get(node)
+    const view = watch?.view ?? null
+    if (watch === undefined || view === null) return
+    this.events++
+    const { raft, committed, broker } = view
+    if (raft !== null) this.raft.ran(watch.raft, raft)
+    if (committed !== null && committed.index !== watch.committedIndex) {
+      this.metadata.imageMoved(`controller ${watch.life}`, committed, watch.committedIndex)
+      watch.committedIndex = committed.index
+    }
+    if (broker !== null) this.brokerRan(node, watch, broker)
+  }
+
+  private brokerRan(node: number, watch: NodeWatch, broker: BrokerInspection): void {
+    const { image, counters } = broker
+    if (image.index !== watch.imageIndex) {
+      this.metadata.imageMoved(`broker ${watch.life}`, image, watch.imageIndex)
+      watch.imageIndex = image.index
+      this.brokerEpoch(node, broker.brokerEpoch)
+    }
+    if (counters.replicaSteps === watch.replicaSteps) return
+    watch.replicaSteps = counters.replicaSteps
+    watch.pass++
+    let seen = 0
+    let compacted: ReplicaInspection | null = null
+    for (const replica of broker.replicas()) {
+      if (replica.topic === COMPACTED_TOPIC) compacted = replica
+      if (this.isCompacted(replica.topic)) continue
+      const known = watch.replicas.get(replica) ?? this.attach(node, watch, replica)
+      known.pass = watch.pass
+      known.brokerEpoch = broker.brokerEpoch
+      seen++
+      if (known.steps !== replica.steps) this.replicaRan(known)
+    }
+    if (seen < watch.replicas.size) this.detach(watch)
+    const { quarantined = null } = watch.compacted?.log ?? {}
+    demand(
+      compacted !== null || quarantined === null || this.options.damaged(node) || metFailedDisk(quarantined),
+      'QuarantineHasCause',
+      () => `${watch.life} ${COMPACTED_TOPIC} was quarantined: ${quarantined}`,
+    )
+    watch.compacted = compacted
+    // The coordinator may lead the partitions, too. So this comes when all replicas have been looked at.
+    for (const ended of this.completed.splice(0)) this.hasMarkers(ended)
+  }
+
+  private isCompacted(topic: string): boolean {
+    return topic === COMPACTED_TOPIC || this.options.compacted?.includes(topic) === true
+  }
+
+  /** A transaction is complete when all its markers are committed. Otherwise a marker may get lost, and its partition hangs. */
+  private hasMarkers(ended: EndedTransaction): void {
+    for (const { topic, partitions } of ended.partitions)
+      for (const partition of partitions) {
+        const model = this.named(topic, partition)
+        demand(
+          model === null || model.hasMarkerOf(ended),
+          'CompleteHasMarkers',
+          () =>
+            `the transaction of ${ended.transactionalId} (producer ${ended.producerId}, epoch ${ended.producerEpoch}) counts as complete, but its marker in ${topic}-${partition} is not committed`,
+        )
+      }
+  }
+
+  private brokerEpoch(node: number, epoch: number): void {
+    const known = this.brokerEpochs.get(node) ?? -1
+    if (epoch === -1) return
+    demand(
+      epoch >= known,
+      'BrokerEpochMonotonic',
+      () => `the broker epoch of node ${node} went back from ${known} to ${epoch}`,
+    )
+    this.brokerEpochs.set(node, epoch)
+  }
+
+  private attach(node: number, { life, replicas }: NodeWatch, replica: ReplicaInspection): ReplicaWatch {
+    const model = this.partitions.get(partitionKey(replica.topicId, replica.partition))
+    demand(
+      model !== undefined,
+      'ImageIsCommitted',
+      () =>
+        `${life} serves ${replica.topic}-${replica.partition} of topic id ${replica.topicId}, which is not in the committed metadata`,
+    )
+    const { directoryId } = replica.directory
+    let mirror = model.mirrors.get(node)
+    if (mirror === undefined) {
+      model.mirrors.set(node, (mirror = new ReplicaMirror(node, directoryId, this.options)))
+      if (replica.topic === TRANSACTION_STATE_TOPIC) mirror.coordinated = new CoordinatedTransactions()
+    }
+    const watch = new ReplicaWatch({ replica, model, mirror, life })
+    replicas.set(replica, watch)
+    model.watches.add(watch)
+    return watch
+  }
+
+  /** Handles replicas that the broker does not serve any more: they were quarantined, their directory is offline, or the replica was replaced. */
+  private detach(watch: NodeWatch): void {
+    for (const [replica, known] of watch.replicas) {
+      if (known.pass === watch.pass) continue
+      // In its last event it may have sent an acknowledgement, or have committed records.
+      if (replica.machine.role !== 'leader') known.model.promises.followed(known)
+      else if (known.mirror.next(replica.log) === 'on') {
+        known.mirror.follow(replica.log)
+        known.model.led(known)
+      }
+      watch.replicas.delete(replica)
+      known.model.watches.delete(known)
+      const { mirror } = known
+      const doubt = replica.log.quarantined !== null || replica.machine.inspection.quarantined
+      mirror.state = doubt ? 'doubt' : 'down'
+      if (!doubt) continue
+      this.rules.counts.quarantines++
+      demand(
+        mirror.damaged || known.model.uncleanEpoch >= 0 || metFailedDisk(replica.log.quarantined),
+        'QuarantineHasCause',
+        () => `${known.name} was quarantined: ${replica.log.quarantined ?? 'its state machine asked for it'}`,
+      )
+    }
+  }
+
+  private replicaRan(watch: ReplicaWatch): void {
+    const { replica, mirror, model } = watch
+    const { log, machine } = replica
+    watch.steps = replica.steps
+    watch.followLog()
+    const isBehind = watch.leaderEpoch < model.uncleanEpoch || watch.generation !== log.generation
+    if (model.uncleanEpoch >= 0 && isBehind && this.rules.uncleanElection(replica.topic))
+      this.options.allowedLoss?.(model.name)
+    watch.check()
+    const completed = mirror.coordinated?.takeCompleted() ?? []
+    if (machine.role === 'leader') {
+      this.completed.push(...completed)
+      model.led(watch)
+      model.promises.counted(watch)
+    } else {
+      model.promises.followed(watch)
+      if (machine.highWatermark !== watch.highWatermark) model.followed(watch, watch.highWatermark)
+    }
+    watch.leads = machine.role === 'leader' ? machine.leaderEpoch : -1
+    watch.leaderEpoch = machine.leaderEpoch
+    watch.highWatermark = machine.highWatermark
+    watch.logStart = log.logStart
+    watch.generation = log.generation
+    model.denials.ran(watch, this.options.nowUs?.() ?? 0)
+    if (mirror.list.length > watch.checked) model.wrote(watch)
+  }
+
+  // Committed metadata.
+
+  private decided(now: PartitionImage, old: PartitionImage | null): void {
+    if (this.isCompacted(now.topic)) return
+    const key = partitionKey(now.topicId, now.partition)
+    const model = this.partitions.get(key)
+    if (model === undefined || old === null) this.partitions.set(key, new PartitionModel(now, this.rules))
+    else model.decided(now, old)
+  }
+
+  // Answers to clients.
+
+  acked(topic: string, partition: number, end: number): void {
+    const model = this.named(topic, partition)
+    if (model === null || model.uncleanEpoch >= 0) return
+    demand(
+      end <= model.end,
+      'AckedIsCommitted',
+      () =>
+        `a producer got an acknowledgement for ${model.name} up to offset ${end}, but only the records up to ${model.end} are committed`,
+    )
+  }
+
+  read(topic: string, partition: number, offset: number): void {
+    const model = this.named(topic, partition)
+    if (model === null || model.uncleanEpoch >= 0) return
+    demand(
+      offset < model.end,
+      'ReadIsCommitted',
+      () =>
+        `a consumer has read offset ${offset} of ${model.name}, but only the records up to ${model.end} are committed`,
+    )
+  }
+
+  denied(denial: Denial): void {
+    this.named(denial.topic, denial.partition)?.denials.check(denial)
+  }
+
+  private named(topic: string, partition: number): PartitionModel | null {
+    if (this.metadata.reused.has(topic)) return null
+    const found = this.metadata.image.topicByName(topic)
+    return found === null ? null : (this.partitions.get(partitionKey(found.id, partition)) ?? null)
+  }
+
+  needsOperator(topicId: string, partition: number): boolean {
+    const model = this.partitions.get(partitionKey(topicId, partition))
+    return model === undefined || model.blank || (this.fsync && model.hasLostAllComplete)
+  }
+
+  cleanedEnd(node: number, topic: string): number {
+    for (const replica of this.nodes.get(node)?.view?.broker?.replicas() ?? [])
+      if (replica.topic === topic && replica.partition === 0) return replica.log.inspection.cleanedEnd
+    return 0
+  }
+
+  openTransaction(): string | null {
+    for (const { watches } of this.partitions.values())
+      for (const { name, replica } of watches) {
+        const from = replica.log.observer?.firstOpenOffset ?? Infinity
+        if (from !== Infinity) return `${name} has a transaction that is open since offset ${from}`
+      }
+    return null
+  }
+
+  quiet(): void {
+    for (const model of this.partitions.values())
+      if (!this.topics.isOver(model.state.topicId)) checkQuiet(model, this.rules.limited(model.state.topic))
+  }
+}
+
+/** A read cannot tell a failed disk from a bad sector, so it may quarantine a log before a write takes the directory offline. */
+function metFailedDisk(reason: string | null): boolean {
+  return reason?.includes(DISK_FAILED) === true
+}

@@ -1,0 +1,65 @@
+import type { World } from '@millrace/base'
+import type { TopicLife } from '@millrace/history-checker'
+import type { ClusterImage } from '@millrace/metadata'
+import type { NodeView } from '@millrace/server'
+import type { Denial } from './denials.ts'
+import type { InvariantCounts } from './partition-rules.ts'
+import type { Files } from './replica-mirror.ts'
+import { ClusterInvariants } from './cluster-invariants.ts'
+
+/** The settings of the cluster, and access to its simulated disks. */
+export interface InvariantsOptions extends Files {
+  /** Whether brokers sync before they acknowledge (`flush.mode`). The default is true. */
+  readonly fsync?: boolean
+  /** `unclean.leader.election.enable` in the properties of the nodes. The default is false. */
+  readonly uncleanElection?: boolean
+  /** Topics besides `COMPACTED_TOPIC` whose replicas compact their logs. These are not compared with each other. */
+  readonly compacted?: readonly string[]
+  /** The virtual time. The default is always 0. */
+  readonly nowUs?: () => number
+  /** Called when a partition goes on under a leader that has lost committed records to disk damage, because no other replica was known to have them. */
+  readonly damageCost?: (partition: string) => void
+  /** Called after an unclean election that the topic allows, whenever a replica runs that may still have lost records. */
+  readonly allowedLoss?: (partition: string) => void
+}
+
+/**
+ * The invariants of a cluster. They are checked after every event of a node, and throw `Violation`. Call the functions in this order for each process:
+ * `nodeSpawned`, `nodeStarted`, any number of `nodeRan`, `nodeEnded`.
+ */
+export interface Invariants {
+  /** A process starts. Give it the returned world, which records what it writes to its Raft store and sends to its peers. */
+  nodeSpawned(node: number, life: string, world: World): World
+  /** `startNode` has returned the node. */
+  nodeStarted(node: number, view: NodeView): void
+  /** An event of the node has ended, with the end of its turn and its microtasks. */
+  nodeRan(node: number): void
+  /** The process has ended. Call it also if a machine without a process loses its power. */
+  nodeEnded(node: number, how: 'killed' | 'power-cut' | 'by-itself'): void
+  /** The disk of a stopped node was replaced by a backup. */
+  diskRestored(node: number): void
+  /** The metadata as of the newest committed entry. */
+  readonly image: ClusterImage
+  /** All topics that ever existed, in the order of their creation. */
+  readonly topicLives: readonly TopicLife[]
+  /** A producer has got the acknowledgement that the records below `end` are committed. */
+  acked(topic: string, partition: number, end: number): void
+  /** A consumer has read the record at `offset`. */
+  read(topic: string, partition: number, offset: number): void
+  /** A broker has told a client that it lacks records. */
+  denied(denial: Denial): void
+  /** Whether a partition without ISR and ELR may wait for an operator: no record was ever committed, or all replicas that they had have lost data. */
+  needsOperator(topicId: string, partition: number): boolean
+  /** The offset up to which a node has compacted the first partition of a topic; 0 if it has no replica. */
+  cleanedEnd(node: number, topic: string): number
+  /** Says which replica has an open transaction, or returns null if none has. */
+  openTransaction(): string | null
+  /** Call it when nothing has happened for some time. Checks that the in-sync replicas are equal. */
+  quiet(): void
+  readonly counts: InvariantCounts
+}
+
+/** Creates the invariants of Raft, of the metadata and of the partitions for one cluster. */
+export function createInvariants(options: InvariantsOptions): Invariants {
+  return new ClusterInvariants(options)
+}

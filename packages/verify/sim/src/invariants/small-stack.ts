@@ -1,0 +1,69 @@
+import type { Disk, World } from '@millrace/base'
+import { Violation } from '@millrace/history-checker'
+
+/** A look at the stack is expensive, so only every so many calls of the clock and timers have one. A prime, so that no pattern escapes. */
+const CALLS_PER_LOOK = 17
+const FRAMES_SHOWN = 12
+
+/**
+ * Gives a node a small stack: `broken` is called if it opens a file or uses its clock or timers with more than `mostFrames` calls on the stack. So a recursion
+ * over a list shows with dozens of items instead of thousands. A real stack of few bytes would not do, because the size of a frame depends
+ * on what the compiler has optimized so far, and the seed would not repeat the overflow.
+ */
+export function withSmallStack(world: World, mostFrames: number, broken: (violation: Violation) => void): World {
+  const { clock, timers, disk } = world
+  const look = (): void => {
+    const frames = callSites()
+    if (frames.length <= mostFrames) return
+    // The frames of Node and of those who await the run differ between processes.
+    const own = frames.filter((frame) => !frame.isAsync() && frame.getFileName()?.startsWith('node:') !== true)
+    if (own.length > mostFrames) broken(overflow(own))
+  }
+  let calls = 0
+  const looked = <T>(result: T): T => {
+    if (++calls % CALLS_PER_LOOK === 0) look()
+    return result
+  }
+  return {
+    ...world,
+    disk: beforeOpen(disk, look),
+    clock: { monotonicUs: () => looked(clock.monotonicUs()), wallMs: () => looked(clock.wallMs()) },
+    timers: {
+      after: (delayUs, run) => looked(timers.after(delayUs, run)),
+      endOfTurn: (run) => looked(timers.endOfTurn(run)),
+    },
+  }
+}
+
+function beforeOpen(disk: Disk, look: () => void): Disk {
+  const open: Disk['open'] = (path, how, done) => {
+    look()
+    disk.open(path, how, done)
+  }
+  return new Proxy(disk, {
+    get(_, key) {
+      const member: unknown = key === 'open' ? open : Reflect.get(disk, key)
+      return typeof member === 'function' ? member.bind(disk) : member
+    },
+  })
+}
+
+function callSites(): readonly NodeJS.CallSite[] {
+  // oxlint-disable-next-line typescript/unbound-method -- it is only put back.
+  const { stackTraceLimit, prepareStackTrace } = Error
+  const holder: { stack?: readonly NodeJS.CallSite[] } = {}
+  Error.stackTraceLimit = Infinity
+  Error.prepareStackTrace = (_, sites) => sites
+  Error.captureStackTrace(holder)
+  const { stack = [] } = holder
+  Error.stackTraceLimit = stackTraceLimit
+  Error.prepareStackTrace = prepareStackTrace
+  return stack
+}
+
+function overflow(frames: readonly NodeJS.CallSite[]): Violation {
+  const times = Map.groupBy(frames, (frame) => `${frame.getFunctionName()} (${frame.getFileName()})`)
+  const most = [...times].sort(([, a], [, b]) => b.length - a.length).slice(0, FRAMES_SHOWN)
+  const lines = most.map(([place, { length }]) => `\n    ${length} times ${place}`)
+  return new Violation('small-stack', `a node has ${frames.length} calls on its stack:${lines.join('')}`)
+}

@@ -1,0 +1,45 @@
+import { type PlantedBug, bug } from './bug.ts'
+import { CLIENT_BUGS } from './client-bugs.ts'
+import { CONSUMER_BUGS } from './consumer-bugs.ts'
+import { CONTROLLER_BUGS } from './controller-bugs.ts'
+import { FETCH_SESSION_BUGS } from './fetch-session-bugs.ts'
+import { GROUP_BUGS } from './group-bugs.ts'
+import { IDENTITY_BUGS } from './identity-bugs.ts'
+import { LIMIT_BUGS } from './limit-bugs.ts'
+import { MIGRATION_BUGS } from './migration-bugs.ts'
+import { PRODUCER_BUGS } from './producer-bugs.ts'
+import { RAFT_BUGS } from './raft-bugs.ts'
+import { REPLICATION_BUGS } from './replication-bugs.ts'
+import { RESILIENCE_BUGS } from './resilience-bugs.ts'
+import { STORAGE_BUGS } from './storage-bugs.ts'
+import { TRANSACTION_BUGS } from './transaction-bugs.ts'
+
+/** The planted bugs by what they break. */
+export const BUG_GROUPS: ReadonlyMap<string, readonly PlantedBug[]> = new Map([
+  ['raft', RAFT_BUGS],
+  ['replication', REPLICATION_BUGS],
+  ['controller', CONTROLLER_BUGS],
+  ['identity', IDENTITY_BUGS],
+  ['storage', STORAGE_BUGS],
+  ['producer', PRODUCER_BUGS],
+  ['group', GROUP_BUGS],
+  ['fetch-session', FETCH_SESSION_BUGS],
+  ['transaction', TRANSACTION_BUGS],
+  ['client', CLIENT_BUGS],
+  ['consumers', CONSUMER_BUGS],
+  ['migration', MIGRATION_BUGS],
+  ['resilience', RESILIENCE_BUGS],
+  ['limits', LIMIT_BUGS],
+])
+
+/** All planted bugs. */
+export const PLANTED_BUGS: readonly PlantedBug[] = [...BUG_GROUPS.values()].flat()
+
+/** Bugs in the access to the machine. The simulator has a machine of its own, so only real nodes can have them. */
+export const HOST_BUGS: readonly PlantedBug[] = [
+  bug('records are acknowledged before they are synced', [
+    'cluster/runtime/src/disk/node-disk.ts',
+    'overwrite: O_RDWR | O_CREAT | O_DSYNC,',
+    'overwrite: O_RDWR | O_CREAT | (O_DSYNC & 0),',
+  ]),
+]

@@ -1,0 +1,38 @@
+import { bug, type PlantedBug, rare } from './bug.ts'
+
+const SCHEDULER = 'sdk/client/src/consumer/scheduler.ts'
+
+/** Bugs in the consumer: at least one for each invariant of the scenario `consumers`. */
+export const CONSUMER_BUGS: readonly PlantedBug[] = [
+  ...[
+    bug('a record is committed with the rest of its batch', [
+      'sdk/client/src/consumer/queue.ts',
+      'const next = this.hasOpenRecords ? (records[0] as ConsumedRecord).offset + 1 : batch.next',
+      'const next = batch.next',
+    ]),
+    bug('a paused partition hands out what it has fetched', [SCHEDULER, '&& !isPaused && ', '&& ']),
+    bug('a member hands out records after its session', [
+      'sdk/client/src/consumer/reading.ts',
+      'group === null ? null : group.doubtAt(wallMs)',
+      'null',
+    ]),
+    bug('a consumer fetches although its memory is full', [
+      SCHEDULER,
+      'if (this.budget.bytes < this.half)\n',
+      'if (this.budget.bytes >= 0)\n',
+    ]),
+    bug('a partition that does not move keeps the others from being fetched', [
+      SCHEDULER,
+      'const hasRoom = this.isStarving && ',
+      'const hasRoom = false && ',
+    ]),
+  ].map((one) => rare('consumers', one)),
+  rare(
+    ['consumers', 'concurrency:20,orderBy:key'],
+    bug('a close leaves out records that others have overtaken', [
+      SCHEDULER,
+      'return retries.length > 0 ? -1',
+      'return true ? -1',
+    ]),
+  ),
+]

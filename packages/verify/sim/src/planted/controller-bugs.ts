@@ -1,0 +1,65 @@
+import { bug, type PlantedBug, rare } from './bug.ts'
+
+const NO_STAMP_IS_OLD = [
+  'cluster/metadata/src/directory-stamps.ts',
+  'return stamp < known ||',
+  'return stamp < 0 ||',
+] as const
+
+/** Bugs in the handling of restored disks. */
+const OUTDATED_COPY_BUGS: readonly PlantedBug[] = [
+  rare('restored-replica', bug('an older copy of a directory counts as complete', NO_STAMP_IS_OLD)),
+  rare(
+    'restored-replica',
+    bug(
+      'a complete replica gives way to an outdated leader',
+      [
+        'cluster/replication/src/follower.ts',
+        'else if (!isOverruled && (writtenEpoch < lineEpoch || this.mayBeElected)) {',
+        'else if (writtenEpoch < 0) {',
+      ],
+      // Otherwise no outdated replica becomes leader.
+      NO_STAMP_IS_OLD,
+    ),
+  ),
+]
+
+/** Bugs in the decisions of the controller. */
+export const CONTROLLER_BUGS: readonly PlantedBug[] = [
+  bug('any replica that is alive may lead', [
+    'cluster/metadata/src/partition-change.ts',
+    'const [newLeader] = withRoom(complete.filter(alive))',
+    'const [newLeader] = withRoom(partition.replicas.filter(alive))',
+  ]),
+  bug('a new leader gets the epoch of the old one', [
+    'cluster/metadata/src/partition-change.ts',
+    'const anew = moved || unclean ||',
+    'const anew = unclean ||',
+  ]),
+  bug('a fenced broker stays in sync', [
+    'cluster/metadata/src/partition-change.ts',
+    'const isr = withRoom((requested.isr ?? partition.isr).filter(alive))',
+    'const isr = withRoom(requested.isr ?? partition.isr)',
+  ]),
+  bug('a broker with a full disk keeps its leaderships', [
+    'cluster/metadata/src/partition-change.ts',
+    'return roomy.length > 0 ? roomy : brokers',
+    'return roomy.length < 0 ? roomy : brokers',
+  ]),
+  bug('a new incarnation keeps the leaderships of the old one', [
+    'cluster/metadata/src/brokers.ts',
+    '...partitionChanges(context, { ...request, outdated }, old),',
+    '...(old === undefined ? partitionChanges(context, { ...request, outdated }, old) : []),',
+  ]),
+  bug('replicas that left below the minimum are forgotten', [
+    'cluster/metadata/src/partition-change.ts',
+    '? [] : complete.filter((broker) => !isr.includes(broker))',
+    '? [] : []',
+  ]),
+  ...OUTDATED_COPY_BUGS,
+  bug('a fenced broker is elected', [
+    'cluster/metadata/src/partition-change.ts',
+    'const [newLeader] = withRoom(complete.filter(alive))',
+    'const [newLeader] = complete',
+  ]),
+]

@@ -1,0 +1,45 @@
+import { bug, type PlantedBug } from './bug.ts'
+
+/** Bugs in the producer state of replicas. */
+export const PRODUCER_BUGS: readonly PlantedBug[] = [
+  bug('a repeated batch is written again', [
+    'cluster/transactions/src/verdict.ts',
+    'if (slot >= 0) return duplicate(rows, row, slot)',
+    'if (slot >= 0) return ACCEPTED',
+  ]),
+  bug('a repeated batch is answered with the offset of its end', [
+    'cluster/transactions/src/verdict.ts',
+    'baseOffset: lastOffset - rows.deltaAt(row, slot)',
+    'baseOffset: lastOffset',
+  ]),
+  bug('only leaders keep what they know of producers', [
+    'cluster/transactions/src/producer-states.ts',
+    'if (!hasValidProducer(batch)) return\n',
+    'if (!hasValidProducer(batch) || this.staged === 0) return\n',
+  ]),
+  bug('producers are forgotten at a restart', [
+    'cluster/broker/src/replicas/replica-producers.ts',
+    'replay(bytes: Uint8Array, at: number): void {\n    if (',
+    'replay(bytes: Uint8Array, at: number): void {\n    if (at >= 0 || ',
+  ]),
+  bug('a snapshot of producers is not loaded', [
+    'cluster/broker/src/replicas/replica-producers.ts',
+    'yield* this.states.loadInSteps(source, continueCrc32c)',
+    'yield* new ProducerStates().loadInSteps(source, continueCrc32c)',
+  ]),
+  bug('a cut of the log leaves its producers as they were', [
+    'cluster/transactions/src/producer-states.ts',
+    'this.undoLog.undo(endOffset, (rows, row) => this.restore(rows, row, reopened))\n',
+    '',
+  ]),
+  bug('a repeated batch is acknowledged before it is committed', [
+    'cluster/broker/src/replicas/leader-appends.ts',
+    'if (acks === 1 && !this.log.mayLose(lastOffset + 1)) {',
+    'if (acks !== 0 && !this.log.mayLose(lastOffset + 1)) {',
+  ]),
+  bug('two brokers get the same producer ids', [
+    'cluster/metadata/src/machine.ts',
+    'const nextProducerId = first + PRODUCER_ID_BLOCK',
+    'const nextProducerId = first',
+  ]),
+]

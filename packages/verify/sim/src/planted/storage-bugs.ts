@@ -1,0 +1,81 @@
+import { bug, type PlantedBug, rare } from './bug.ts'
+
+/** Bugs in the way of appends that skip the journal. */
+const LARGE_APPEND_BUGS: readonly PlantedBug[] = [
+  bug('a large append is not synced', [
+    'cluster/storage/src/log/append-sync.ts',
+    'syncAppends(services.files.now(active), (error) => {',
+    'services.world.timers.after(0, (error = null) => {',
+  ]),
+  bug('a large append is synced before it is written to its segment', [
+    'cluster/storage/src/log/append-sync.ts',
+    'log.writer.writeOut()',
+    '',
+  ]),
+  bug('a replay takes a large append for a hole in the journal', [
+    'cluster/storage/src/journal/changes.ts',
+    '    this.pieces.length = 0\n    this.syncedEnd = end\n',
+    '    this.syncedEnd = end\n',
+  ]),
+].map((one) => rare('large-appends', one))
+
+/** Bugs in storage. */
+export const STORAGE_BUGS: readonly PlantedBug[] = [
+  bug('a small file counts as named before its folder is synced', [
+    'core/base/src/small-file.ts',
+    'disk.syncDir(parentOf(path), done)',
+    'done(null)',
+  ]),
+  bug('the checkpoint promises what is not on disk', [
+    'cluster/storage/src/directory/checkpoints.ts',
+    'clean ? log.endOffset : this.recoveryPointOf(log)',
+    'log.endOffset',
+  ]),
+  bug('an append counts as durable before its write of the journal has ended', [
+    'cluster/storage/src/log/writer.ts',
+    'journal.appended(log, from, batches, copy)',
+    'journal.appended(log, from, batches, copy)\n      log.services.world.timers.endOfTurn(() => log.becameDurable(log.endOffset))',
+  ]),
+  rare(
+    'power-cut-of-all',
+    bug('a write of the journal leaves out the last block of its group', [
+      'cluster/storage/src/journal/journal.ts',
+      'file.writeAt(at, [...group.parts, ',
+      'file.writeAt(at, [Buffer.concat(group.parts).fill(0, group.bytes - 4096), ',
+    ]),
+  ),
+  bug('a file of the journal is used again before a checkpoint', [
+    'cluster/storage/src/journal/files.ts',
+    'while ((this.full[0]?.last ?? firstNeeded) < firstNeeded) {',
+    'while (this.full.length > 0) {',
+  ]),
+  rare(
+    'failed-syncs',
+    bug('what can be read after a failed sync counts as synced', [
+      'cluster/storage/src/directory/log-recovery.ts',
+      "if (unsynced === null || flushMode !== 'fsync') return done(null)",
+      'if (unsynced === null || flushMode.length > 0) return done(null)',
+    ]),
+  ),
+  bug('the mark of a clean stop outlives the start', [
+    'cluster/storage/src/directory/opening.ts',
+    'if (!this.clean) return done(null)\n    const { disk }',
+    'if (this.clean || !this.clean) return done(null)\n    const { disk }',
+  ]),
+  bug('the journal is not replayed after a crash', [
+    'cluster/storage/src/directory/opening.ts',
+    'this.journal = found\n',
+    'this.journal = null\n',
+  ]),
+  bug('readers of the tail get what compaction removed', [
+    'cluster/storage/src/compaction/swap.ts',
+    'log.tail.forgetBelow(log.segments[at + 1]?.baseOffset ?? log.endOffset)',
+    '',
+  ]),
+  bug('a journal counts the groups of the one before', [
+    'cluster/storage/src/journal/journal.ts',
+    'world.random.fill(this.id)',
+    '',
+  ]),
+  ...LARGE_APPEND_BUGS,
+]

@@ -1,0 +1,60 @@
+import { Violation } from '@millrace/history-checker'
+import { IoError, MillraceError } from '@millrace/base'
+import { UncaughtError } from '@millrace/sim-world'
+import type { NodeEnd } from './sim-node.ts'
+
+/** Describes how a process ended. */
+export function tellEnd(end: NodeEnd): string {
+  if (end.how === 'fatal') return `stopped itself: ${end.code}: ${messageOf(end.cause)}`
+  return end.how === 'refused' ? `could not start: ${messageOf(end.cause)}` : end.how
+}
+
+/**
+ * Returns a violation if the process must not have ended like this: because of a broken invariant, or because of a disk error although no fault was
+ * injected. `touched` says whether a fault was injected into the node's disk.
+ */
+export function forbiddenEnd(end: NodeEnd, touched: boolean): Violation | null {
+  if (end.how !== 'fatal' && end.how !== 'refused') return null
+  if (end.how === 'fatal' && end.code === 'broken-invariant') return new Violation('node-invariant', stackOf(end.cause))
+  // On a full disk the data is still right, and a node that has stopped cannot free space.
+  if (end.how === 'fatal' && end.cause instanceof IoError && end.cause.code === 'ENOSPC')
+    return new Violation('ended-by-full-disk', stackOf(end.cause))
+  if (touched && (end.how === 'fatal' || isOfDisk(end.cause))) return null
+  return new Violation(end.how === 'fatal' ? end.code : 'start-refused', stackOf(end.cause))
+}
+
+/** Converts an error that ended `drive` into a violation. Other errors are bugs of the simulator, and are thrown again. */
+export function asViolation(error: unknown): Violation {
+  if (error instanceof Violation) return error
+  if (error instanceof UncaughtError) return new Violation('uncaught', error.message)
+  throw error
+}
+
+/** Whether the process could not start because of the content of its disk. The next start will fail, too. */
+export function refusedStart(end: NodeEnd): boolean {
+  return end.how === 'refused' || (end.how === 'fatal' && isOfContent(end.cause))
+}
+
+/** Whether the process ended because its disk did not answer in time. */
+export function gaveUpOnDisk(end: NodeEnd): boolean {
+  return 'cause' in end && end.cause instanceof IoError && end.cause.message.startsWith('the disk does not answer')
+}
+
+/** Whether a start failed because of a disk error or the content of the disk. */
+function isOfDisk(cause: unknown): boolean {
+  const failed = cause instanceof IoError || (cause instanceof MillraceError && cause.code === 'IO_FAILED')
+  return failed || isOfContent(cause)
+}
+
+function isOfContent(cause: unknown): boolean {
+  return cause instanceof MillraceError && (cause.code === 'DIRECTORY_FOREIGN' || cause.code === 'STORE_DAMAGED')
+}
+
+function messageOf(cause: unknown): string {
+  return cause instanceof Error ? cause.message : String(cause)
+}
+
+/** The stack of an error, or any other value as text. */
+export function stackOf(cause: unknown): string {
+  return cause instanceof Error ? (cause.stack ?? cause.message) : String(cause)
+}

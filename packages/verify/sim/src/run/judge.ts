@@ -1,0 +1,74 @@
+import { Violation } from '@millrace/history-checker'
+import { drive, type Life, LifeEnded, type SimSchedule } from '@millrace/sim-world'
+import { stackOf } from './ends.ts'
+import type { ViolationReport } from './report.ts'
+
+const S = 1_000_000
+/** How long the cluster may take to recover after the faults have ended, and then to accept writes to all partitions. */
+const SETTLE_US = 90 * S
+/** How often that is checked. */
+export const LOOK_US = 100_000
+/** A run with more events than this does not end by itself. */
+const MAX_EVENTS = 4_000_000
+
+/** Lets the time of a run go on until something has happened, and keeps the first violation, which ends the run. */
+export class Judge {
+  violation: ViolationReport | null = null
+  private readonly schedule: SimSchedule
+  private readonly life: Life
+  private readonly afterEvent: () => void
+
+  constructor(schedule: SimSchedule, afterEvent: () => void) {
+    this.schedule = schedule
+    this.life = schedule.newLife('judge')
+    this.afterEvent = afterEvent
+  }
+
+  broken(violation: Violation): void {
+    this.violation ??= {
+      invariant: violation.invariant,
+      detail: violation.message.slice(violation.invariant.length + 2),
+      atUs: this.schedule.nowUs,
+      event: this.schedule.events,
+    }
+  }
+
+  /** An unhandled rejection, which would end a real process. `LifeEnded` comes from a process that has already stopped itself. */
+  rejected(reason: unknown): void {
+    if (!(reason instanceof LifeEnded)) this.broken(new Violation('unhandled-rejection', stackOf(reason)))
+  }
+
+  /** Does something later, whatever happens to the machines. */
+  after(delayUs: number, run: () => void): void {
+    this.schedule.post(delayUs, this.life, run)
+  }
+
+  async drive(untilUs: number): Promise<void> {
+    const { schedule } = this
+    await drive(schedule, {
+      untilUs,
+      until: () => this.violation !== null,
+      maxEvents: MAX_EVENTS - schedule.events,
+      afterEvent: () => this.afterEvent(),
+    })
+    if (this.violation !== null) throw new Violation(this.violation.invariant, this.violation.detail)
+    if (schedule.events >= MAX_EVENTS) throw new Violation('storm', `the run has not ended after ${MAX_EVENTS} events`)
+  }
+
+  /** `why` says what is missing, or returns null. */
+  async waitUntil(invariant: string, why: () => string | null, limitUs = SETTLE_US): Promise<void> {
+    const deadline = this.schedule.nowUs + limitUs
+    for (let reason = why(); reason !== null; reason = why()) {
+      if (this.schedule.nowUs >= deadline)
+        throw new Violation(invariant, `${limitUs / S} s after the last fault: ${reason}`)
+      await this.drive(this.schedule.nowUs + LOOK_US)
+    }
+  }
+
+  /** Waits until `begin` has called its argument. */
+  async until(invariant: string, begin: (done: () => void) => void, limitUs = SETTLE_US): Promise<void> {
+    let over = false
+    this.after(0, () => begin(() => (over = true)))
+    await this.waitUntil(invariant, () => (over ? null : 'it has not ended'), limitUs)
+  }
+}

@@ -1,0 +1,142 @@
+import { Draw } from '@millrace/base'
+import type { Network } from '@millrace/sim-world'
+import type { Cluster } from './cluster.ts'
+import { activeController, unsettled } from './convergence.ts'
+import type { Judge } from './judge.ts'
+import type { SimNode } from './sim-node.ts'
+import type { Story } from './story.ts'
+import type { Bench, Workload } from '../workload/types.ts'
+import { LastingFault } from './lasting-fault.ts'
+import { watchHousekeeping } from './housekeeping.ts'
+import { type LastingPlan, ORDERS, tellLasting } from './lasting-plan.ts'
+import { LastingPrograms, STEADY_MS } from './lasting-programs.ts'
+
+const S = 1_000_000
+/** The limit for each step. It is six times the longest timeout of the nodes. */
+const BOUND_US = 60 * S
+/** The fault has had its effect after this time, so what succeeds later is not luck. */
+const ONSET_US = 2 * S
+
+export interface LastingParts {
+  readonly plan: LastingPlan
+  readonly bench: Bench & { readonly network: Network }
+  readonly cluster: Cluster
+  readonly judge: Judge
+  readonly workload: Workload
+  readonly story: Story
+}
+
+/**
+ * Makes one node faulty, and leaves it so. The others must serve clients, go on with retention, compaction and snapshots, and then serve clients again,
+ * because the cluster may have given work back to the faulty node. Only then is the node repaired. It must take its partitions back, and have their records.
+ */
+export class LastingRun {
+  private readonly parts: LastingParts
+  private readonly draw: Draw
+  private readonly brokers: readonly SimNode[]
+  private readonly programs: LastingPrograms
+  private fault: LastingFault | null = null
+
+  constructor(parts: LastingParts) {
+    this.parts = parts
+    this.draw = new Draw(parts.bench.random.fork('fault'))
+    this.brokers = parts.cluster.nodes.filter(({ machine }) => machine.config.broker)
+    this.programs = new LastingPrograms({ ...parts, brokers: this.brokers })
+  }
+
+  /** Whether the fault is a reason for this node to stop itself. */
+  mayEnd(node: SimNode): boolean {
+    return this.fault?.mayEnd(node) === true
+  }
+
+  async run(): Promise<void> {
+    const { plan, judge, story } = this.parts
+    const fault = (this.fault = await this.prepare())
+    const others = this.brokers.filter((node) => node !== fault.victim)
+    const all = [...this.brokers.filter((node) => node === fault.victim), ...others]
+    await this.act(() => this.programs.startOld(all, plan), this.draw.between(S, 2 * S))
+    story.tell('nemesis', `node ${fault.victim.id}: ${tellLasting(plan)}`)
+    await this.act(() => fault.inject(), ONSET_US)
+    await this.round('lasting-liveness', plan.isKnown ? all : others)
+    // The first pass after the deletion of a key keeps its tombstone, and the second one may remove it.
+    for (let pass = 0; pass < 2; pass++) await this.wait('lasting-housekeeping', watchHousekeeping(fault.healthy))
+    await this.round('lasting-liveness', plan.isKnown ? all : others)
+    story.tell('nemesis', `node ${fault.victim.id} is repaired`)
+    await this.act(() => fault.repair(), S)
+    await this.wait('takes-jobs-back', () => this.unbalanced())
+    await this.round('liveness', all)
+    await this.act(() => this.programs.stop())
+    await this.act(() => this.programs.readAll((violation) => judge.broken(violation)))
+    await this.wait('final-reads-come-to-an-end', () => this.programs.missing)
+  }
+
+  /** Writes the first records, and chooses the node. */
+  private async prepare(): Promise<LastingFault> {
+    const { plan, bench, cluster, judge } = this.parts
+    await this.wait('liveness', () => this.unbalanced())
+    await this.act(() => this.programs.prepare())
+    await this.wait('liveness', () => this.programs.missing ?? this.unbalanced())
+    const victim = this.choose()
+    if (plan.isCold) {
+      await this.act(() => cluster.stop(victim.id, S / 2), S)
+      await this.wait('liveness', () => this.unbalanced())
+    }
+    if (plan.isBusy)
+      for (const { machine } of this.brokers)
+        machine.storage.ail({ affects: (path) => path.includes('journal'), extraUs: 1_500 * STEADY_MS })
+    return new LastingFault({ plan, cluster, network: bench.network, judge, draw: this.draw }, victim, this.active())
+  }
+
+  private choose(): SimNode {
+    const { cluster, plan } = this.parts
+    const active = this.active()
+    if (plan.isActive && active !== undefined) return active
+    return this.draw.pick(cluster.nodes.filter((node) => node !== active && this.brokers.includes(node)))
+  }
+
+  private active(): SimNode | undefined {
+    const { nodes } = this.parts.cluster
+    const active = activeController(nodes)
+    return nodes.find(({ running }) => active !== null && running?.controller === active)
+  }
+
+  /** Says why the cluster is not whole, or which broker does not lead the partitions that prefer it. */
+  private unbalanced(): string | null {
+    const { nodes } = this.parts.cluster
+    const topics = [...(activeController(nodes)?.image.topics.values() ?? [])]
+    const astray = topics.flatMap(({ partitions }) => partitions).find(({ leader, replicas }) => leader !== replicas[0])
+    const why = astray && `broker ${astray.replicas[0]} does not lead ${astray.topic}-${astray.partition}`
+    return unsettled(nodes, []) ?? why ?? null
+  }
+
+  private async round(invariant: string, bootstrap: readonly SimNode[]): Promise<void> {
+    const { bench, story } = this.parts
+    const sinceUs = bench.schedule.nowUs
+    await this.act(() => this.programs.beginRound(bootstrap))
+    await this.wait(invariant, () => this.programs.missing)
+    story.tell('programs', `the round took ${(bench.schedule.nowUs - sinceUs) / S} s`)
+  }
+
+  /** Runs `work` as an event, and lets some time pass. */
+  private act(work: () => unknown, forUs = 1): Promise<void> {
+    const { judge, bench } = this.parts
+    judge.after(0, work)
+    return judge.drive(bench.schedule.nowUs + forUs)
+  }
+
+  private wait(invariant: string, missing: () => string | null): Promise<void> {
+    const why = (): string | null => {
+      const what = missing()
+      return what === null ? null : `${this.describe()}\n${what}`
+    }
+    return this.parts.judge.waitUntil(invariant, why, BOUND_US)
+  }
+
+  /** The fault, and what the controller knows. */
+  private describe(): string {
+    const active = this.active()
+    const partitions = active?.running?.controller?.image.topicByName(ORDERS.name)?.partitions ?? []
+    const states = partitions.map(({ leader, isr }) => `${leader}/${isr.join('')}`).join(' ')
+    return `node ${this.fault?.victim.id ?? 'none'}: ${tellLasting(this.parts.plan)}\nactive controller: ${active?.id ?? 'none'}; leader/ISR: ${states}`
+  }
+}

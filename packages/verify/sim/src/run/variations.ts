@@ -1,0 +1,120 @@
+import { Draw } from '@millrace/base'
+import { SeededRandom } from '@millrace/runtime'
+import { withLastingFault } from './lasting-plan.ts'
+import { CALM_DISK, CALM_NETWORK } from './calm.ts'
+import { withDamagedFiles } from './damaged-files.ts'
+import { withForeignFiles } from './foreign-files.ts'
+import { withDrawnNames } from './names.ts'
+import type { Plan, TopicPlan } from './plan.ts'
+import { withConsumers, withMove, withPrograms } from './real-clients.ts'
+import { withRestores, withSlowBackups } from './restore-plans.ts'
+import type { ScenarioName } from './scenarios.ts'
+
+type Variation = (plan: Plan) => Plan
+
+const S = 1_000_000
+
+/** What is added to some of the random plans, and to how many of 100. */
+const OF_RANDOM_PLANS: readonly (readonly [percent: number, Variation])[] = [
+  [30, withDrawnNames],
+  [30, withForeignFiles],
+  [50, withSlowBackups],
+  [10, (plan) => withTopics(plan, { isUnclean: true })],
+]
+
+/** What scenarios change besides the faults. */
+const OF_SCENARIOS: Partial<Record<ScenarioName, Variation>> = {
+  migration: withMove,
+  'real-clients': withPrograms,
+  consumers: withConsumers,
+  'lasting-fault': withLastingFault,
+  'odd-names': (plan) => withForeignFiles(withDrawnNames(until(plan, 20 * S))),
+  'new-topics': withNewTopics,
+  // With three replicas on three nodes, the controllers would lose their majority before a partition loses its ISR.
+  'unclean-elections': (plan) =>
+    withTopics(until(plan, 20 * S), { isUnclean: true, partitions: 3, replicas: 2, minInSync: 1 }),
+  'large-appends': withLargeAppends,
+  macos: (plan) => onSystem(plan, 'macos'),
+  windows: (plan) => onSystem(plan, 'windows'),
+  'damaged-files': withDamagedFiles,
+  'restored-backups': (plan) => withRestores(withTopics(plan, { replicas: 3, minInSync: 2 })),
+  'held-back': (plan) => ({
+    ...until(plan, 0),
+    network: CALM_NETWORK,
+    disk: CALM_DISK,
+    clients: { count: 0, topics: [] },
+    holdsBack: true,
+  }),
+}
+
+/** The seeds of the scenario `mixed` take these in turn; undefined is a random plan. Their number is odd, so that all lasting faults get their turn. */
+const MIXED: readonly (ScenarioName | undefined)[] = [
+  ...Array.from({ length: 9 }, () => undefined),
+  'large-appends',
+  ...Array.from({ length: 7 }, () => 'lasting-fault' as const),
+  'real-clients',
+  'real-clients',
+  'odd-names',
+  'new-topics',
+  'unclean-elections',
+  'restored-backups',
+  'damaged-files',
+  'held-back',
+]
+
+export function scenarioOfMixed(seed: number): ScenarioName | undefined {
+  return MIXED[seed % MIXED.length]
+}
+
+/** Completes a plan. Each variation has random numbers of its own, so a new one leaves the rest of the plan as it is. */
+export function varied(plan: Plan, scenario?: ScenarioName): Plan {
+  if (scenario !== undefined) return OF_SCENARIOS[scenario]?.(plan) ?? plan
+  const draw = new Draw(new SeededRandom(`variations/${plan.seed}`))
+  return OF_RANDOM_PLANS.reduce((before, [percent, vary]) => (draw.chance(percent) ? vary(before) : before), plan)
+}
+
+/**
+ * Topics are created one after the other, before the faults begin. Disks are so slow that producers know a leader before it has its log, and links so slow
+ * that they send several batches until the first answer arrives.
+ */
+function withNewTopics(plan: Plan): Plan {
+  const first = plan.clients.topics[0] as TopicPlan
+  const topics = Array.from({ length: 8 }, (_, at) => ({ ...first, name: `topic-${at + 1}`, partitions: 3 }))
+  return {
+    ...until({ ...plan, acts: plan.acts.map((act) => ({ ...act, atUs: act.atUs + 5 * S })) }, 10 * S),
+    clients: { ...plan.clients, topics },
+    network: { ...CALM_NETWORK, delayMinUs: 20_000, delayMeanUs: 5_000 },
+    disk: { ...CALM_DISK, delayMinUs: 10_000, delayMeanUs: 30_000 },
+  }
+}
+
+/** About half of the appends count as large. Checkpoints are frequent, because a new or truncated log needs one before its appends skip the journal. */
+function withLargeAppends(plan: Plan): Plan {
+  const draw = new Draw(new SeededRandom(`large-appends/${plan.seed}`))
+  const rates = { ...plan.clients.rates, thinkMeanUs: 40_000, batchRecords: 3, paddedPercent: 30, paddedBytes: 1_000 }
+  return {
+    ...until(plan, 25 * S),
+    clients: { ...plan.clients, rates },
+    properties: { ...plan.properties, 'flush.mode': 'fsync', 'log.roll.ms': String(draw.pick([2_000, 604_800_000])) },
+    limits: {
+      largeAppendBytes: draw.between(150, 500),
+      journalQuietUs: S,
+      journalCheckpointUs: draw.between(1, 3) * S,
+    },
+  }
+}
+
+/** The disks play the rules of another system, which ignores case. Nodes sync, so that the power can be cut. */
+function onSystem(plan: Plan, system: NonNullable<Plan['system']>): Plan {
+  const properties = { ...plan.properties, 'flush.mode': 'fsync' }
+  return { ...withDrawnNames(until(plan, 25 * S)), properties, system, ignoresCase: true }
+}
+
+function withTopics(plan: Plan, changes: Partial<TopicPlan>): Plan {
+  const topics = plan.clients.topics.map((topic) => ({ ...topic, ...changes }))
+  return { ...plan, clients: { ...plan.clients, topics } }
+}
+
+function until(plan: Plan, horizonUs: number): Plan {
+  return { ...plan, horizonUs, acts: plan.acts.filter(({ atUs }) => atUs < horizonUs), lost: [] }
+}

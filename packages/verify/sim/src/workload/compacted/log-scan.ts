@@ -1,0 +1,70 @@
+import { Violation } from '@millrace/history-checker'
+import { ErrorCode } from '@millrace/base'
+import { FetchApi } from '@millrace/protocol'
+import type { SimClient } from '../client.ts'
+import type { PartitionView } from '../cluster-view.ts'
+import { fetchFrom } from '../fetch-request.ts'
+import { openBatch } from '../fetched.ts'
+import { committedBatches } from '../transactions/committed-reads.ts'
+import { ask, sleep } from '../transactions/transactional-producer.ts'
+import type { FoundValue } from './latest-values.ts'
+
+/** The first version that returns leader epochs and supports all codecs, and the last one with topic names. */
+const FETCH_VERSIONS = [10, 12] as const
+const READ_COMMITTED = 1
+const AGAIN_US = 50_000
+
+/** A committed record of a keyed topic. */
+export interface KeyedRecord extends FoundValue {
+  readonly key: string
+}
+
+/**
+ * Reads a keyed log from its start to its end, as a reader of committed records. Returns null if the log start or the leader changes meanwhile, or if a
+ * transaction is still open: then the read proves nothing. An answer without records is right only at the end of the log.
+ * A new leader may not know yet that the last records are committed (KIP-207), so the read goes on until `leastEnd`.
+ */
+export async function scanLog(
+  client: SimClient,
+  view: PartitionView,
+  leastEnd: () => number,
+): Promise<readonly KeyedRecord[] | null> {
+  const { leader, epoch } = view
+  const maxBytes = client.draw.pick([1, 200, 100_000])
+  const found: KeyedRecord[] = []
+  for (let from = 0; ;) {
+    const connection = client.connectionTo(leader)
+    const request = fetchFrom(view, from, { epoch, maxBytes, isolationLevel: READ_COMMITTED })
+    const response = connection && (await ask(connection, FetchApi, FETCH_VERSIONS, request))
+    const answer = response?.responses[0]?.partitions[0]
+    if (answer?.errorCode !== ErrorCode.NONE) return null
+    const { committed, records, next } = committedBatches(answer, from)
+    for (const batch of committed) found.push(...readKeyed(batch, from))
+    const { lastStableOffset, highWatermark } = answer
+    if (next >= highWatermark && next >= leastEnd()) return found
+    if (next < highWatermark && next >= lastStableOffset) return null
+    if (next >= highWatermark) await sleep(client, AGAIN_US)
+    else if (records === 0)
+      throw new Violation(
+        'useless-fetch',
+        `a fetch from offset ${from} returned no records, but the last stable offset is ${lastStableOffset}`,
+      )
+    from = next
+  }
+}
+
+function readKeyed(batch: Uint8Array, from: number): readonly KeyedRecord[] {
+  const reader = openBatch(batch)
+  if (typeof reader === 'string') throw new Violation('unreadable-batch', `after offset ${from}: ${reader}`)
+  const found: KeyedRecord[] = []
+  while (reader.next()) {
+    const value = reader.value === null ? null : textOf(reader.value)
+    if (reader.offset >= from)
+      found.push({ key: textOf(reader.key ?? new Uint8Array(0)), value, offset: reader.offset })
+  }
+  return found
+}
+
+function textOf(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString().trimEnd()
+}

@@ -1,0 +1,113 @@
+import type { Address } from '@millrace/base'
+import type { ClientSocket, ClientTimer, SocketHandler } from '@millrace/client'
+import { type Api, decodeRequest, decodeResponse } from '@millrace/protocol'
+import type { Life, Schedule } from '@millrace/sim-world'
+import { ClientProcess, type ProcessParts } from '../programs/client-process.ts'
+
+/** Gets a request, and returns a function that gets its answer, or null when the connection ends without one. */
+export type Watcher<Q, R> = (request: Q) => (response: R | null) => void
+
+interface Open {
+  readonly api: Api
+  readonly version: number
+  readonly answered: (response: unknown) => void
+}
+
+/** A process whose requests and answers can be watched, and whose program can hold up the event loop. */
+export class WatchedProcess extends ClientProcess {
+  private readonly schedule: Schedule
+  /** Goes on while the process stands still. */
+  private readonly outside: Life
+  private readonly watchers = new Map<number, readonly Watcher<unknown, unknown>[]>()
+  private busyUntilUs = 0
+  private stillUntilUs = 0
+
+  constructor(parts: ProcessParts) {
+    super(parts)
+    this.schedule = parts.bench.schedule
+    this.outside = this.schedule.newLife(`machine of ${parts.name}`)
+  }
+
+  /** How long the present turn of the event loop has taken. */
+  get turnMs(): number {
+    return Math.max(0, this.busyUntilUs - this.schedule.nowUs) / 1_000
+  }
+
+  watch<Q, R>(api: Api<Q, R>, watcher: Watcher<Q, R>): void {
+    this.watchers.set(api.key, [...(this.watchers.get(api.key) ?? []), watcher as Watcher<unknown, unknown>])
+  }
+
+  /** Synchronous work. An event takes no virtual time, so the clocks of the process run ahead, and its next event waits until the time has caught up. */
+  block(ms: number): void {
+    this.busyUntilUs = Math.max(this.busyUntilUs, this.schedule.nowUs) + ms * 1_000
+    this.stall(this.turnMs)
+  }
+
+  /** The process gets no events for this time. */
+  stall(ms: number): void {
+    const { schedule, life } = this
+    const forUs = Math.round(ms * 1_000)
+    this.stillUntilUs = Math.max(this.stillUntilUs, schedule.nowUs + forUs)
+    schedule.pause(life)
+    schedule.post(forUs, this.outside, () => {
+      if (schedule.nowUs >= this.stillUntilUs && !life.over) schedule.resume(life)
+    })
+  }
+
+  override now(): number {
+    return super.now() + this.turnMs
+  }
+
+  override wallMs(): number {
+    return super.wallMs() + Math.floor(this.turnMs)
+  }
+
+  override after(ms: number, run: () => void): ClientTimer {
+    return super.after(ms + this.turnMs, run)
+  }
+
+  override connect(to: Address, tls: null, handler: SocketHandler): ClientSocket {
+    const open = new Map<number, Open>()
+    const take = splitting((frame) => {
+      const id = frame.readInt32BE(0)
+      const asked = open.get(id)
+      open.delete(id)
+      asked?.answered(decodeResponse(asked.api, asked.version, frame).value)
+    })
+    const socket = super.connect(to, tls, {
+      room: () => handler.room(),
+      take: (chunk) => (take(chunk), handler.take(chunk)),
+      opened: () => handler.opened(),
+      failed: (error) => handler.failed(error),
+      closed: () => {
+        for (const { answered } of open.values()) answered(null)
+        handler.closed()
+      },
+    })
+    const send = splitting((frame) => {
+      const watchers = this.watchers.get(frame.readInt16BE(0))
+      if (watchers === undefined) return
+      const { header, value } = decodeRequest(frame)
+      const waiting = watchers.map((watcher) => watcher(value))
+      const answered = (response: unknown): void => waiting.forEach((one) => one(response))
+      open.set(header.correlationId, { api: header.api, version: header.apiVersion, answered })
+    })
+    return {
+      write: (parts, written) => (send(...parts), socket.write(parts, written)),
+      destroy: () => socket.destroy(),
+    }
+  }
+}
+
+/** Returns a function that takes bytes of a stream, and calls `each` with a copy of each complete frame. */
+function splitting(each: (frame: Buffer) => void): (...chunks: readonly Uint8Array[]) => void {
+  let rest = Buffer.alloc(0)
+  return (...chunks) => {
+    rest = Buffer.concat([rest, ...chunks])
+    while (rest.length >= 4 && rest.length >= 4 + rest.readInt32BE(0)) {
+      const end = 4 + rest.readInt32BE(0)
+      each(rest.subarray(4, end))
+      rest = rest.subarray(end)
+    }
+  }
+}

@@ -1,0 +1,162 @@
+import { Violation } from '@millrace/history-checker'
+import { ErrorCode, type Uuid } from '@millrace/base'
+import type { FetchRequest, FetchResponse } from '@millrace/protocol'
+
+type AskedTopic = FetchRequest['topics'][number]
+type AskedPartition = AskedTopic['partitions'][number]
+type ForgottenTopic = FetchRequest['forgottenTopicsData'][number]
+type AnsweredTopic = FetchResponse['responses'][number]
+
+/** The first versions of Fetch with sessions and with topic ids. */
+export const SESSIONS_SINCE = 7
+export const IDS_SINCE = 13
+const NO_SESSION = 0
+/** Epochs of full fetch requests: 0 starts a new session, -1 ends one. */
+const INITIAL = 0
+const FINAL = -1
+
+/** How a request uses its session, rightly or wrongly. */
+export type Step = 'goes on' | 'ends' | 'repeats' | 'skips'
+
+/** A partition in a session. */
+interface Asked {
+  readonly topic: string
+  readonly topicId: Uuid
+  readonly partition: AskedPartition
+  /** The last value from the broker in this session; -1 if there is none, or after an error. */
+  highWatermark: number
+}
+
+/**
+ * A fetch session with one broker (KIP-227). Within a session a request contains only partitions that were added, changed or removed, and a response only
+ * partitions with something new. There is only one request at a time. After an error, or without an answer, the next request contains everything and starts
+ * a new session.
+ */
+export class ClientFetchSession {
+  private id = NO_SESSION
+  private epoch = INITIAL
+  /** The partitions in the session after the last request, by name. */
+  private asked: ReadonlyMap<string, Asked> = new Map()
+  private byId = false
+  private step: Step = 'goes on'
+
+  /** Creates the request for these partitions. */
+  narrow(request: FetchRequest, version: number, step: Step = 'goes on'): FetchRequest {
+    const before = this.asked
+    this.byId = version >= IDS_SINCE
+    this.asked = this.askedOf(request)
+    this.step = this.id === NO_SESSION || this.epoch === INITIAL ? 'goes on' : step
+    const sessionId = this.id
+    if (this.step === 'ends') return { ...request, sessionId, sessionEpoch: FINAL }
+    if (this.epoch === INITIAL) return { ...request, sessionId, sessionEpoch: INITIAL }
+    // At the start of a session the repeated epoch would be 0, which means a new session.
+    const wrong = this.step === 'repeats' && this.epoch > 1 ? this.epoch - 1 : this.epoch + 1
+    const sessionEpoch = this.step === 'goes on' ? this.epoch : wrong
+    return { ...request, sessionId, sessionEpoch, topics: this.news(request, before), ...this.forgotten(before) }
+  }
+
+  /** Reads the response; null means that there was none. Throws if the broker has violated the protocol. */
+  answered(response: FetchResponse | null): 'none' | 'all' | 'news' {
+    const { step } = this
+    this.step = 'goes on'
+    if (response !== null && (step === 'repeats' || step === 'skips')) checkRefused(response)
+    if (response === null || response.errorCode !== ErrorCode.NONE) {
+      if (response?.errorCode === ErrorCode.FETCH_SESSION_ID_NOT_FOUND) this.id = NO_SESSION
+      this.epoch = INITIAL
+      return 'none'
+    }
+    const isWhole = this.epoch === INITIAL || step === 'ends'
+    this.checkId(response, step)
+    this.note(response.responses)
+    this.id = response.sessionId
+    this.epoch = this.id === NO_SESSION ? INITIAL : nextEpoch(this.epoch)
+    return isWhole ? 'all' : 'news'
+  }
+
+  /** The last known high watermark of a partition; -1 if it is unknown. */
+  highWatermarkOf(topic: string, partition: number): number {
+    return this.asked.get(nameOf(topic, partition))?.highWatermark ?? -1
+  }
+
+  private askedOf({ topics }: FetchRequest): ReadonlyMap<string, Asked> {
+    const asked = new Map<string, Asked>()
+    for (const { topic, topicId, partitions } of topics)
+      for (const partition of partitions) {
+        const name = nameOf(topic, partition.partition)
+        const known = this.epoch === INITIAL ? null : (this.asked.get(name) ?? null)
+        const isSame = known !== null && (!this.byId || known.topicId === topicId)
+        asked.set(name, { topic, topicId, partition, highWatermark: isSame ? known.highWatermark : -1 })
+      }
+    return asked
+  }
+
+  private news({ topics }: FetchRequest, before: ReadonlyMap<string, Asked>): AskedTopic[] {
+    const isNews = ({ topic, topicId }: AskedTopic, one: AskedPartition): boolean => {
+      const known = before.get(nameOf(topic, one.partition))
+      if (known === undefined || (this.byId && known.topicId !== topicId)) return true
+      const { fetchOffset, currentLeaderEpoch } = known.partition
+      return fetchOffset !== one.fetchOffset || currentLeaderEpoch !== one.currentLeaderEpoch
+    }
+    return topics
+      .map((topic) => ({ ...topic, partitions: topic.partitions.filter((one) => isNews(topic, one)) }))
+      .filter(({ partitions }) => partitions.length > 0)
+  }
+
+  /** Partitions that are not read any more, or whose topic has a new id. */
+  private forgotten(before: ReadonlyMap<string, Asked>): { forgottenTopicsData: ForgottenTopic[] } {
+    const forgottenTopicsData: ForgottenTopic[] = []
+    for (const [name, { topic, topicId, partition }] of before) {
+      const now = this.asked.get(name)
+      if (now === undefined || (this.byId && now.topicId !== topicId))
+        forgottenTopicsData.push({ topic, topicId, partitions: [partition.partition] })
+    }
+    return { forgottenTopicsData }
+  }
+
+  private checkId({ sessionId }: FetchResponse, step: Step): void {
+    if (step === 'ends' && sessionId !== NO_SESSION)
+      throw new Violation(
+        'fetch-session',
+        `the client has ended session ${this.id}, but the response has session ${sessionId}`,
+      )
+    if (step === 'goes on' && this.epoch !== INITIAL && sessionId !== this.id && sessionId !== NO_SESSION)
+      throw new Violation(
+        'fetch-session',
+        `the request was for session ${this.id}, but the response has session ${sessionId}`,
+      )
+  }
+
+  private note(responses: readonly AnsweredTopic[]): void {
+    for (const { topic, topicId, partitions } of responses)
+      for (const { partitionIndex, errorCode, highWatermark } of partitions) {
+        const asked = this.find(topic, topicId, partitionIndex)
+        if (asked === null)
+          throw new Violation(
+            'fetch-session',
+            `the Fetch response contains ${topic || topicId}-${partitionIndex}, which was not requested`,
+          )
+        asked.highWatermark = errorCode === ErrorCode.NONE ? highWatermark : -1
+      }
+  }
+
+  private find(topic: string, topicId: Uuid, partition: number): Asked | null {
+    if (!this.byId) return this.asked.get(nameOf(topic, partition)) ?? null
+    for (const one of this.asked.values())
+      if (one.topicId === topicId && one.partition.partition === partition) return one
+    return null
+  }
+}
+
+/** A request with a wrong epoch must be refused. */
+function checkRefused({ errorCode }: FetchResponse): void {
+  if (errorCode !== ErrorCode.INVALID_FETCH_SESSION_EPOCH && errorCode !== ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
+    throw new Violation('fetch-session', `a request with a wrong session epoch got the error ${errorCode}`)
+}
+
+function nextEpoch(epoch: number): number {
+  return epoch === 0x7fff_ffff ? 1 : epoch + 1
+}
+
+function nameOf(topic: string, partition: number): string {
+  return `${topic}-${partition}`
+}

@@ -1,0 +1,245 @@
+import { type Address, ErrorCode, OFFSETS_TOPIC, ZERO_UUID } from '@millrace/base'
+import { type Api, OffsetCommitApi } from '@millrace/protocol'
+import type { Place } from '@millrace/history-checker'
+import type { Role, SimClient } from '../client.ts'
+import type { WireConnection } from '../wire.ts'
+import { Coordinator } from './coordinator.ts'
+import { Holdings, type Membership } from './holdings.ts'
+
+const STEP_US = 100_000
+const S = 1_000_000
+/** After a pause of this length a member commits before it sends a heartbeat. */
+const LATE_US = 1 * S
+/** No session timeout and no rebalance timeout in these runs is shorter than this on a clock that runs a little too fast. */
+const SHORTEST_SESSION_US = 1_600_000
+
+/** The versions of OffsetCommit with topic names, and without a retention time. */
+const NAMED_COMMIT = [5, 9] as const
+
+/** How a member behaves, with any protocol. */
+export interface MemberHabits {
+  readonly commitUs: number
+  /** The time between two changes of its subscription. */
+  readonly changeUs: number
+  /** The time until it leaves the group. */
+  readonly leaveUs: number
+}
+
+/** A member and its group. */
+export interface MemberShape {
+  readonly group: string
+  /** The group instance id of a static member; null for others. */
+  readonly instanceId: string | null
+}
+
+/**
+ * The common part of group members with both protocols. A member has one open request to its coordinator at a time, and reads its partitions meanwhile. It
+ * starts when it knows all brokers, because the offsets topic is created for the first request, with at most as many replicas as there are brokers.
+ */
+export abstract class Member implements Role {
+  protected readonly client: SimClient
+  protected readonly shape: MemberShape
+  protected readonly coordinator: Coordinator
+  protected readonly holdings: Holdings
+  protected readonly habits: MemberHabits
+  protected topics: readonly string[] = []
+  private asking = false
+  private groupLasts = false
+  private dueUs = 0
+  protected commitDueUs = 0
+  private changeDueUs: number
+  private leaveDueUs: number
+  private tickedUs = 0
+  private late = false
+  /** Its request to leave may arrive when it is a member again. */
+  private hasLeft = false
+  /** The last heartbeat that its coordinator has accepted. */
+  private accepted: { readonly to: Address; readonly askedUs: number } | null = null
+
+  constructor(client: SimClient, shape: MemberShape) {
+    const { draw } = client
+    this.client = client
+    this.shape = shape
+    this.coordinator = new Coordinator(client, shape.group)
+    this.holdings = new Holdings(client, shape.group)
+    this.habits = {
+      commitUs: draw.pick([200_000, 1 * S]),
+      changeUs: draw.pick([0, 0, 10]) * S,
+      leaveUs: draw.pick([0, 0, 15]) * S,
+    }
+    this.changeDueUs = this.nextAfter(this.habits.changeUs)
+    this.leaveDueUs = this.nextAfter(this.habits.leaveUs)
+    client.after(0, () => this.tick())
+  }
+
+  get busy(): boolean {
+    return this.asking || this.holdings.consumer.busy
+  }
+
+  /** The topics that the group must read as long as this member belongs to it. */
+  get wants(): readonly Place[] {
+    return this.client.view.partitions.filter(({ topic }) => this.topics.includes(topic))
+  }
+
+  /** What it tells its coordinator. It reads nothing from recurring topics, but its group must survive their changes. */
+  protected get subscription(): readonly string[] {
+    return [...this.topics, ...(this.client.crowd.recurring?.names ?? [])]
+  }
+
+  get group(): string {
+    return this.shape.group
+  }
+
+  wake(): void {
+    this.holdings.consumer.wake()
+  }
+
+  private tick(): void {
+    const { client } = this
+    client.after(STEP_US, () => this.tick())
+    const { nowUs, view, crowd } = client
+    if (nowUs - this.tickedUs > LATE_US) this.late = true
+    this.tickedUs = nowUs
+    if (crowd.quiet || this.asking || nowUs < this.dueUs || view.brokersSeen < crowd.bootstrap.length) return
+    if (this.topics.length === 0) this.subscribe()
+    const connection = this.topics.length === 0 ? null : this.coordinator.connection()
+    if (connection === null) return
+    if (this.groupLasts) this.step(connection)
+    else this.makeGroupLast(connection)
+  }
+
+  /**
+   * Commits an offset that nobody reads, without being a member. An empty group without offsets is removed, and the generations of the next one of its name start
+   * again, so they would not show who owned a partition first. If others are members already, the request is refused, and one of them has done it.
+   */
+  private makeGroupLast(connection: WireConnection): void {
+    const partitions = [{ partitionIndex: 0, committedOffset: 0, committedLeaderEpoch: -1, committedMetadata: '' }]
+    const request = {
+      groupId: this.group,
+      generationIdOrMemberEpoch: -1,
+      memberId: '',
+      groupInstanceId: null,
+      retentionTimeMs: -1,
+      topics: [{ name: OFFSETS_TOPIC, topicId: ZERO_UUID, partitions }],
+    }
+    this.begin()
+    connection.ask(OffsetCommitApi, connection.version(OffsetCommitApi, ...NAMED_COMMIT), request, (response) => {
+      this.end()
+      const error = response?.topics[0]?.partitions[0]?.errorCode
+      this.groupLasts = error === ErrorCode.NONE || error === ErrorCode.UNKNOWN_MEMBER_ID
+      if (!this.groupLasts) this.coordinator.doubt()
+    })
+  }
+
+  /** Takes the next step, which sends at most one request. */
+  protected abstract step(connection: WireConnection): void
+
+  protected abstract get membership(): Membership
+
+  /** Handles an error from the coordinator. */
+  protected abstract refused(error: number): void
+
+  /** Commits the new positions. `then` is called in any case. */
+  protected commit(connection: WireConnection, then: () => void): void {
+    this.commitDueUs = this.client.nowUs + this.habits.commitUs
+    this.begin()
+    this.holdings.commit(connection, this.membership, (error) => {
+      this.end()
+      if (error !== null) this.checkSession(connection, error)
+      if (error === null) this.coordinator.doubt()
+      else if (error !== ErrorCode.NONE) this.refused(error)
+      then()
+    })
+  }
+
+  /** The coordinator has accepted a heartbeat of `askedUs`. */
+  protected heard({ address: to }: WireConnection, askedUs: number): void {
+    this.accepted = { to, askedUs }
+  }
+
+  /** Records it if the coordinator has removed the member although its session cannot have timed out. */
+  protected checkSession({ address }: WireConnection, error: number): void {
+    const { client, accepted, group } = this
+    this.accepted = error === ErrorCode.NONE ? accepted : null
+    if (error !== ErrorCode.UNKNOWN_MEMBER_ID || accepted === null || accepted.to.host !== address.host) return
+    const times = { invokedUs: accepted.askedUs, endedUs: client.nowUs }
+    if (this.hasLeft || times.endedUs - times.invokedUs >= SHORTEST_SESSION_US) return
+    client.crowd.ended({
+      ...times,
+      client: client.name,
+      kind: 'expelled',
+      outcome: 'ok',
+      topic: '',
+      partition: -1,
+      values: [],
+      group,
+    })
+  }
+
+  /** Whether the member was paused since the last call. */
+  protected wasAsleep(): boolean {
+    const { late } = this
+    this.late = false
+    return late
+  }
+
+  /** Chooses a new subscription. Returns false if there is no topic yet. */
+  private subscribe(): void {
+    const { draw, view, crowd } = this.client
+    const known = crowd.topics.map(({ name }) => name).filter((name) => view.partitionsOf(name).length > 0)
+    const some = draw.chance(60) ? known : draw.subset(known, 60)
+    this.topics = some.length > 0 || known.length === 0 ? some : [draw.pick(known)]
+  }
+
+  /** Changes the subscription if it is time. Returns whether it has changed. */
+  protected changes(): boolean {
+    if (this.client.nowUs < this.changeDueUs) return false
+    this.changeDueUs = this.nextAfter(this.habits.changeUs)
+    const before = this.topics.join()
+    this.subscribe()
+    return this.topics.join() !== before
+  }
+
+  /** Whether it is time to leave. */
+  protected leaves(): boolean {
+    if (this.client.nowUs < this.leaveDueUs) return false
+    this.leaveDueUs = this.nextAfter(this.habits.leaveUs)
+    this.hasLeft = true
+    return true
+  }
+
+  protected rest(forUs: number): void {
+    this.dueUs = this.client.nowUs + forUs
+  }
+
+  protected begin(): void {
+    this.asking = true
+  }
+
+  protected end(): void {
+    this.asking = false
+  }
+
+  /** Sends a request, and continues with the response. Without a response the coordinator is looked up again. */
+  // oxlint-disable-next-line max-params -- a request, and what becomes of its answer.
+  protected ask<Q, R>(
+    connection: WireConnection,
+    api: Api<Q, R>,
+    leastVersion: number,
+    request: Q,
+    done: (response: R) => void,
+    moreUs = 0,
+  ): void {
+    this.begin()
+    const answered = (response: R | null): void => {
+      this.end()
+      if (response === null) this.coordinator.doubt()
+      else done(response)
+    }
+    connection.ask(api, connection.version(api, leastVersion), request, answered, moreUs)
+  }
+
+  private nextAfter(meanUs: number): number {
+    return meanUs === 0 ? Number.POSITIVE_INFINITY : this.client.nowUs + this.client.draw.around(meanUs)
+  }
+}

@@ -1,0 +1,215 @@
+import { getEventListeners } from 'node:events'
+import {
+  type Address,
+  addressText,
+  type ByteStreams,
+  type Codec,
+  Draw,
+  type Random,
+  type Timer,
+  timerMs,
+} from '@millrace/base'
+import {
+  type Client,
+  type ClientOptions,
+  type ClientSocket,
+  type ClientTimer,
+  type ClientWorld,
+  createClientIn,
+  type SocketHandler,
+} from '@millrace/client'
+import { compress } from '@millrace/records'
+import { type Life, type ProcessClock, SimClock, SimTimers } from '@millrace/sim-world'
+import type { Bench } from '../types.ts'
+import { AnswerErrors } from './answer-errors.ts'
+import { SimSocket } from './sim-socket.ts'
+
+export interface ProcessParts {
+  readonly bench: Bench
+  readonly bootstrap: readonly Address[]
+  /** The wall clock at time 0 of the schedule. */
+  readonly epochMs: number
+  readonly host: string
+  /** Unique in the run. */
+  readonly name: string
+  /** How many of 1,000 answers are replaced by errors now. */
+  readonly errorsPer1000: () => number
+  readonly tell: (text: string) => void
+  /** Called for each connection that is opened. */
+  readonly connecting: (to: string) => void
+}
+
+/** A process that uses the real client: the clocks, timers, random numbers and sockets of the client, which end with it. */
+export class ClientProcess implements ClientWorld {
+  readonly name: string
+  readonly life: Life
+  /** How long the process stood still, in milliseconds. Its promises may take so much longer. */
+  stalledMs = 0
+  private readonly parts: ProcessParts
+  private readonly clock: ProcessClock
+  private readonly timers: SimTimers
+  private readonly numbers: Random
+  private readonly errors: Draw
+  private readonly streams: ByteStreams
+  /** Timers and sockets that the client has not closed, with what they are. */
+  private readonly open = new Map<object, string>()
+
+  constructor(parts: ProcessParts) {
+    const { bench, host, name } = parts
+    const random = bench.random.fork(name)
+    this.parts = parts
+    this.name = name
+    this.life = bench.schedule.newLife(name)
+    this.clock = new SimClock(bench.schedule).ofProcess()
+    this.timers = new SimTimers(bench.schedule, this.life, this.clock, random.fork('timers'))
+    this.numbers = random.fork('numbers')
+    this.errors = new Draw(random.fork('errors'))
+    this.streams = bench.network.streams(host, this.life)
+  }
+
+  /** Connects to the cluster. */
+  client(options: Partial<ClientOptions> = {}): Client {
+    return createClientIn(this, { bootstrap: this.parts.bootstrap.map(addressText), clientId: this.name, ...options })
+  }
+
+  /** Runs a piece of the program as an event of this process, in the order of the calls. The promise never settles if the process is killed. */
+  run<T>(work: () => Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      this.parts.bench.schedule.post(1, this.life, () => void work().then(resolve, reject), this.name)
+    })
+  }
+
+  /** A pause of the program, which ends with the process. */
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => void this.timers.after(ms * 1_000, resolve))
+  }
+
+  kill(): void {
+    this.parts.bench.schedule.end(this.life)
+  }
+
+  /** Breaks all its connections to the nodes. */
+  disconnect(): void {
+    const { bench, bootstrap, host } = this.parts
+    for (const node of bootstrap) bench.network.breakStreams(host, node.host)
+  }
+
+  /** The timers and sockets that the client has not closed. */
+  get left(): readonly string[] {
+    return [...this.open.values()]
+  }
+
+  // The world of the client.
+
+  now(): number {
+    return this.clock.monotonicUs() / 1_000
+  }
+
+  wallMs(): number {
+    const { bench, epochMs } = this.parts
+    return epochMs + Math.floor(bench.schedule.nowUs / 1_000)
+  }
+
+  random(): number {
+    return this.numbers.uint32() / 2 ** 32
+  }
+
+  uuid(): string {
+    const hex = Array.from({ length: 4 }, () => this.numbers.uint32().toString(16).padStart(8, '0')).join('')
+    return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-4${hex.slice(13, 16)}-8${hex.slice(17, 20)}-${hex.slice(20)}`
+  }
+
+  /** As in Node, a timer takes at least a millisecond. */
+  after(ms: number, run: () => void): ClientTimer {
+    const timer = new OpenTimer(this.open, `a timer of ${ms} ms`)
+    return timer.set(this.timers.after(timerMs(Math.max(1, ms)) * 1_000, timer.ending(run)))
+  }
+
+  every(ms: number, run: () => void): ClientTimer {
+    const timer = new OpenTimer(this.open, `a timer for every ${ms} ms`)
+    const again = (): void => {
+      timer.set(this.timers.after(Math.max(1, ms) * 1_000, again))
+      run()
+    }
+    return timer.set(this.timers.after(Math.max(1, ms) * 1_000, again))
+  }
+
+  afterReading(run: () => void): ClientTimer {
+    const timer = new OpenTimer(this.open, 'a timer after reading')
+    return timer.set(this.timers.after(0, timer.ending(run)))
+  }
+
+  compress(codec: Codec, bytes: Uint8Array, level: number | undefined): Promise<Uint8Array> {
+    return new Promise((resolve) => {
+      this.timers.after(5 + bytes.length / 50, () => resolve(compress(codec, bytes, level)))
+    })
+  }
+
+  warn(_code: string, message: string): void {
+    this.parts.tell(`warns: ${message}`)
+  }
+
+  connect(to: Address, _tls: null, handler: SocketHandler): ClientSocket {
+    const { errorsPer1000, tell, connecting } = this.parts
+    connecting(addressText(to))
+    const errors = errorsPer1000() > 0 ? new AnswerErrors(this.errors, errorsPer1000, tell) : null
+    const socket = new SimSocket(this.streams, to, handler, { errors, ended: (one) => this.open.delete(one) })
+    this.open.set(socket, `a connection to ${addressText(to)}`)
+    return socket
+  }
+}
+
+/** A timer that has neither run nor been cancelled is among the open ones of its process. */
+class OpenTimer implements ClientTimer {
+  private readonly open: Map<object, string>
+  private timer: Timer | null = null
+
+  constructor(open: Map<object, string>, what: string) {
+    this.open = open
+    open.set(this, what)
+  }
+
+  set(timer: Timer): this {
+    this.timer = timer
+    return this
+  }
+
+  ending(run: () => void): () => void {
+    return () => {
+      this.open.delete(this)
+      run()
+    }
+  }
+
+  cancel(): void {
+    this.open.delete(this)
+    this.timer?.cancel()
+  }
+
+  unref(): this {
+    return this
+  }
+}
+
+/**
+ * Node keeps a signal of `AbortSignal.any` in a global set as long as it has listeners. The clients of a killed process never remove theirs, and through
+ * them the whole run would stay in memory. So the listeners of all such signals that `run` has created are removed when it ends.
+ */
+export async function releasingSignals<T>(run: () => Promise<T>): Promise<T> {
+  const before = Object.getOwnPropertyDescriptor(AbortSignal, 'any') as PropertyDescriptor
+  const any = AbortSignal.any.bind(AbortSignal)
+  const signals: AbortSignal[] = []
+  AbortSignal.any = (sources) => {
+    const signal = any(sources)
+    signals.push(signal)
+    return signal
+  }
+  try {
+    return await run()
+  } finally {
+    Object.defineProperty(AbortSignal, 'any', before)
+    for (const signal of signals)
+      for (const listener of getEventListeners(signal, 'abort'))
+        signal.removeEventListener('abort', listener as () => void)
+  }
+}

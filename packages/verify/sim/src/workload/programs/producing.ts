@@ -1,0 +1,221 @@
+import type { Client, Data, Format, Producer, SendError, SentRecord } from '@millrace/client'
+import { SendAllError } from '@millrace/client'
+import type { Operation, Place } from '@millrace/history-checker'
+import { getEventListeners } from 'node:events'
+import type { NewValue } from '../produce-batch.ts'
+import type { ClientProcess } from './client-process.ts'
+import type { ProducerPlan, ProducerStep } from './plan.ts'
+import { Program, recordFor } from './program.ts'
+
+/** When a request has its answer at the latest, after `requestTimeoutMs`. */
+const ANSWER_MS = 5_000
+const STEADY_MS = 400
+/** Without idempotence each retry may write a batch once more. This is more than the retries within the delivery timeout. */
+const MAX_COPIES = 100_000
+/** What `bufferBytes` counts for a record besides its content. */
+const RECORD_BYTES = 300
+
+/** Writes records with the real client, and notes what it was told about each. */
+export class ProducingProgram extends Program<ProducerPlan> {
+  private producer: Producer | null = null
+  /** Operations without a result, and the bytes of their values. */
+  private readonly open = new Map<Operation, number>()
+  private openBytes = 0
+  /** What the producer may hold. */
+  private mostBytes = 0
+  private sending: Promise<unknown>[] = []
+  private count = 0
+
+  protected get part(): Producer | null {
+    return this.producer
+  }
+
+  /** All records have a result by then, whatever the brokers do. */
+  protected get closeMs(): number {
+    const { deliveryTimeoutMs, requestTimeoutMs } = this.plan.options
+    return deliveryTimeoutMs + requestTimeoutMs + ANSWER_MS + 1_000
+  }
+
+  protected begin(client: Client, process: ClientProcess): void {
+    const { options, loadsFormat } = this.plan
+    this.mostBytes = options.bufferBytes
+    this.producer = client.producer(loadsFormat ? { ...options, value: this.format(process) } : options)
+  }
+
+  /** Bytes as they are, as soon as something was loaded. */
+  private format(process: ClientProcess): Format<Data> {
+    return {
+      encode: (value) => Buffer.from(value),
+      decode: (bytes) => bytes,
+      prepareEncode: () => (this.draw.chance(10) ? process.sleep(this.draw.pick([1, 50, 500])) : undefined),
+    }
+  }
+
+  protected async ended(how: 'closed' | 'killed'): Promise<void> {
+    if (how === 'closed') await Promise.all(this.sending)
+    for (const operation of this.open.keys()) this.end(operation, 'info')
+    this.sending = []
+    this.producer = null
+  }
+
+  protected async step(step: ProducerStep): Promise<void> {
+    if (step.do === 'send') return this.send(step)
+    if (step.do !== 'flush') return this.lifeStep(step)
+    const { producer } = this
+    if (producer !== null)
+      void this.within(
+        'flush',
+        this.closeMs,
+        this.running().run(() => producer.flush()),
+      )
+  }
+
+  /** The cluster works again, so each partition must take a record without a new producer. */
+  protected async goOn(): Promise<void> {
+    while (!this.isQuiet) {
+      await this.pause(this.draw.around(STEADY_MS))
+      await this.send({ records: 1, bytes: 10, together: false, abortMs: null })
+    }
+    const process = this.running()
+    const { deliveryTimeoutMs } = this.plan.options
+    const last = this.places().map((place) => this.sendOne(place, 1, null))
+    for (const operation of await Promise.race([Promise.all(last), this.pause(this.closeMs).then(() => [])]))
+      if (operation.outcome !== 'ok')
+        this.broken(
+          'stuck-producer',
+          `${process.name} cannot write to ${operation.topic}-${operation.partition} within ${deliveryTimeoutMs} ms although the cluster works`,
+        )
+  }
+
+  private places(): readonly Place[] {
+    const { topics } = this.place
+    return topics.flatMap(({ name: topic, partitions }) =>
+      Array.from({ length: partitions }, (_, partition) => ({ topic, partition })),
+    )
+  }
+
+  private async send(step: Omit<Extract<ProducerStep, { do: 'send' }>, 'do' | 'waitMs'>): Promise<void> {
+    const process = this.running()
+    const producer = this.producer as Producer
+    const { bufferBytes } = this.plan.options
+    this.checkMemory(producer)
+    // A program that does not wait here decides itself how much memory its records take.
+    if (!producer.writable)
+      await this.untilKilled(
+        this.within(
+          'drained',
+          this.closeMs,
+          process.run(() => producer.drained()),
+        ),
+      )
+    if (this.producer !== producer) return
+    const aborting = step.abortMs === null ? null : new AbortController()
+    if (step.together)
+      void this.sendOne(this.draw.pick(this.places()), step.records, aborting?.signal ?? null, step.bytes)
+    else
+      for (let left = step.records; left > 0; left--)
+        void this.sendOne(this.draw.pick(this.places()), 1, aborting?.signal ?? null, step.bytes)
+    this.mostBytes = bufferBytes + step.records * (step.bytes + RECORD_BYTES)
+    // The producer has them when the program looks at its buffer the next time.
+    await this.untilKilled(process.run(async () => undefined))
+    if (aborting === null) return
+    const { sending } = this
+    await this.pause(step.abortMs ?? 0)
+    if (process.life.over) return
+    await process.run(async () => aborting.abort())
+    void Promise.all(sending).then(() => {
+      const { length } = getEventListeners(aborting.signal, 'abort')
+      if (length > 0)
+        this.broken('left-open', `${process.name} has ${length} listeners on the signal of a send that has ended`)
+    })
+  }
+
+  /** The buffer may exceed its limit only by what was sent at once. */
+  private checkMemory({ stats }: Producer): void {
+    const bytes = Math.max(stats.bufferedBytes, this.openBytes)
+    if (bytes > this.mostBytes)
+      this.broken(
+        'too-much-memory',
+        `${this.process?.name} holds ${stats.bufferedBytes} bytes for values of ${this.openBytes}, at most ${this.mostBytes} are allowed`,
+      )
+  }
+
+  /** Sends values to a partition. Never rejects. */
+  // oxlint-disable-next-line max-params -- what is sent, and where.
+  private sendOne(place: Place, count: number, signal: AbortSignal | null, bytes = 1): Promise<Operation> {
+    const process = this.running()
+    const producer = this.producer as Producer
+    const values = Array.from({ length: count }, (): NewValue => {
+      return {
+        name: `${process.name}:${this.count++}`,
+        padding: this.draw.chance(50) ? 0 : this.draw.between(1, bytes),
+      }
+    })
+    const { acks, idempotent } = this.plan.options
+    const operation: Operation = {
+      client: process.name,
+      kind: 'send',
+      invokedUs: this.nowUs,
+      endedUs: Number.POSITIVE_INFINITY,
+      outcome: 'info',
+      ...place,
+      values: values.map(({ name }) => ({ value: name, offset: -1 })),
+      acks: acks === 'all' ? -1 : acks,
+      copies: idempotent ? 1 : MAX_COPIES,
+    }
+    this.place.begun(operation)
+    const records = values.map((value) => recordFor(value, place))
+    // Of several records some may have left the buffer before the others have a result.
+    const size = count === 1 ? (records[0]?.value?.length ?? 0) : 0
+    this.open.set(operation, size)
+    this.openBytes += size
+    const options = signal === null ? undefined : { signal }
+    const sent = process.run(() => {
+      const sending =
+        count === 1 && records[0] !== undefined
+          ? producer.send(records[0], options).then((one) => [one])
+          : producer.sendAll(records, options)
+      // The program uses its memory for something else now. A format may still need the value that it was given.
+      if (!this.plan.loadsFormat) for (const { value } of records) (value as Uint8Array).fill(0)
+      return sending
+    })
+    const ended = this.within(`a send to ${place.topic}-${place.partition}`, this.closeMs, sent).then(
+      (all) => this.acknowledged(operation, all),
+      (error: unknown) => this.failed(operation, error),
+    )
+    this.sending.push(ended)
+    return ended
+  }
+
+  private acknowledged(operation: Operation, sent: readonly SentRecord[]): Operation {
+    operation.values.forEach((value, at) => (value.offset = sent[at]?.offset ?? -1))
+    // A broker that recognises a repeated batch need not know its offsets any more.
+    return this.end(
+      operation,
+      operation.acks === 0 || operation.values.every(({ offset }) => offset >= 0) ? 'ok' : 'info',
+    )
+  }
+
+  /** Only if the client is certain about each record that it was not written, the send has failed. */
+  private failed(operation: Operation, error: unknown): Operation {
+    const errors = error instanceof SendAllError ? error.outcomes : [error]
+    const isRefused = errors.every((one) => (one as Partial<SendError>).maybeWritten === false)
+    this.tell(`${operation.values[0]?.value} ${isRefused ? 'was not written' : 'may be written'}: ${String(error)}`)
+    return this.end(operation, isRefused ? 'fail' : 'info')
+  }
+
+  private end(operation: Operation, outcome: Operation['outcome']): Operation {
+    this.openBytes -= this.open.get(operation) ?? 0
+    this.open.delete(operation)
+    operation.outcome = outcome
+    operation.endedUs = this.nowUs
+    this.place.ended(operation)
+    return operation
+  }
+
+  /** The promises of a killed process never settle. */
+  private untilKilled(promise: Promise<unknown>): Promise<unknown> {
+    const { life } = this.running()
+    return Promise.race([promise, new Promise<void>((resolve) => life.atEnd(() => resolve()))])
+  }
+}

@@ -1,0 +1,228 @@
+import type { Draw } from '@millrace/base'
+import type { Client, ClientOptions, ProducerRecord } from '@millrace/client'
+import { type Ledger, type Operation, type Place, Violation } from '@millrace/history-checker'
+import type { Life } from '@millrace/sim-world'
+import type { Crowd } from '../client.ts'
+import { type NewValue, recordsOf } from '../produce-batch.ts'
+import type { TopicShape } from '../shape.ts'
+import { ClientProcess } from './client-process.ts'
+import type { LifeStep, ProgramPlan } from './plan.ts'
+
+/** What the programs of a run share. */
+export interface ProgramPlace {
+  readonly crowd: Crowd
+  /** The topics that the programs use. */
+  readonly topics: readonly TopicShape[]
+  /** Notes that an operation has begun, and how it has ended. */
+  readonly begun: (operation: Operation) => void
+  readonly ended: (operation: Operation) => void
+  /** Not that of a program, which may be killed. */
+  readonly life: Life
+  readonly ledger: Ledger | null
+  /** The values that each group has handled. */
+  readonly handled: Map<string, Set<string>>
+  /** Whether the faults have ended: handlers succeed now, and brokers return no errors without a reason. */
+  readonly isCalm: () => boolean
+  /** Whether the members have handled everything and may end. */
+  readonly isOver: () => boolean
+  readonly tell: (who: string, text: string) => void
+}
+
+/** A promise may settle so much later than its limit. */
+const GRACE_MS = 250
+/** The most connections that one process may begin in a second: it has a few for each broker, and repeats those that fail. */
+const MAX_CONNECTIONS = 60
+
+type CloseStep = Extract<LifeStep, { do: 'close' }>
+/** A close that may take as long as the client needs. */
+export const ORDERLY: Omit<CloseStep, 'do' | 'waitMs'> = { what: 'client', timeoutMs: null, again: false }
+
+/** The record of a value, as the other clients write it: every third has a key. */
+export function recordFor(value: NewValue, { topic, partition }: Place): ProducerRecord {
+  const [record] = recordsOf([value], 0)
+  return { topic, partition, key: record?.key ?? null, value: record?.value ?? null }
+}
+
+/** Runs the steps of a plan in one process after the other. */
+export abstract class Program<P extends ProgramPlan = ProgramPlan> {
+  isDone = false
+  protected readonly plan: P
+  protected readonly place: ProgramPlace
+  protected readonly draw: Draw
+  protected process: ClientProcess | null = null
+  protected client: Client | null = null
+  private lives = 0
+
+  constructor(place: ProgramPlace, plan: P, draw: Draw) {
+    this.place = place
+    this.plan = plan
+    this.draw = draw
+  }
+
+  start(): void {
+    void this.work().catch((error: unknown) => this.throwInEvent(error))
+  }
+
+  /** Goes on with what it does, until the run comes to its end. */
+  protected abstract goOn(): Promise<void>
+  /** Creates what the program uses, in a new process. */
+  protected abstract begin(client: Client, process: ClientProcess): void
+  /** The producer or the consumer. */
+  protected abstract readonly part: { close(options?: { readonly timeoutMs?: number }): Promise<void> } | null
+  /** How long a close without a limit may take. */
+  protected abstract readonly closeMs: number
+  /** Called when the process has ended. Resolves when all promises of the part have settled, unless it was killed. */
+  protected abstract ended(how: 'closed' | 'killed'): Promise<void>
+
+  protected abstract step(step: P['steps'][number]): Promise<void>
+
+  protected get nowUs(): number {
+    return this.place.crowd.bench.schedule.nowUs
+  }
+
+  protected get isQuiet(): boolean {
+    return this.place.crowd.quiet
+  }
+
+  protected tell(text: string): void {
+    this.place.tell(this.process?.name ?? this.plan.name, text)
+  }
+
+  protected pause(ms: number): Promise<void> {
+    const { crowd, life } = this.place
+    return new Promise((resolve) => void crowd.bench.schedule.post(Math.max(1, ms * 1_000), life, () => resolve()))
+  }
+
+  protected options(): Partial<ClientOptions> {
+    return {}
+  }
+
+  /** The running process, or a new one. */
+  protected running(): ClientProcess {
+    if (this.process !== null) return this.process
+    const { name, errorsPer1000 } = this.plan
+    const { crowd, isCalm, tell } = this.place
+    const own = `${name}.${++this.lives}`
+    const recent: number[] = []
+    const process = new ClientProcess({
+      bench: crowd.bench,
+      bootstrap: crowd.bootstrap,
+      epochMs: crowd.epochMs,
+      host: name,
+      name: own,
+      errorsPer1000: () => (isCalm() ? 0 : errorsPer1000),
+      tell: (text) => tell(own, text),
+      connecting: (to) => {
+        recent.push(this.nowUs)
+        while ((recent[0] ?? Infinity) < this.nowUs - 1_000_000) recent.shift()
+        if (recent.length > MAX_CONNECTIONS)
+          this.broken(
+            'too-many-connections',
+            `${own} began ${recent.length} connections in a second, the last to ${to}`,
+          )
+      },
+    })
+    this.process = process
+    this.client = process.client(this.options())
+    this.begin(this.client, process)
+    return process
+  }
+
+  protected async lifeStep(step: LifeStep): Promise<void> {
+    const { process } = this
+    if (process === null) return
+    const { schedule } = this.place.crowd.bench
+    if (step.do === 'close') return this.close(step)
+    this.tell(step.do === 'stall' ? `stands still for ${step.forMs} ms` : step.do)
+    if (step.do === 'break') process.disconnect()
+    else if (step.do === 'kill') {
+      process.kill()
+      await this.forget('killed')
+    } else {
+      schedule.pause(process.life)
+      await this.pause(step.forMs)
+      process.stalledMs += step.forMs
+      if (!process.life.over) schedule.resume(process.life)
+    }
+  }
+
+  /** Closes the process in the way of the step. Nothing of it may be left. */
+  protected async close({ what, timeoutMs, again }: Omit<CloseStep, 'do' | 'waitMs'>): Promise<void> {
+    const { process, client, part } = this
+    if (process === null || client === null) return
+    this.tell(`closes the ${what}${timeoutMs === null ? '' : ` within ${timeoutMs} ms`}`)
+    const options = timeoutMs === null ? {} : { timeoutMs }
+    const limitMs = timeoutMs ?? this.closeMs
+    if (again && part !== null) void process.run(async () => part.close())
+    const begunUs = this.nowUs
+    if (what === 'part' && part !== null)
+      await this.within(
+        'its close',
+        limitMs,
+        process.run(() => part.close(options)),
+      )
+    // A part that was given up may leave a transaction, which the client still tries to end.
+    const isDone = what === 'part' && this.nowUs - begunUs < limitMs * 1_000
+    const left = isDone ? 0 : limitMs
+    await this.within(
+      'client.close',
+      left,
+      process.run(() => client.close(options)),
+    )
+    await this.forget('closed')
+    await this.pause(20)
+    if (process.left.length > 0)
+      this.broken('left-open', `${process.name} still has after its close: ${process.left.join(', ')}`)
+    process.kill()
+  }
+
+  /** Follows a promise of the client. It must settle within this time, in which the process does not stand still. */
+  protected within<T>(what: string, limitMs: number, promise: Promise<T>): Promise<T> {
+    const process = this.process as ClientProcess
+    let stalledMs = process.stalledMs
+    let isSettled = false
+    const settled = (): void => void (isSettled = true)
+    promise.then(settled, settled)
+    const { crowd, life } = this.place
+    const look = (ms: number): void => {
+      crowd.bench.schedule.post(ms * 1_000, life, () => {
+        if (isSettled || process.life.over) return
+        const moreMs = process.stalledMs - stalledMs
+        stalledMs = process.stalledMs
+        if (moreMs > 0 || process.life.paused) look(moreMs + GRACE_MS)
+        else this.broken('late-promise', `${what} of ${process.name} has not settled within ${limitMs} ms`)
+      })
+    }
+    look(limitMs + GRACE_MS)
+    return promise
+  }
+
+  /** Ends the run. */
+  protected broken(invariant: string, detail: string): void {
+    this.throwInEvent(new Violation(invariant, detail))
+  }
+
+  private throwInEvent(error: unknown): void {
+    const { crowd, life } = this.place
+    crowd.bench.schedule.post(0, life, () => {
+      throw error
+    })
+  }
+
+  private async forget(how: 'closed' | 'killed'): Promise<void> {
+    await this.ended(how)
+    this.process = null
+    this.client = null
+  }
+
+  private async work(): Promise<void> {
+    for (const step of this.plan.steps) {
+      await this.pause(step.waitMs)
+      if (this.place.isCalm()) break
+      await this.step(step)
+    }
+    await this.goOn()
+    await this.close(ORDERLY)
+    this.isDone = true
+  }
+}

@@ -1,0 +1,177 @@
+import { Draw } from '@millrace/base'
+import { type Operation, Violation } from '@millrace/history-checker'
+import type { Life } from '@millrace/sim-world'
+import { UserClient } from '../../user/user-client.ts'
+import type { SimClient } from '../client.ts'
+import { CopyingProgram } from './copying.ts'
+import { FollowingProgram } from './following.ts'
+import { type ProgramPlan, RECREATED_TOPIC } from './plan.ts'
+import { ProducingProgram } from './producing.ts'
+import type { Program, ProgramPlace } from './program.ts'
+import { groupOf, ReadingProgram } from './reading.ts'
+import { RecreatingProgram } from './recreating.ts'
+
+const LOOK_MS = 100
+/** Members must have handled everything so long after the last record. */
+const CATCH_UP_MS = 60_000
+/** The last commits are written by then. */
+const COMMITTED_MS = 3_000
+
+/** Programs that work with the same topics. */
+interface Circle {
+  readonly place: ProgramPlace
+  readonly programs: readonly Program[]
+  /** The groups of its members. */
+  readonly groups: readonly string[]
+  /** What clients were told about the topic that is deleted and created again. Its records are checked apart from those of the others. */
+  readonly recreated: { readonly operations: readonly Operation[]; readonly owner: RecreatingProgram } | null
+}
+
+type Shared = Omit<ProgramPlace, 'handled' | 'isOver'>
+
+/** The programs of a run that use the real client. */
+export class Programs {
+  private readonly life: Life
+  private readonly handled = new Map<string, Set<string>>()
+  private readonly circles: readonly Circle[]
+  /** The hosts whose records are written in the order of `send`. Without idempotence a request may arrive after it was given up. */
+  private readonly orderly: ReadonlySet<string>
+  private isOver = false
+
+  constructor(shared: Shared, plans: readonly ProgramPlan[]) {
+    this.life = shared.life
+    this.orderly = new Set(plans.flatMap((one) => (one.kind === 'producer' && one.options.idempotent ? one.name : [])))
+    const [others, recreated] = [false, true].map((is) => plans.filter((plan) => isOfRecreated(plan) === is))
+    this.circles = [
+      this.circleOf(shared, others ?? []),
+      ...(recreated === undefined || recreated.length === 0 ? [] : [this.recreatedCircle(shared, recreated)]),
+    ]
+  }
+
+  start(): void {
+    for (const program of this.all) program.start()
+  }
+
+  /** Whether records may still be written. */
+  get isWriting(): boolean {
+    return this.all.some((program) => !program.isDone && !(program instanceof ReadingProgram))
+  }
+
+  /** Called when nothing is written any more. Ends when the members have handled everything and are closed. */
+  finish(client: SimClient, done: () => void): void {
+    void this.end(client).then(done, (error: unknown) =>
+      client.schedule.post(0, this.life, () => {
+        throw error
+      }),
+    )
+  }
+
+  private get all(): readonly Program[] {
+    return this.circles.flatMap(({ programs }) => programs)
+  }
+
+  private circleOf(shared: Shared, plans: readonly ProgramPlan[]): Circle {
+    const place = { ...shared, handled: this.handled, isOver: () => this.isOver }
+    const programs = plans.map((plan) => {
+      const draw = new Draw(shared.crowd.bench.random.fork(`program ${plan.name}`))
+      return programOf(place, plan, draw)
+    })
+    const groups = new Set(plans.flatMap((plan) => (plan.kind === 'member' ? groupOf(plan) : [])))
+    for (const group of groups) this.handled.set(group, new Set())
+    return { place, programs, groups: [...groups], recreated: null }
+  }
+
+  private recreatedCircle(shared: Shared, plans: readonly ProgramPlan[]): Circle {
+    const operations: Operation[] = []
+    const topics = shared.topics.slice(0, 1).map((topic) => ({ ...topic, name: RECREATED_TOPIC, partitions: 2 }))
+    const begun = (operation: Operation): void => void operations.push(operation)
+    const circle = this.circleOf({ ...shared, topics, begun, ended: () => undefined }, plans)
+    const owner = circle.programs.find((one) => one instanceof RecreatingProgram)
+    return owner === undefined ? circle : { ...circle, recreated: { operations, owner } }
+  }
+
+  private async end(client: SimClient): Promise<void> {
+    const user = new UserClient(client)
+    for (const circle of this.circles) await this.catchUp(circle, client, user)
+    await user.sleep(COMMITTED_MS)
+    this.isOver = true
+    while (this.all.some(({ isDone }) => !isDone)) await user.sleep(LOOK_MS)
+  }
+
+  private async catchUp({ place, groups, recreated }: Circle, { view }: SimClient, user: UserClient): Promise<void> {
+    const records: { readonly value: string; readonly at: string }[] = []
+    for (const { name } of place.topics) {
+      while (view.partitionsOf(name).length === 0) await user.sleep(LOOK_MS)
+      for (const { partition } of view.partitionsOf(name).slice()) {
+        const log = await user.read(name, partition, 0)
+        checkOrder(log, this.orderly, `${name}-${partition}`)
+        records.push(...log.map((value, offset) => ({ value, at: `${name}-${partition}@${offset}` })))
+      }
+    }
+    if (recreated !== null) checkRecreated(records, recreated.operations, recreated.owner.livingSinceUs)
+    const missing = (): readonly string[] =>
+      groups.flatMap((group) =>
+        records
+          .filter(({ value }) => this.handled.get(group)?.has(value) !== true)
+          .map(({ value, at }) => `${value} (${at}) by ${group}`),
+      )
+    for (let waitedMs = 0; missing().length > 0; waitedMs += LOOK_MS) {
+      const left = missing()
+      if (waitedMs > CATCH_UP_MS)
+        throw new Violation(
+          'unhandled',
+          `${left.length} records were not handled, such as ${left.slice(0, 5).join(', ')}`,
+        )
+      await user.sleep(LOOK_MS)
+    }
+  }
+}
+
+function isOfRecreated(plan: ProgramPlan): boolean {
+  return plan.kind === 'recreator' || ('recreated' in plan && plan.recreated)
+}
+
+function programOf(place: ProgramPlace, plan: ProgramPlan, draw: Draw): Program {
+  switch (plan.kind) {
+    case 'producer':
+      return new ProducingProgram(place, plan, draw)
+    case 'member':
+      return new ReadingProgram(place, plan, draw)
+    case 'follower':
+      return new FollowingProgram(place, plan, draw)
+    case 'recreator':
+      return new RecreatingProgram(place, plan, draw)
+    default:
+      return new CopyingProgram(place, plan, draw)
+  }
+}
+
+/** The records of an idempotent producer are in the log in the order of `send`, each once. */
+function checkOrder(log: readonly string[], orderly: ReadonlySet<string>, name: string): void {
+  const last = new Map<string, number>()
+  for (const value of log) {
+    const [producer = '', number = '0'] = value.split(':')
+    const before = last.get(producer) ?? -1
+    if (!orderly.has(producer.split('.')[0] ?? '')) continue
+    if (Number(number) <= before)
+      throw new Violation('send-order', `${value} is behind ${producer}:${before} in ${name}, but it was sent before`)
+    last.set(producer, Number(number))
+  }
+}
+
+/** The topic that exists in the end has what was acknowledged since its creation, and nothing that was refused. */
+function checkRecreated(
+  records: readonly { readonly value: string; readonly at: string }[],
+  operations: readonly Operation[],
+  sinceUs: number,
+): void {
+  const found = new Map(records.map(({ value, at }) => [value, at]))
+  for (const { values, outcome, acks, invokedUs } of operations)
+    for (const { value } of values) {
+      const at = found.get(value)
+      if (outcome === 'fail' && at !== undefined)
+        throw new Violation('refused-write', `${value} is at ${at}, but its producer was told that it was not written`)
+      if (outcome === 'ok' && acks === -1 && invokedUs > sinceUs && at === undefined)
+        throw new Violation('lost-write', `${value} was acknowledged, but it is not in ${RECREATED_TOPIC}`)
+    }
+}

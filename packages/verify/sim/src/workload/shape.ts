@@ -1,0 +1,154 @@
+import type { Address, Codec, Draw } from '@millrace/base'
+import type { Operation } from '@millrace/history-checker'
+import type { Denial } from '../invariants/denials.ts'
+import type { ProgramPlan } from './programs/plan.ts'
+
+/** A topic that the workload creates at the start. */
+export interface TopicShape {
+  readonly name: string
+  readonly partitions: number
+  readonly replicas: number
+  readonly minInSync: number
+  /** Whether `unclean.leader.election.enable` is set. The default is false. */
+  readonly isUnclean?: boolean
+}
+
+/** The transactional clients of a run. */
+export interface TransactionsShape {
+  /** For each producer of transfers, whether its epoch rises with each transaction (KIP-890). */
+  readonly producers: readonly boolean[]
+  /** Whether each transactional id has a second instance, so that both fence each other again and again. */
+  readonly rivals: boolean
+  /** Whether transfers are copied in transactions with the offsets of a group. */
+  readonly copies: boolean
+  readonly timeoutMs: number
+}
+
+/** What the client of the compacted topic can learn of the cluster. */
+export interface CompactedView {
+  /** The offset up to which a broker has compacted the log. */
+  cleanedEnd(broker: number): number
+  /** Whether no records were lost to damage or to an election that an operator has forced. */
+  isWhole(): boolean
+}
+
+export interface WorkloadOptions {
+  /** The bootstrap servers. */
+  readonly bootstrap: readonly Address[]
+  /** The number of producers and consumers. There is also an admin client. The hosts are `client-1` to `client-N`, `admin` and `client-final`. */
+  readonly clients: number
+  readonly topics: readonly TopicShape[]
+  /** The transactional clients. The default is none. */
+  readonly transactions?: TransactionsShape
+  /** The number of topics that are deleted and created again, and one more that stays. The default is none. */
+  readonly recurring?: number
+  /** The wall clock at virtual time 0, for record timestamps. The default is that of the simulator. */
+  readonly epochMs?: number
+  /** After this time group members do not stall any more, and no topics are deleted. The default is never. */
+  readonly calmFromUs?: number
+  /** Called for each operation when it ends. */
+  readonly told?: (operation: Operation) => void
+  /** Called when a broker says that it lacks records. */
+  readonly denied?: (denial: Denial) => void
+  /** For runs with compaction: what the client of `COMPACTED_TOPIC` can learn of the cluster. */
+  readonly compacted?: CompactedView
+  /** Programs that use the real client. The default is none. */
+  readonly programs?: readonly ProgramPlan[]
+  /** Receives what these programs do. */
+  readonly tell?: (who: string, text: string) => void
+  /** Rates that are absent are random. */
+  readonly rates?: Partial<WorkloadRates>
+}
+
+/** How the clients of a run behave. A mean time of 0 means never. */
+export interface WorkloadRates {
+  /** The time between two sends of a producer. */
+  readonly thinkMeanUs: number
+  readonly requestTimeoutUs: number
+  /** The percentage of producers with acks=all. Of the others two thirds have acks=1. */
+  readonly acksAllPercent: number
+  /** The percentage of producers that repeat a request without an answer, so that a batch may be in the log twice. */
+  readonly retryPercent: number
+  /** The largest number of records in a batch. */
+  readonly batchRecords: number
+  /** The percentage of values with padding, and the largest padding. */
+  readonly paddedPercent: number
+  readonly paddedBytes: number
+  readonly codecs: readonly Codec[]
+  /** The time between two changes of the partitions or positions of a consumer. */
+  readonly moveMeanUs: number
+  /** The time between two crashes of a client. It restarts with another name. */
+  readonly crashMeanUs: number
+  /** The time between two pauses of a client. */
+  readonly pauseMeanUs: number
+  /** The time between two stalls of a group member. Most stalls are longer than its session timeout. */
+  readonly stallMeanUs: number
+  /** The time between two admin requests. */
+  readonly adminMeanUs: number
+  /** Whether partitions are reassigned. */
+  readonly reassigns: boolean
+  /** The percentage of idempotent producers. */
+  readonly idempotentPercent: number
+  /** Whether idempotent producers ask for metadata all the time, so that they write to a new topic at once. */
+  readonly watchesTopics: boolean
+  /** The number of groups, and the largest number of members. */
+  readonly groups: number
+  readonly membersOfGroup: number
+  /** The percentage of groups with the classic protocol, and of static members in them. */
+  readonly classicPercent: number
+  readonly staticPercent: number
+  /** The percentages of consumers that use fetch sessions and topic ids. */
+  readonly sessionPercent: number
+  readonly topicIdPercent: number
+  /** The percentage of topics whose oldest records are deleted, by DeleteRecords or retention. */
+  readonly deletingPercent: number
+  /** How many clients write to recurring topics and read them. */
+  readonly visitors: number
+  /** The time between two changes of recurring topics by a client, and between two requests to them. */
+  readonly changeMeanUs: number
+  readonly visitMeanUs: number
+}
+
+const S = 1_000_000
+
+export function drawRates(draw: Draw): WorkloadRates {
+  return {
+    thinkMeanUs: draw.pick([8_000, 20_000, 60_000]),
+    requestTimeoutUs: draw.pick([1, 3, 10]) * S,
+    acksAllPercent: draw.pick([50, 80, 100]),
+    retryPercent: draw.pick([0, 0, 50]),
+    batchRecords: draw.pick([1, 3, 10]),
+    paddedPercent: draw.pick([0, 5, 20]),
+    paddedBytes: draw.pick([50, 1_000, 10_000]),
+    codecs: draw.chance(60) ? ['none'] : drawCodecs(draw),
+    moveMeanUs: draw.pick([0, 3, 10]) * S,
+    crashMeanUs: draw.pick([0, 10, 30]) * S,
+    pauseMeanUs: draw.pick([0, 0, 15]) * S,
+    adminMeanUs: draw.pick([0, 1, 3]) * S,
+    deletingPercent: draw.pick([0, 30, 60]),
+    idempotentPercent: draw.pick([0, 50, 50, 100]),
+    groups: draw.pick([0, 0, 1, 2]),
+    membersOfGroup: draw.pick([2, 3]),
+    classicPercent: draw.pick([0, 50, 100]),
+    staticPercent: draw.pick([0, 50]),
+    reassigns: draw.chance(40),
+    stallMeanUs: draw.pick([0, 5, 15]) * S,
+    sessionPercent: draw.pick([0, 50, 100]),
+    topicIdPercent: draw.pick([0, 50]),
+    watchesTopics: false,
+    visitors: 2,
+    changeMeanUs: 1_200_000,
+    visitMeanUs: 200_000,
+  }
+}
+
+function drawCodecs(draw: Draw): readonly Codec[] {
+  const codecs = draw.subset<Codec>(['gzip', 'snappy', 'lz4', 'zstd'], 50)
+  return ['none', ...codecs]
+}
+
+/** A topic of the run. It may not exist yet. */
+export interface PlannedTopic extends TopicShape {
+  /** Whether its oldest records may be deleted. */
+  readonly deleting: boolean
+}

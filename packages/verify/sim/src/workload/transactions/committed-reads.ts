@@ -1,0 +1,106 @@
+import type { CommittedValue } from '@millrace/history-checker'
+import { ErrorCode } from '@millrace/base'
+import { FetchApi, type FetchResponse } from '@millrace/protocol'
+import {
+  InvalidBatch,
+  isControl,
+  isTransactional,
+  lastOffset,
+  nextOffset,
+  producerId,
+  readControl,
+  recordCount,
+  splitBatches,
+} from '@millrace/records'
+import type { SimClient } from '../client.ts'
+import type { PartitionView } from '../cluster-view.ts'
+import { fetchFrom } from '../fetch-request.ts'
+import { readFetched } from '../fetched.ts'
+import { ask } from './transactional-producer.ts'
+
+/** The first version that returns the high watermark to every client and supports all codecs, and the last one with topic names. */
+const FETCH_VERSIONS = [10, 12] as const
+const READ_COMMITTED = 1
+
+/** What a fetch of committed records returned. */
+export interface CommittedAnswer {
+  readonly values: readonly CommittedValue[]
+  readonly next: number
+  readonly lastStableOffset: number
+  readonly highWatermark: number
+}
+
+/** Fetches committed records from `from` on. Returns null if the leader does not answer, or refuses. */
+export async function readCommitted(
+  client: SimClient,
+  view: PartitionView,
+  from: number,
+): Promise<CommittedAnswer | null> {
+  const connection = client.connectionTo(view.leader)
+  const request = fetchFrom(view, from, { isolationLevel: READ_COMMITTED })
+  const response = connection && (await ask(connection, FetchApi, FETCH_VERSIONS, request))
+  const answer = response?.responses[0]?.partitions[0]
+  if (answer?.errorCode !== ErrorCode.NONE) {
+    client.view.doubt()
+    return null
+  }
+  const { lastStableOffset, highWatermark } = answer
+  const { committed, next } = committedBatches(answer, from)
+  const values = committed.flatMap((batch) => readFetched(batch, from).values)
+  return { values, next, lastStableOffset, highWatermark }
+}
+
+/** Like {@link readCommitted}, but reads on after a short answer that has only markers and aborted records. */
+export async function readNextValues(
+  client: SimClient,
+  view: PartitionView,
+  from: number,
+): Promise<CommittedAnswer | null> {
+  for (let position = from; ;) {
+    const read = await readCommitted(client, view, position)
+    if (read === null || read.values.length > 0) return read
+    if (read.next === position || read.next >= read.lastStableOffset) return read
+    position = read.next
+  }
+}
+
+/** The batches in an answer that a reader of committed records uses. */
+interface CommittedBatches {
+  readonly committed: readonly Uint8Array[]
+  /** The number of all records in the answer, with those that are skipped. */
+  readonly records: number
+  /** The offset after the last batch. */
+  readonly next: number
+}
+
+/** Skips the records of aborted transactions as Kafka's consumers do: from the first offset in the list up to the abort marker of the producer. */
+export function committedBatches(
+  { records, abortedTransactions }: FetchResponse['responses'][number]['partitions'][number],
+  from: number,
+): CommittedBatches {
+  const committed: Uint8Array[] = []
+  const due = (abortedTransactions ?? []).toSorted((a, b) => a.firstOffset - b.firstOffset)
+  const aborting = new Set<number>()
+  let next = from
+  let count = 0
+  for (const batch of splitBatches(records ?? new Uint8Array(0))) {
+    const producer = producerId(batch, 0)
+    while (due[0] !== undefined && due[0].firstOffset <= lastOffset(batch, 0))
+      aborting.add((due.shift() as (typeof due)[number]).producerId)
+    if (isControl(batch, 0)) {
+      if (isAbort(batch)) aborting.delete(producer)
+    } else if (!isTransactional(batch, 0) || !aborting.has(producer)) committed.push(batch)
+    if (nextOffset(batch, 0) > from) count += recordCount(batch, 0)
+    next = Math.max(next, nextOffset(batch, 0))
+  }
+  return { committed, records: count, next }
+}
+
+function isAbort(batch: Uint8Array): boolean {
+  try {
+    return readControl(batch, 0).type === 'abort'
+  } catch (error) {
+    if (error instanceof InvalidBatch) return false
+    throw error
+  }
+}

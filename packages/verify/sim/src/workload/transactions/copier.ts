@@ -1,0 +1,89 @@
+import { COPIES_TOPIC, type Ledger, type LedgerTransaction, TRANSFERS_TOPIC } from '@millrace/history-checker'
+import { ErrorCode, ZERO_UUID } from '@millrace/base'
+import { OffsetFetchApi } from '@millrace/protocol'
+import type { SimClient } from '../client.ts'
+import { Coordinator } from '../groups/coordinator.ts'
+import { readNextValues } from './committed-reads.ts'
+import { ask, TransactionalProducer, type TransactionalStyle } from './transactional-producer.ts'
+import { TransactionalRole } from './transactional-role.ts'
+
+export const COPIER_GROUP = 'copiers'
+/** The transactional id of all instances. */
+export const COPIER_ID = 'copier'
+const PAUSE_MEAN_US = 400_000
+/** The first version of OffsetFetch that can wait for stable offsets, and the last one with a single group. */
+const STABLE_VERSIONS = [7, 7] as const
+
+/** Copies committed transfers into another topic, and commits its offsets in the same transactions, so that the copy has each of them once. */
+export class Copier extends TransactionalRole {
+  private readonly ledger: Ledger
+  private readonly style: TransactionalStyle
+  private readonly producer: TransactionalProducer
+  private readonly group: Coordinator
+  /** The next offset of each partition; null until the committed offsets are known. */
+  private positions: readonly number[] | null = null
+  private count = 0
+
+  constructor(client: SimClient, ledger: Ledger, style: TransactionalStyle) {
+    super(client, PAUSE_MEAN_US)
+    this.ledger = ledger
+    this.style = style
+    this.producer = new TransactionalProducer(client, style)
+    this.group = new Coordinator(client, COPIER_GROUP)
+    ledger.ids.add(style.transactionalId)
+  }
+
+  protected async step(): Promise<void> {
+    const { client, producer, ledger, style } = this
+    const accounts = client.view.partitionsOf(TRANSFERS_TOPIC).length
+    if (accounts === 0 || client.view.partitionsOf(COPIES_TOPIC).length < accounts) return client.view.doubt()
+    // Only after this instance has fenced the one before it, no other offsets are committed.
+    if (await producer.prepare()) this.positions = null
+    this.positions ??= await stableOffsets(client, this.group, accounts)
+    if (this.positions === null) return
+    const transaction = ledger.begin(style.transactionalId, `${client.name}:${this.count++}`, client.nowUs)
+    const next = await this.copy(transaction, this.positions)
+    if (next === null && transaction.writes.length === 0) return
+    const isSent = next !== null && (await producer.commitOffsets(this.group, TRANSFERS_TOPIC, next))
+    await producer.end(transaction, isSent && client.draw.chance(90))
+    this.positions = transaction.outcome === 'committed' ? next : null
+  }
+
+  /** Returns the next positions, or null if there is nothing to copy or a copy was not written. */
+  private async copy(transaction: LedgerTransaction, positions: readonly number[]): Promise<readonly number[] | null> {
+    const { client, producer } = this
+    const next = [...positions]
+    for (const [partition, position] of positions.entries()) {
+      const from = client.view.find(TRANSFERS_TOPIC, partition)
+      const to = client.view.find(COPIES_TOPIC, partition)
+      const read = from && (await readNextValues(client, from, Math.max(0, position)))
+      if (to === null || read === null || read.values.length === 0) continue
+      const writes = read.values.map(({ value }) => ({ topic: COPIES_TOPIC, partition, value, offset: -1 }))
+      transaction.writes.push(...writes)
+      if (!(await producer.send(to, writes))) return null
+      next[partition] = read.next
+    }
+    return transaction.writes.length === 0 ? null : next
+  }
+}
+
+/** The committed offsets of the copiers, when no open transaction can change them. Returns null if they are not known. */
+export async function stableOffsets(
+  client: SimClient,
+  group: Coordinator,
+  partitions: number,
+): Promise<readonly number[] | null> {
+  const connection = group.connection()
+  if (connection === null) return null
+  const partitionIndexes = Array.from({ length: partitions }, (_, at) => at)
+  const topics = [{ name: TRANSFERS_TOPIC, topicId: ZERO_UUID, partitionIndexes }]
+  const request = { groupId: COPIER_GROUP, topics, groups: [], requireStable: true }
+  const response = await ask(connection, OffsetFetchApi, STABLE_VERSIONS, request)
+  const found = response?.topics[0]?.partitions ?? []
+  const isKnown = response?.errorCode === ErrorCode.NONE && found.length === partitions
+  if (isKnown && found.every(({ errorCode }) => errorCode === ErrorCode.NONE))
+    return found.toSorted((a, b) => a.partitionIndex - b.partitionIndex).map(({ committedOffset }) => committedOffset)
+  if (!found.some(({ errorCode }) => errorCode === ErrorCode.UNSTABLE_OFFSET_COMMIT)) group.doubt()
+  client.view.refresh()
+  return null
+}

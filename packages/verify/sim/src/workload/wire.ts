@@ -1,0 +1,231 @@
+import {
+  type Address,
+  type ByteHandler,
+  type ByteStream,
+  type ByteStreams,
+  type Draw,
+  ErrorCode,
+  type Timer,
+} from '@millrace/base'
+import { Violation } from '@millrace/history-checker'
+import {
+  type Api,
+  ApiVersionsApi,
+  decodeResponse,
+  encodeRequest,
+  FetchApi,
+  OffsetCommitApi,
+  OffsetFetchApi,
+  ProduceApi,
+} from '@millrace/protocol'
+import type { Life, Schedule } from '@millrace/sim-world'
+import { FrameReader } from './frame-reader.ts'
+
+/** What the connections of a client share. */
+export interface WireParts {
+  readonly schedule: Schedule
+  readonly streams: ByteStreams
+  readonly life: Life
+  readonly draw: Draw
+  readonly clientId: string
+  /** After this time without a response the connection is closed, as in Kafka's clients. */
+  readonly requestTimeoutUs: number
+}
+
+/** Is called when the state of a connection changes. */
+export interface WireOwner {
+  /** The connection can take requests, at first or again. */
+  ready(): void
+  /** The connection has ended. All open requests were answered with null before. */
+  closed(): void
+}
+
+interface Pending {
+  readonly correlationId: number
+  readonly api: Api
+  readonly version: number
+  readonly dueUs: number
+  /** Called with the response, or with null if there is none. Then it is unknown whether the request was executed. */
+  readonly answer: (response: unknown) => void
+}
+
+/** The last versions with topic names. Later versions have topic ids, which clients here use only on request. */
+const NAMES_TOPICS_UNTIL: ReadonlyMap<number, number> = new Map([
+  [FetchApi.key, 12],
+  [ProduceApi.key, 12],
+  [OffsetCommitApi.key, 9],
+  [OffsetFetchApi.key, 9],
+])
+
+/**
+ * A connection of a Kafka client. It requests the API versions first. Then it can have any number of open requests, which the broker answers in order. The
+ * simulated network neither loses nor changes bytes, so every protocol error is a violation.
+ */
+export class WireConnection implements ByteHandler {
+  readonly id: number
+  readonly address: Address
+  private readonly parts: WireParts
+  private readonly owner: WireOwner
+  private readonly stream: ByteStream
+  private readonly frames = new FrameReader((frame) => this.take(frame))
+  private readonly ranges = new Map<number, readonly [number, number]>()
+  private readonly chosen = new Map<number, number>()
+  private pending: Pending[] = []
+  private nextCorrelationId = 0
+  private blocked = false
+  private known = false
+  private over = false
+  private watch: Timer | null = null
+
+  constructor(id: number, address: Address, parts: WireParts, owner: WireOwner) {
+    this.id = id
+    this.address = address
+    this.parts = parts
+    this.owner = owner
+    this.stream = parts.streams.connect(address, this)
+    this.askVersions()
+  }
+
+  get ready(): boolean {
+    return this.known && !this.blocked && !this.over
+  }
+
+  /**
+   * Chooses a version of an API that both sides support, in half of the cases the newest one. `floor` and `ceiling` are the lowest and the highest possible
+   * version.
+   */
+  version(api: Api, floor = 0, ceiling = NAMES_TOPICS_UNTIL.get(api.key) ?? api.versions[1]): number {
+    const chosen = this.chosen.get(api.key)
+    if (chosen !== undefined && chosen >= floor && chosen <= ceiling) return chosen
+    const [least, most] = this.ranges.get(api.key) ?? [0, -1]
+    const from = Math.max(api.versions[0], least, floor)
+    const to = Math.min(ceiling, most)
+    if (from > to)
+      throw new Violation(
+        'wire-versions',
+        `the client needs ${api.name} version ${floor} to ${ceiling}, but the broker supports only ${least} to ${most}`,
+      )
+    const { draw } = this.parts
+    const version = draw.chance(50) ? to : draw.between(from, to)
+    this.chosen.set(api.key, version)
+    return version
+  }
+
+  /**
+   * Sends a request. `answer` is called once, in a later turn: with the response, or with null if there is none. `moreUs` is added to the request timeout of
+   * the client.
+   */
+  // oxlint-disable-next-line max-params -- a request, its answer, and how long that may take.
+  ask<Q, R>(api: Api<Q, R>, version: number, request: Q, answer: (response: R | null) => void, moreUs = 0): void {
+    const { schedule, clientId, requestTimeoutUs } = this.parts
+    const correlationId = this.nextCorrelationId++
+    const dueUs = schedule.nowUs + requestTimeoutUs + moreUs
+    this.pending.push({ correlationId, api, version, dueUs, answer: answer as (response: unknown) => void })
+    if (this.over) schedule.post(0, this.parts.life, () => this.failAll())
+    else this.write(encodeRequest(api, version, correlationId, clientId, request))
+    this.watchFrom(dueUs)
+  }
+
+  /** Sends a request without a response, which is a Produce request with acks=0. */
+  tell<Q>(api: Api<Q>, version: number, request: Q): void {
+    if (!this.over) this.write(encodeRequest(api, version, this.nextCorrelationId++, this.parts.clientId, request))
+  }
+
+  /** Stops reading for some time, like a slow client. */
+  rest(forUs: number): void {
+    if (this.over) return
+    this.stream.pause()
+    this.parts.schedule.post(forUs, this.parts.life, () => {
+      if (!this.over) this.stream.resume()
+    })
+  }
+
+  close(): void {
+    if (this.over) return
+    this.stream.close()
+    this.finish()
+  }
+
+  opened(): void {
+    // Earlier writes may still have to wait for the socket.
+  }
+
+  data(chunk: Uint8Array): void {
+    if (!this.over) this.frames.push(new Uint8Array(chunk))
+  }
+
+  drained(): void {
+    this.blocked = false
+    if (this.ready) this.owner.ready()
+  }
+
+  closed(): void {
+    this.finish()
+  }
+
+  private write(parts: readonly Uint8Array[]): void {
+    if (!this.stream.write(parts)) this.blocked = true
+  }
+
+  private askVersions(): void {
+    const version = this.parts.draw.between(ApiVersionsApi.versions[0], ApiVersionsApi.versions[1])
+    const request = { clientSoftwareName: 'simulator', clientSoftwareVersion: '1' }
+    this.ask(ApiVersionsApi, version, request, (response) => {
+      if (response === null) return
+      if (response.errorCode !== ErrorCode.NONE)
+        throw new Violation('wire-versions', `the response to ApiVersions ${version} has error ${response.errorCode}`)
+      for (const { apiKey, minVersion, maxVersion } of response.apiKeys)
+        this.ranges.set(apiKey, [minVersion, maxVersion])
+      this.known = true
+      if (this.ready) this.owner.ready()
+    })
+  }
+
+  private take(frame: Uint8Array): void {
+    if (this.over) return
+    const first = this.pending.shift()
+    if (first === undefined) throw new Violation('wire-order', `a broker sent a response without a request`)
+    const { correlationId, value } = decode(first, frame)
+    if (correlationId !== first.correlationId)
+      throw new Violation(
+        'wire-order',
+        `a broker answered request ${correlationId} before request ${first.correlationId}`,
+      )
+    first.answer(value)
+  }
+
+  private finish(): void {
+    if (this.over) return
+    this.over = true
+    this.watch?.cancel()
+    this.failAll()
+    this.owner.closed()
+  }
+
+  private failAll(): void {
+    const pending = this.pending
+    this.pending = []
+    for (const { answer } of pending) answer(null)
+  }
+
+  /** There is one timer for each connection. It runs when the oldest request times out. */
+  private watchFrom(dueUs: number): void {
+    if (this.watch !== null || this.over) return
+    const { schedule, life } = this.parts
+    this.watch = schedule.post(Math.max(0, dueUs - schedule.nowUs), life, () => {
+      this.watch = null
+      const oldest = this.pending[0]
+      if (oldest === undefined) return
+      if (oldest.dueUs <= schedule.nowUs) this.close()
+      else this.watchFrom(oldest.dueUs)
+    })
+  }
+}
+
+function decode({ api, version }: Pending, frame: Uint8Array): { correlationId: number; value: unknown } {
+  try {
+    return decodeResponse(api, version, frame)
+  } catch (error) {
+    throw new Violation('wire-format', `the response to ${api.name} ${version} cannot be decoded: ${String(error)}`)
+  }
+}

@@ -1,0 +1,52 @@
+// Starts a node on a log directory that is two years old, uses all of its data, and prints start times, bytes read, stalls and memory.
+// Takes ten minutes and 4 GB of disk.
+import { join } from 'node:path'
+import { bundledMain } from '../../harness/cluster/bundle.ts'
+import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { releasedMain } from '../../harness/cluster/released-program.ts'
+import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
+import { sizesAt } from './contents.ts'
+import { describeStep, tables } from './report.ts'
+import { type AgedRun, runAged } from './run.ts'
+
+const USAGE = `npm run e2e -- aged [--percent 10 --percent 100] [--commit COMMIT] [--skip STEP] [--step-seconds 900] [--json]
+Writes a log directory with 50,000 segments, 20,000 leader epochs, 2 million producers and aborted transactions, 20 million keys of a compacted topic, and
+offsets above 2^32. A node starts on it after a clean stop and after a kill, and its answers are compared with what was written.
+  --percent        the share of that size; each one is a column of the tables
+  --commit         runs the node of another version, from the history of the repository
+  --skip           leaves out a step of the table; "compaction" takes half of the time
+  --step-seconds   a step that takes longer counts as a hang
+The directory is in TMPDIR. On some disks the removal of its 200,000 files takes minutes.
+The exit code is 1 if a step has failed. With MILLRACE_KEEP set the files of the node remain.`
+
+const options = program(USAGE, { percent: ['10', '100'], commit: null, skip: [], 'step-seconds': '900', json: false })
+const { values, say } = options
+
+async function run(): Promise<boolean> {
+  const stepTimeoutMs = options.whole('step-seconds', 1) * 1000
+  const wrong = values.percent.find((percent) => !(Number(percent) > 0 && Number(percent) <= 400))
+  if (wrong !== undefined) throw new Error(`--percent ${wrong}: use a number above 0, up to 400`)
+  // Both are bundles, so that their start times can be compared.
+  const main = await (values.commit === undefined
+    ? bundledMain(join(import.meta.dirname, '../../../..'))
+    : releasedMain(values.commit))
+  let cluster: ProcessCluster | undefined
+  cleanAtSignal(async () => cluster?.stop())
+  const runs = new Map<string, AgedRun>()
+  for (const percent of values.percent) {
+    say(`writing a directory of ${percent} % of the full size`)
+    const aged = await runAged({
+      sizes: sizesAt(Number(percent) / 100),
+      main,
+      stepTimeoutMs,
+      skipped: values.skip,
+      prepared: (prepared) => (cluster = prepared),
+      measured: (step) => say(`  ${describeStep(step)}`),
+    })
+    runs.set(`${percent} %`, aged)
+  }
+  process.stdout.write(`${values.json ? JSON.stringify(Object.fromEntries(runs)) : `\n${tables(runs)}`}\n`)
+  return [...runs.values()].every(({ steps }) => steps.every(({ failure }) => failure === null))
+}
+
+await exitWith(run())

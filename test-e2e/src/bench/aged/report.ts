@@ -1,0 +1,95 @@
+// The tables of `npm run e2e -- aged`.
+import { markdownTable } from '../../harness/report/markdown-table.ts'
+import { CLICK_PARTITIONS, CLICKS, FUTURE_PARTITION, MIB } from './contents.ts'
+import type { Usage } from './probed-node.ts'
+import type { AgedRun, Life, Measured } from './run.ts'
+
+const count = (value: number): string => Math.round(value).toLocaleString('en-US')
+const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`
+const mebibytes = (bytes: number): string => `${bytes < 100 * MIB ? (bytes / MIB).toFixed(1) : count(bytes / MIB)} MiB`
+
+export function bytesRead({ readBytes }: Usage): number {
+  return Object.values(readBytes).reduce((sum, bytes) => sum + bytes, 0)
+}
+
+/** The most that was read of one of the partitions that were being written at the kill, and whose timestamps rise. */
+export function bytesReadOfWritten({ readBytes }: Usage): number {
+  const rising = CLICK_PARTITIONS.filter((partition) => partition !== FUTURE_PARTITION)
+  return Math.max(...rising.map((partition) => readBytes[`${CLICKS}-${partition}`] ?? 0))
+}
+
+/** The same for the partition with a record dated in the future. */
+function bytesReadOfFuture({ readBytes }: Usage): number {
+  return readBytes[`${CLICKS}-${FUTURE_PARTITION}`] ?? 0
+}
+
+/** One line of progress. */
+export function describeStep({ life, step, wallMs, usage, failure }: Measured): string {
+  const used =
+    usage === null
+      ? ''
+      : `, CPU ${seconds(usage.cpuMs)}, stall ${count(usage.stallMs)} ms (${count(usage.stallWallMs)} ms on the clock), ` +
+        `read ${mebibytes(bytesRead(usage))}, memory ${mebibytes(usage.residentBytes)}`
+  return `${life}, ${step}: ${seconds(wallMs)}${used}${failure === null ? '' : `; FAILED: ${failure}`}`
+}
+
+type Row = readonly [name: string, cell: (run: AgedRun) => string]
+
+function ofStart(life: Life, cell: (usage: Usage, wallMs: number) => string): Row[1] {
+  return ({ steps }) => {
+    const start = steps.find((one) => one.life === life)
+    if (start === undefined || start.failure !== null || start.usage === null) return 'fails'
+    return cell(start.usage, start.wallMs)
+  }
+}
+
+function startRows(life: Life): Row[] {
+  return [
+    [`start ${life}`, ofStart(life, ({ cpuMs }, wallMs) => `${seconds(wallMs)} (CPU ${seconds(cpuMs)})`)],
+    ['… bytes read', ofStart(life, (usage) => mebibytes(bytesRead(usage)))],
+  ]
+}
+
+/** Of the steps that did not fail. */
+function ofLargest(field: 'stallMs' | 'peakBytes', cell: (value: number, step: string) => string): Row[1] {
+  const valueOf = ({ usage }: Measured): number => usage?.[field] ?? 0
+  return ({ steps }) => {
+    const [largest] = steps.filter(({ failure }) => failure === null).sort((a, b) => valueOf(b) - valueOf(a))
+    return largest === undefined ? 'fails' : cell(valueOf(largest), largest.step)
+  }
+}
+
+const SUMMARY: readonly Row[] = [
+  ['size of the logs', ({ logBytes }) => mebibytes(logBytes)],
+  ...startRows('after a clean stop'),
+  ['… memory', ofStart('after a clean stop', ({ residentBytes }) => mebibytes(residentBytes))],
+  ...startRows('after a kill'),
+  ['… of a partition that was being written', ofStart('after a kill', (usage) => mebibytes(bytesReadOfWritten(usage)))],
+  ['… if its timestamps do not rise', ofStart('after a kill', (usage) => mebibytes(bytesReadOfFuture(usage)))],
+  ['longest stall', ofLargest('stallMs', (ms, step) => `${count(ms)} ms (${step})`)],
+  ['most memory', ofLargest('peakBytes', mebibytes)],
+  ['failed steps', ({ steps }) => `${steps.filter(({ failure }) => failure !== null).length} of ${steps.length}`],
+]
+
+/** The worst of the lives that have the step. */
+function stepCell(name: string, { steps }: AgedRun): string {
+  const same = steps.filter(({ step }) => step === name)
+  if (same.length === 0) return 'not run'
+  const failure = same.find((one) => one.failure !== null)?.failure
+  if (typeof failure === 'string') return failure.replaceAll('|', '/').slice(0, 160)
+  const most = (field: 'cpuMs' | 'stallMs'): number => Math.max(...same.map(({ usage }) => usage?.[field] ?? 0))
+  return `${count(most('stallMs'))} ms of ${seconds(most('cpuMs'))}`
+}
+
+/** A column for each run, by its title. */
+export function tables(runs: ReadonlyMap<string, AgedRun>): string {
+  const all = [...runs.values()]
+  const table = (corner: string, rows: readonly Row[]): string =>
+    markdownTable(
+      [corner, ...runs.keys()],
+      rows.map(([name, cell]) => [name, ...all.map(cell)]),
+    )
+  const names = new Set(all.flatMap(({ steps }) => steps.map(({ step }) => step)))
+  const steps = [...names].map((name): Row => [name, (run) => stepCell(name, run)])
+  return `${table('', SUMMARY)}\n\n${table('longest stall, of the CPU time of the step', steps)}`
+}

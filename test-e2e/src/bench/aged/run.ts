@@ -1,0 +1,183 @@
+// Takes a node with an aged directory through three lives, and measures each step.
+import { setTimeout as sleep } from 'node:timers/promises'
+import { MILLRACE } from '../../harness/cluster/node-program.ts'
+import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { CLICK_BYTES, CLICKS, Contents, FIRST_OFFSET, type Sizes } from './contents.ts'
+import { buildDirectory } from './directory.ts'
+import { ProbedNode, type Usage } from './probed-node.ts'
+import { READING_STEPS } from './reading-steps.ts'
+import { expectSame, LATEST, PATIENT, Scene, type Step, type Written } from './scene.ts'
+import { click, REMOVING_STEPS, WRITING_STEPS } from './writing-steps.ts'
+
+const LINES = [
+  ...FEW_INTERNAL_PARTITIONS,
+  'offsets.topic.replication.factor=1',
+  'transaction.state.log.replication.factor=1',
+  'transaction.state.log.min.isr=1',
+  // A node that stalls must not take that for a pause and refuse requests, which are not repeated.
+  'broker.session.timeout.ms=600000',
+  // No step should wait for an interval.
+  'group.initial.rebalance.delay.ms=0',
+  'group.lag.interval.ms=1000',
+  'log.retention.check.interval.ms=1000',
+  'log.cleaner.backoff.ms=1000',
+  'log.segment.delete.delay.ms=0',
+]
+
+const START: Step = { name: 'start', run: start }
+
+/** Ends when every partition answers, and has all acknowledged records. */
+async function start(scene: Scene): Promise<void> {
+  const { node, contents, written } = scene
+  node.start()
+  await node.listening(PATIENT.timeoutMs)
+  for (const { topic, partition, endOffset } of contents.partitions) {
+    let end = -1
+    await scene.until(async () => {
+      end = (await scene.listOffset(topic, LATEST, { partition }).catch(() => null))?.offset ?? -1
+      return end >= 0
+    })
+    const acknowledged = topic === CLICKS ? FIRST_OFFSET + written.clicks : endOffset
+    expectSame(`the end of ${topic}-${partition}`, Math.min(end, acknowledged), acknowledged)
+  }
+}
+
+/** Goes on in the background until the node is killed. */
+async function writeUntilKill(scene: Scene): Promise<void> {
+  const { written, contents } = scene
+  const enough = written.clicks + contents.sizes.appendedBytes / CLICK_BYTES
+  while (written.clicks < enough) await click(scene, written.clicks)
+  const goOn = async (): Promise<never> => {
+    for (;;) await click(scene, written.clicks)
+  }
+  goOn().catch(() => {})
+}
+
+async function stop({ node }: Scene): Promise<void> {
+  await node.kill('SIGTERM')
+  expectSame('the exit code', node.exitCode, 0)
+}
+
+const STOP: Step = { name: 'stop', run: stop }
+const USE = [...READING_STEPS, ...WRITING_STEPS]
+
+/** The steps of each process of the node. One that is left running is killed. */
+const LIVES = {
+  'after a clean stop': [START, ...USE, { name: 'writes until the kill', run: writeUntilKill }],
+  'after a kill': [START, ...USE, STOP],
+  'after its own stop': [START, ...REMOVING_STEPS, STOP],
+} as const satisfies Record<string, readonly Step[]>
+
+export type Life = keyof typeof LIVES
+
+export interface Measured {
+  readonly life: Life
+  readonly step: string
+  readonly wallMs: number
+  /** Null if the node could not tell. */
+  readonly usage: Usage | null
+  /** A wrong answer, a crash or a hang; null if all went well. */
+  readonly failure: string | null
+}
+
+export interface AgedRun {
+  readonly sizes: Sizes
+  /** The size of all segments. */
+  readonly logBytes: number
+  /** Lacks the steps that would have followed a failed start. */
+  readonly steps: readonly Measured[]
+}
+
+export interface AgedOptions {
+  readonly sizes: Sizes
+  /** The entry file of the command line that runs the node. */
+  readonly main: string
+  /** After this time a step counts as a hang, and its node is killed. */
+  readonly stepTimeoutMs: number
+  /** The names of steps that are left out. */
+  readonly skipped?: readonly string[]
+  /** Gets the cluster before anything is written, to clean up after a signal. */
+  readonly prepared?: (cluster: ProcessCluster) => void
+  readonly measured?: (step: Measured) => void
+}
+
+export async function runAged(options: AgedOptions): Promise<AgedRun> {
+  const { sizes, main } = options
+  const cluster = await ProcessCluster.prepare(1, LINES, {
+    ...MILLRACE,
+    command: (configFile) => [process.execPath, main, 'server', '--config', configFile],
+  })
+  options.prepared?.(cluster)
+  try {
+    const contents = new Contents(sizes)
+    const topicBytes = await buildDirectory(cluster, contents)
+    const newest = { offset: contents.historyEnd - 1, timestamp: contents.timeOf(contents.historyEnd - 1) }
+    const written = { contents, topicBytes, newest, clicks: contents.clicks }
+    const run = new Run(new ProbedNode(cluster.node(1), main), written, options)
+    for (const life of Object.keys(LIVES) as Life[]) await run.live(life)
+    return { sizes, logBytes: [...topicBytes.values()].reduce((sum, bytes) => sum + bytes), steps: run.steps }
+  } finally {
+    await cluster.stop()
+  }
+}
+
+class Run {
+  readonly steps: Measured[] = []
+  private readonly node: ProbedNode
+  private readonly written: Written
+  private readonly options: AgedOptions
+
+  constructor(node: ProbedNode, written: Written, options: AgedOptions) {
+    this.node = node
+    this.written = written
+    this.options = options
+  }
+
+  async live(life: Life): Promise<void> {
+    const { process: node } = this.node
+    for (const step of LIVES[life]) {
+      if (this.options.skipped?.includes(step.name) === true) continue
+      // After a crash or a hang the other steps get a new process.
+      if (step !== START && !node.running) await this.measure(START)
+      if (step !== START && !node.running) return
+      const measured = { life, step: step.name, ...(await this.measure(step)) }
+      this.steps.push(measured)
+      this.options.measured?.(measured)
+      if (step === START && !node.running) return
+    }
+    await node.kill('SIGKILL')
+  }
+
+  private async measure(step: Step): Promise<Omit<Measured, 'life' | 'step'>> {
+    const { node, options } = this
+    await using scene = new Scene(node.process, this.written)
+    let hang: string | null = null
+    const watchdog = setTimeout(() => {
+      hang = `no end within ${options.stepTimeoutMs / 1000} s`
+      void node.process.kill('SIGKILL')
+    }, options.stepTimeoutMs)
+    const beganMs = performance.now()
+    const wrong = await this.failureOf(step, scene)
+    const wallMs = performance.now() - beganMs
+    const usage = await node.usage()
+    clearTimeout(watchdog)
+    const crash = node.process.running ? null : node.crash()
+    return { wallMs, usage, failure: hang ?? crash ?? wrong }
+  }
+
+  private async failureOf(step: Step, scene: Scene): Promise<string | null> {
+    const { node } = scene
+    const ran = step.run(scene).then(
+      () => null,
+      async (error: unknown) => {
+        // A node that crashes closes its connections some time before it ends.
+        await sleep(1000)
+        return error instanceof Error ? (error.message.split('\n')[0] ?? '') : String(error)
+      },
+    )
+    if (step === STOP) return ran
+    // A client would go on with its retries.
+    const ended = scene.until(() => false).catch(() => `the node ended with ${node.exitCode ?? 'a signal'}`)
+    return Promise.race([ran, ended.then((text) => text ?? null)])
+  }
+}

@@ -1,0 +1,141 @@
+// What the steps work with: the node, what its logs hold, and requests without the retries of a client.
+import { setTimeout as sleep } from 'node:timers/promises'
+import { errorName, LONG_MAX, ZERO_UUID } from '@millrace/base'
+import { type Client, createClient } from '@millrace/client'
+import { type Api, FetchApi, ListOffsetsApi, ProduceApi } from '@millrace/protocol'
+import { type BatchRecord, isControl, producerId, readRecords, splitBatches } from '@millrace/records'
+import { withWire } from '../../harness/cluster/cluster-view.ts'
+import type { NodeProcess } from '../../harness/cluster/process-cluster.ts'
+import { type Contents, MIB } from './contents.ts'
+
+export const LATEST = -1
+export const EARLIEST = -2
+/** Longer than any step may take. A step that is given up ends with its node. */
+export const PATIENT = { timeoutMs: 3_600_000 } as const
+
+export interface Step {
+  readonly name: string
+  /** Throws if an answer is wrong. */
+  run(scene: Scene): Promise<void>
+}
+
+/** What the directory holds, and what the steps have added. */
+export interface Written {
+  readonly contents: Contents
+  /** The size of each topic before the first start. */
+  readonly topicBytes: ReadonlyMap<string, number>
+  /** The newest record of `history`. */
+  newest: { readonly offset: number; readonly timestamp: number }
+  /** The acknowledged records in each partition of `clicks`. */
+  clicks: number
+}
+
+export interface Reading {
+  readonly partition?: number
+  readonly isolation?: 'read_committed'
+}
+
+export interface Found {
+  readonly offset: number
+  readonly timestamp: number
+  readonly leaderEpoch: number
+}
+
+export interface Fetched {
+  /** From the requested offset on, without markers. */
+  readonly records: readonly (BatchRecord & { readonly producerId: number })[]
+  readonly aborted: readonly { readonly producerId: number; readonly firstOffset: number }[]
+}
+
+/** The scene of one step. */
+export class Scene implements AsyncDisposable {
+  readonly node: NodeProcess
+  readonly written: Written
+  readonly contents: Contents
+  readonly client: Client
+  private hasEnded = false
+
+  constructor(node: NodeProcess, written: Written) {
+    this.node = node
+    this.written = written
+    this.contents = written.contents
+    this.client = createClient({ bootstrap: [`127.0.0.1:${node.port}`] })
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.hasEnded = true
+    await this.client.close({ timeoutMs: 0 })
+  }
+
+  /** Waits for as long as the step lasts. */
+  async until(isReached: () => Promise<boolean> | boolean): Promise<void> {
+    while (!(await isReached())) {
+      if (this.hasEnded || !this.node.running) throw new Error('the node has ended')
+      await sleep(50)
+    }
+  }
+
+  ask<Q, R>(api: Api<Q, R>, version: number, request: Q): Promise<R> {
+    return withWire(this.node.port, (wire) => wire.ask(api, version, request, PATIENT.timeoutMs))
+  }
+
+  async listOffset(name: string, timestamp: number, { partition = 0, isolation }: Reading = {}): Promise<Found> {
+    const { topics } = await this.ask(ListOffsetsApi, 9, {
+      replicaId: -1,
+      isolationLevel: isolation === undefined ? 0 : 1,
+      topics: [{ name, partitions: [{ partitionIndex: partition, currentLeaderEpoch: -1, timestamp }] }],
+      timeoutMs: 0,
+    })
+    const found = succeeded(`ListOffsets of ${name}`, topics[0]?.partitions[0])
+    return { offset: found.offset, timestamp: found.timestamp, leaderEpoch: found.leaderEpoch }
+  }
+
+  /** Fetches as much as a consumer does by default. */
+  async fetch(topic: string, fetchOffset: number, { partition = 0, isolation }: Reading = {}): Promise<Fetched> {
+    const ofFollowers = { lastFetchedEpoch: -1, logStartOffset: -1, replicaDirectoryId: ZERO_UUID }
+    const wanted = { partition, fetchOffset, currentLeaderEpoch: -1, partitionMaxBytes: MIB, highWatermark: LONG_MAX }
+    const { responses } = await this.ask(FetchApi, 11, {
+      clusterId: null,
+      replicaId: -1,
+      replicaState: { replicaId: -1, replicaEpoch: -1 },
+      maxWaitMs: PATIENT.timeoutMs,
+      minBytes: 1,
+      maxBytes: MIB,
+      isolationLevel: isolation === undefined ? 0 : 1,
+      sessionId: 0,
+      sessionEpoch: -1,
+      topics: [{ topic, topicId: ZERO_UUID, partitions: [{ ...wanted, ...ofFollowers }] }],
+      forgottenTopicsData: [],
+      rackId: '',
+    })
+    const found = succeeded(`Fetch of ${topic}`, responses[0]?.partitions[0])
+    const records = [...splitBatches(found.records ?? new Uint8Array())]
+      .filter((batch) => !isControl(batch, 0))
+      .flatMap((batch) => readRecords(batch, 0).map((record) => ({ ...record, producerId: producerId(batch, 0) })))
+    return { records: records.filter(({ offset }) => offset >= fetchOffset), aborted: found.abortedTransactions ?? [] }
+  }
+
+  /** Sends the batch to each of the partitions. Returns their offsets, or the names of their errors. */
+  async produce(name: string, records: Uint8Array, partitions: readonly number[] = [0]): Promise<(number | string)[]> {
+    const { responses } = await this.ask(ProduceApi, 9, {
+      transactionalId: null,
+      acks: -1,
+      ...PATIENT,
+      topicData: [{ name, topicId: ZERO_UUID, partitionData: partitions.map((index) => ({ index, records })) }],
+    })
+    const answers = responses[0]?.partitionResponses ?? []
+    return answers.map(({ errorCode, baseOffset }) => (errorCode === 0 ? baseOffset : errorName(errorCode)))
+  }
+}
+
+/** Throws unless the answer is there and has no error. */
+export function succeeded<T extends { readonly errorCode: number }>(what: string, answer: T | undefined): T {
+  if (answer?.errorCode === 0) return answer
+  throw new Error(`${what}: ${answer === undefined ? 'no answer' : errorName(answer.errorCode)}`)
+}
+
+/** Throws unless the two are the same in JSON. */
+export function expectSame(what: string, found: unknown, expected: unknown): void {
+  const [is, should] = [found, expected].map((value) => JSON.stringify(value) ?? 'nothing') as [string, string]
+  if (is !== should) throw new Error(`${what}: ${is.slice(0, 100)} instead of ${should.slice(0, 100)}`)
+}

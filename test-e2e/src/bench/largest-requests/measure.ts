@@ -1,0 +1,200 @@
+import { ErrorCode, errorName, ZERO_UUID } from '@millrace/base'
+import {
+  type Api,
+  APIS,
+  ApiVersionsApi,
+  CreateAclsApi,
+  decodeResponse,
+  encodeRequest,
+  MAX_REQUEST_ELEMENTS,
+  MetadataApi,
+  OffsetCommitApi,
+} from '@millrace/protocol'
+import { ClusterView, waitFor } from '../../harness/cluster/cluster-view.ts'
+import { CLI, MILLRACE, type NodeProgram } from '../../harness/cluster/node-program.ts'
+import { cpuMs, peakBytes, residentBytes } from '../../harness/cluster/proc.ts'
+import { type NodeProcess, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { Wire } from '../../harness/cluster/clients/wire.ts'
+import { OtherClient } from './other-client.ts'
+import { type Content, type Known, type LargestRequest, largestRequests } from './requests.ts'
+
+const HEAP_MB = 512
+/** The largest request without records. */
+const REQUEST_BYTES = 8 * 1024 * 1024
+const ANSWER_MS = 60_000
+const PARTITIONS = 500
+const SMALL: NodeProgram = {
+  ...MILLRACE,
+  command: (configFile) => [process.execPath, `--max-old-space-size=${HEAP_MB}`, CLI, 'server', '--config', configFile],
+}
+const LINES = [
+  'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+  'super.users=User:admin',
+  'allow.everyone.if.no.acl.found=true',
+  'offsets.topic.num.partitions=4',
+  'transaction.state.log.num.partitions=4',
+]
+/** These would make the node connect to the addresses in the request, or leave its own cluster. */
+const NOT_TRIED: ReadonlySet<string> = new Set(['AddRaftVoter', 'RemoveRaftVoter', 'UnregisterBroker'])
+/** What the other client uses. */
+const TOPIC = 'other'
+
+export interface Measured {
+  readonly api: string
+  readonly list: string
+  readonly content: Content
+  readonly requestBytes: number
+  /** The errors in the answer, or that the connection was closed. */
+  readonly answer: string
+  /** The processor time of the node until the answer. */
+  readonly cpuMs: number
+  /** The longest time that a request of another client took meanwhile. */
+  readonly waitedMs: number
+  readonly residentBytes: number
+}
+
+export interface LargestRequests {
+  readonly measured: readonly Measured[]
+  /** Requests without an answer, answers that clients do not understand, failed requests of the other client, and errors in the log. */
+  readonly failures: readonly string[]
+  readonly peakBytes: number
+}
+
+/** Starts a node with little memory and sends it the largest requests of these APIs. */
+export async function measureLargestRequests(
+  apis: readonly string[],
+  done: (measured: Measured) => void = () => {},
+): Promise<LargestRequests> {
+  const cluster = await ProcessCluster.start(1, LINES, SMALL)
+  const node = cluster.node(1)
+  let other: OtherClient | null = null
+  try {
+    const known = await prepare(cluster)
+    const versions = await view(cluster).ask((wire) =>
+      wire.ask(ApiVersionsApi, 3, { clientSoftwareName: 'test', clientSoftwareVersion: '1' }),
+    )
+    other = new OtherClient({ port: node.port, topic: TOPIC })
+    await other.noticed()
+    const measured: Measured[] = []
+    const failures: string[] = []
+    for (const api of APIS.filter(({ name }) => apis.includes(name) && !NOT_TRIED.has(name))) {
+      const served = versions.apiKeys.find(({ apiKey }) => apiKey === api.key)
+      if (served === undefined) continue
+      const version = Math.min(served.maxVersion, api.versions[1])
+      for (const request of largestRequests(api, version, known, {
+        elements: MAX_REQUEST_ELEMENTS,
+        bytes: REQUEST_BYTES,
+      })) {
+        const one = await measure(node, request, other, failures)
+        measured.push(one)
+        done(one)
+      }
+    }
+    const errors = node.lines().filter(({ level }) => level === 'error')
+    failures.push(...errors.map((line) => `log: ${JSON.stringify(line).slice(0, 500)}`))
+    return { measured, failures, peakBytes: peakBytes(node.pid) }
+  } finally {
+    await other?.stop()
+    await cluster.stop()
+  }
+}
+
+const view = (cluster: ProcessCluster): ClusterView => new ClusterView(cluster)
+
+/** Creates what requests can name: a topic with many partitions, and a group with an offset and much metadata for each. Some names are denied. */
+async function prepare(cluster: ProcessCluster): Promise<Known> {
+  const known = { topic: 'known', group: 'known', partitions: PARTITIONS }
+  await view(cluster).createTopic(TOPIC, [[1]])
+  await view(cluster).createTopic(
+    known.topic,
+    Array.from({ length: PARTITIONS }, () => [1]),
+  )
+  const { topics } = await view(cluster).ask((wire) =>
+    wire.ask(MetadataApi, 12, {
+      topics: [{ name: known.topic, topicId: ZERO_UUID }],
+      allowAutoTopicCreation: false,
+      includeClusterAuthorizedOperations: false,
+      includeTopicAuthorizedOperations: false,
+    }),
+  )
+  await waitFor('committed offsets', 60_000, async () => ((await commit(cluster, known)) === 0 ? true : null))
+  const rule = { resourceName: 'denied', resourcePatternType: 4, principal: 'User:*', host: '*', operation: 2 }
+  const creations = [2, 3, 5].map((resourceType) => ({ ...rule, resourceType, permissionType: 2 }))
+  await view(cluster).ask((wire) => wire.ask(CreateAclsApi, 3, { creations }))
+  return { ...known, topicId: topics[0]?.topicId ?? ZERO_UUID }
+}
+
+async function commit(cluster: ProcessCluster, { topic, group }: Pick<Known, 'topic' | 'group'>): Promise<number> {
+  const partitions = Array.from({ length: PARTITIONS }, (_, partitionIndex) => ({
+    partitionIndex,
+    committedOffset: 0,
+    committedLeaderEpoch: -1,
+    committedMetadata: 'm'.repeat(4_000),
+  }))
+  const { topics } = await view(cluster).ask((wire) =>
+    wire.ask(OffsetCommitApi, 8, {
+      groupId: group,
+      generationIdOrMemberEpoch: -1,
+      memberId: '',
+      groupInstanceId: null,
+      retentionTimeMs: -1,
+      topics: [{ name: topic, topicId: ZERO_UUID, partitions }],
+    }),
+  )
+  return topics[0]?.partitions[0]?.errorCode ?? -1
+}
+
+// oxlint-disable-next-line max-params -- the node, the request, and who tells of failures.
+async function measure(
+  node: NodeProcess,
+  { api, version, list, content, value }: LargestRequest,
+  other: OtherClient,
+  failures: string[],
+): Promise<Measured> {
+  const what = `${api.name} ${list} ${content}`
+  const frame = Buffer.concat(encodeRequest(api, version, 1, 'large', value))
+  const wire = await Wire.open(node.port)
+  const before = cpuMs(node.pid)
+  const answered = wire.rawAnswer(1).then(
+    (bytes) => errorsIn(api, version, bytes),
+    () => ({ codes: [], text: 'closed the connection' }),
+  )
+  wire.write(frame)
+  const late = new Promise<null>((resolve) => void setTimeout(resolve, ANSWER_MS, null).unref())
+  const answer = await Promise.race([answered, late])
+  const noticed = await other.noticed()
+  wire.close()
+  if (answer === null) failures.push(`${what}: no answer`)
+  if (answer?.codes.some((code) => code === ErrorCode.UNKNOWN_SERVER_ERROR)) failures.push(`${what}: ${answer.text}`)
+  for (const failure of noticed.failures) failures.push(`${what}: another client got ${failure}`)
+  return {
+    api: api.name,
+    list,
+    content,
+    requestBytes: frame.length,
+    answer: answer?.text ?? 'no answer',
+    cpuMs: cpuMs(node.pid) - before,
+    waitedMs: noticed.slowestMs,
+    residentBytes: residentBytes(node.pid),
+  }
+}
+
+/** The different errors in a response, wherever they are. */
+function errorsIn(
+  api: Api,
+  version: number,
+  bytes: Uint8Array,
+): { readonly codes: readonly number[]; readonly text: string } {
+  const codes = new Set<number>()
+  const search = (value: unknown): void => {
+    if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return
+    for (const [name, inner] of Object.entries(value))
+      if (typeof inner === 'number' && /errorCode$/i.test(name)) codes.add(inner)
+      else search(inner)
+  }
+  search(decodeResponse(api, version, bytes).value)
+  return {
+    codes: [...codes],
+    text: `${bytes.length} bytes with ${Array.from(codes, errorName).join(', ') || 'no error'}`,
+  }
+}

@@ -1,0 +1,89 @@
+// A client in a thread of its own, whose requests show how long a node does nothing else.
+import { fileURLToPath } from 'node:url'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads'
+import { ErrorCode } from '@millrace/base'
+import { Wire } from '../../harness/cluster/clients/wire.ts'
+
+const PAUSE_MS = 5
+/** A node that could do nothing for seconds, on a busy machine, asks whether it is still the leader. Clients repeat these requests. */
+const REPEATED: readonly unknown[] = [
+  ErrorCode.NONE,
+  ErrorCode.LEADER_NOT_AVAILABLE,
+  ErrorCode.NOT_LEADER_OR_FOLLOWER,
+  ErrorCode.REQUEST_TIMED_OUT,
+]
+
+/** What the client noticed since it was asked last. */
+export interface Noticed {
+  /** The longest time of a request, in milliseconds. */
+  readonly slowestMs: number
+  readonly requests: number
+  readonly failures: readonly string[]
+}
+
+interface Target {
+  readonly port: number
+  readonly topic: string
+}
+
+/** Writes, reads and asks for metadata, each on its own connection. */
+export class OtherClient {
+  private readonly worker: Worker
+
+  constructor(target: Target) {
+    this.worker = new Worker(fileURLToPath(import.meta.url), { workerData: target })
+  }
+
+  /** Resolves when a request was answered that began after this call. */
+  noticed(): Promise<Noticed> {
+    return new Promise((resolve, reject) => {
+      this.worker.once('error', reject)
+      this.worker.once('message', (noticed: Noticed) => {
+        this.worker.off('error', reject)
+        resolve(noticed)
+      })
+      // oxlint-disable-next-line unicorn/require-post-message-target-origin -- a thread, not a window.
+      this.worker.postMessage('report')
+    })
+  }
+
+  async stop(): Promise<void> {
+    await this.worker.terminate()
+  }
+}
+
+async function work({ port, topic }: Target): Promise<void> {
+  let slowestMs = 0
+  let requests = 0
+  let failures: string[] = []
+  const repeat = async (ask: (wire: Wire) => Promise<number>): Promise<never> => {
+    const wire = await Wire.open(port)
+    for (;;) {
+      const from = performance.now()
+      const error = await ask(wire).catch(String)
+      if (!REPEATED.includes(error) && failures.length < 10) failures.push(`error ${error}`)
+      slowestMs = Math.max(slowestMs, performance.now() - from)
+      requests++
+      await sleep(PAUSE_MS)
+    }
+  }
+  parentPort?.on('message', () => {
+    const from = requests
+    const report = (): void => {
+      // One of each kind, and those that were under way.
+      if (requests < from + 6) return void setTimeout(report, 1)
+      // oxlint-disable-next-line unicorn/require-post-message-target-origin -- a thread, not a window.
+      parentPort?.postMessage({ slowestMs, requests, failures } satisfies Noticed)
+      ;[slowestMs, requests, failures] = [0, 0, []]
+    }
+    report()
+  })
+  await Promise.all([
+    repeat(async (wire) => (await wire.produce(topic, 'record')).error),
+    repeat(async (wire) => (await wire.fetch(topic, 0)).error),
+    repeat(async (wire) => (await wire.metadata([topic])).topics[0]?.errorCode ?? -1),
+  ])
+}
+
+if (!isMainThread && parentPort !== null && workerData !== null) await work(workerData as Target)

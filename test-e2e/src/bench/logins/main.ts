@@ -1,0 +1,233 @@
+// Lets a client fail to log in many times a second, and measures what other clients notice: their latency, and the memory and the log of the node.
+// Takes a minute. Needs Linux.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { connect as connectTcp, type Socket } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { connect as connectTls, createSecureContext } from 'node:tls'
+import { fileURLToPath } from 'node:url'
+import { parseArgs } from 'node:util'
+import { encodeRequest, SaslAuthenticateApi, SaslHandshakeApi } from '@millrace/protocol'
+import { TestAuthority } from '@millrace/test-servers'
+import { ClusterView, waitFor } from '../../harness/cluster/cluster-view.ts'
+import { median } from '../../harness/cluster/members/pauses.ts'
+import { cpuMs, residentBytes } from '../../harness/cluster/proc.ts'
+import { type NodeProcess, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { addLoginListener } from '../../harness/cluster/secure-listeners.ts'
+import { Wire } from '../../harness/cluster/clients/wire.ts'
+
+const USAGE = `npm run e2e -- logins [--seconds 60] [--rate 1000] [--plaintext]
+Fails to log in to a cluster of its own, which it starts on this machine, over TLS or without.`
+const TOPIC = 'logins'
+const PAUSE_MS = 5
+const TICK_MS = 5
+const PARTS = 6
+
+export interface FailedLoginsOptions {
+  readonly seconds: number
+  /** Attempts in a second. */
+  readonly rate: number
+  readonly tls: boolean
+}
+
+/** What became of the attempts. */
+interface Outcomes {
+  /** How long the attempts took. */
+  readonly seconds: number
+  /** Logins that the node refused. */
+  readonly refused: number
+  /** Connections that it closed without an answer. */
+  readonly closed: number
+}
+
+export interface FailedLogins extends Outcomes {
+  /** The median time of an acknowledged write, in milliseconds. */
+  readonly before: number
+  readonly during: number
+  /** The same during the attempts, but on a node that gets none: the failing client itself takes processor time from all programs of this machine. */
+  readonly elsewhere: number
+  /** The share of a processor that the node used during the attempts. */
+  readonly cpu: number
+  /** Resident memory in MB: before the attempts, and six times until their end. */
+  readonly memory: readonly number[]
+  /** The lines about refused logins in the node's log. */
+  readonly lines: number
+  readonly failures: readonly string[]
+}
+
+/** Measures other clients before and during the failed logins. */
+export async function measureFailedLogins({ seconds, rate, tls }: FailedLoginsOptions): Promise<FailedLogins> {
+  const authority = new TestAuthority()
+  const cluster = await ProcessCluster.prepare(1)
+  const other = await ProcessCluster.prepare(1)
+  const node = cluster.node(1)
+  try {
+    const { port } = await addLoginListener(node, { authority, tls })
+    const [honest, control] = await Promise.all([HonestClient.start(cluster), HonestClient.start(other)])
+    await Promise.all([honest.writeFor(2_000), control.writeFor(2_000)])
+    const before = await honest.writeFor(Math.min(10, seconds) * 1_000)
+    const memory = [megabytes(node)]
+    const [cpuBefore, startedMs] = [cpuMs(node.pid), performance.now()]
+    const attack = new FailingClient({ port, seconds, rate, authority: tls ? authority.path : '' })
+    await attack.begun
+    const controlled = control.writeFor(seconds * 1_000)
+    const times: number[] = []
+    for (let part = 0; part < PARTS; part++) {
+      times.push(...(await honest.writeFor((seconds * 1_000) / PARTS)))
+      memory.push(megabytes(node))
+    }
+    const cpu = (cpuMs(node.pid) - cpuBefore) / (performance.now() - startedMs)
+    const outcomes = await attack.outcomes
+    const lines = node.lines().filter(({ event }) => /^refused (a|\d+) login/.test(event)).length
+    return {
+      ...outcomes,
+      before: median(before),
+      during: median(times),
+      elsewhere: median(await controlled),
+      cpu,
+      memory,
+      lines,
+      failures: honest.failures,
+    }
+  } finally {
+    await Promise.all([cluster.stop(), other.stop()])
+    authority.remove()
+  }
+}
+
+/** Writes one record after another on a connection that stays open. */
+class HonestClient {
+  readonly failures: string[] = []
+  private readonly wire: Wire
+
+  private constructor(wire: Wire) {
+    this.wire = wire
+  }
+
+  /** Starts the node. Resolves when the topic has a leader. */
+  static async start(cluster: ProcessCluster): Promise<HonestClient> {
+    await cluster.startAll()
+    await new ClusterView(cluster).createTopic(TOPIC, [[1]])
+    const wire = await Wire.open(cluster.node(1).port)
+    await waitFor('a write', 10_000, async () => ((await wire.produce(TOPIC, 'first')).error === 0 ? true : null))
+    return new HonestClient(wire)
+  }
+
+  /** The times of the writes, in milliseconds. */
+  async writeFor(durationMs: number): Promise<readonly number[]> {
+    const times: number[] = []
+    const end = performance.now() + durationMs
+    while (performance.now() < end) {
+      const started = performance.now()
+      const outcome = await this.wire.produce(TOPIC, 'record')
+      if (outcome.error !== 0) this.failures.push(`error ${outcome.error}`)
+      times.push(performance.now() - started)
+      await sleep(PAUSE_MS)
+    }
+    return times
+  }
+}
+
+function megabytes({ pid }: NodeProcess): number {
+  return Math.round(residentBytes(pid) / 1_000_000)
+}
+
+interface Attempts {
+  readonly port: number
+  readonly seconds: number
+  readonly rate: number
+  /** The certificate of the authority, or '' without TLS. */
+  readonly authority: string
+}
+
+/** The client runs in a process of its own, so that it does not slow down the measurement. */
+class FailingClient {
+  readonly begun: Promise<unknown>
+  readonly outcomes: Promise<Outcomes>
+
+  constructor(attempts: Attempts) {
+    const program = [fileURLToPath(import.meta.url), '--attempts', JSON.stringify(attempts)]
+    const child = spawn(process.execPath, program, { stdio: ['ignore', 'pipe', 'inherit'] })
+    let output = ''
+    child.stdout.on('data', (chunk: Buffer) => (output += chunk.toString()))
+    this.begun = once(child.stdout, 'data')
+    this.outcomes = once(child, 'exit').then(() => JSON.parse(output.split('\n')[1] ?? '') as Outcomes)
+  }
+}
+
+const MESSAGE = Buffer.concat([
+  ...encodeRequest(SaslHandshakeApi, 1, 1, 'failing', { mechanism: 'PLAIN' }),
+  ...encodeRequest(SaslAuthenticateApi, 2, 2, 'failing', { authBytes: Buffer.from('\0alice\0wrong') }),
+])
+
+/** Connects to the test's own node on this machine, at a steady rate. A busy machine may take up to twenty times as long for the same number of attempts. */
+async function attempt({ port, seconds, rate, authority }: Attempts): Promise<Outcomes> {
+  let [refused, closed] = [0, 0]
+  const open = new Set<Socket>()
+  // Shared, and with one curve, because this process could not try often enough otherwise.
+  const secureContext = createSecureContext({ ecdhCurve: 'X25519' })
+  const begin = (): void => {
+    const socket: Socket =
+      authority === ''
+        ? connectTcp(port, '127.0.0.1')
+        : connectTls({ port, host: '127.0.0.1', rejectUnauthorized: false, secureContext })
+    open.add(socket)
+    socket.write(MESSAGE)
+    let isAnswered = false
+    socket.on('data', () => (isAnswered = true))
+    socket.on('error', () => {})
+    socket.on('close', () => {
+      open.delete(socket)
+      if (isAnswered) refused++
+      else closed++
+    })
+  }
+  const startedMs = performance.now()
+  process.stdout.write('begun\n')
+  // Late attempts are made up for at the end, so that a busy machine has no wave of them.
+  let due = 0
+  let last = startedMs
+  let left = seconds * rate
+  while (left > 0 && last < startedMs + 20 * seconds * 1000) {
+    await sleep(TICK_MS)
+    const now = performance.now()
+    due += Math.min(now - last, 3 * TICK_MS) * (rate / 1000)
+    for (; due >= 1; due--)
+      if (open.size < rate) {
+        begin()
+        left--
+      }
+    last = now
+  }
+  for (let waited = 0; open.size > 0 && waited < 60_000; waited += 50) await sleep(50)
+  return { seconds: (last - startedMs) / 1000, refused, closed }
+}
+
+async function main(): Promise<void> {
+  const { values } = parseArgs({
+    options: {
+      seconds: { type: 'string', default: '60' },
+      rate: { type: 'string', default: '1000' },
+      plaintext: { type: 'boolean', default: false },
+      attempts: { type: 'string' },
+      help: { type: 'boolean', default: false },
+    },
+  })
+  if (values.help) return void process.stdout.write(`${USAGE}\n`)
+  if (values.attempts !== undefined) {
+    const outcomes = await attempt(JSON.parse(values.attempts) as Attempts)
+    process.stdout.write(JSON.stringify(outcomes), () => process.exit(0))
+    return
+  }
+  const options = { seconds: Number(values.seconds), rate: Number(values.rate), tls: !values.plaintext }
+  const { seconds, refused, closed, before, during, elsewhere, cpu, memory, lines, failures } =
+    await measureFailedLogins(options)
+  const perSecond = Math.round((refused + closed) / seconds)
+  process.stdout
+    .write(`${perSecond} attempts a second for ${seconds.toFixed(0)} s, ${options.tls ? 'with' : 'without'} TLS: ${refused} refused logins, ${closed} closed connections
+median of an acknowledged write: ${before.toFixed(2)} ms before, ${during.toFixed(2)} ms during (${(during / before).toFixed(2)} times)
+on a node without attempts: ${elsewhere.toFixed(2)} ms during (the other took ${(during / elsewhere).toFixed(2)} times as long)
+node: ${(100 * cpu).toFixed(0)} % of a processor; memory ${memory.join(', ')} MB; lines in its log: ${lines}; failed writes: ${failures.length}\n`)
+}
+
+if (process.argv[1] === fileURLToPath(import.meta.url)) await main()

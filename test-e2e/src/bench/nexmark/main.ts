@@ -1,0 +1,127 @@
+// The speed of NEXMark's queries on a cluster, beside Kafka Streams on the same cluster. All results are compared with those of plain code.
+// Takes some minutes. Needs Java and KAFKA_LIBS for the comparison.
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { type Client, createClient, json } from '@millrace/client'
+import { type NexmarkEvent, nexmarkEvents } from '../../../../packages/sdk/streams/test/nexmark/events.ts'
+import { QUERIES } from '../../../../packages/sdk/streams/test/nexmark/queries.ts'
+import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { killApplications } from './application.ts'
+import { CLOSING, measure, type Measured } from './measure.ts'
+import { picture } from './picture.ts'
+import { type Comparison, compared, table } from './report.ts'
+import { kafkaStreams, MILLRACE_STREAMS, type System } from './systems.ts'
+import { cleanAtSignal, program } from '../../harness/program.ts'
+
+const USAGE = `npm run bench:streams -- [--events 200000] [--queries q0,q5] [--rounds 3] [--nodes 1] [--results file.json] [--picture file.svg] [--json]
+
+Each query reads the events with one worker, exactly once. With Java and KAFKA_LIBS=<folder of Apache Kafka's jars> Kafka Streams does the same in turn.
+With --results, the table and the picture have the rounds of all runs that used this file.`
+const { values, say } = program(USAGE, {
+  events: '200000',
+  queries: Object.keys(QUERIES).join(),
+  rounds: '3',
+  nodes: '1',
+  results: null,
+  picture: null,
+  json: false,
+})
+const STEP_MS = 1
+const BATCH = 10_000
+const MINUTE_MS = 60_000
+const DAY_MS = 24 * 60 * MINUTE_MS
+
+/** After these, no window of earlier events is open any more. They are in results of all steps, so that those close, too. */
+function closingEvents(time: number): NexmarkEvent[] {
+  const { person, auction, bidder } = CLOSING
+  return [
+    { type: 'person', id: person, name: 'last', state: '', time },
+    { type: 'auction', id: auction, seller: person, category: 0, expires: time - 1, time },
+    { type: 'bid', auction, bidder, price: 0, time },
+  ]
+}
+
+async function write(client: Client, events: readonly NexmarkEvent[]): Promise<void> {
+  await using producer = client.producer({ value: json<NexmarkEvent>() })
+  for (let from = 0; from < events.length; from += BATCH)
+    await producer.sendAll(events.slice(from, from + BATCH).map((value) => ({ topic: 'events', value })))
+}
+
+/** What a file of --results has: rounds that can be compared, because they were measured under the same conditions. */
+interface Results {
+  readonly events: string
+  readonly nodes: string
+  readonly measured: readonly Measured[]
+}
+
+function earlierRounds(): readonly Measured[] {
+  if (values.results === undefined || !existsSync(values.results)) return []
+  const { events, nodes, measured } = JSON.parse(readFileSync(values.results, 'utf8')) as Results
+  if (events === values.events && nodes === values.nodes) return measured
+  throw new Error(`${values.results} is of --events ${events} --nodes ${nodes}. Use the same, or another file.`)
+}
+
+function save(measured: readonly Measured[]): void {
+  const { results, events, nodes } = values
+  if (results !== undefined) writeFileSync(results, JSON.stringify({ events, nodes, measured } satisfies Results))
+}
+
+/** The values of the flags that must be numbers. */
+function numbers(): readonly [events: number, rounds: number, nodes: number] {
+  const number = (flag: 'events' | 'rounds' | 'nodes'): number => {
+    if (/^[1-9]\d*$/.test(values[flag])) return Number(values[flag])
+    throw new Error(`--${flag} must be a whole number, not ${values[flag]}`)
+  }
+  return [number('events'), number('rounds'), number('nodes')]
+}
+
+async function run(): Promise<Comparison[]> {
+  const [count, rounds, nodes] = numbers()
+  const queries = values.queries.split(',')
+  const unknown = queries.find((query) => QUERIES[query] === undefined)
+  if (unknown !== undefined) throw new Error(`--queries ${unknown}: use some of ${Object.keys(QUERIES).join()}`)
+  const measured: Measured[] = [...earlierRounds()]
+  // Closing events move event time on, and brokers refuse times in the future.
+  const start = Math.floor(Date.now() / DAY_MS - 1) * DAY_MS
+  const events = nexmarkEvents({ count, start, stepMs: STEP_MS })
+  const copies = Math.min(3, nodes)
+  const settings = [
+    `default.replication.factor=${copies}`,
+    `min.insync.replicas=${Math.max(1, copies - 1)}`,
+    'num.partitions=1',
+    'group.initial.rebalance.delay.ms=0',
+  ]
+  const cluster = await ProcessCluster.start(nodes, settings)
+  const client = createClient({ bootstrap: cluster.bootstrap })
+  cleanAtSignal(() => killApplications().then(() => cluster.stop()))
+  try {
+    const libs = process.env['KAFKA_LIBS'] ?? ''
+    const systems: System[] = [MILLRACE_STREAMS, ...(libs === '' ? [] : [kafkaStreams(libs, cluster.folder)])]
+    // One partition, so that both systems read the events in one order, and Kafka Streams takes none for late.
+    await client.admin.createTopic({ name: 'events', partitions: 1 })
+    await write(client, events)
+    let closingTime = events.at(-1)?.time ?? 0
+    const closeWindows = (): Promise<void> => write(client, closingEvents((closingTime += MINUTE_MS)))
+    await closeWindows()
+    const surroundings = { cluster, client, events, closeWindows, answers: new Map<string, string>() }
+    for (let round = 1; round <= rounds; round++)
+      for (const query of queries)
+        for (const system of systems) {
+          const one = await measure(surroundings, system, query)
+          const { eventsPerSecond, eventsPerCore, isRight } = one
+          const speed = `${Math.round(eventsPerSecond)} events/s, ${Math.round(eventsPerCore)} per core`
+          say(`round ${round} ${query} ${system.name}: ${speed}${isRight ? '' : ', WRONG RESULTS'}`)
+          measured.push(one)
+          save(measured)
+        }
+  } finally {
+    await client.close()
+    await cluster.stop()
+  }
+  return compared(measured)
+}
+
+const comparisons = await run()
+say(table(comparisons))
+if (values.json) process.stdout.write(`${JSON.stringify(comparisons)}\n`)
+if (values.picture !== undefined) writeFileSync(values.picture, picture(comparisons))
+process.exitCode = comparisons.every(({ millrace }) => millrace.isRight) ? 0 : 1

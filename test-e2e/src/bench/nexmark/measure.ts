@@ -1,0 +1,149 @@
+// Measures how fast a query reads events that are in the topic already.
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { type Client, json } from '@millrace/client'
+import { answersOf, type Result, resultsOf } from '../../../../packages/sdk/streams/test/nexmark/answers.ts'
+import type { NexmarkEvent } from '../../../../packages/sdk/streams/test/nexmark/events.ts'
+import { waitFor } from '../../harness/cluster/cluster-view.ts'
+import { cpuMs, peakBytes } from '../../harness/cluster/proc.ts'
+import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { Application } from './application.ts'
+import type { System } from './systems.ts'
+
+/** Both virtual machines compile their code while they run, so the first part of the events is not measured. */
+const WARM_UP = 0.3
+/** Windows by the time of arrival close after so long. */
+const RESULTS_TIMEOUT_MS = 60_000
+/** Results are compared when there were no more for so long. */
+const SETTLED_MS = 300
+/** Markers of transactions that a group may have left at the end of a topic. */
+const MARKERS = 3
+
+/** The ids of events that come after all others. They close the windows, and what is made of them is no result. */
+export const CLOSING = { person: -1, auction: -2, bidder: -3 }
+
+export interface Surroundings {
+  readonly cluster: ProcessCluster
+  readonly client: Client
+  readonly events: readonly NexmarkEvent[]
+  /** Writes events that are later than all others. */
+  readonly closeWindows: () => Promise<void>
+  /** What plain code has found before, by query. */
+  readonly answers: Map<string, string>
+}
+
+export interface Measured {
+  readonly query: string
+  readonly system: System['name']
+  readonly eventsPerSecond: number
+  /** Events for each second of processor time of the application. */
+  readonly eventsPerCore: number
+  readonly peakMegabytes: number
+  /** Whether the results equal those of plain code. */
+  readonly isRight: boolean
+}
+
+export async function measure(surroundings: Surroundings, system: System, query: string): Promise<Measured> {
+  const { cluster, client, events } = surroundings
+  const name = `${query}-${system.name.toLowerCase().replace(' ', '-')}-${Date.now()}`
+  await client.admin.createTopic({ name: 'out', partitions: 1 })
+  const { latest } = await client.admin.offsets('events', 0)
+  const bootstrap = cluster.bootstrap[0] ?? ''
+  const application = new Application(
+    system.command({ application: name, query, state: join(cluster.folder, name), bootstrap }),
+  )
+  const { pid } = application
+  const read = (least: number): Promise<Sample> =>
+    application.reached(`read ${least} events`, async () => {
+      const offsets = await client.admin.groups.offsets(name)
+      const count = offsets.find(({ topic }) => topic === 'events')?.offset ?? 0
+      return count < least ? null : { count, timeMs: performance.now(), cpuMs: cpuMs(pid) }
+    })
+  try {
+    await application.running()
+    const from = await read(Math.floor(events.length * WARM_UP))
+    await read(latest)
+    await application.reached('read its own topics', () => hasReadInternal(client, name))
+    const to = await read(latest)
+    const count = to.count - from.count
+    return {
+      query,
+      system: system.name,
+      eventsPerSecond: (count * 1000) / (to.timeMs - from.timeMs),
+      eventsPerCore: (count * 1000) / (to.cpuMs - from.cpuMs),
+      peakMegabytes: peakBytes(pid) / 2 ** 20,
+      isRight: await isRight(surroundings, query),
+    }
+  } finally {
+    await application.kill()
+    await cleanUp(client, name)
+  }
+}
+
+interface Sample {
+  readonly count: number
+  readonly timeMs: number
+  readonly cpuMs: number
+}
+
+/** Null while the application has records in the topics between its parts. */
+async function hasReadInternal(client: Client, application: string): Promise<true | null> {
+  const topics = (await client.admin.listTopics()).map(({ name }) => name)
+  const own = topics.filter((name) => name.startsWith(`${application}-`) && /-(repartition|topic)$/.test(name))
+  const places = own.map((topic) => ({ topic, partition: 0 }))
+  const ends = await client.admin.partitionOffsets(places, 'latest')
+  const offsets = new Map((await client.admin.groups.offsets(application)).map(({ topic, offset }) => [topic, offset]))
+  return own.every((topic, at) => (offsets.get(topic) ?? 0) + MARKERS >= (ends[at] ?? 0)) ? true : null
+}
+
+async function isRight(surroundings: Surroundings, query: string): Promise<boolean> {
+  const { client, closeWindows } = surroundings
+  const answers = answersTo(surroundings, query)
+  const results: Result[] = []
+  const consumer = client.consumer({ assign: [{ topic: 'out' }], value: json() })
+  const reading = (async () => {
+    for await (const records of consumer.batches())
+      for (const { key, value } of records)
+        if (!isClosing(value as ClosingFields | null)) results.push({ key: keyOf(key), value })
+  })()
+  const good = await waitFor('all results', RESULTS_TIMEOUT_MS, async () => {
+    const count = results.length
+    await sleep(SETTLED_MS)
+    if (count === results.length && resultsOf(query, results).join('\n') === answers) return true
+    // Kafka Streams looks once a second which windows are over, and only when an event arrives.
+    await closeWindows()
+    return null
+  }).catch(() => false)
+  consumer.close()
+  await reading
+  return good
+}
+
+function answersTo({ answers, events }: Surroundings, query: string): string {
+  const text = answers.get(query) ?? answersOf(query, events).join('\n')
+  answers.set(query, text)
+  return text
+}
+
+/** The fields of results that can have an id of a closing event. */
+interface ClosingFields {
+  readonly id?: number
+  readonly bidder?: number
+  readonly key?: number
+  readonly auctions?: readonly number[]
+}
+
+function isClosing(value: ClosingFields | null): boolean {
+  const { id, bidder, key, auctions = [] } = value ?? {}
+  return id === CLOSING.person || [bidder, key].includes(CLOSING.bidder) || auctions.includes(CLOSING.auction)
+}
+
+/** Keys are numbers, or none. */
+function keyOf(key: Uint8Array | null): number | null {
+  return key === null ? null : Number(Buffer.from(key).toString())
+}
+
+async function cleanUp(client: Client, application: string): Promise<void> {
+  const topics = (await client.admin.listTopics()).map(({ name }) => name)
+  await client.admin.deleteTopics(topics.filter((name) => name === 'out' || name.startsWith(`${application}-`)))
+}

@@ -1,0 +1,65 @@
+import { markdownTable } from '../../harness/report/markdown-table.ts'
+import type { Measured } from './measure.ts'
+
+/** What the queries do. */
+export const TITLES: Readonly<Record<string, string>> = {
+  q0: 'pass bids on',
+  q1: 'convert their prices',
+  q2: 'select some of them',
+  q3: 'join tables',
+  q4: 'join streams, then two averages',
+  q5: 'most bids, in hopping windows',
+  q7: 'highest bid, in tumbling windows',
+  q8: 'join streams, then windows',
+  q11: 'count by session',
+  q12: 'count by time of arrival',
+}
+
+type Figures = Omit<Measured, 'query' | 'system'>
+
+/** The medians of a query. */
+export interface Comparison {
+  readonly query: string
+  readonly millrace: Figures
+  readonly kafkaStreams: Figures | null
+}
+
+/** In the order of the queries' numbers. */
+export function compared(measured: readonly Measured[]): Comparison[] {
+  const ordered = measured.toSorted((a, b) => a.query.localeCompare(b.query, undefined, { numeric: true }))
+  return Array.from(
+    Map.groupBy(ordered, ({ query }) => query),
+    ([query, rounds]) => {
+      const of = (name: Measured['system']): Measured[] => rounds.filter(({ system }) => system === name)
+      const theirs = of('Kafka Streams')
+      return { query, millrace: medians(of('Millrace')), kafkaStreams: theirs.length === 0 ? null : medians(theirs) }
+    },
+  )
+}
+
+function medians(rounds: readonly Measured[]): Figures {
+  const median = (of: (one: Measured) => number): number =>
+    rounds.map(of).sort((a, b) => a - b)[rounds.length >> 1] ?? Number.NaN
+  return {
+    eventsPerSecond: median((one) => one.eventsPerSecond),
+    eventsPerCore: median((one) => one.eventsPerCore),
+    peakMegabytes: median((one) => one.peakMegabytes),
+    isRight: rounds.every(({ isRight }) => isRight),
+  }
+}
+
+/** In Markdown. */
+export function table(comparisons: readonly Comparison[]): string {
+  const cells = (figures: Figures | null): readonly [speed: string, memory: string] => {
+    if (figures === null) return ['–', '–']
+    const speed = `${Math.round(figures.eventsPerCore / 1000)},000`
+    return [figures.isRight ? speed : `${speed} (wrong results)`, figures.peakMegabytes.toFixed(0)]
+  }
+  const rows = comparisons.map(({ query, millrace, kafkaStreams }) => {
+    const [speed, memory] = cells(millrace)
+    const [theirSpeed, theirMemory] = cells(kafkaStreams)
+    return [`${query}: ${TITLES[query]}`, speed, theirSpeed, memory, theirMemory]
+  })
+  const head = ['events/s and core', 'Millrace', 'Kafka Streams', 'peak MB, Millrace', 'peak MB, Kafka Streams']
+  return markdownTable(head, rows)
+}

@@ -1,0 +1,124 @@
+// What the nodes use, as Linux and the probes inside the nodes count it.
+import { execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { connect } from 'node:net'
+import { text } from 'node:stream/consumers'
+import { promisify } from 'node:util'
+import { cpuMs } from '../../harness/cluster/proc.ts'
+import type { NodeProcess } from '../../harness/cluster/process-cluster.ts'
+
+const TICK_MS = 10
+const SECTOR_BYTES = 512
+const ANSWER_MS = 30_000
+
+/** What all nodes together have used. The kernel counts it anyway, so reading it costs them nothing. */
+export interface Usage {
+  /** Processor time in user space and in the kernel, without the compiler threads of a JVM. */
+  readonly cpuMs: number
+  /** The time of the optimizing compilers. */
+  readonly compilerMs: number
+  /** How often a thread went to sleep. The switches that other processes force are left out. */
+  readonly contextSwitches: number
+}
+
+export const probeSocket = (configFile: string): string => `${configFile}.probe`
+export const compilerTrace = (configFile: string): string => `${configFile}.compiled`
+
+/** Returns a function that tells what the nodes have used since this call. */
+export function meter(nodes: readonly NodeProcess[]): () => Usage {
+  const before = nodes.map(totalsOf)
+  return () => {
+    const after = nodes.map(totalsOf)
+    const used = (name: keyof Totals): number => sum(after.map((one, at) => one[name] - (before[at]?.[name] ?? 0)))
+    return {
+      cpuMs: used('cpuMs') - used('javaCompilerMs'),
+      // Both are too high for V8: its threads also collect garbage, and its trace includes their waits for a core.
+      compilerMs: used('javaCompilerMs') + Math.min(used('v8WorkerMs'), used('tracedMs')),
+      contextSwitches: used('sleeps'),
+    }
+  }
+}
+
+type Totals = Readonly<Record<'cpuMs' | 'javaCompilerMs' | 'v8WorkerMs' | 'tracedMs' | 'sleeps', number>>
+
+function totalsOf({ pid, configFile }: NodeProcess): Totals {
+  const threads = readdirSync(`/proc/${pid}/task`).map((id) => `/proc/${pid}/task/${id}`)
+  const stats = threads.map((thread) => textOf(`${thread}/stat`))
+  const msOf = (name: RegExp): number => sum(stats.filter((stat) => name.test(stat)).map(threadMs))
+  const sleepsOf = (thread: string): number =>
+    Number(/^voluntary_ctxt_switches:\s+(\d+)/m.exec(textOf(`${thread}/status`))?.[1] ?? 0)
+  return {
+    cpuMs: cpuMs(pid),
+    javaCompilerMs: msOf(/\(C\d CompilerThre/),
+    v8WorkerMs: msOf(/\(V8Worker/),
+    tracedMs: tracedMs(textOf(compilerTrace(configFile))),
+    sleeps: sum(threads.map(sleepsOf)),
+  }
+}
+
+/** The time of all compilations in the output of `--trace-opt`. */
+export function tracedMs(trace: string): number {
+  const phases = trace.matchAll(/completed compiling .* took ([\d.]+), ([\d.]+), ([\d.]+) ms/g)
+  return sum([...phases].flatMap(([, ...times]) => times.map(Number)))
+}
+
+/** Sends a command to probe.mjs or ProbedKafka.java. */
+export async function askProbe<T>({ configFile }: NodeProcess, command: string): Promise<T> {
+  const socket = connect({ path: probeSocket(configFile), signal: AbortSignal.timeout(ANSWER_MS) })
+  socket.write(`${command}\n`)
+  return JSON.parse(await text(socket)) as T
+}
+
+/** Writes the page cache to the disks. */
+export async function syncDisks(): Promise<void> {
+  await promisify(execFile)('sync')
+}
+
+/**
+ * What all processes have written to the block device that holds a folder; null if it is on none. `write_bytes` of a process is no substitute: it
+ * counts a whole large page of the cache for each small write into it.
+ */
+export function deviceBytes(folder: string): number | null {
+  const { dev } = statSync(folder)
+  const file = `/sys/dev/block/${(dev >> 8) & 0xfff}:${(dev & 0xff) | ((dev >> 12) & 0xfff00)}/stat`
+  return existsSync(file) ? Number(textOf(file).trim().split(/\s+/)[6]) * SECTOR_BYTES : null
+}
+
+/** Counts the system calls of all threads of the nodes during `work`. The count is null without `perf` or the right to use its tracepoints. */
+export async function withSystemCalls<T>(
+  nodes: readonly NodeProcess[],
+  work: () => Promise<T>,
+): Promise<[T, number | null]> {
+  // `perf` attaches to the nodes, runs the shell, which says so, and prints its count when the shell's input ends.
+  const options = ['-x', ',', '-e', 'raw_syscalls:sys_enter', '-p', nodes.map(({ pid }) => pid).join()]
+  const perf = spawn('perf', ['stat', ...options, '--', 'sh', '-c', 'echo; read line'])
+  perf.stdin.on('error', () => undefined)
+  const output = text(perf.stderr).catch(() => '')
+  await Promise.race([once(perf.stdout, 'data'), once(perf, 'close')]).catch(() => undefined)
+  const result = await work().finally(() => perf.stdin.end('\n'))
+  const count = /^(\d+),.*raw_syscalls/m.exec(await output)?.[1]
+  return [result, count === undefined ? null : Number(count)]
+}
+
+export function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0)
+}
+
+function threadMs(stat: string): number {
+  const [user = 0, system = 0] = stat
+    .slice(stat.lastIndexOf(')') + 2)
+    .split(' ')
+    .slice(11, 13)
+    .map(Number)
+  return (user + system) * TICK_MS
+}
+
+/** Empty for a file that does not exist, such as that of a thread that has just ended. */
+function textOf(path: string): string {
+  try {
+    return readFileSync(path, 'utf8')
+  } catch {
+    return ''
+  }
+}

@@ -1,7 +1,0 @@
-import { SeededRandom } from '../../../packages/host/src/random.ts'
-
-/** Random numbers from 0 to 1, determined by a seed. */
-export function chanceOf(seed: number): () => number {
-  const random = new SeededRandom(`${seed}`)
-  return () => random.uint32() / 2 ** 32
-}

@@ -1,0 +1,79 @@
+// Compares who may do what in Millrace and in Apache Kafka with its StandardAuthorizer: every API under every rule.
+// Takes some minutes. Needs Linux, Java and KAFKA_LIBS.
+import { writeFileSync } from 'node:fs'
+import { fileURLToPath } from 'node:url'
+import { type Answers, answersOf, PROPERTIES, report } from '../../../../packages/node/testing/test/access/matrix.ts'
+import { REQUESTS } from '../../../../packages/node/testing/test/access/requests.ts'
+import { RULE_SETS } from '../../../../packages/node/testing/test/access/rules.ts'
+import { apacheKafka, MILLRACE, type NodeProgram } from '../../harness/cluster/node-program.ts'
+import { program } from '../../harness/program.ts'
+import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+
+const USAGE = `npm run e2e -- access [--record]
+Asks Apache Kafka and Millrace who may do what, and prints where their answers differ. Needs Linux, Java, and KAFKA_LIBS=<folder of Apache Kafka's jars>. --record writes the answers of Apache Kafka for the quick test of packages/node/testing.`
+const RECORDED = fileURLToPath(new URL('../../../../packages/node/testing/test/access/kafka.txt', import.meta.url))
+
+/** Java is slow to start on a busy machine. */
+const START_MS = 300_000
+
+const ALL = REQUESTS.length * RULE_SETS.length
+const PROGRESS_STEP = 1000
+const began = performance.now()
+
+function progress(name: string, text: string): void {
+  process.stderr.write(`${name}: ${text} after ${((performance.now() - began) / 1000).toFixed(0)} s\n`)
+}
+
+async function ask(name: string, program: NodeProgram): Promise<Answers> {
+  const own = ['offsets.topic.replication.factor=1', 'transaction.state.log.replication.factor=1']
+  const few = ['offsets.topic.num.partitions=1', 'transaction.state.log.num.partitions=1']
+  const lines = [...own, ...few, 'transaction.state.log.min.isr=1']
+  for (const [key, value] of Object.entries(PROPERTIES)) lines.push(`${key}=${value}`)
+  const cluster = await ProcessCluster.prepare(1, lines, program)
+  try {
+    const node = cluster.node(1)
+    node.start()
+    await node.listening(START_MS)
+    await cluster.startAll()
+    progress(name, 'started')
+    let count = 0
+    const answered = (): void => {
+      if (++count % PROGRESS_STEP === 0 || count === ALL) progress(name, `${count} of ${ALL} answers`)
+    }
+    return await answersOf(node.port, { answered })
+  } finally {
+    await cluster.stop()
+  }
+}
+
+/** Prints where the answers differ. Returns the number of compared answers and of differences. */
+function compare(kafka: Answers, millrace: Answers): { readonly compared: number; readonly different: number } {
+  let compared = 0
+  let different = 0
+  for (const [rules, answers] of kafka)
+    for (const [request, expected] of answers) {
+      compared++
+      const actual = millrace.get(rules)?.get(request)
+      if (actual === expected) continue
+      different++
+      process.stdout.write(`${request}, ${rules}:\n  Apache Kafka ${expected}\n  Millrace     ${actual}\n`)
+    }
+  return { compared, different }
+}
+
+/** Returns the exit code. */
+async function main(records: boolean): Promise<number> {
+  const asked = [ask('Apache Kafka', apacheKafka()), ask('Millrace', MILLRACE)] as const
+  // If one fails, the other must still stop its node.
+  await Promise.allSettled(asked)
+  const [kafka, millrace] = await Promise.all(asked)
+  if (records) writeFileSync(RECORDED, report(new Map([...kafka].filter(([rules]) => !rules.startsWith('deny')))))
+  const { compared, different } = compare(kafka, millrace)
+  const outcome = different === 0 ? 'all equal' : `${different} different`
+  process.stdout.write(
+    `${compared} answers compared (${REQUESTS.length} requests under ${RULE_SETS.length} sets of rules): ${outcome}\n`,
+  )
+  return different === 0 ? 0 : 1
+}
+
+process.exitCode = await main(program(USAGE, { record: false }).values.record)

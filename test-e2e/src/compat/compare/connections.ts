@@ -1,0 +1,111 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { ErrorCode, ZERO_UUID } from '@millrace/base'
+import { type Api, FindCoordinatorApi, MetadataApi, type MetadataResponse } from '@millrace/protocol'
+import { Wire } from '../../harness/cluster/clients/wire.ts'
+
+/** Who answers a request. */
+export type Target =
+  | { readonly group: string }
+  | { readonly transactionalId: string }
+  | { readonly topic: string; readonly partition: number }
+  | { readonly port: number }
+
+export interface AskOptions {
+  readonly to: Target
+  /** Requests of different lanes don't wait for each other. */
+  readonly lane?: string
+}
+
+/** When and how long a system needs for these is its own affair. All clients try again. */
+const RETRIED: ReadonlySet<number> = new Set([
+  ErrorCode.LEADER_NOT_AVAILABLE,
+  ErrorCode.NOT_LEADER_OR_FOLLOWER,
+  ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
+  ErrorCode.COORDINATOR_NOT_AVAILABLE,
+  ErrorCode.NOT_COORDINATOR,
+  ErrorCode.NOT_ENOUGH_REPLICAS,
+  ErrorCode.CONCURRENT_TRANSACTIONS,
+])
+const RETRY_FOR_MS = 30_000
+const RETRY_AFTER_MS = 10
+/** A request that waits for other members can wait as long as the sequence takes. */
+const ANSWER_MS = 600_000
+
+/** The connections of one sequence. */
+export class Connections {
+  private readonly ports: readonly number[]
+  private readonly wires = new Map<string, Promise<Wire>>()
+  private readonly places = new Map<string, number>()
+
+  constructor(ports: readonly number[]) {
+    this.ports = ports
+  }
+
+  /** Finds the node, sends the request, and repeats both until the answer is one about the request. */
+  async ask<Q, R>(api: Api<Q, R>, version: number, request: Q, { to, lane = '' }: AskOptions): Promise<R> {
+    const deadline = Date.now() + RETRY_FOR_MS
+    for (;;) {
+      const wire = await this.open(lane, await this.portOf(to))
+      const response = await wire.ask(api, version, request, ANSWER_MS)
+      if (!errorsOf(response).some((code) => RETRIED.has(code)) || Date.now() > deadline) return response
+      this.places.clear()
+      await sleep(RETRY_AFTER_MS)
+    }
+  }
+
+  async metadata(port: number, topics: readonly string[]): Promise<MetadataResponse> {
+    const wire = await this.open('', port)
+    return wire.ask(MetadataApi, 12, {
+      topics: topics.map((name) => ({ name, topicId: ZERO_UUID })),
+      allowAutoTopicCreation: false,
+      includeClusterAuthorizedOperations: false,
+      includeTopicAuthorizedOperations: false,
+    })
+  }
+
+  async close(): Promise<void> {
+    for (const wire of await Promise.all(this.wires.values())) wire.close()
+  }
+
+  private open(lane: string, port: number): Promise<Wire> {
+    const key = `${port}/${lane}`
+    const known = this.wires.get(key)
+    if (known !== undefined) return known
+    const opening = Wire.open(port)
+    this.wires.set(key, opening)
+    return opening
+  }
+
+  private async portOf(target: Target): Promise<number> {
+    if ('port' in target) return target.port
+    if (this.ports.length === 1) return this.ports[0] as number
+    const key = JSON.stringify(target)
+    const known = this.places.get(key)
+    if (known !== undefined) return known
+    const port = 'topic' in target ? await this.leaderOf(target) : await this.coordinatorOf(target)
+    if (port !== null) this.places.set(key, port)
+    return port ?? (this.ports[0] as number)
+  }
+
+  private async leaderOf({ topic, partition }: { topic: string; partition: number }): Promise<number | null> {
+    const { brokers, topics } = await this.metadata(this.ports[0] as number, [topic])
+    const leader = topics[0]?.partitions.find(({ partitionIndex }) => partitionIndex === partition)?.leaderId
+    return brokers.find(({ nodeId }) => nodeId === leader)?.port ?? null
+  }
+
+  private async coordinatorOf(target: { group: string } | { transactionalId: string }): Promise<number | null> {
+    const [keyType, key] = 'group' in target ? [0, target.group] : [1, target.transactionalId]
+    const wire = await this.open('', this.ports[0] as number)
+    const { coordinators } = await wire.ask(FindCoordinatorApi, 4, { key: '', keyType, coordinatorKeys: [key] })
+    const found = coordinators[0]
+    return found?.errorCode === 0 ? found.port : null
+  }
+}
+
+/** All error codes in a response. */
+function errorsOf(response: unknown): number[] {
+  if (response === null || typeof response !== 'object' || response instanceof Uint8Array) return []
+  return Object.entries(response).flatMap(([key, value]) =>
+    /errorCode$/i.test(key) && typeof value === 'number' ? [value] : errorsOf(value),
+  )
+}

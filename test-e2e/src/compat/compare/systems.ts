@@ -1,0 +1,50 @@
+import { apacheKafka, MILLRACE, type NodeProgram } from '../../harness/cluster/node-program.ts'
+import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { coordinatorsReady } from './coordinators.ts'
+import { PROPERTIES } from './settings.ts'
+
+/** Java is slow to start on a busy machine. */
+const START_MS = 300_000
+
+/** A running cluster. */
+export interface System {
+  readonly ports: readonly number[]
+  stop(): Promise<void>
+}
+
+export async function startSystem(program: 'kafka' | 'millrace', brokers: number): Promise<System> {
+  const replicas = Math.min(brokers, 3)
+  const lines = Object.entries({
+    ...PROPERTIES,
+    'default.replication.factor': replicas,
+    'offsets.topic.replication.factor': replicas,
+    'transaction.state.log.replication.factor': replicas,
+    'transaction.state.log.min.isr': 1,
+  }).map(([key, value]) => `${key}=${value}`)
+  const node: NodeProgram = program === 'kafka' ? apacheKafka() : MILLRACE
+  const cluster = await ProcessCluster.prepare(brokers, lines, node)
+  const stop = (): Promise<void> => cluster.stop()
+  try {
+    for (const one of cluster.nodes) one.start()
+    await Promise.all(cluster.nodes.map((one) => one.listening(START_MS)))
+    await cluster.startAll()
+  } catch (error) {
+    await stop()
+    throw error
+  }
+  return readySystem(
+    cluster.nodes.map(({ port }) => port),
+    stop,
+  )
+}
+
+/** A cluster that somebody else has started, with the settings above. */
+export async function readySystem(ports: readonly number[], stop = async (): Promise<void> => {}): Promise<System> {
+  try {
+    await coordinatorsReady(ports[0] as number)
+  } catch (error) {
+    await stop()
+    throw error
+  }
+  return { ports, stop }
+}

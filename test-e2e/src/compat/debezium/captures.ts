@@ -1,0 +1,96 @@
+import type { DatabaseName } from '../../harness/databases/connection.ts'
+import type { Database } from './database.ts'
+
+/** A connector that reads the tables of the script, or some of them, with settings of its own. Its name is also the prefix of its topics. */
+export interface Capture {
+  readonly name: string
+  /** Default: all tables. */
+  readonly tables?: readonly string[]
+  readonly settings: Readonly<Record<string, string>>
+}
+
+/** Rows of this table only show how far the connectors are. */
+export const PROGRESS_TABLE = 'progress'
+
+/** The connectors write random ids into this table. */
+export const SIGNALS_TABLE = 'signals'
+
+/** PostgreSQL serves ten readers at once, so that a capture combines several settings. */
+const CAPTURES: readonly Capture[] = [
+  {
+    name: 'as-text',
+    settings: {
+      'decimal.handling.mode': 'string',
+      'time.precision.mode': 'isostring',
+      'binary.handling.mode': 'base64',
+    },
+  },
+  {
+    name: 'as-connect-types',
+    settings: { 'decimal.handling.mode': 'double', 'time.precision.mode': 'connect', 'binary.handling.mode': 'hex' },
+  },
+  {
+    name: 'all-operations',
+    tables: ['times', 'customers', 'orders', 'empty_table'],
+    settings: {
+      'time.precision.mode': 'adaptive_time_microseconds',
+      'provide.transaction.metadata': 'true',
+      'skipped.operations': 'none',
+      'tombstones.on.delete': 'false',
+    },
+  },
+]
+
+const ONLY_POSTGRES: Readonly<Record<string, Capture['settings']>> = {
+  'as-connect-types': { 'signal.data.collection': `public.${SIGNALS_TABLE}` },
+  'as-text': { 'interval.handling.mode': 'string', 'hstore.handling.mode': 'map', 'include.unknown.datatypes': 'true' },
+}
+
+const ONLY_BINARY_LOG: Readonly<Record<string, Capture['settings']>> = {
+  'as-connect-types': { 'signal.data.collection': `test.${SIGNALS_TABLE}` },
+  'as-text': { 'bigint.unsigned.handling.mode': 'precise' },
+  'all-operations': { 'include.schema.changes': 'false' },
+}
+
+/** The captures of a database. The first has all tables and only the settings that are required. */
+export function capturesOf(database: DatabaseName): readonly Capture[] {
+  const more = database === 'postgres' ? ONLY_POSTGRES : ONLY_BINARY_LOG
+  const captures = CAPTURES.map((one) => ({ ...one, settings: { ...one.settings, ...more[one.name] } }))
+  return [{ name: database, settings: {} }, ...captures]
+}
+
+/** The settings of a connector. Workers that read the same database at once need a `reader` each: it names the slot, or is the server id of a replica. */
+export function connectorSettings(
+  { name: database, settings }: Pick<Database, 'name' | 'settings'>,
+  { name, tables, settings: own }: Capture,
+  { reader, bootstrap }: { readonly reader: number; readonly bootstrap: readonly string[] },
+): Readonly<Record<string, string>> {
+  const schema = database === 'postgres' ? 'public' : 'test'
+  const list = tables && [...tables, PROGRESS_TABLE].map((table) => `${schema}.${table}`).join()
+  return {
+    'topic.prefix': name,
+    'database.hostname': settings['HOST'] ?? '',
+    'database.port': settings['PORT'] ?? '',
+    'database.user': settings['USER'] ?? '',
+    'database.password': settings['PASSWORD'] ?? '',
+    ...(list === undefined ? {} : { 'table.include.list': list }),
+    ...(database === 'postgres'
+      ? {
+          'connector.class': 'io.debezium.connector.postgresql.PostgresConnector',
+          'plugin.name': 'pgoutput',
+          'database.dbname': settings['DATABASE'] ?? '',
+          'slot.name': `reader_${reader}`,
+          'publication.name': `reader_${reader}`,
+        }
+      : {
+          'connector.class': `io.debezium.connector.${database === 'mysql' ? 'mysql.MySqlConnector' : 'mariadb.MariaDbConnector'}`,
+          'database.include.list': 'test,second',
+          'database.server.id': String(1000 + reader),
+          'include.schema.changes': 'true',
+          'schema.history.internal.kafka.topic': `schema-history.${name}`,
+          'schema.history.internal.kafka.bootstrap.servers': bootstrap.join(),
+          ...(database === 'mariadb' ? { 'database.ssl.mode': 'disable' } : {}),
+        }),
+    ...own,
+  }
+}

@@ -1,0 +1,46 @@
+import { execFile } from 'node:child_process'
+import { createHash } from 'node:crypto'
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+
+const POM = join(import.meta.dirname, 'pom.xml')
+const CACHE = join(import.meta.dirname, '../../../../.cache/debezium')
+
+export interface JavaLibraries {
+  /** A folder with the jars of Kafka Connect. */
+  readonly worker: string
+  /** A folder with a folder of Debezium's connectors, for `plugin.path`. */
+  readonly plugins: string
+}
+
+/** Downloads Kafka Connect and Debezium with Maven, once for each version of `pom.xml`. */
+export async function javaLibraries(): Promise<JavaLibraries> {
+  const folder = join(CACHE, createHash('sha256').update(readFileSync(POM)).digest('hex').slice(0, 12))
+  if (!existsSync(folder)) {
+    const unfinished = `${folder}.${process.pid}`
+    mkdirSync(unfinished, { recursive: true })
+    try {
+      await copyJars('worker', join(unfinished, 'worker'))
+      await copyJars('connectors', join(unfinished, 'plugins/debezium'))
+      moveUnlessThere(unfinished, folder)
+    } finally {
+      rmSync(unfinished, { recursive: true, force: true })
+    }
+  }
+  return { worker: join(folder, 'worker'), plugins: join(folder, 'plugins') }
+}
+
+/** Another process may have finished first. */
+function moveUnlessThere(from: string, to: string): void {
+  try {
+    renameSync(from, to)
+  } catch (error) {
+    if (!existsSync(to)) throw error
+  }
+}
+
+async function copyJars(profile: string, folder: string): Promise<void> {
+  const args = ['-q', '-B', '-f', POM, '-P', profile, 'dependency:copy-dependencies', `-DoutputDirectory=${folder}`]
+  await promisify(execFile)('mvn', [...args, '-DincludeScope=runtime'])
+}

@@ -1,0 +1,147 @@
+// Confluent's serializers for Python and Go write values of random schemas; `consume`, `query` and the client must read the same values.
+// Takes a minute, and some more at first, when it installs them. Needs python3, Go 1.24 and a C compiler.
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { inspect, isDeepStrictEqual } from 'node:util'
+import { createTestCluster, type TestCluster } from '@millrace/testing'
+import { SeededRandom } from '@millrace/runtime'
+import { avroCase } from '../../../../packages/services/query/test/decoding/random-records/avro.ts'
+import { jsonSchemaCase } from '../../../../packages/services/query/test/decoding/random-records/json-schema.ts'
+import { protobufCase } from '../../../../packages/services/query/test/decoding/random-records/protobuf.ts'
+import {
+  comparable,
+  Draws,
+  type RandomCase,
+  type Sample,
+} from '../../../../packages/services/query/test/decoding/random-records/samples.ts'
+import { Decimal, hasFields, parseValue, type RecordFields, schemaRegistry } from '@millrace/registry'
+import { runProgram } from '../../../conformance/core/install.ts'
+import { exitWith, program } from '../../harness/program.ts'
+import { markdownTable } from '../../harness/report/markdown-table.ts'
+import { type FormatName, FORMATS } from '../serializers/programs.ts'
+import { compiled, write, WRITERS, type Written } from './writers.ts'
+
+const USAGE = `npm run e2e -- random-records [--schemas 200] [--seed 1] [--writers python,go]
+
+Each writer writes three values of each schema, in Avro, JSON Schema and Protobuf. The table counts the values that each reader had right.`
+const { values, say, whole } = program(USAGE, { schemas: '200', seed: '1', writers: 'python,go' })
+
+const MILLRACE = join(import.meta.dirname, '../../../../packages/cli/src/main.js')
+const CASES = { avro: avroCase, json: jsonSchemaCase, protobuf: protobufCase }
+const MAX_PROBLEMS = 3
+
+/** Writers order the keys of maps and spell the numbers of JSON in their own ways. All digits count. */
+function exact(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(exact)
+  if (hasFields(value)) return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, exact(part)]))
+  const number = Decimal.of(value)
+  return number === null ? value : { number: number.plainText }
+}
+
+/** The values that a command prints as lines of JSON. */
+async function printed(cluster: TestCluster, ...args: string[]): Promise<readonly unknown[]> {
+  const at = ['--json', '-b', cluster.bootstrap.join(), '--registry', cluster.registry]
+  const { status, out, err } = await runProgram(process.execPath, [MILLRACE, ...args, ...at], { timeoutMs: 600_000 })
+  if (status !== 0) throw new Error(`millrace ${args[0]} failed: ${err}`)
+  const rows = out
+    .trimEnd()
+    .split('\n')
+    .map((line) => parseValue(line) as RecordFields)
+  return rows.map(
+    ({ value, valueError, error }) =>
+      valueError ?? error ?? exact(typeof value === 'string' ? parseValue(value) : value),
+  )
+}
+
+async function consumed(cluster: TestCluster, topic: string, format: FormatName): Promise<readonly unknown[]> {
+  const registry = schemaRegistry({ url: cluster.registry })
+  const value = { avro: registry.avro(), json: registry.json(), protobuf: registry.protobuf() }[format]
+  const found: unknown[] = []
+  for await (const record of cluster.client.consumer({ assign: [{ topic, from: 'earliest' }], until: 'end', value }))
+    found.push(comparable(record.value))
+  return found
+}
+
+/** How many values a reader had right. Says what it had instead of the first others. */
+function judged(reader: string, found: readonly unknown[], wanted: readonly unknown[]): number {
+  const wrong = [...wanted.keys()].filter((at) => !isDeepStrictEqual(found[at], wanted[at]))
+  const text = (value: unknown): string =>
+    inspect(value, { depth: null, breakLength: Infinity, compact: true, sorted: true })
+  for (const at of wrong.slice(0, MAX_PROBLEMS))
+    say(`${reader}, offset ${at}\n  read   ${text(found[at])}\n  wanted ${text(wanted[at])}`)
+  return wanted.length - wrong.length
+}
+
+interface Round {
+  readonly topic: string
+  readonly format: FormatName
+  readonly cases: readonly RandomCase[]
+}
+
+/** The number of values that were written, then of those that each reader had right. */
+async function compare(
+  cluster: TestCluster,
+  { topic, format, cases }: Round,
+  answers: readonly Written[],
+): Promise<readonly number[]> {
+  for (const { error } of answers.filter((one) => one.error !== undefined).slice(0, MAX_PROBLEMS))
+    say(`${topic}: not written: ${error}`)
+  const samples: readonly Sample[] = cases.flatMap((one, at) => (answers[at]?.records === undefined ? [] : one.samples))
+  const records = answers
+    .flatMap((one) => one.records ?? [])
+    .map(({ value, headers = {} }) => ({
+      topic,
+      value: Buffer.from(value, 'hex'),
+      headers: Object.entries(headers).map(([key, content]) => ({ key, value: Buffer.from(content, 'hex') })),
+    }))
+  if (records.length === 0) return [0, 0, 0, 0]
+  const inHeaders = records.filter(({ headers }) => headers.length > 0).length
+  if (inHeaders > 0) say(`${topic}: ${inHeaders} records name their schema in a header.`)
+  await cluster.client.admin.createTopic({ name: topic, partitions: 1 })
+  await cluster.client.producer().sendAll(records)
+  const shown = samples.map((sample) => exact(parseValue(sample.shown)))
+  const sql = `select value, error from "${topic}" order by offset`
+  return [
+    records.length,
+    judged(`${topic}, consume`, await printed(cluster, 'consume', topic, '--until-end'), shown),
+    judged(`${topic}, query`, await printed(cluster, 'query', sql, '--max-time', '10m'), shown),
+    judged(
+      `${topic}, client`,
+      await consumed(cluster, topic, format),
+      samples.map((one) => comparable(one.program)),
+    ),
+  ]
+}
+
+async function main(): Promise<boolean> {
+  const draw = (format: FormatName): readonly RandomCase[] => {
+    const draws = new Draws(new SeededRandom(`${values.seed} ${format}`))
+    return Array.from({ length: whole('schemas', 1) }, () => CASES[format](draws))
+  }
+  const all = { avro: draw('avro'), json: draw('json'), protobuf: draw('protobuf') }
+  const folder = mkdtempSync(join(tmpdir(), 'millrace-records-'))
+  await using cluster = await createTestCluster({ nodes: 1, registry: true })
+  const rows: string[][] = []
+  let isRight = true
+  try {
+    const types = await compiled(all.protobuf, folder)
+    for (const writer of values.writers.split(',')) {
+      const command = await WRITERS[writer]?.()
+      if (command === undefined) throw new Error(`--writers ${writer}: use python or go`)
+      for (const format of FORMATS) {
+        const round = { topic: `${writer}-${format}`, format, cases: all[format] }
+        const counts = await compare(cluster, round, await write([...command, cluster.registry, types], round))
+        const total = round.cases.flatMap(({ samples }) => samples).length
+        isRight &&= counts.every((count) => count === total)
+        rows.push([writer, format, ...[round.cases.length, total, ...counts].map(String)])
+      }
+    }
+  } finally {
+    rmSync(folder, { recursive: true })
+  }
+  say(markdownTable(['writer', 'format', 'schemas', 'values', 'written', 'consume', 'query', 'client'], rows))
+  return isRight
+}
+
+await exitWith(main())

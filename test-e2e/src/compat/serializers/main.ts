@@ -1,0 +1,116 @@
+// Serializers of Confluent for Python, JavaScript and Go, that of Flink for Java and Millrace's own write with a schema registry; each reads what the others wrote.
+// Takes a minute, and some more at first, when it installs them. Needs python3 and npm; Go 1.26.10 and Java with Maven for theirs.
+import { isDeepStrictEqual } from 'node:util'
+import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { exitWith, program } from '../../harness/program.ts'
+import { createRegistries, ready } from '../../faults/registries/registries.ts'
+import { markdownTable } from '../../harness/report/markdown-table.ts'
+import { compiledTypes, type FormatName, FORMATS, type Request, Serializers, SPECS } from './programs.ts'
+
+const USAGE = `npm run e2e -- serializers [--url URL]
+
+Uses the registry at URL, or starts a node and a registry. The settings of the serializers are their defaults. Rows are writers, columns readers.`
+const { values, say } = program(USAGE, { url: null })
+
+const AVRO = {
+  type: 'record',
+  name: 'Order',
+  namespace: 'shop',
+  fields: [
+    { name: 'id', type: 'long' },
+    { name: 'name', type: ['null', 'string'], default: null },
+    { name: 'tags', type: { type: 'array', items: 'string' } },
+    { name: 'price', type: 'double' },
+  ],
+}
+const JSON_SCHEMA = {
+  $schema: 'http://json-schema.org/draft-07/schema#',
+  title: 'Order',
+  type: 'object',
+  properties: {
+    id: { type: 'integer' },
+    name: { type: 'string' },
+    tags: { type: 'array', items: { type: 'string' } },
+    price: { type: 'number' },
+  },
+  required: ['id'],
+}
+const ORDER = { id: 7, name: 'Ada', tags: ['a', 'b'], price: 0.5 }
+/** With nested messages, a map, a oneof and types of Google, in Protobuf's JSON. */
+const MESSAGE = {
+  id: '7',
+  total: { currency: 'EUR', units: '12' },
+  at: '2026-01-02T03:04:05Z',
+  lines: [{ text: 'tea', detail: { weight: 0.5 } }, { text: 'cup' }],
+  counts: { a: 1 },
+  note: 'soon',
+  extra: { x: [1, 'y', null] },
+  cash: { exact: true },
+  state: 'PAID',
+}
+const REQUESTS: Readonly<Record<FormatName, Pick<Request, 'schema' | 'value'>>> = {
+  avro: { schema: JSON.stringify(AVRO), value: ORDER },
+  json: { schema: JSON.stringify(JSON_SCHEMA), value: ORDER },
+  protobuf: { schema: '', value: MESSAGE },
+}
+
+/** Some have large numbers as text, and times with milliseconds. */
+function plain(value: unknown): unknown {
+  return JSON.parse(JSON.stringify(value ?? null), (_, part: unknown) => {
+    if (typeof part === 'string' && /^\d+$/.test(part)) return Number(part)
+    return typeof part === 'string' ? part.replace('.000Z', 'Z') : part
+  })
+}
+
+async function started(url: string, types: string): Promise<readonly Serializers[]> {
+  const found: Serializers[] = []
+  for (const spec of SPECS)
+    try {
+      found.push(new Serializers(spec, [...(await spec.install()), url, types]))
+    } catch (error) {
+      say(`${spec.name} is not installed: ${(error as Error).message}`)
+    }
+  return found
+}
+
+/** Prints a table, and resolves with whether every reader had the value. */
+async function compare(all: readonly Serializers[], format: FormatName): Promise<boolean> {
+  const programs = all.filter(({ formats }) => formats.includes(format))
+  const problems: string[] = []
+  const rows: string[][] = []
+  for (const writer of programs) {
+    const request = { ...REQUESTS[format], format, topic: `${format}-${writer.name.replace(/ .*/, '')}-${Date.now()}` }
+    const { record, error } = await writer.ask(request)
+    if (record === undefined) problems.push(`${writer.name} cannot write: ${error}`)
+    const answers =
+      record === undefined ? [] : await Promise.all(programs.map((reader) => reader.ask({ ...request, record })))
+    const isRight = answers.map(({ value }) => isDeepStrictEqual(plain(value), plain(request.value)))
+    for (const [at, { value, error }] of answers.entries())
+      if (isRight[at] !== true)
+        problems.push(`${programs[at]?.name} reads from ${writer.name}: ${error ?? JSON.stringify(value)}`)
+    rows.push([writer.name, ...isRight.map((one) => (one ? 'yes' : 'NO'))])
+  }
+  say(`\n${markdownTable([format, ...programs.map(({ name }) => name)], rows)}`)
+  for (const problem of problems) say(problem)
+  return problems.length === 0
+}
+
+async function main(): Promise<boolean> {
+  const cluster = await ProcessCluster.start(1, ['transaction.state.log.replication.factor=1'])
+  const registries = await createRegistries(1, cluster)
+  let all: readonly Serializers[] = []
+  try {
+    if (values.url === undefined) for (const { process } of registries) process.start()
+    if (values.url === undefined) await Promise.all(registries.map(ready))
+    all = await started(values.url ?? registries[0]?.url ?? '', await compiledTypes(cluster.folder))
+    const results: boolean[] = []
+    for (const format of FORMATS) results.push(await compare(all, format))
+    return !results.includes(false)
+  } finally {
+    for (const one of all) one.stop()
+    for (const { process } of registries) await process.stop()
+    await cluster.stop()
+  }
+}
+
+await exitWith(main())

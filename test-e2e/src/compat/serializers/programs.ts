@@ -1,0 +1,129 @@
+// The programs with the serializers. Each reads requests from its standard input, one a line, and answers each with a line.
+import { type ChildProcess, spawn } from 'node:child_process'
+import { copyFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { JAVA_OPTIONS, jars } from '../../../conformance/clients/java-clients.ts'
+import { cached, runProgram, step } from '../../../conformance/core/install.ts'
+
+export const FORMATS = ['avro', 'json', 'protobuf'] as const
+export type FormatName = (typeof FORMATS)[number]
+
+/** Without a record, the value is written. */
+export interface Request {
+  readonly format: FormatName
+  readonly topic: string
+  /** For Avro and JSON. */
+  readonly schema: string
+  readonly value: Readonly<Record<string, unknown>>
+  /** In hexadecimal digits. */
+  readonly record?: string
+}
+
+export interface Answer {
+  readonly record?: string
+  readonly value?: unknown
+  readonly error?: string
+}
+
+type Command = readonly [program: string, ...args: string[]]
+
+interface Spec {
+  readonly name: string
+  readonly formats: readonly FormatName[]
+  /** Resolves with the command, to which the address of the registry and the file with the compiled types are added. */
+  install(): Promise<Command>
+}
+
+const HERE = import.meta.dirname
+const adapter = (name: string): string => join(HERE, 'adapters', name)
+const PYTHON = ['confluent-kafka[avro,json,protobuf,schemaregistry]==2.16.2', 'grpcio-tools']
+const NODE = ['@confluentinc/schemaregistry@1.10.1', '@bufbuild/protobuf@2']
+const GO = 'github.com/confluentinc/confluent-kafka-go/v2@v2.16.1'
+const FLINK = ['flink-sql-avro-confluent-registry', 'flink-core', 'flink-table-common'].map(
+  (name) => `org.apache.flink:${name}:2.3.0`,
+)
+const JACKSON = 'com.fasterxml.jackson.core:jackson-databind:2.21.2'
+const GO_BUILD_MS = 1_800_000
+
+export async function python(): Promise<string> {
+  const folder = await cached('serializers-python', PYTHON.join(' '), async (folder) => {
+    await step('python3', ['-m', 'venv', folder])
+    await step(join(folder, 'bin', 'pip'), ['install', '--quiet', ...PYTHON])
+  })
+  return join(folder, 'bin', 'python')
+}
+
+/** Compiles the types with Google's compiler. */
+export async function compiledTypes(folder: string): Promise<string> {
+  const file = join(folder, 'types.bin')
+  const args = ['-m', 'grpc_tools.protoc', '-I', HERE, '--include_imports', `--descriptor_set_out=${file}`]
+  await step(await python(), [...args, 'order.proto'])
+  return file
+}
+
+export const SPECS: readonly Spec[] = [
+  { name: 'python', formats: FORMATS, install: async () => [await python(), adapter('confluent.py')] },
+  {
+    name: 'javascript',
+    formats: FORMATS,
+    install: async () => {
+      const folder = await cached('serializers-node', NODE.join(' '), async (folder) => {
+        writeFileSync(join(folder, 'package.json'), '{}')
+        await step('npm', ['install', '--prefix', folder, '--ignore-scripts', '--no-audit', '--no-fund', ...NODE])
+      })
+      // Packages are looked for beside the program.
+      copyFileSync(adapter('confluent.mjs'), join(folder, 'confluent.mjs'))
+      return [process.execPath, join(folder, 'confluent.mjs')]
+    },
+  },
+  {
+    name: 'go',
+    formats: FORMATS,
+    install: async () => {
+      const folder = await cached('serializers-go', GO, async (folder) => {
+        await step('go', ['-C', folder, 'mod', 'init', 'serializers'])
+        await step('go', ['-C', folder, 'get', GO])
+      })
+      copyFileSync(adapter('confluent.go'), join(folder, 'main.go'))
+      await step('go', ['-C', folder, 'mod', 'tidy'])
+      const built = await runProgram('go', ['-C', folder, 'build', '-o', 'adapter'], { timeoutMs: GO_BUILD_MS })
+      if (built.status !== 0) throw new Error(`go build failed: ${built.err.slice(-300)}`)
+      return [join(folder, 'adapter')]
+    },
+  },
+  {
+    name: 'java (Flink)',
+    formats: ['avro'],
+    install: async () => {
+      const libraries = join(await jars('serializers-java', [...FLINK, JACKSON]), 'lib', '*')
+      return ['java', ...JAVA_OPTIONS, '-cp', libraries, adapter('Flink.java')]
+    },
+  },
+  { name: 'millrace', formats: FORMATS, install: async () => [process.execPath, adapter('millrace.ts')] },
+]
+
+/** A running program. */
+export class Serializers {
+  readonly name: string
+  readonly formats: readonly FormatName[]
+  private readonly process: ChildProcess
+  private readonly lines: AsyncIterator<string>
+
+  constructor({ name, formats }: Spec, [program, ...args]: Command) {
+    this.name = name
+    this.formats = formats
+    this.process = spawn(program, args, { stdio: ['pipe', 'pipe', 'ignore'] })
+    this.lines = createInterface({ input: this.process.stdout as NodeJS.ReadableStream })[Symbol.asyncIterator]()
+  }
+
+  async ask(request: Request): Promise<Answer> {
+    this.process.stdin?.write(`${JSON.stringify(request)}\n`)
+    const line = await this.lines.next()
+    return line.done === true ? { error: 'the program has ended' } : (JSON.parse(line.value) as Answer)
+  }
+
+  stop(): void {
+    this.process.kill()
+  }
+}

@@ -1,0 +1,46 @@
+// The programs that a release shows, in a folder where their imports lead to the present packages.
+import { cpSync, globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import type { App, RunOptions } from '@millrace/streams'
+
+export const EXAMPLES = 'packages/sdk/streams/test/example'
+
+/** Stands in for the language model of one example, which is too large for a test: it knows two words of each team. */
+const MODEL = `const TEAMS = [/invoice|paid/, /parcel|sent/, /broken|lid/]
+export const pipeline = async () => async (texts) => ({
+  tolist: () => texts.map((text) => TEAMS.map((team) => Number(team.test(text)))),
+})`
+
+/** What the pieces of code in the manual take for granted. */
+export interface Surroundings {
+  readonly app: Pick<App, 'run'>
+  readonly brokers: RunOptions['brokers']
+  readonly stateDir: string
+  readonly console: Pick<Console, 'log'>
+}
+
+/** Copies the examples of a release into a folder. */
+export function copyExamples(examples: string, folder: string): void {
+  cpSync(examples, folder, { recursive: true })
+  const model = join(folder, 'node_modules/@huggingface/transformers')
+  mkdirSync(model, { recursive: true })
+  writeFileSync(join(model, 'package.json'), JSON.stringify({ type: 'module', exports: './index.js' }))
+  writeFileSync(join(model, 'index.js'), MODEL)
+}
+
+/** The pieces of code in the manual of a checkout, apart from those that are files of the examples. */
+export function manualCode(checkout: string): string[] {
+  const pages = globSync(['docs/streams*.md', 'docs/streams/*.md'], { cwd: checkout }).map((page) =>
+    readFileSync(join(checkout, page), 'utf8'),
+  )
+  return pages.flatMap((page) => Array.from(page.matchAll(/^```ts\n(.*?)^```$/gms), ([, code = '']) => code))
+}
+
+/** Writes pieces of the manual into a file, one after the other, and runs them. They use only the surroundings. */
+export async function runCode(file: string, pieces: readonly string[], surroundings: Surroundings): Promise<void> {
+  const names = Object.keys(surroundings).join(', ')
+  writeFileSync(file, `export default async ({ ${names} }) => {\n${pieces.join('')}}\n`)
+  const loaded = (await import(pathToFileURL(file).href)) as { default: (given: Surroundings) => Promise<void> }
+  await loaded.default(surroundings)
+}

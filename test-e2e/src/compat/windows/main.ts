@@ -1,0 +1,38 @@
+// Installs the packed tarball for Windows, and uses it under Wine: development clusters, kills and restarts, a test cluster, the console, a query.
+// Takes three minutes, and `npm run setup -- wine`.
+import { execFileSync } from 'node:child_process'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
+import { freePort } from '../../../../packages/cli/test/dev-ports.ts'
+import { exitWith, program } from '../../harness/program.ts'
+import { HAS_WINE, runOnWindows } from './wine.ts'
+
+const USAGE = `npm run e2e -- windows [--step NAME] [--tarball FILE]
+Runs the Windows build of Node under Wine, with the package as users install it.
+  --step      only this one, may be repeated: memory, data, names, three-nodes, failover, test-cluster
+  --tarball   of the package millrace, from npm run pack:packages; without it the package is built first
+The exit code is 1 if a step has failed.`
+
+const { values, say } = program(USAGE, { step: [], tarball: null })
+
+function pack(folder: string): string {
+  const script = join(import.meta.dirname, '../../../../scripts/pack.ts')
+  const paths = execFileSync(process.execPath, [script, folder], { encoding: 'utf8' }).split('\n')
+  return paths.find((path) => /millrace-[\d.]+\.tgz$/.test(path)) as string
+}
+
+async function run(): Promise<boolean> {
+  if (!HAS_WINE) throw new Error('Wine with Node for Windows is missing. Run: npm run setup -- wine')
+  const folder = mkdtempSync(join(tmpdir(), 'millrace-windows-'))
+  try {
+    const tarball = values.tarball === undefined ? pack(folder) : resolve(values.tarball)
+    const { passed, output } = await runOnWindows({ tarball, steps: values.step, port: await freePort(3) })
+    say(output.trimEnd())
+    return passed
+  } finally {
+    rmSync(folder, { recursive: true, force: true })
+  }
+}
+
+await exitWith(run())

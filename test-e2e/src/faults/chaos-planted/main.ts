@@ -1,0 +1,133 @@
+// Plants bugs into real nodes, one after the other. `millrace chaos` must find each of them.
+// Takes three minutes for each bug at most.
+import { createEnvironment, type Mix, type PlannedFault, runChaos } from '@millrace/chaos'
+import { MAIN } from '../../harness/cluster/node-program.ts'
+import { BUG_VARIABLE, plantArguments } from '../../../../packages/verify/sim/src/planted/variable.ts'
+import { program } from '../../harness/program.ts'
+
+const USAGE = `Plants one bug after the other into the nodes of a cluster, causes the faults that provoke it again and again, and prints which check found it.
+
+  npm run chaos:planted                     all bugs
+  npm run chaos:planted -- --only follower  only bugs with this text in their names
+  npm run chaos:planted -- --healthy        the same faults without the bugs: nothing may be found
+
+  --minutes N   how long the faults of each bug happen at most (default: 3)
+  --bail        ends at the first bug that is not found
+`
+
+/** A slow machine violates these rules without a bug. */
+const OF_TIME: ReadonlySet<string> = new Set(['no-progress', 'not-whole'])
+const S = 1_000
+const NODES = [1, 2, 3] as const
+
+interface Provoked {
+  /** The name in packages/verify/sim/src/planted. */
+  readonly bug: string
+  /** The faults that provoke it, again and again. */
+  readonly mixes: () => Iterable<Mix>
+}
+
+const BUGS: readonly Provoked[] = [
+  {
+    // The records of the last seconds are on no disk when all nodes lose their power. Nodes that notice it refuse to lead, and the records are unreadable.
+    bug: 'records are acknowledged before they are synced',
+    mixes: () => again((fault) => [fault('power-cut', NODES, { fromMs: 3 * S, forMs: 1 * S })]),
+  },
+  {
+    // Only the segments have large appends. They skip the journal after a start, when it no longer has the creation of their logs.
+    bug: 'a large append is not synced',
+    mixes: () => again((fault) => [fault('power-cut', NODES, { fromMs: 8 * S, forMs: 1 * S })]),
+  },
+  {
+    // A leader that is cut off acknowledges what nobody else gets.
+    bug: 'acks=all is answered when the leader has written',
+    mixes: () =>
+      again((fault, round) => {
+        const one = NODES[round % NODES.length] ?? 1
+        const cut = NODES.filter((node) => node !== one).flatMap((other) => [
+          { from: one, to: other },
+          { from: other, to: one },
+        ])
+        return [fault('cut-both-ways', [], { fromMs: 2 * S, forMs: 12 * S, network: { cut } })]
+      }),
+  },
+  {
+    // The last acknowledgements of a leader reach clients, but no follower hears of them. The second leader dies before a follower has got back what it has
+    // removed, and this follower is the next leader. Late packets make both likely.
+    bug: 'a follower cuts its log at the watermark',
+    mixes: () =>
+      again((fault, round) => {
+        const [first = 1, second = 2] = [NODES[round % 3], NODES[(round + 1 + (round % 2)) % 3]]
+        const cut = NODES.filter((node) => node !== first).map((to) => ({ from: first, to }))
+        const betweenMs = [1_800, 2_300][Math.floor(round / 2) % 2] ?? 0
+        return [
+          fault('slow-links', [], { fromMs: 0, forMs: 3 * S + betweenMs, network: { delayMs: 500 } }),
+          fault('cut-one-way', [], { fromMs: 2_500, forMs: 1 * S, network: { cut } }),
+          fault('kill', [first], { fromMs: 3 * S, forMs: betweenMs + S / 2 }),
+          fault('kill', [second], { fromMs: 3 * S + betweenMs, forMs: 6 * S }),
+        ]
+      }),
+  },
+  {
+    bug: 'a new coordinator knows nothing of what its log holds',
+    mixes: () =>
+      again((fault, round) => [fault('kill', [NODES[round % NODES.length] ?? 1], { fromMs: 3 * S, forMs: 3 * S })]),
+  },
+]
+
+type Times = Omit<PlannedFault, 'kind' | 'nodes'>
+type Fault = (kind: PlannedFault['kind'], nodes: readonly number[], times: Times) => PlannedFault
+
+/** Repeats faults, each time when all replicas are in sync again. */
+function* again(faultsOf: (fault: Fault, round: number) => readonly PlannedFault[]): Generator<Mix, never> {
+  for (let round = 0; ; round++) {
+    const faults = faultsOf((kind, nodes, times) => ({ kind, nodes, ...times }), round)
+    const lengthMs = Math.max(...faults.map(({ fromMs, forMs }) => fromMs + forMs)) + 2 * S
+    yield { faults, lengthMs, needsSync: true }
+  }
+}
+
+const { values } = program(USAGE, {
+  minutes: '3',
+  only: '',
+  healthy: false,
+  bail: false,
+})
+
+process.exitCode = await main()
+
+async function main(): Promise<number> {
+  let good = true
+  for (const provoked of BUGS.filter(({ bug }) => bug.includes(values.only))) {
+    const since = performance.now()
+    const { found, faults } = await run(provoked)
+    const seconds = Math.round((performance.now() - since) / S)
+    const text = found.length === 0 ? 'nothing found' : `found by ${found.join(', ')}`
+    process.stdout.write(`${provoked.bug}: ${text}, after ${seconds} s and ${faults} faults\n`)
+    good &&= (found.length === 0) === values.healthy
+    if (!good && values.bail) break
+  }
+  return good ? 0 : 1
+}
+
+/** Runs the cluster under the faults of a bug until clients see a violation. Returns the violated invariants. */
+async function run({ bug, mixes }: Provoked): Promise<{ readonly found: readonly string[]; readonly faults: number }> {
+  const planted = values.healthy ? [] : ['env', `${BUG_VARIABLE}=${bug}`]
+  const program = [...planted, process.execPath, ...plantArguments(), MAIN]
+  const environment = await createEnvironment({ nodes: NODES.length, program })
+  try {
+    const minutes = Number(values.minutes)
+    const { violations, faults } = await runChaos({
+      environment,
+      minutes,
+      seed: 1,
+      mixes: mixes(),
+      untilViolation: true,
+      version: 'planted',
+    })
+    const found = new Set(violations.map(({ invariant }) => invariant).filter((one) => !OF_TIME.has(one)))
+    return { found: [...found], faults: faults.length }
+  } finally {
+    await environment.close()
+  }
+}

@@ -1,0 +1,144 @@
+// Kills a worker, databases, brokers and an S3 server under connectors, and looks whether every committed change arrives, in order per row.
+// Takes a minute or more for each of 80 rounds. Needs the test servers.
+import { chanceOf } from '../../harness/cluster/chance.ts'
+import { DATABASES, type DatabaseName } from '../../harness/databases/connection.ts'
+import { type Kill, KillSeries, type Phase, PHASES } from './kill-series.ts'
+import { type Outcome, sumOf } from './pipelines.ts'
+import { type Part, PARTS, Scene } from './scene.ts'
+import { cleanAtSignal, program } from '../../harness/program.ts'
+
+const USAGE = `npm run e2e -- connector-kills [--rounds 20] [--part ${PARTS.join('|')}] [--databases postgres,mariadb] [--seed N]
+
+Changes of databases (${DATABASES.join(', ')}) go through three brokers into files in S3 and into other tables: by the log of the database, and by query.
+In each round one part is killed with SIGKILL, at a random moment of a snapshot, of a stream of changes and of an upload in parts, which all go on at the
+same time. Then the topics, the files and the tables are compared with what the databases have committed. Half of the rounds write exactly once. --part can be
+given several times. Ctrl-C ends it with a table of the rounds until then.`
+
+const { values: options } = program(USAGE, {
+  rounds: '20',
+  part: [...PARTS],
+  databases: 'postgres,mariadb',
+  seed: '1',
+})
+
+/** What the kills of a part have found. */
+interface Tally {
+  readonly part: Part
+  readonly kills: Kill[]
+  /** What the pipelines have found that were open after the last kills. */
+  readonly rest: Outcome[]
+}
+
+function say(text: string): void {
+  process.stdout.write(`${new Date().toISOString().slice(11, 19)} ${text}\n`)
+}
+
+interface Plan {
+  readonly rounds: number
+  readonly seed: number
+  readonly tallies: readonly Tally[]
+  readonly databases: readonly DatabaseName[]
+}
+
+/** Null if an option is invalid. */
+function planned(): Plan | null {
+  const names = options.databases.split(',')
+  const databases = names.flatMap((name) => DATABASES.find((one) => one === name) ?? [])
+  const parts = options.part.flatMap((name) => PARTS.find((one) => one === name) ?? [])
+  const numbers = [options.rounds, options.seed]
+  if (!numbers.every((text) => /^\d+$/.test(text)) || Number(options.rounds) === 0) return null
+  if (databases.length !== names.length || parts.length !== options.part.length) return null
+  const tallies = parts.map((part) => ({ part, kills: [], rest: [] }))
+  return { rounds: Number(options.rounds), seed: Number(options.seed), tallies, databases }
+}
+
+function countOf({ kills }: Tally, phase: Phase): number {
+  return kills.filter(({ phases }) => phases.includes(phase)).length
+}
+
+async function run({ rounds, seed, tallies, databases }: Plan): Promise<boolean> {
+  say(`starting a cluster, ${databases.join(', ')} and an S3 server`)
+  const scene = await Scene.start(databases)
+  cleanAtSignal(() => {
+    printTable(tallies)
+    return scene.stop(false)
+  })
+  let isGood = false
+  try {
+    for (const isExact of [false, true]) {
+      await scene.configureWorker(isExact)
+      say(isExact ? 'sources write exactly once' : 'sources write at least once')
+      const enough = isExact ? rounds : Math.ceil(rounds / 2)
+      for (const tally of tallies) await killOften(scene, tally, { enough, isExact, seed })
+    }
+    isGood = tallies.every(
+      (tally) => isDone(tally, rounds) && sumOf([...tally.kills, ...tally.rest]).faults.length === 0,
+    )
+  } finally {
+    printTable(tallies)
+    await scene.stop(!isGood)
+  }
+  return isGood
+}
+
+/** Whether so many kills have met each phase. */
+function isDone(tally: Tally, rounds: number): boolean {
+  return PHASES.every((phase) => countOf(tally, phase) >= rounds)
+}
+
+interface Killing {
+  /** So many kills have to meet each phase. After twice as many it is given up. */
+  readonly enough: number
+  readonly isExact: boolean
+  readonly seed: number
+}
+
+async function killOften(scene: Scene, tally: Tally, { enough, isExact, seed }: Killing): Promise<void> {
+  const { part, kills, rest } = tally
+  if (isDone(tally, enough)) return
+  const chance = chanceOf(seed * 1_000_003 + PARTS.indexOf(part) * 1_009 + enough)
+  const series = new KillSeries(scene, { isExact, chance, pauseMs: 50 })
+  while (!isDone(tally, enough) && kills.length < 2 * enough) {
+    const begunMs = performance.now()
+    const kill = await series.kill(part)
+    kills.push(kill)
+    const seconds = ((performance.now() - begunMs) / 1_000).toFixed(1)
+    say(`${part} killed, round ${kills.length}: ${kill.phases.join(', ')}; ${told(kill)} (${seconds} s)`)
+  }
+  const last = await series.end()
+  rest.push(last)
+  say(`the rest: ${told(last)}`)
+}
+
+function told({ changes, faults }: Outcome): string {
+  return faults.length === 0 ? `${changes} changes in order` : `${changes} changes, FAULTS\n  ${faults.join('\n  ')}`
+}
+
+function printTable(tallies: readonly Tally[]): void {
+  const rows = tallies.map((tally) => {
+    const { changes, lost, outOfOrder, repeated } = sumOf([...tally.kills, ...tally.rest])
+    const counts = [
+      tally.kills.length,
+      ...PHASES.map((phase) => countOf(tally, phase)),
+      changes,
+      lost,
+      outOfOrder,
+      repeated,
+    ]
+    return [tally.part, ...counts.map((count) => count.toLocaleString('en'))]
+  })
+  const lines = [['killed', 'rounds', ...PHASES, 'changes', 'lost', 'out of order', 'repeated'], ...rows]
+  for (const line of lines)
+    process.stdout.write(`${line.map((text, at) => (at === 0 ? text.padEnd(9) : text.padStart(12))).join(' ')}\n`)
+}
+
+/** Returns the exit code. */
+async function main(): Promise<number> {
+  const plan = planned()
+  if (plan !== null) return (await run(plan)) ? 0 : 1
+  process.stdout.write(`${USAGE}\n`)
+  return 2
+}
+
+process.exitCode = await main()
+process.exit()

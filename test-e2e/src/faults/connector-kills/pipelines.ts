@@ -1,0 +1,319 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { waitFor } from '../../harness/cluster/cluster-view.ts'
+import { type Changing, ChangingTable, versionsIn } from './changing-table.ts'
+import { connected, type Database, isInSnapshot } from './databases.ts'
+import { type CommittedChange, judge, type SeenChange, type Verdict } from './judge.ts'
+import type { Scene } from './scene.ts'
+import { TopicReading } from './seen-changes.ts'
+
+export interface PipelineOptions extends Changing {
+  /** Whether the sources write in transactions, so that no change may come again. */
+  readonly isExact: boolean
+}
+
+export interface Outcome {
+  readonly changes: number
+  readonly lost: number
+  readonly outOfOrder: number
+  readonly repeated: number
+  /** Descriptions of what is wrong. */
+  readonly faults: readonly string[]
+}
+
+export function sumOf(outcomes: readonly Outcome[]): Outcome {
+  const sum = (count: (outcome: Outcome) => number): number => outcomes.reduce((all, one) => all + count(one), 0)
+  return {
+    changes: sum(({ changes }) => changes),
+    lost: sum(({ lost }) => lost),
+    outOfOrder: sum(({ outOfOrder }) => outOfOrder),
+    repeated: sum(({ repeated }) => repeated),
+    faults: outcomes.flatMap(({ faults }) => faults),
+  }
+}
+
+/** The files of one topic get so much more with each record that they are sent in parts, which S3 takes from 5 MB on. */
+const PADDING = 'x'.repeat(50_000)
+const PARTITIONS = 3
+/** The schema for the tables that the JDBC sink writes. */
+const COPIES = 'copies'
+const START_MS = 120_000
+/** How long the rest may take after the last change. */
+const FINISH_MS = 240_000
+const LOOK_MS = 100
+/** So many faults of a kind are described. */
+const SHOWN = 5
+
+let count = 0
+
+/** A topic with the changes of a table, and who must have them. */
+interface Pipeline {
+  readonly table: ChangingTable
+  readonly reading: TopicReading
+  /** The copy of the table that the JDBC sink writes; null for a journal, of which there is none. */
+  readonly copy: string | null
+}
+
+/**
+ * Connectors that copy the changes of new tables, one in each database, into topics, files and other tables: by the log of the database, which begins with a
+ * snapshot, and by query.
+ */
+export class Pipelines {
+  private readonly scene: Scene
+  private readonly options: PipelineOptions
+  /** Tells these tables and connectors from others. */
+  private readonly number = ++count
+  private readonly connectors: string[] = []
+  private readonly tables: readonly ChangingTable[]
+  /** Ends the changes; null while there are none. */
+  private ending: AbortController | null = null
+  private changing: readonly Promise<void>[] = []
+  private all: readonly Pipeline[] = []
+
+  constructor(scene: Scene, options: PipelineOptions) {
+    this.scene = scene
+    this.options = options
+    this.tables = scene.databases.map((database) => new ChangingTable(database, this.number))
+  }
+
+  /** Creates the tables, which change from now on, and the connectors. */
+  async begin(): Promise<void> {
+    await Promise.all(this.tables.map((table) => table.create()))
+    this.change()
+    await this.connect()
+  }
+
+  /** Changes the tables until `stop`. */
+  change(): void {
+    if (this.ending !== null) return
+    const { signal } = (this.ending = new AbortController())
+    this.changing = this.tables.map((table) => table.change(this.options, signal))
+  }
+
+  /** Whether a database is sending its first rows. */
+  async areInSnapshot(): Promise<boolean> {
+    const found = await Promise.all(this.tables.map(({ database, name }) => isInSnapshot(database, name)))
+    return found.includes(true)
+  }
+
+  /** Resolves when all snapshots are complete and further changes come. */
+  async streaming(): Promise<void> {
+    const counts = new Map(this.all.map(({ reading }) => [reading, reading.changes.length]))
+    const isStreaming = ({ reading: { changes }, reading }: Pipeline): boolean =>
+      changes.length > (counts.get(reading) ?? 0) && changes.at(-1)?.isSnapshot === false
+    await waitFor('changes are read', START_MS, () => (this.all.every(isStreaming) ? true : null))
+  }
+
+  /** Ends the changes of the tables. */
+  async stop(): Promise<void> {
+    this.ending?.abort()
+    await Promise.all(this.changing)
+    this.ending = null
+  }
+
+  /** Ends the changes, waits until the topics, files and copies have all of them, compares them, and removes everything. */
+  async finish(): Promise<Outcome> {
+    await this.stop()
+    const outcomes = await Promise.all(this.all.map((pipeline) => this.compare(pipeline)))
+    await this.clean()
+    return sumOf(outcomes)
+  }
+
+  private get prefix(): string {
+    return `kills${this.number}`
+  }
+
+  private get copiesDatabase(): Database {
+    return this.scene.databases[0] as Database
+  }
+
+  /** Creates the topics, the sinks and the sources. */
+  private async connect(): Promise<void> {
+    const { scene, prefix, tables } = this
+    const events = tables.map((table) => `${prefix}.${table.database.topicOf(table.name)}`)
+    const journals = tables.map(({ journal }) => `${prefix}.${journal}`)
+    const topics = [...events, ...journals]
+    const settings = { replicationFactor: 3, configs: { 'min.insync.replicas': '2' } }
+    await scene.client.admin.createTopics([
+      ...events.map((name) => ({ name, partitions: PARTITIONS, ...settings })),
+      ...journals.map((name) => ({ name, partitions: 1, ...settings })),
+    ])
+    this.all = topics.map((topic, at) => {
+      const table = tables[at % tables.length] as ChangingTable
+      return { table, reading: new TopicReading(scene.client, topic), copy: at < events.length ? copyOf(table) : null }
+    })
+    await this.createCopies()
+    await Promise.all([
+      this.configure('files', this.filesSink(topics, journals[0] as string)),
+      this.configure('copies', this.copySink(events)),
+      ...tables.flatMap((table) => [
+        this.configure(table.name, { 'topic.prefix': prefix, ...table.database.changesOf(table.name) }),
+        this.configure(table.journal, this.journalSource(table)),
+      ]),
+    ])
+  }
+
+  private async configure(name: string, config: Readonly<Record<string, string>>): Promise<void> {
+    const connector = `${this.prefix}-${name}`
+    this.connectors.push(connector)
+    await this.scene.ask('PUT', `/connectors/${connector}/config`, config)
+  }
+
+  private filesSink(topics: readonly string[], large: string): Readonly<Record<string, string>> {
+    return {
+      'connector.class': 's3-sink',
+      ...this.scene.bucket.settings,
+      topics: topics.join(),
+      'topics.dir': this.prefix,
+      'format.class': 'JsonFormat',
+      'flush.size': '100000',
+      'rotate.interval.ms': '2000',
+      's3.part.size': String(5 << 20),
+      'behavior.on.null.values': 'ignore',
+      transforms: 'pad',
+      'transforms.pad.type': 'InsertField$Value',
+      'transforms.pad.static.field': 'padding',
+      'transforms.pad.static.value': PADDING,
+      'transforms.pad.predicate': 'isLarge',
+      predicates: 'isLarge',
+      'predicates.isLarge.type': 'TopicNameMatches',
+      'predicates.isLarge.pattern': large,
+    }
+  }
+
+  private copySink(topics: readonly string[]): Readonly<Record<string, string>> {
+    return {
+      'connector.class': 'jdbc-sink',
+      'connection.url': this.copiesDatabase.server.settings['URL'] ?? '',
+      topics: topics.join(),
+      'table.name.format': `${COPIES}.\${source.table}`,
+      'insert.mode': 'upsert',
+      'pk.mode': 'record_key',
+      'delete.enabled': 'true',
+      'retry.backoff.ms': '200',
+      'max.retries': '1000',
+    }
+  }
+
+  /** Reads the journal by query. */
+  private journalSource({ journal, database }: ChangingTable): Readonly<Record<string, string>> {
+    return {
+      'connector.class': 'jdbc-source',
+      'connection.url': database.server.settings['URL'] ?? '',
+      mode: 'incrementing',
+      'incrementing.column.name': 'entry',
+      'table.whitelist': journal,
+      'topic.prefix': `${this.prefix}.`,
+      'poll.interval.ms': '100',
+    }
+  }
+
+  private async createCopies(): Promise<void> {
+    await connected(this.copiesDatabase, async (sql) => {
+      await sql.query(`CREATE SCHEMA IF NOT EXISTS ${COPIES}`)
+      for (const table of this.tables)
+        await sql.query(`CREATE TABLE ${copyOf(table)} (id int PRIMARY KEY, version int NOT NULL)`)
+    })
+  }
+
+  /** Waits until the topic and the sinks have all changes, and compares them. */
+  private async compare({ table, reading, copy }: Pipeline): Promise<Outcome> {
+    const { isExact } = this.options
+    const all = await table.committed()
+    const committed = copy === null ? all.journal : all.table
+    const late: string[] = []
+    const until = async (what: string, isTrue: () => Promise<boolean> | boolean): Promise<void> => {
+      const look = async (): Promise<true | null> => ((await isTrue()) ? true : null)
+      await waitFor(what, FINISH_MS, look).catch((error: Error) => late.push(`${reading.topic}: ${error.message}`))
+    }
+    let judged = -1
+    await until('the topic has all changes', async () => {
+      await sleep(LOOK_MS)
+      if (reading.changes.length === judged) return false
+      judged = reading.changes.length
+      return judge(committed, reading.changes).lost.length === 0
+    })
+    let files: readonly SeenChange[] = []
+    let changes: readonly SeenChange[] = []
+    await until('the files have all changes', async () => {
+      await sleep(LOOK_MS)
+      files = await this.scene.bucket.changesIn(`${this.prefix}/${reading.topic}`)
+      changes = [...reading.changes]
+      return files.length === changes.length
+    })
+    const verdicts = { topic: judge(committed, changes), files: judge(committed, files) }
+    let differences: readonly string[] = []
+    if (copy !== null)
+      await until('the copy is equal', async () => {
+        await sleep(LOOK_MS)
+        differences = await this.differences(table, copy)
+        return differences.length === 0
+      })
+    return outcomeOf({ committed, verdicts, differences, late, topic: reading.topic, isExact })
+  }
+
+  /** The rows of the copy that are not as those of the table. */
+  private async differences(table: ChangingTable, copy: string): Promise<readonly string[]> {
+    const present = await table.present()
+    const copied = await connected(this.copiesDatabase, (sql) => versionsIn(sql, copy))
+    return [...new Set([...present.keys(), ...copied.keys()])]
+      .filter((id) => present.get(id) !== copied.get(id))
+      .map((id) => `row ${id} has version ${copied.get(id)} instead of ${present.get(id)}`)
+  }
+
+  private async clean(): Promise<void> {
+    const { scene } = this
+    await Promise.all(this.connectors.map((name) => scene.ask('DELETE', `/connectors/${name}`)))
+    await Promise.all(this.all.map(({ reading }) => reading.close()))
+    await Promise.all(this.tables.map((table) => dropSlot(table)))
+    await Promise.all(this.tables.map((table) => table.drop()))
+    await scene.client.admin.deleteTopics(this.all.map(({ reading }) => reading.topic))
+    await scene.bucket.remove(this.prefix)
+  }
+}
+
+function copyOf({ name }: ChangingTable): string {
+  return `${COPIES}.${name}`
+}
+
+/** A slot is in use until the task of the deleted connector has ended. */
+async function dropSlot({ database, name }: ChangingTable): Promise<void> {
+  if (database.name !== 'postgres') return
+  const text = `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = '${name}'`
+  await waitFor(`the slot ${name} can be dropped`, START_MS, () => connected(database, (sql) => sql.query(text)))
+}
+
+interface Evidence {
+  readonly committed: readonly CommittedChange[]
+  readonly verdicts: Readonly<Record<'topic' | 'files', Verdict>>
+  /** Between the table and its copy. */
+  readonly differences: readonly string[]
+  /** What was waited for in vain. */
+  readonly late: readonly string[]
+  readonly topic: string
+  readonly isExact: boolean
+}
+
+function outcomeOf({ committed, verdicts, differences, late, topic, isExact }: Evidence): Outcome {
+  const found = (kind: 'lost' | 'outOfOrder' | 'invented'): readonly string[] =>
+    Object.entries(verdicts).flatMap(([where, verdict]) => verdict[kind].map((one) => `${where}: ${one}`))
+  const described = {
+    lost: found('lost'),
+    'out of order': found('outOfOrder'),
+    'never committed': found('invented'),
+    copy: differences,
+  }
+  const { repeated } = verdicts.topic
+  const faults = Object.entries(described).flatMap(([kind, list]) =>
+    list.length === 0 ? [] : [`${topic}: ${list.length} ${kind}: ${list.slice(0, SHOWN).join('; ')}`],
+  )
+  if (isExact && repeated > 0) faults.push(`${topic}: ${repeated} changes came again in spite of transactions`)
+  if (verdicts.files.repeated !== repeated)
+    faults.push(`${topic}: ${verdicts.files.repeated} changes came again in the files, and ${repeated} in the topic`)
+  return {
+    changes: committed.length,
+    lost: found('lost').length + differences.length,
+    outOfOrder: found('outOfOrder').length,
+    repeated,
+    faults: [...faults, ...late],
+  }
+}

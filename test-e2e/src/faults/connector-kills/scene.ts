@@ -1,0 +1,86 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { type Client, createClient } from '@millrace/client'
+import { KillableWorker } from '../../harness/cluster/killable-worker.ts'
+import { type NodeProcess, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { Bucket } from './bucket.ts'
+import { type DatabaseName } from '../../harness/databases/connection.ts'
+import { FEW_PARTITIONS } from '../../harness/databases/small-cluster.ts'
+import { type Database, startDatabase } from './databases.ts'
+
+/** What is killed. `database` stands for all databases of the run. */
+export const PARTS = ['worker', 'database', 'broker', 's3'] as const
+export type Part = (typeof PARTS)[number]
+
+const BROKERS = 3
+const SESSION_MS = 10_000
+
+/** A cluster, a worker, databases and an S3 server, all in processes of their own. */
+export class Scene {
+  readonly cluster: ProcessCluster
+  readonly databases: readonly Database[]
+  readonly bucket: Bucket
+  readonly client: Client
+  private readonly worker: KillableWorker
+
+  private constructor(cluster: ProcessCluster, worker: KillableWorker, stores: Pick<Scene, 'databases' | 'bucket'>) {
+    this.cluster = cluster
+    this.worker = worker
+    this.databases = stores.databases
+    this.bucket = stores.bucket
+    this.client = createClient({ bootstrap: cluster.bootstrap })
+  }
+
+  static async start(names: readonly DatabaseName[]): Promise<Scene> {
+    const settings = { ...FEW_PARTITIONS, 'group.initial.rebalance.delay.ms': 0, 'offsets.topic.replication.factor': 3 }
+    const lines = Object.entries(settings).map((entry) => entry.join('='))
+    await using started = new AsyncDisposableStack()
+    const cluster = started.adopt(await ProcessCluster.start(BROKERS, lines), (one) => one.stop())
+    const bucket = started.adopt(await Bucket.start(), (one) => one.close())
+    const databases: Database[] = []
+    // One after the other, so that no two take the same free port.
+    for (const name of names)
+      databases.push(started.adopt(await startDatabase(name), ({ server }) => server[Symbol.asyncDispose]()))
+    const worker = await KillableWorker.create(cluster.folder)
+    started.move()
+    return new Scene(cluster, worker, { databases, bucket })
+  }
+
+  /** Starts the worker again, with or without transactions for its sources. */
+  configureWorker(isExact: boolean): Promise<void> {
+    return this.worker.configure({ bootstrap: this.cluster.bootstrap, isExact, sessionMs: SESSION_MS })
+  }
+
+  /** Asks the worker, again and again while it or the cluster is not ready. */
+  ask(method: string, path: string, body?: object): Promise<unknown> {
+    return this.worker.ask(method, path, body)
+  }
+
+  /** Kills a part and starts it again after a pause. */
+  async kill(part: Part, chance: () => number): Promise<void> {
+    if (part === 'worker') await this.killProcess(this.worker.process, chance() * 1_000)
+    else if (part === 'broker') {
+      const node = this.cluster.nodes[Math.floor(chance() * BROKERS)] as NodeProcess
+      await this.killProcess(node, chance() * 2_000)
+    } else {
+      const servers = part === 's3' ? [this.bucket.server] : this.databases.map(({ server }) => server)
+      await Promise.all(servers.map((server) => server.kill()))
+      await sleep(chance() * 1_000)
+      await Promise.all(servers.map((server) => server.start()))
+    }
+  }
+
+  /** With `keep` the logs remain. */
+  async stop(keep: boolean): Promise<void> {
+    await this.client.close()
+    await this.worker.process.kill('SIGKILL')
+    await Promise.all([this.bucket.close(), ...this.databases.map(({ server }) => server[Symbol.asyncDispose]())])
+    await this.cluster.stop(keep || undefined)
+  }
+
+  private async killProcess(node: NodeProcess, pauseMs: number): Promise<void> {
+    await node.kill('SIGKILL')
+    await sleep(pauseMs)
+    node.start()
+    await node.listening()
+  }
+}

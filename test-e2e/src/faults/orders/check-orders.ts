@@ -1,0 +1,135 @@
+// Says what went wrong when a group handled orders. Each of these is a fault:
+//
+// lost              An acknowledged order was never handled.
+// committed early   An offset was committed although an order below it had not been handled yet.
+// out of order      An order was begun before the previous order of its customer was handled for the first time; or the orders of a customer
+//                   did not follow each other while a worker kept its partitions.
+// handled too late  An order was begun when the group had committed it already.
+//
+// So an order may be repeated only while it is uncommitted, and only by a worker that has got its partition anew.
+import type { SeenCommit } from '../../harness/cluster/members/commit-monitor.ts'
+import type { Handling, Order } from './handlings.ts'
+
+export interface History {
+  /** The orders that the cluster acknowledged. */
+  readonly acknowledged: readonly Order[]
+  /** For each worker what it handled, in the order of the ends. */
+  readonly handlings: readonly (readonly Handling[])[]
+  /** For each partition the committed offsets, in the order of time. */
+  readonly commits: ReadonlyMap<number, readonly SeenCommit[]>
+}
+
+export interface Verdict {
+  readonly acknowledged: number
+  /** The number of different orders that were handled. */
+  readonly handled: number
+  /** How often an order was handled again. */
+  readonly repeated: number
+  /** The longest time in which no order was handled. */
+  readonly longestPauseMs: number
+  /** Descriptions of the faults. */
+  readonly lost: readonly string[]
+  readonly committedEarly: readonly string[]
+  readonly outOfOrder: readonly string[]
+  readonly handledTooLate: readonly string[]
+}
+
+/** The first start and the first end of the handlings of an order. They can belong to different handlings. */
+interface First {
+  startedMs: number
+  endedMs: number
+}
+
+export function checkOrders({ acknowledged, handlings, commits }: History): Verdict {
+  const all = handlings.flat()
+  const byOrder = firsts(all, nameOf)
+  return {
+    acknowledged: acknowledged.length,
+    handled: byOrder.size,
+    repeated: all.length - byOrder.size,
+    longestPauseMs: longestPause(all),
+    lost: acknowledged.map(nameOf).filter((name) => !byOrder.has(name)),
+    committedEarly: committedEarly(firsts(all, placeOf), commits),
+    outOfOrder: [...begunTooEarly(all, byOrder), ...handlings.flatMap(unordered)],
+    handledTooLate: all.filter((one) => isCommitted(one, commits.get(one.partition) ?? [])).map(describe),
+  }
+}
+
+function nameOf({ customer, number }: Order): string {
+  return `${customer}#${number}`
+}
+
+function placeOf({ partition, offset }: Pick<Handling, 'partition' | 'offset'>): string {
+  return `${partition}:${offset}`
+}
+
+function describe(handling: Handling): string {
+  return `${nameOf(handling)} at ${placeOf(handling)} by ${handling.assignment}`
+}
+
+function longestPause(handlings: readonly Handling[]): number {
+  const ends = handlings.map(({ endedMs }) => endedMs).toSorted((a, b) => a - b)
+  return ends.reduce((longest, endedMs, at) => Math.max(longest, endedMs - (ends[at - 1] ?? endedMs)), 0)
+}
+
+function firsts(handlings: readonly Handling[], keyOf: (handling: Handling) => string): Map<string, First> {
+  const found = new Map<string, First>()
+  for (const handling of handlings) {
+    const key = keyOf(handling)
+    const first = found.get(key)
+    if (first === undefined) found.set(key, { startedMs: handling.startedMs, endedMs: handling.endedMs })
+    else {
+      first.startedMs = Math.min(first.startedMs, handling.startedMs)
+      first.endedMs = Math.min(first.endedMs, handling.endedMs)
+    }
+  }
+  return found
+}
+
+/** Offsets that had not been handled when a commit beyond them was seen. */
+function committedEarly(byPlace: ReadonlyMap<string, First>, commits: History['commits']): string[] {
+  const early: string[] = []
+  for (const [partition, seen] of commits) {
+    let next = 0
+    for (const { atMs, offset } of seen)
+      for (; next < offset; next++) {
+        const place = placeOf({ partition, offset: next })
+        const endedMs = byPlace.get(place)?.endedMs ?? Infinity
+        if (endedMs > atMs) early.push(`${place}, ${endedMs === Infinity ? 'never handled' : `${endedMs - atMs} ms`}`)
+      }
+  }
+  return early
+}
+
+/** Orders that were begun before the previous one of their customer was handled. Lost orders are not counted here again. */
+function begunTooEarly(all: readonly Handling[], byOrder: ReadonlyMap<string, First>): string[] {
+  const numbers = new Map<string, Set<number>>()
+  for (const { customer, number } of all)
+    numbers.set(customer, (numbers.get(customer) ?? new Set<number>()).add(number))
+  return [...numbers].flatMap(([customer, handled]) => {
+    const inOrder = [...handled].toSorted((a, b) => a - b).map((number) => nameOf({ customer, number }))
+    return inOrder.filter((name, at) => {
+      const previous = byOrder.get(inOrder[at - 1] ?? '')
+      return previous !== undefined && (byOrder.get(name) as First).startedMs < previous.endedMs
+    })
+  })
+}
+
+/** Orders of a worker that did not follow the previous one of their customer, within one assignment. */
+function unordered(handlings: readonly Handling[]): string[] {
+  const last = new Map<string, Handling>()
+  return handlings
+    .filter((handling) => {
+      const line = `${handling.assignment} ${handling.customer}`
+      const previous = last.get(line)
+      last.set(line, handling)
+      return previous !== undefined && (handling.number <= previous.number || handling.startedMs < previous.endedMs)
+    })
+    .map(describe)
+}
+
+/** Whether the group had committed the order before it was begun. */
+function isCommitted({ offset, startedMs }: Handling, commits: readonly SeenCommit[]): boolean {
+  const before = commits.findLast(({ atMs }) => atMs < startedMs)
+  return before !== undefined && offset < before.offset
+}

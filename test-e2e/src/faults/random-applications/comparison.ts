@@ -1,0 +1,102 @@
+import type { Row, Sql } from '../../harness/databases/connection.ts'
+import { NOTES } from './application.ts'
+import { topicOf } from './connectors.ts'
+import type { Column, Table, TextRow, World } from './dialect.ts'
+import type { Replay } from './replay.ts'
+
+/** Stands for a large value that an update has not changed. */
+const UNAVAILABLE = '__debezium_unavailable_value'
+
+/** Where the topics and the target differ from the source. */
+export async function differences(world: World, tables: Iterable<Table>, replay: Replay): Promise<readonly string[]> {
+  const [source, target] = [await world.connect('source'), await world.connect('target')]
+  try {
+    const found = [await ofNotes(source, replay.rowsOf(topicOf(world, NOTES), NOTES), replay)]
+    for (const table of tables) {
+      const rows = await rowsOf(source, table)
+      found.push(ofTopic(table, rows, replay.rowsOf(topicOf(world, table.name), table.name)))
+      if (table.hasTarget) found.push(ofTarget(table, rows, await rowsOf(target, table)))
+    }
+    return found.flat()
+  } finally {
+    await Promise.all([source.close(), target.close()])
+  }
+}
+
+function rowsOf(sql: Sql, { name, columns }: Table): Promise<readonly TextRow[]> {
+  const texts = columns.map((one) => `${one.kind.expected(one.name)} AS ${one.name}`)
+  return sql.query<TextRow>(`SELECT ${['id', 'epoch', ...texts].join(', ')} FROM ${name}`)
+}
+
+function ofTarget({ name, columns }: Table, rows: readonly TextRow[], copies: readonly TextRow[]): readonly string[] {
+  const stored = new Map(copies.map((row) => [String(row['id']), row]))
+  const names = ['epoch', ...columns.map((one) => one.name)]
+  const found = rows.flatMap((row) => {
+    const id = String(row['id'])
+    const own = stored.get(id)
+    if (own === undefined) return [`${id}: missing`]
+    stored.delete(id)
+    const wrong = names.filter((one) => own[one] !== row[one])
+    return wrong.map((one) => `${id}: ${one} is ${own[one]} instead of ${row[one]}`)
+  })
+  return [...found, ...[...stored.keys()].map((id) => `${id}: surplus`)].map((one) => `target ${name} ${one}`)
+}
+
+function ofTopic(table: Table, rows: readonly TextRow[], replayed: ReadonlyMap<string, Row>): readonly string[] {
+  const { name, columns, key } = table
+  const keyColumns = columns.filter((one) => key.includes(one.name))
+  const found: string[] = []
+  const read = new Map<string, Row>()
+  for (const [own, row] of replayed) {
+    const id = [row['id'], ...keyColumns.map((one) => actual(row, one))].join()
+    if (read.has(id)) found.push(`${id}: twice, also as ${own}`)
+    read.set(id, row)
+  }
+  for (const row of rows) {
+    const id = [row['id'], ...keyColumns.map((one) => expected(row, one))].join()
+    const own = read.get(id)
+    read.delete(id)
+    if (own === undefined) found.push(`${id}: missing`)
+    else found.push(...ofRecord(row, own, columns).map((one) => `${id}: ${one}`))
+  }
+  for (const id of read.keys()) found.push(`${id}: surplus`)
+  return found.map((one) => `topic ${name} ${one}`)
+}
+
+function ofRecord(row: TextRow, own: Row, columns: readonly Column[]): readonly string[] {
+  if (String(own['epoch']) !== String(row['epoch']))
+    return [`epoch is ${String(own['epoch'])} instead of ${row['epoch']}`]
+  return columns.flatMap((column) => {
+    // An ALTER TABLE writes no rows, and unchanged large values are not in the log.
+    if (column.since > Number(row['epoch']) || own[column.name] === UNAVAILABLE) return []
+    const [is, should] = [actual(own, column), expected(row, column)]
+    return is === should ? [] : [`${column.name} (${column.kind.sql}) is ${is} instead of ${should}`]
+  })
+}
+
+function actual(row: Row, { name, kind }: Column): string | null {
+  const value = row[name]
+  if (value === null) return null
+  if (value === undefined) return 'no such column'
+  const given = Array.isArray(value) || typeof value !== 'object' ? kind.actual(value) : JSON.stringify(value)
+  return kind.normal?.(given) ?? given
+}
+
+function expected(row: TextRow, { name, kind }: Column): string | null {
+  const value = row[name] ?? null
+  return value === null ? null : (kind.normal?.(value) ?? value)
+}
+
+/** The rows without a key, and their logical messages. After a crash some may come again. */
+async function ofNotes(source: Sql, replayed: ReadonlyMap<string, Row>, replay: Replay): Promise<readonly string[]> {
+  const entries = (rows: Iterable<Row>): Set<string> => new Set(Array.from(rows, ({ entry }) => String(entry)))
+  const committed = entries(await source.query(`SELECT entry FROM ${NOTES}`))
+  const read = entries(replayed.values())
+  const without = (all: Set<string>, some: Set<string>): string[] => [...all].filter((one) => !some.has(one))
+  return [
+    ...without(committed, read).map((entry) => `topic ${NOTES} ${entry}: missing`),
+    ...without(read, committed).map((entry) => `topic ${NOTES} ${entry}: surplus`),
+    ...without(replay.announced, replay.messages).map((entry) => `topic message ${entry}: missing`),
+    ...without(replay.messages, committed).map((entry) => `topic message ${entry}: surplus`),
+  ]
+}

@@ -1,0 +1,104 @@
+// Random applications write and migrate databases while workers and the server fail: topics and the tables of a JDBC sink must equal the source.
+// Takes ten minutes. Needs the test servers.
+import { existsSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { DATABASES } from '../../harness/databases/connection.ts'
+import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
+import type { Counts } from './journal.ts'
+import { type Outcome, type Plan, Round, type Stage, withStage } from './round.ts'
+
+const USAGE = `npm run e2e -- random-applications [--database ${DATABASES.join('|')}] [--seed 1] [--minutes 10]
+
+Applications that are drawn from seeds write and migrate tables of a real database. A source reads them, and a JDBC sink writes a second database. Meanwhile two
+workers are killed and paused, the database crashes, and the connectors are paused, stopped and configured anew. After each act the records of each topic, applied
+in order, and the tables of the sink must give the rows of the source. Locks and timing decide what happens first, so a seed repeats its habits, not each step.
+
+  --minutes N        no act begins after this time
+  --checkout FOLDER  runs the workers and connectors of another checkout
+  --patience N       seconds for which a difference must stay the same before it counts (180); they pass more slowly on a busy machine
+  --out FOLDER       gets statements, logs, topics and tables of each application with a difference (.cache/random-applications)`
+
+const LIVES = 3
+const ACTS = 3
+
+const options = program(USAGE, {
+  database: 'postgres',
+  seed: '1',
+  minutes: '10',
+  checkout: null,
+  patience: '180',
+  out: join('.cache', 'random-applications'),
+})
+const { values } = options
+const startMs = Date.now()
+
+function say(text: string): void {
+  const seconds = Math.floor((Date.now() - startMs) / 1_000)
+  options.say(`${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, '0')} ${text}`)
+}
+
+/** One example for each table and side, with the number of its kind. */
+function tell({ seed, records, faults, evidence }: Outcome): void {
+  if (evidence === null) return say(`  seed ${seed}: equal after ${records} records`)
+  say(`  seed ${seed}: ${faults.length} DIFFERENCES after ${records} records, see ${evidence}`)
+  for (const [first = '', ...others] of Map.groupBy(faults, (fault) => fault.split(' ', 2).join()).values())
+    options.say(`         ${first.slice(0, 300)}${others.length > 0 ? ` (and ${others.length} more)` : ''}`)
+}
+
+function tellCounts(counts: Counts): void {
+  options.say('')
+  for (const kind of [...counts.keys()].toSorted()) options.say(`${String(counts.get(kind)).padStart(9)}  ${kind}`)
+}
+
+/** Returns the outcomes with differences. */
+async function play(stage: Stage, firstSeed: number): Promise<readonly Outcome[]> {
+  cleanAtSignal(() => stage.workers.close())
+  const endMs = Date.now() + Number(values.minutes) * 60_000
+  const bad: Outcome[] = []
+  for (let seed = firstSeed; Date.now() < endMs; seed += LIVES) {
+    const seeds = Array.from({ length: LIVES }, (_, at) => seed + at)
+    const round = await Round.begin(stage, seeds)
+    say(`round with --seed ${seed}: sources write ${round.isExact ? 'exactly' : 'at least'} once`)
+    for (let act = 1; act === 1 || (act <= ACTS && !round.isOver && Date.now() < endMs); act++) {
+      const outcomes = await round.act()
+      say(`act ${act}, with ${round.disturbances.join(' and ')}`)
+      outcomes.forEach(tell)
+      bad.push(...outcomes.filter(({ evidence }) => evidence !== null))
+    }
+    await round.close()
+  }
+  tellCounts(stage.counts)
+  return bad
+}
+
+/** Throws if an option is wrong. */
+function readPlan(): Plan {
+  const database = DATABASES.find((one) => one === values.database)
+  if (database === undefined) throw new Error(`--database ${values.database}: use one of ${DATABASES.join(', ')}`)
+  if (!(Number(values.minutes) > 0)) throw new Error(`--minutes ${values.minutes}: use a number above 0`)
+  const checkout = values.checkout === undefined ? undefined : resolve(values.checkout)
+  if (checkout !== undefined && !existsSync(join(checkout, 'packages/cli/node_modules')))
+    throw new Error(`--checkout ${checkout}: use a checkout of Millrace whose dependencies are installed`)
+  return {
+    database,
+    checkout,
+    workers: 2,
+    disturbances: ['kills of a worker', 'kills of a worker', 'pauses of a worker', 'crashes of the database'],
+    steps: 120,
+    scale: 1,
+    patienceMs: 1_000 * options.whole('patience', 1),
+    out: values.out,
+  }
+}
+
+async function main(): Promise<boolean> {
+  const [plan, seed] = [readPlan(), options.whole('seed', 0)]
+  const bad = await withStage(plan, (stage) => play(stage, seed))
+  options.say(
+    `\n${plan.database}: ${bad.length === 0 ? 'no differences' : `applications with differences: ${bad.length}`}`,
+  )
+  for (const { evidence } of bad) options.say(`  ${evidence}`)
+  return bad.length === 0
+}
+
+await exitWith(main())

@@ -1,0 +1,190 @@
+import { type Column, type Dialect, type Draw, type Migration, pick, type Table } from './dialect.ts'
+
+/** Tables without a target use so few names that each comes again with another type. */
+const COLUMN_NAMES = 12
+const FIRST_COLUMNS = 5
+const MAX_COLUMNS = 9
+
+type Change = (table: Table, epoch: number) => Migration | null
+
+/**
+ * Draws new tables and changes of their columns. A target is only expanded, and before its source, so that it takes old and new records however far the sink is
+ * behind. An ALTER TABLE writes no records, so a migration that gives rows new values also updates them.
+ */
+export class Migrations {
+  private readonly dialect: Dialect
+  private readonly draw: Draw
+  private epochs = 1
+  private names = 0
+
+  constructor(dialect: Dialect, draw: Draw) {
+    this.dialect = dialect
+    this.draw = draw
+  }
+
+  /** The target must exist, with its key. */
+  create({ name, hasTarget }: Pick<Table, 'name' | 'hasTarget'>): Migration {
+    const { dialect, draw } = this
+    const epoch = ++this.epochs
+    const columns = Array.from({ length: 1 + draw(FIRST_COLUMNS) }, () => this.column({ hasTarget }, epoch))
+    const key = hasTarget ? ['id'] : this.key(columns)
+    const parts = ['id integer NOT NULL', 'epoch integer NOT NULL', ...columns.map((one) => this.definition(one))]
+    if (draw(2) === 0) parts.reverse()
+    const sql = `CREATE TABLE ${name} (${parts.join(', ')}, PRIMARY KEY (${key.join(', ')}))`
+    const next = { name, columns, key, epoch, hasTarget }
+    const statements = [sql, ...dialect.afterCreate(name, draw)]
+    return { kind: 'create a table', ...expansion(next, columns), statements, next }
+  }
+
+  /** Null if the drawn change does not fit the table. */
+  alter(table: Table): Migration | null {
+    const common: Change[] = [this.addColumn, this.addColumn, this.dropColumn, this.rename, this.widen, this.widen]
+    common.push(this.changeDefault, this.changeNull)
+    const others: Change[] = table.hasTarget ? [this.widen, this.widenKey] : [this.swap, this.changeType]
+    return pick(this.draw, [...common, ...others]).call(this, table, ++this.epochs)
+  }
+
+  /** It leaves the table empty, because a topic keeps the records with old keys. */
+  changeKey(table: Table): Migration {
+    const key = this.key(table.columns)
+    const statements = this.dialect.emptyWithNewKey(table.name, key)
+    return { kind: 'change the primary key', statements, next: { ...table, key, epoch: ++this.epochs } }
+  }
+
+  /** A column that the table does not have yet, and the statement that adds it to `name`. */
+  newColumn(table: Table, name: string): { readonly column: Column; readonly sql: string } | null {
+    const { dialect, draw } = this
+    const drawn = this.column(table, ++this.epochs)
+    if (table.columns.length >= MAX_COLUMNS || table.columns.some((one) => one.name === drawn.name)) return null
+    // References to other tables are the most common new columns.
+    const kind = (draw(3) === 0 && dialect.kinds.find(({ sql }) => sql === 'bigint')) || drawn.kind
+    const column = { ...drawn, kind }
+    const place = draw(2) === 0 ? '' : dialect.place(table, draw)
+    return { column, sql: `ALTER TABLE ${name} ADD COLUMN ${this.definition(column, { isNew: true })}${place}` }
+  }
+
+  private key(columns: readonly Column[]): readonly string[] {
+    const fitting = columns.filter(({ kind, isNullable }) => kind.isKey === true && !isNullable)
+    return ['id', ...fitting.filter(() => this.draw(3) === 0).map(({ name }) => name)]
+  }
+
+  private column(table: Pick<Table, 'hasTarget'>, since: number): Column {
+    const { dialect, draw } = this
+    const isNarrow = table.hasTarget && draw(2) === 0
+    const kinds = dialect.kinds.filter(({ wider }) => !isNarrow || wider !== undefined)
+    return { name: this.nextName(table), kind: pick(draw, kinds), isNullable: draw(3) > 0, since }
+  }
+
+  private nextName({ hasTarget }: Pick<Table, 'hasTarget'>): string {
+    return `c${hasTarget ? this.names++ : this.names++ % COLUMN_NAMES}`
+  }
+
+  private definition({ name, kind, isNullable }: Column, { isNew = false } = {}): string {
+    const value = this.draw(2) === 0 || (isNew && !isNullable) ? ` DEFAULT ${kind.literal(this.draw)}` : ''
+    return `${name} ${kind.sql}${isNullable ? '' : ' NOT NULL'}${value}`
+  }
+
+  /** A column that is not part of the key. */
+  private other({ columns, key }: Table, fits: (column: Column) => boolean = () => true): Column | undefined {
+    const others = columns.filter((one) => !key.includes(one.name) && fits(one))
+    return pick(this.draw, others)
+  }
+
+  private backfill(table: Table, { name, kind, since }: Column): string {
+    return `UPDATE ${table.name} SET ${name} = ${kind.literal(this.draw)}, epoch = ${since}`
+  }
+
+  private addColumn(table: Table): Migration | null {
+    const added = this.newColumn(table, table.name)
+    if (added === null) return null
+    const { column, sql } = added
+    const statements = table.hasTarget && sql.includes(' DEFAULT ') ? [sql, this.backfill(table, column)] : [sql]
+    const next = { ...table, columns: [...table.columns, column], epoch: column.since }
+    return { kind: 'add a column', ...expansion(table, [column]), statements, next }
+  }
+
+  private dropColumn(table: Table, epoch: number): Migration | null {
+    const column = this.other(table)
+    if (column === undefined) return null
+    const columns = table.columns.filter((one) => one !== column)
+    const statements = [`ALTER TABLE ${table.name} DROP COLUMN ${column.name}`]
+    return { kind: 'drop a column', statements, next: { ...table, columns, epoch } }
+  }
+
+  private rename(table: Table, epoch: number): Migration | null {
+    const column = this.other(table)
+    const name = this.nextName(table)
+    if (column === undefined || table.columns.some((one) => one.name === name)) return null
+    const renamed = { ...column, name, since: epoch }
+    const statements = [`ALTER TABLE ${table.name} RENAME COLUMN ${column.name} TO ${name}`]
+    if (table.hasTarget) statements.push(this.backfill(table, renamed))
+    const next = withColumns(table, epoch, [[column, renamed]])
+    return { kind: 'rename a column', ...expansion(table, [renamed]), statements, next }
+  }
+
+  private widen(table: Table, epoch: number): Migration | null {
+    const { dialect } = this
+    const column = this.other(table, ({ kind }) => kind.wider !== undefined)
+    const kind = dialect.kinds.find(({ sql }) => sql === column?.kind.wider)
+    if (column === undefined || kind === undefined) return null
+    return {
+      kind: 'widen a column',
+      ...(table.hasTarget && { target: [dialect.widen(table.name, { ...column, isNullable: true }, kind.sql)] }),
+      statements: [dialect.widen(table.name, column, kind.sql)],
+      next: withColumns(table, epoch, [[column, { ...column, kind, since: epoch }]]),
+    }
+  }
+
+  private widenKey(table: Table, epoch: number): Migration {
+    const statements = [this.dialect.widen(table.name, { name: 'id', isNullable: false }, 'bigint')]
+    return { kind: 'widen the key', target: statements, statements, next: { ...table, epoch } }
+  }
+
+  private swap(table: Table, epoch: number): Migration | null {
+    const [one, two] = [this.other(table), this.other(table)]
+    if (one === undefined || two === undefined || one === two) return null
+    const next = withColumns(table, epoch, [
+      [one, { ...one, name: two.name, since: epoch }],
+      [two, { ...two, name: one.name, since: epoch }],
+    ])
+    return { kind: 'swap two columns', statements: this.dialect.swap(table.name, one.name, two.name), next }
+  }
+
+  private changeDefault(table: Table, epoch: number): Migration | null {
+    const column = this.other(table)
+    if (column === undefined) return null
+    const value = column.kind.literal(this.draw)
+    const statements = [`ALTER TABLE ${table.name} ALTER COLUMN ${column.name} SET DEFAULT ${value}`]
+    return { kind: 'change a default', statements, next: { ...table, epoch } }
+  }
+
+  private changeNull(table: Table, epoch: number): Migration | null {
+    const column = this.other(table)
+    if (column === undefined) return null
+    const changed = { ...column, isNullable: !column.isNullable }
+    const fill = `${this.backfill(table, { ...column, since: table.epoch })} WHERE ${column.name} IS NULL`
+    const statements = [...(changed.isNullable ? [] : [fill]), this.dialect.changeNull(table, changed, this.draw)]
+    return { kind: 'allow or forbid null', statements, next: withColumns(table, epoch, [[column, changed]]) }
+  }
+
+  private changeType(table: Table, epoch: number): Migration | null {
+    const column = this.other(table)
+    if (column === undefined) return null
+    const changed = { ...column, kind: pick(this.draw, this.dialect.kinds), since: epoch }
+    const statements = [this.dialect.changeType(table.name, changed, changed.kind.literal(this.draw))]
+    // Other databases convert the old values, as well as they can.
+    if (!this.dialect.hasTransactionalDdl) statements.push(this.backfill(table, changed))
+    return { kind: 'change a type', statements, next: withColumns(table, epoch, [[column, changed]]) }
+  }
+}
+
+/** Gives the target these columns, if the table has one. */
+export function expansion({ name, hasTarget }: Table, columns: readonly Column[]): Pick<Migration, 'target'> {
+  if (!hasTarget) return {}
+  return { target: columns.map((one) => `ALTER TABLE ${name} ADD COLUMN ${one.name} ${one.kind.sql} NULL`) }
+}
+
+function withColumns(table: Table, epoch: number, changes: readonly (readonly [Column, Column])[]): Table {
+  const changed = new Map(changes)
+  return { ...table, columns: table.columns.map((one) => changed.get(one) ?? one), epoch }
+}

@@ -1,0 +1,108 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { TestCluster } from '@millrace/testing'
+import { endSessions } from '../../../../packages/connect/connect/e2e/sessions.ts'
+import { KillableWorker } from '../../harness/cluster/killable-worker.ts'
+import type { NodeProcess } from '../../harness/cluster/process-cluster.ts'
+import { persist } from './patience.ts'
+
+/** Longer than a busy machine lets a worker stand still. Otherwise its tasks begin again and again. */
+const SESSION_MS = 15_000
+const REQUEST_MS = 60_000
+
+export interface WorkersOptions {
+  readonly count: number
+  readonly folder: string
+  readonly checkout?: string | undefined
+}
+
+/** The workers of one group, as processes that are killed and paused. */
+export class Workers {
+  readonly processes: readonly NodeProcess[]
+  /** The one that is killed or paused at present. */
+  disturbed: NodeProcess | null = null
+  private readonly workers: readonly KillableWorker[]
+  private readonly cluster: TestCluster
+
+  private constructor(cluster: TestCluster, workers: readonly KillableWorker[]) {
+    this.cluster = cluster
+    this.workers = workers
+    this.processes = workers.map(({ process }) => process)
+  }
+
+  static async create(cluster: TestCluster, { count, folder, checkout }: WorkersOptions): Promise<Workers> {
+    const creations = Array.from({ length: count }, (_, at) => KillableWorker.create(folder, { id: at + 1, checkout }))
+    return new Workers(cluster, await Promise.all(creations))
+  }
+
+  /** Starts them, again if they run. */
+  async start({ isExact }: { readonly isExact: boolean }): Promise<void> {
+    await this.close()
+    await endSessions(this.cluster)
+    const options = { bootstrap: this.cluster.bootstrap, isExact, sessionMs: SESSION_MS }
+    // One that is merely slow to listen gets more time below.
+    await Promise.all(this.workers.map((worker) => worker.configure(options).catch(() => undefined)))
+    for (const process of this.processes) await this.ready(process)
+  }
+
+  async kill(process: NodeProcess): Promise<void> {
+    this.disturbed = process
+    await process.kill('SIGKILL')
+    // With a second worker, the sessions expire as in production.
+    if (this.processes.length === 1) await endSessions(this.cluster)
+    process.start()
+    await this.ready(process)
+    this.disturbed = null
+  }
+
+  /** Lets it stand still until its sessions have expired, and `longerMs` more, in which the other one does its work. */
+  async pause(process: NodeProcess, longerMs: number): Promise<void> {
+    this.disturbed = process
+    await process.kill('SIGSTOP')
+    await sleep(SESSION_MS + longerMs)
+    await process.kill('SIGCONT')
+    await this.ready(process)
+    this.disturbed = null
+  }
+
+  /** Asks one that is not disturbed, again and again while it or the cluster is not ready. */
+  ask(method: string, path: string, body?: object): Promise<unknown> {
+    const { processes } = this
+    const chosen = (): NodeProcess => (processes.find((one) => one !== this.disturbed) ?? processes[0]) as NodeProcess
+    return persist(() => request(chosen(), { method, path, body }))
+  }
+
+  /** Those that have ended by themselves. */
+  crashes(): readonly string[] {
+    const ended = this.processes.filter(({ running }) => !running)
+    return ended.map((process) => `worker ${process.id} has ended by itself: ${process.errors().slice(-500)}`)
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.processes.map((process) => process.kill('SIGKILL')))
+  }
+
+  private async ready(process: NodeProcess): Promise<void> {
+    await persist(
+      () => request(process, { method: 'GET', path: '/health' }),
+      () => process.running,
+    ).catch((error: unknown) => {
+      throw new Error(`worker ${process.id} does not become ready: ${process.errors().slice(-500)}`, { cause: error })
+    })
+  }
+}
+
+interface Request {
+  readonly method: string
+  readonly path: string
+  readonly body?: object | undefined
+}
+
+async function request({ port }: NodeProcess, { method, path, body }: Request): Promise<unknown> {
+  const headers = { 'content-type': 'application/json' }
+  const content = body === undefined ? {} : { body: JSON.stringify(body), headers }
+  const signal = AbortSignal.timeout(REQUEST_MS)
+  const answer = await fetch(`http://127.0.0.1:${port}${path}`, { method, signal, ...content })
+  const text = await answer.text()
+  if (!answer.ok && answer.status !== 404) throw new Error(`${method} ${path}: ${answer.status} ${text}`)
+  return text === '' ? {} : (JSON.parse(text) as object)
+}

@@ -1,0 +1,90 @@
+// Schema registries of one cluster, each in a process of its own.
+import { join } from 'node:path'
+import { freePorts } from '../../../../packages/node/testing/src/ports.ts'
+import { waitFor } from '../../harness/cluster/cluster-view.ts'
+import { CLI } from '../../harness/cluster/node-program.ts'
+import { SupervisedProcess } from '../../harness/cluster/supervised-process.ts'
+
+const READY_MS = 90_000
+/** Longer than a registry stands still, and than it waits for its cluster. */
+const ANSWER_MS = 60_000
+
+export interface Answer {
+  readonly status: number
+  readonly body: unknown
+  /** Whether the request was sent before without an answer that says what has become of it. */
+  readonly isRepeated: boolean
+}
+
+export interface RegistryProcess {
+  readonly url: string
+  readonly process: SupervisedProcess
+}
+
+export async function createRegistries(
+  count: number,
+  { bootstrap, folder }: { readonly bootstrap: readonly string[]; readonly folder: string },
+): Promise<readonly RegistryProcess[]> {
+  return (await freePorts(count)).map((port) => {
+    const args = [CLI, 'registry', '--bootstrap', bootstrap.join(), '--listener', `127.0.0.1:${port}`]
+    return {
+      url: `http://127.0.0.1:${port}`,
+      process: new SupervisedProcess(args, join(folder, `registry-${port}.log`)),
+    }
+  })
+}
+
+/** Resolves when the registry has read the schemas. */
+export async function ready({ url }: RegistryProcess): Promise<void> {
+  await waitFor(`the registry ${url}`, READY_MS, async () => (await fetch(`${url}/subjects`)).ok || null)
+}
+
+export async function request(url: string, method: string, body?: object): Promise<Omit<Answer, 'isRepeated'>> {
+  const answer = await fetch(url, {
+    method,
+    signal: AbortSignal.timeout(ANSWER_MS),
+    headers: { 'content-type': 'application/vnd.schemaregistry.v1+json' },
+    ...(body !== undefined && { body: JSON.stringify(body) }),
+  })
+  return { status: answer.status, body: await answer.json() }
+}
+
+/** Asks any of the registries, as programs do that know the addresses of all. */
+export class AnyRegistry {
+  /** The longest time until a request had an answer. */
+  longestMs = 0
+  requests = 0
+  /** Requests that had to be sent again. */
+  repeated = 0
+  private readonly urls: readonly string[]
+  private readonly chance: () => number
+
+  constructor(registries: readonly RegistryProcess[], chance: () => number) {
+    this.urls = registries.map(({ url }) => url)
+    this.chance = chance
+  }
+
+  /** Begins with a random one, and goes on to the next until one can answer. */
+  async ask(method: string, path: string, body?: object): Promise<Answer> {
+    const begunMs = performance.now()
+    let [at, isRepeated] = [Math.floor(this.chance() * this.urls.length), false]
+    this.requests++
+    const answer = await waitFor(`${method} ${path}`, 3 * ANSWER_MS, async () => {
+      const url = this.urls[at++ % this.urls.length] as string
+      const answer = await request(url + path, method, body).catch((error: unknown) => {
+        isRepeated ||= !isUnsent(error)
+        throw error
+      })
+      if (answer.status < 500) return answer
+      isRepeated = true
+      throw new Error(`${answer.status} ${JSON.stringify(answer.body)}`)
+    })
+    this.longestMs = Math.max(this.longestMs, performance.now() - begunMs)
+    if (isRepeated) this.repeated++
+    return { ...answer, isRepeated }
+  }
+}
+
+function isUnsent(error: unknown): boolean {
+  return ((error as Error).cause as { readonly code?: string } | undefined)?.code === 'ECONNREFUSED'
+}

@@ -1,0 +1,186 @@
+// Writers use several registries of one cluster while processes fail, and then all registries are asked what there is.
+import { setTimeout as sleep } from 'node:timers/promises'
+import { chanceOf } from '../../harness/cluster/chance.ts'
+import { waitFor } from '../../harness/cluster/cluster-view.ts'
+import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { drawnSchema, TYPES } from './drawn-schemas.ts'
+import { KnownIds } from './known-ids.ts'
+import { AnyRegistry, createRegistries, ready, type RegistryProcess } from './registries.ts'
+import { type Contents, contentsOf, differences, missing } from './contents.ts'
+import { SubjectLife } from './subject-life.ts'
+
+/** Short segments and eager compaction, so that registries also start from a compacted topic. */
+export const SETTINGS = [
+  'offsets.topic.replication.factor=3',
+  'log.roll.ms=10000',
+  'log.cleaner.backoff.ms=1000',
+  'log.cleaner.min.cleanable.ratio=0.01',
+]
+export const REGISTRIES = 3
+const WRITERS = 6
+const MAX_STEPS = 16
+/** All writers register in this subject, and often the same schema at the same time. */
+const SHARED = 'shared-value'
+const SHARED_FOR_MS = 500
+
+const ENOUGH_SCHEMAS = 5
+const PROGRESS_MS = 120_000
+/** The cluster ends transactions that take longer. */
+const TRANSACTION_MS = 10_000
+
+/** Processes that fail together, by index. */
+export interface Fault {
+  readonly registry: number
+  /** It stands still instead of being killed. */
+  readonly isPause: boolean
+  /** Is killed, too; null if none is. */
+  readonly broker: number | null
+  readonly forMs: number
+}
+
+/** Every fifth registry stands still, for longer than its transaction may last. Every fourth fault also kills a broker. */
+export function drawnFault(chance: () => number): Fault {
+  const index = (): number => Math.floor(chance() * REGISTRIES)
+  const isPause = chance() < 0.2
+  return {
+    registry: index(),
+    isPause,
+    broker: chance() < 0.25 ? index() : null,
+    forMs: Math.round(isPause ? TRANSACTION_MS + chance() * 3_000 : chance() * 3_000),
+  }
+}
+
+export function faultText({ registry, isPause, broker, forMs }: Fault): string {
+  const what = `${isPause ? 'paused' : 'killed'} registry ${registry + 1}`
+  return `${what}${broker === null ? '' : ` and killed broker ${broker + 1}`} for ${(forMs / 1000).toFixed(1)} s`
+}
+
+export interface Outcome {
+  readonly schemas: number
+  readonly subjects: number
+  readonly requests: number
+  readonly repeated: number
+  readonly longestMs: number
+  /** How often a registry has ended by itself. */
+  readonly crashes: number
+  readonly faults: readonly string[]
+}
+
+/** Call `stop` at the end. */
+export class RegistryRun {
+  private readonly cluster: ProcessCluster
+  private readonly registries: readonly RegistryProcess[]
+  /** Is started only when everything is over. */
+  private readonly late: RegistryProcess
+  private readonly registry: AnyRegistry
+  private readonly seed: number
+  private readonly ids = new KnownIds()
+  private readonly lives: SubjectLife[] = []
+  private readonly faults: string[] = []
+  private writers: Promise<unknown> = Promise.resolve()
+  private isEnding = false
+  private numbers = 0
+
+  private constructor(cluster: ProcessCluster, registries: readonly RegistryProcess[], seed: number) {
+    this.cluster = cluster
+    this.registries = registries.slice(0, -1)
+    this.late = registries.at(-1) as RegistryProcess
+    this.registry = new AnyRegistry(this.registries, chanceOf(seed))
+    this.seed = seed
+  }
+
+  /** Starts the registries and the writers. */
+  static async begin(cluster: ProcessCluster, seed: number): Promise<RegistryRun> {
+    const run = new RegistryRun(cluster, await createRegistries(REGISTRIES + 1, cluster), seed)
+    for (const { process } of run.registries) process.start()
+    await Promise.all(run.registries.map(ready))
+    run.writers = Promise.all(Array.from({ length: WRITERS }, (_, at) => run.write(at)))
+    // Until `finish` waits for them.
+    run.writers.catch(() => undefined)
+    return run
+  }
+
+  get acknowledged(): number {
+    return this.ids.size
+  }
+
+  /** Lets processes fail, and starts them again. */
+  async fail({ registry, isPause, broker, forMs }: Fault): Promise<void> {
+    const { process } = this.registries[registry] as RegistryProcess
+    const node = broker === null ? null : (this.cluster.nodes[broker] as ProcessCluster['nodes'][number])
+    await Promise.all([isPause ? process.kill('SIGSTOP') : process.stop(), node?.kill('SIGKILL')])
+    await sleep(forMs)
+    node?.start()
+    if (isPause) await process.kill('SIGCONT')
+    else process.start()
+  }
+
+  /** Resolves when some more schemas were acknowledged. */
+  async progress(): Promise<void> {
+    const enough = this.acknowledged + ENOUGH_SCHEMAS
+    await waitFor('more schemas', PROGRESS_MS, () => this.acknowledged >= enough || null)
+  }
+
+  /** Ends the writers, and compares what they know with what each registry says, also one that was never there before. */
+  async finish(): Promise<Outcome> {
+    this.isEnding = true
+    await this.writers
+    this.late.process.start()
+    const all = [...this.registries, this.late]
+    await Promise.all(all.map(ready))
+    const contents: Contents[] = []
+    for (const { url } of all) contents.push(await contentsOf(url))
+    const [first, ...others] = contents as [Contents, ...Contents[]]
+    const { requests, repeated, longestMs } = this.registry
+    return {
+      schemas: this.ids.size,
+      subjects: this.lives.length,
+      requests,
+      repeated,
+      longestMs,
+      crashes: this.registries.reduce((sum, { process }) => sum + process.crashes, 0),
+      faults: [
+        ...this.faults,
+        ...this.ids.faults,
+        ...this.lives.flatMap(({ faults }) => faults),
+        ...this.lives.flatMap((life) => missing(life, first)),
+        ...others.flatMap((other, at) => differences(first, other).map((one) => `registry ${at + 2}: ${one}`)),
+      ],
+    }
+  }
+
+  /** Ends the registries. */
+  async stop(): Promise<void> {
+    this.isEnding = true
+    await Promise.all([...this.registries, this.late].map(({ process }) => process.stop()))
+  }
+
+  private async write(writer: number): Promise<void> {
+    const chance = chanceOf(this.seed * 1_000 + writer)
+    // Half of the writers have ids of their own, in another context.
+    const prefix = writer % 2 === 0 ? '' : ':.other:'
+    for (let round = 0; !this.isEnding; round++) {
+      const life = new SubjectLife(`${prefix}writer${writer}-${round}`, {
+        registry: this.registry,
+        ids: this.ids,
+        chance,
+        type: TYPES[(writer + round) % TYPES.length] as (typeof TYPES)[number],
+        next: () => this.numbers++,
+      })
+      if (chance() < 0.5) await life.beginWithPart()
+      for (let steps = chance() * MAX_STEPS; steps > 0 && !this.isEnding; steps--) {
+        await life.step()
+        await this.registerShared()
+      }
+      if (chance() < 0.2) await life.end()
+      this.lives.push(...life.all)
+    }
+  }
+
+  private async registerShared(): Promise<void> {
+    const sent = drawnSchema('AVRO', Math.floor(performance.now() / SHARED_FOR_MS), null)
+    const { status, body } = await this.registry.ask('POST', `/subjects/${SHARED}/versions`, sent)
+    if (status === 200) this.ids.add(SHARED, (body as { readonly id: number }).id, sent)
+    else this.faults.push(`${SHARED}: ${status} ${JSON.stringify(body)}`)
+  }
+}

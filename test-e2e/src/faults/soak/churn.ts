@@ -1,0 +1,78 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { type Kind, KINDS, type Life, PREFIX } from './lives.ts'
+import type { SoakCluster } from './soak-cluster.ts'
+
+/** Processor time that was not used can be used later, up to this much. */
+const MAX_SAVED_MS = 2_000
+const PAUSE_MS = 250
+const RETRY_MS = 1_000
+/** A life that fails for this long ends the run. */
+const GIVE_UP_MS = 300_000
+
+/** How many things of a kind have come and gone. */
+export interface Tally {
+  lives: number
+  retries: number
+  lastError: string | null
+}
+
+/** Lets things of all kinds come and go side by side, each at its rate, and more slowly if they would need too much processor time. */
+export class Churn {
+  readonly tallies: Readonly<Record<string, Tally>> = Object.fromEntries(
+    Object.keys(KINDS).map((kind) => [kind, { lives: 0, retries: 0, lastError: null }]),
+  )
+  private readonly cluster: SoakCluster
+  private readonly mostCores: number
+  private savedMs = 0
+  private last: { readonly atMs: number; readonly cpuMs: number }
+
+  /** `mostCores` is for the nodes and this process together. */
+  constructor(cluster: SoakCluster, mostCores: number) {
+    this.mostCores = mostCores
+    this.cluster = cluster
+    this.last = { atMs: performance.now(), cpuMs: cluster.cpuMs() }
+  }
+
+  /** Resolves when `isEnough` has said so for every kind, and the last life has ended. */
+  async run(isEnough: (tally: Tally) => boolean): Promise<void> {
+    const { cluster } = this
+    await using operator = cluster.client({ clientId: 'operator' })
+    const failures: unknown[] = []
+    const runKind = async (kind: string, { perMinute, live }: Kind): Promise<void> => {
+      const tally = this.tallies[kind] as Tally
+      while (!isEnough(tally) && failures.length === 0) {
+        if (!this.hasProcessorTime()) {
+          await sleep(PAUSE_MS)
+          continue
+        }
+        const name = `${PREFIX}${kind.replaceAll(' ', '-')}-${tally.lives}`
+        await Promise.all([
+          retried(live, { cluster, operator, name, turn: tally.lives }, tally),
+          sleep(60_000 / perMinute),
+        ])
+        tally.lives++
+      }
+    }
+    await Promise.all(Object.entries(KINDS).map((kind) => runKind(...kind).catch((error) => failures.push(error))))
+    if (failures.length > 0) throw failures[0]
+  }
+
+  private hasProcessorTime(): boolean {
+    const now = { atMs: performance.now(), cpuMs: this.cluster.cpuMs() }
+    const earnedMs = (now.atMs - this.last.atMs) * this.mostCores - (now.cpuMs - this.last.cpuMs)
+    this.savedMs = Math.min(MAX_SAVED_MS, this.savedMs + earnedMs)
+    this.last = now
+    return this.savedMs >= 0
+  }
+}
+
+async function retried(live: Kind['live'], life: Life, tally: Tally): Promise<void> {
+  for (const endMs = performance.now() + GIVE_UP_MS; ; await sleep(RETRY_MS))
+    try {
+      return await live(life)
+    } catch (error) {
+      tally.retries++
+      tally.lastError = String(error)
+      if (performance.now() > endMs) throw new Error(`${life.name} has failed for ${GIVE_UP_MS} ms`, { cause: error })
+    }
+}

@@ -1,0 +1,45 @@
+// Loaded before a node of the soak (`node --expose-gc --import`). Makes its caches small, and tells the parent how much memory is in use.
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { getHeapSpaceStatistics, writeHeapSnapshot } from 'node:v8'
+import { overrideLimits } from '../../../../packages/core/base/src/limits.ts'
+
+export interface Question {
+  /** The file for a heap snapshot, if one is wanted. */
+  readonly snapshot?: string
+}
+
+/** Bytes in use after a garbage collection. */
+export interface Memory {
+  readonly heap: number
+  readonly external: number
+}
+
+const KIB = 1024
+
+// A cache that is still filling would look like a leak.
+overrideLimits({
+  tailCacheBytes: 1024 * KIB,
+  raftTailBytes: 64 * KIB,
+  metadataHistoryBytes: 128 * KIB,
+  raftStoreBufferBytes: 64 * KIB,
+  trafficClients: 40,
+  journalCheckpointUs: 10_000_000,
+  producerExpiryIntervalUs: 2_000_000,
+})
+
+/** Compiled code grows for as long as V8 finds functions to optimize. */
+const CODE_SPACES = /code|trusted/
+
+async function measure({ snapshot }: Question): Promise<Memory> {
+  // The memory of buffers is freed some time after the collection that finds them, at the latest by the next one.
+  globalThis.gc?.()
+  await nextTurn()
+  globalThis.gc?.({ type: 'minor' })
+  const spaces = getHeapSpaceStatistics().filter(({ space_name: name }) => !CODE_SPACES.test(name))
+  const heap = spaces.reduce((sum, space) => sum + space.space_used_size, 0)
+  const { external } = process.memoryUsage()
+  if (snapshot !== undefined) writeHeapSnapshot(snapshot)
+  return { heap, external }
+}
+
+process.on('message', (question: Question) => void measure(question).then((memory) => process.send?.({ memory })))

@@ -1,0 +1,40 @@
+/** A measurement, and the minute of the run at which it was taken. */
+export type Point = readonly [minute: number, value: number]
+
+export interface Trend {
+  /** The floors of the first and of the last quarter of the points. A floor is the lower quartile, so that a single dip does not count. */
+  readonly first: number
+  readonly last: number
+  /** The median of the slopes between all pairs of points, so that single peaks do not count (Theil-Sen). */
+  readonly perMinute: number
+  /** `settles`: the floor has risen, but hardly in the second half of the run. `steps`: hardly in the first half. */
+  readonly verdict: 'flat' | 'settles' | 'steps' | 'grows' | 'too short'
+}
+
+/** Fewer points than this have no floors. */
+const MIN_POINTS = 12
+
+/**
+ * Tells growth from noise and sawtooth. Both lie above a floor that stays where it is, while a leak raises the floor in the second half of the run as it
+ * does in the first. A rise of less than `noise` does not count.
+ */
+export function trendOf(points: readonly Point[], noise: number): Trend {
+  const floorOf = (from: number, to: number): number => {
+    const part = points.slice(Math.floor(from * points.length), Math.ceil(to * points.length))
+    return part.map(([, value]) => value).toSorted((one, other) => one - other)[part.length >> 2] ?? 0
+  }
+  const [first, middle, last] = [floorOf(0, 1 / 4), floorOf(3 / 8, 5 / 8), floorOf(3 / 4, 1)]
+  const found = { first, last, perMinute: medianSlope(points) }
+  if (points.length < MIN_POINTS) return { ...found, verdict: 'too short' }
+  if (last - first <= noise) return { ...found, verdict: 'flat' }
+  const lateShare = (last - middle) / (last - first)
+  if (lateShare < 1 / 5) return { ...found, verdict: 'settles' }
+  return { ...found, verdict: lateShare > 4 / 5 ? 'steps' : 'grows' }
+}
+
+function medianSlope(points: readonly Point[]): number {
+  const slopes = points.flatMap(([minute, value], at) =>
+    points.slice(0, at).map(([before, was]) => (value - was) / (minute - before)),
+  )
+  return slopes.toSorted((one, other) => one - other)[slopes.length >> 1] ?? 0
+}

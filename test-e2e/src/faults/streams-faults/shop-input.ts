@@ -1,0 +1,48 @@
+import type { Client } from '@millrace/client'
+import { json } from '@millrace/client'
+import { chanceOf } from '../../harness/cluster/chance.ts'
+
+export interface Order {
+  readonly id: number
+  readonly amount: number
+}
+
+export interface Payment {
+  readonly order: number
+  readonly amount: number
+}
+
+const PARTITIONS = 4
+const CUSTOMERS = 1_000
+const BATCH = 5_000
+/** No record is later than this after one with a later time. */
+const LATEST_MS = 500
+const PAID_AFTER_MS = 2_000
+
+/** Writes an order for each millisecond, and a payment for each order. Returns the number of orders. */
+export async function writeShopInput(
+  client: Client,
+  { records, seed }: { readonly records: number; readonly seed: number },
+): Promise<number> {
+  const orders = Math.ceil(records / 2)
+  const chance = chanceOf(seed)
+  const begin = Date.now() - orders - PAID_AFTER_MS
+  const late = (): number => (chance() < 0.25 ? Math.floor(chance() * LATEST_MS) : 0)
+  await client.admin.createTopics(['orders', 'payments'].map((name) => ({ name, partitions: PARTITIONS })))
+  const producer = client.producer({ value: json<Order | Payment>() })
+  for (let first = 0; first < orders; first += BATCH) {
+    const ids = Array.from({ length: Math.min(BATCH, orders - first) }, (_, at) => first + at)
+    await producer.sendAll(
+      ids.flatMap((id) => {
+        const key = `customer-${Math.floor(chance() * CUSTOMERS)}`
+        const amount = Math.floor(chance() * 100)
+        return [
+          { topic: 'orders', key, value: { id, amount }, timestamp: begin + id - late() },
+          { topic: 'payments', key, value: { order: id, amount }, timestamp: begin + id + PAID_AFTER_MS - late() },
+        ]
+      }),
+    )
+  }
+  await producer.close()
+  return orders
+}

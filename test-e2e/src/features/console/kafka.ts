@@ -1,0 +1,197 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { type Client, createClient } from '@millrace/client'
+import { waitFor } from '../../harness/cluster/cluster-view.ts'
+import { ConsoleProcess } from './console-process.ts'
+import { makeNewGroups } from './new-groups.ts'
+import { pagesOf } from './pages.ts'
+import { Person } from './person.ts'
+
+const RECORDS = 1_000
+/** Until the console has read the cluster again. */
+const READ_AGAIN_MS = 60_000
+/** As the console says of a cluster without an authorizer. */
+const NO_RULES = 'This cluster has no rules'
+
+interface Place {
+  readonly person: Person
+  readonly client: Client
+  readonly bootstrap: readonly string[]
+  readonly topic: string
+  /** A group that has read all records. */
+  readonly group: string
+}
+
+/** `run` may return what cannot be tried on this cluster. */
+type Check = readonly [name: string, run: (place: Place) => Promise<string | void>]
+
+/** What Apache Kafka cannot tell, and where the console says so. */
+const UNKNOWN: readonly (readonly [path: string, reason: RegExp])[] = [
+  ['/changes', /Apache Kafka does not keep who changed what/],
+  ['/clients', /does not tell what its clients do\. Kafka’s protocol does not tell it/],
+  ['/brokers', /What this cluster does not tell .*Bytes that consumers read Kafka’s protocol does not tell it/],
+  ['/brokers', /Progress of share groups Brokers keep them for each record/],
+  ['/groups/GROUP', /Rebalances Unknown: only the nodes of Millrace keep them/],
+]
+
+const CHECKS: readonly Check[] = [
+  ['a topic is created', createTopic],
+  ['its messages are shown', showMessages],
+  ['a record is found by a field', findRecord],
+  ['a query counts its records', count],
+  ['a setting is set', setSetting],
+  ['partitions are added', addPartitions],
+  ['groups of all types are listed', listGroups],
+  ['a group is rewound', rewind],
+  ['a rule is added and removed', changeRules],
+  ['a quota is set and removed', changeQuota],
+  ['every page opens', openPages],
+  ['what Apache Kafka cannot tell is named with the reason', nameGaps],
+  ['a group and a topic are deleted', deleteAll],
+]
+
+/** Uses a console beside any Kafka cluster as people do, with a topic of its own. Returns whether everything worked. */
+export async function useBesideKafka(bootstrap: readonly string[], say: (text: string) => void): Promise<boolean> {
+  const folder = mkdtempSync(join(tmpdir(), 'millrace-console-'))
+  const console = await ConsoleProcess.start(bootstrap, folder)
+  const name = `console-check-${Date.now().toString(36)}`
+  const failures: string[] = []
+  try {
+    await using client = createClient({ bootstrap })
+    const place = { person: new Person(console.url), client, bootstrap, topic: name, group: `${name}-reader` }
+    for (const [what, run] of CHECKS)
+      await run(place).then(
+        (exception) => say(exception === undefined ? `works: ${what}` : `not tried: ${what}: ${exception}`),
+        (error: Error) => {
+          failures.push(what)
+          say(`FAILS: ${what}: ${error.message}`)
+        },
+      )
+  } finally {
+    await console.kill()
+    rmSync(folder, { recursive: true, force: true })
+  }
+  return failures.length === 0
+}
+
+async function createTopic({ person, client, topic }: Place): Promise<void> {
+  const page = await person.press(`/topics/new?name=${topic}&partitions=2&replicas=1&kept=7+days`, `Create ${topic}`)
+  expectText(page.text, new RegExp(`Created topic ${topic}\\.`))
+  await using producer = client.producer()
+  const value = (order: number): string => JSON.stringify({ order, status: order % 10 === 0 ? 'paid' : 'new' })
+  await producer.sendAll(
+    Array.from({ length: RECORDS }, (_, order) => ({ topic, partition: order % 2, value: value(order) })),
+  )
+}
+
+async function showMessages({ person, topic }: Place): Promise<void> {
+  const { records } = await person.data<{ readonly records: readonly unknown[] }>(`/topics/${topic}`)
+  if (records.length !== 50) throw new Error(`the page has ${records.length} records`)
+}
+
+async function findRecord({ person, topic }: Place): Promise<void> {
+  const address = `/topics/${topic}?filter=${encodeURIComponent('value.order = 7')}`
+  await waitFor('the record', READ_AGAIN_MS, async () => {
+    const { found } = await person.data<{ readonly found: readonly { readonly offset: number }[] }>(address)
+    return found[0]?.offset === 3 ? true : null
+  })
+}
+
+async function count({ person, topic }: Place): Promise<void> {
+  const sql = `select count(*) as records from "${topic}" where value->>'status' = 'paid'`
+  const { html } = await person.press('/query', 'Run', { sql, max: '1GB' })
+  const run = /run=([\w-]+)/.exec(html)?.[1] ?? ''
+  await waitFor('the result', READ_AGAIN_MS, async () => {
+    const { text } = await person.open(`/query?run=${run}&sql=${encodeURIComponent(sql)}`)
+    return /\b100\b/.test(text) ? true : null
+  })
+}
+
+async function setSetting({ person, client, topic }: Place): Promise<void> {
+  await person.press(`/topics/${topic}/settings?change=retention.ms&to=3d`, 'Set to')
+  await waitFor('the setting', READ_AGAIN_MS, async () => {
+    const [settings = []] = await client.admin.configs.describe([{ type: 'topic', name: topic }])
+    return settings.find(({ name }) => name === 'retention.ms')?.value === String(3 * 86_400_000) ? true : null
+  })
+}
+
+async function addPartitions({ person, client, topic }: Place): Promise<void> {
+  await person.press(`/topics/${topic}/partitions?change=partitions&to=3`, 'Add 1 partition')
+  await waitFor('the partition', READ_AGAIN_MS, async () =>
+    (await client.admin.describeTopic(topic)).partitions.length === 3 ? true : null,
+  )
+}
+
+async function listGroups({ person, client, bootstrap, topic, group }: Place): Promise<void> {
+  const offsets = [0, 1].map((partition) => ({ topic, partition, offset: RECORDS / 2 }))
+  await client.admin.groups.alterOffsets(group, offsets)
+  await makeNewGroups(bootstrap[0] as string, topic, topic)
+  await waitFor('a group of each type', READ_AGAIN_MS, async () => {
+    const { groups } = await person.data<{ readonly groups: readonly { readonly type: string }[] }>(
+      `/groups?q=${topic}`,
+    )
+    const types = groups.map(({ type }) => type).toSorted()
+    if (types.join() === 'classic,consumer,share,streams') return true
+    throw new Error(`there are ${types.join(', ') || 'none'}`)
+  })
+  for (const type of ['consumer', 'share', 'streams']) {
+    const { status, text } = await person.open(`/groups/${topic}-${type}`)
+    if (status !== 200) throw new Error(`the ${type} group is answered with ${status}: ${text}`)
+  }
+}
+
+async function rewind({ person, client, group }: Place): Promise<void> {
+  await person.press(`/groups/${group}?rewind=start`, 'Rewind 2 partitions')
+  const offsets = (await client.admin.groups.offsets(group)).map(({ offset }) => offset)
+  if (offsets.join() !== '0,0') throw new Error(`its offsets are ${offsets.join(', ')}`)
+}
+
+async function changeRules({ person, topic }: Place): Promise<string | void> {
+  if ((await person.open('/access')).text.includes(NO_RULES)) return NO_RULES
+  const user = `${topic}-user`
+  await person.press(`/access?change=add&user=${user}&op-read=1&type=topic&name=${topic}`, 'Add the rule')
+  const html = await pageWith(person, `/access?user=${user}`, /1 rule says what/)
+  const remove = /href="([^"]*change=remove[^"]*)"/.exec(html)?.[1]?.replaceAll('&amp;', '&') ?? ''
+  await person.press(remove, 'Remove the rule')
+  await pageWith(person, `/access?user=${user}`, /No rule allows/)
+}
+
+async function changeQuota({ person, topic }: Place): Promise<void> {
+  const address = `/clients?change=quota&set=1&client=${topic}`
+  await person.press(`${address}&writes=5`, 'Set the quota')
+  await pageWith(person, '/clients', new RegExp(`Quotas .*${topic}`))
+  await person.press(address, 'Set the quota')
+}
+
+async function openPages({ person, topic, group }: Place): Promise<void> {
+  for (const path of pagesOf(topic, group)) {
+    const { status, html, text } = await person.open(path)
+    if (status !== 200 || html.includes('role="alert"')) throw new Error(`${path} answered ${status}: ${text}`)
+  }
+}
+
+async function nameGaps({ person, group }: Place): Promise<void> {
+  for (const [path, reason] of UNKNOWN) expectText((await person.open(path.replace('GROUP', group))).text, reason)
+}
+
+async function deleteAll({ person, client, topic, group }: Place): Promise<void> {
+  await person.press(`/groups/${group}?change=delete`, `Delete ${group}`)
+  await person.press(`/topics/${topic}/partitions?change=topic`, 'Delete topic', { name: topic })
+  await waitFor('the end of the topic', READ_AGAIN_MS, async () =>
+    (await client.admin.listTopics()).some(({ name }) => name === topic) ? null : true,
+  )
+}
+
+/** Brokers of Apache Kafka show a change a moment after they have answered it. */
+function pageWith(person: Person, address: string, wanted: RegExp): Promise<string> {
+  return waitFor(address, READ_AGAIN_MS, async () => {
+    const { html, text } = await person.open(address)
+    expectText(text, wanted)
+    return html
+  })
+}
+
+function expectText(text: string, wanted: RegExp): void {
+  if (!wanted.test(text)) throw new Error(`the page does not say ${String(wanted)}: ${text}`)
+}

@@ -1,0 +1,85 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { createClient } from '@millrace/client'
+import { median } from '../../harness/cluster/members/pauses.ts'
+import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { ConsoleProcess } from './console-process.ts'
+import { Person } from './person.ts'
+
+const TOPIC = 'orders'
+const AT_ONCE = 10_000
+/** As often as the page of a search asks how far it is. */
+const LOOK_MS = 500
+const LONGEST_MS = 600_000
+
+interface SearchAnswer {
+  readonly search: { readonly isDone: boolean; readonly readRecords: number }
+  readonly found: readonly { readonly offset: number }[]
+}
+
+interface Found {
+  readonly foundMs: number
+  readonly othersMs: readonly number[]
+}
+
+/** Searches a large topic for its newest and its oldest record. Returns whether both were found, and nothing else. */
+export async function searchMillion(records: number, say: (text: string) => void): Promise<boolean> {
+  const cluster = await ProcessCluster.start(1)
+  let isGood = false
+  try {
+    await write(cluster, records)
+    const console = await ConsoleProcess.start(cluster.bootstrap, cluster.folder)
+    const person = new Person(console.url)
+    say(`${records} records in one partition`)
+    for (const offset of [records - 1, 0]) {
+      const { foundMs, othersMs } = await search(person, offset)
+      const others = `${median(othersMs).toFixed(0)} ms, at most ${Math.max(...othersMs).toFixed(0)} ms`
+      say(`offset ${offset}: found after ${(foundMs / 1000).toFixed(1)} s; other pages meanwhile took ${others}`)
+    }
+    await console.kill()
+    isGood = true
+    return true
+  } finally {
+    await cluster.stop(!isGood)
+  }
+}
+
+async function write({ bootstrap }: ProcessCluster, records: number): Promise<void> {
+  await using client = createClient({ bootstrap })
+  await client.admin.createTopic({ name: TOPIC, partitions: 1 })
+  await using producer = client.producer()
+  for (let from = 0; from < records; from += AT_ONCE)
+    await producer.sendAll(
+      Array.from({ length: Math.min(AT_ONCE, records - from) }, (_, at) => ({
+        topic: TOPIC,
+        key: `c-${(from + at) % 5_000}`,
+        value: JSON.stringify({ order: `o-${from + at}`, status: 'new', total: at, items: [{ sku: 'A-1', count: 2 }] }),
+      })),
+    )
+}
+
+/** Looks for the record at an offset by a field of its value, while somebody else opens other pages. */
+async function search(person: Person, offset: number): Promise<Found> {
+  const found = searchAlone(person, offset)
+  const over = new AbortController()
+  const end = found.catch(() => undefined).finally(() => over.abort())
+  const othersMs: number[] = []
+  while (!over.signal.aborted) {
+    for (const path of ['/', '/topics', '/groups']) othersMs.push((await person.open(path)).tookMs)
+    await Promise.race([end, sleep(LOOK_MS)])
+  }
+  return { foundMs: await found, othersMs }
+}
+
+async function searchAlone(person: Person, offset: number): Promise<number> {
+  const address = `/topics/${TOPIC}?filter=${encodeURIComponent(`value.order = 'o-${offset}'`)}`
+  const startMs = performance.now()
+  while (performance.now() - startMs < LONGEST_MS) {
+    const { search: state, found } = await person.data<SearchAnswer>(address)
+    const foundMs = performance.now() - startMs
+    if (found.length === 1 && found[0]?.offset === offset) return foundMs
+    if (found.length > 0 || state.isDone)
+      throw new Error(`the search for offset ${offset} found ${JSON.stringify(found)}`)
+    await sleep(LOOK_MS)
+  }
+  throw new Error(`offset ${offset} was not found within ${LONGEST_MS} ms`)
+}

@@ -1,0 +1,164 @@
+import { appendFileSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { type Client, createClient } from '@millrace/client'
+import { freePorts } from '@millrace/testing'
+import { waitFor } from '../../harness/cluster/cluster-view.ts'
+import { median } from '../../harness/cluster/members/pauses.ts'
+import { cpuMs, residentBytes } from '../../harness/cluster/proc.ts'
+import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { markdownTable } from '../../harness/report/markdown-table.ts'
+import { pagesOf } from './pages.ts'
+import { Person } from './person.ts'
+
+const TIMEOUT_MS = 900_000
+const AT_ONCE = 1_000
+const GROUPS_AT_ONCE = 20
+/** A page that takes longer fails the run. */
+const MAX_MS = 1_000
+/** As often as a browser asks for an open page again. */
+const LOOK_MS = 10_000
+
+export interface Size {
+  readonly topics: number
+  readonly partitions: number
+  readonly groups: number
+  readonly replicas: number
+  /** So long each measurement takes. */
+  readonly seconds: number
+}
+
+interface Load {
+  readonly cpuPercent: readonly number[]
+  readonly residentMb: readonly number[]
+}
+
+interface PageTimes {
+  readonly path: string
+  readonly requests: number
+  readonly medianMs: number
+  readonly slowestMs: number
+}
+
+/** Measures the pages of a console inside a node, and what the console costs this node. Returns whether each page was quick enough. */
+export async function measureSize(size: Size, say: (text: string) => void): Promise<boolean> {
+  const cluster = await ProcessCluster.prepare(3)
+  let isGood = false
+  try {
+    const [port = 0] = await freePorts(1)
+    appendFileSync(cluster.node(1).configFile, `console.listener=127.0.0.1:${port}\n`)
+    await cluster.startAll()
+    await fill(cluster, size, say)
+    await sleep(LOOK_MS)
+    const pids = cluster.nodes.map(({ pid }) => pid)
+    sayLoad('nobody looks at the console of node 1', await loadOf(pids, size.seconds), say)
+    const person = new Person(`http://127.0.0.1:${port}`)
+    await person.untilRead(TIMEOUT_MS)
+    sayLoad('somebody looks at it', await loadOf(pids, size.seconds, person), say)
+    const times = await timePages(person, size)
+    say(tableOf(times))
+    isGood = times.every(({ slowestMs }) => slowestMs < MAX_MS)
+    say(`${isGood ? 'Every' : 'Not every'} answer took less than ${MAX_MS} ms.`)
+    return isGood
+  } finally {
+    await cluster.stop(!isGood)
+  }
+}
+
+async function fill(cluster: ProcessCluster, size: Size, say: (text: string) => void): Promise<void> {
+  const startMs = performance.now()
+  const done = (what: string): void => say(`${((performance.now() - startMs) / 1000).toFixed(0)} s: ${what}`)
+  await using client = createClient({ bootstrap: cluster.bootstrap, retryTimeoutMs: TIMEOUT_MS })
+  const partitions = Math.ceil(size.partitions / size.topics)
+  const names = Array.from({ length: size.topics }, (_, at) => topicName(at))
+  for (let at = 0; at < names.length; at += AT_ONCE) {
+    const some = names.slice(at, at + AT_ONCE)
+    await client.admin.createTopics(some.map((name) => ({ name, partitions, replicationFactor: size.replicas })))
+    await allLed(client, some)
+  }
+  done(`${size.topics} topics with ${size.topics * partitions} partitions`)
+  await using producer = client.producer({ deliveryTimeoutMs: TIMEOUT_MS })
+  for (let at = 0; at < names.length; at += AT_ONCE)
+    await producer.sendAll(
+      names
+        .slice(at, at + AT_ONCE)
+        .flatMap((topic) => [0, 1].map(() => ({ topic, partition: 0, value: '{"total":1}' }))),
+    )
+  done('two records in each topic')
+  for (let at = 0; at < size.groups; at += GROUPS_AT_ONCE)
+    await Promise.all(
+      Array.from({ length: Math.min(GROUPS_AT_ONCE, size.groups - at) }, (_, next) =>
+        addGroup(client, at + next, size),
+      ),
+    )
+  done(`${size.groups} groups that are behind`)
+}
+
+function topicName(at: number): string {
+  return `shop-${at % 100}.events-${at}`
+}
+
+/** Each group has read one of two records of ten topics. */
+async function addGroup(client: Client, group: number, { topics }: Size): Promise<void> {
+  const read = new Set(Array.from({ length: 10 }, (_, at) => topicName((group * 5 + at) % topics)))
+  const offsets = [...read].map((topic) => ({ topic, partition: 0, offset: 1 }))
+  await client.admin.groups.alterOffsets(`reader-${group}`, offsets)
+}
+
+async function allLed(client: Client, topics: readonly string[]): Promise<void> {
+  await waitFor('a leader of each partition', TIMEOUT_MS, async () => {
+    const described = await client.admin.describeTopics(topics)
+    if (described.every(({ partitions }) => partitions.every(({ leader }) => leader >= 0))) return true
+    await sleep(500)
+    return null
+  })
+}
+
+/** What the nodes need for some time, in which a person may have the overview open. */
+export async function loadOf(pids: readonly number[], seconds: number, person?: Person): Promise<Load> {
+  const before = pids.map(cpuMs)
+  const startMs = performance.now()
+  const endMs = startMs + seconds * 1000
+  while (performance.now() < endMs) {
+    await person?.open('/')
+    await sleep(Math.min(LOOK_MS, Math.max(0, endMs - performance.now())))
+  }
+  const tookMs = performance.now() - startMs
+  return {
+    cpuPercent: pids.map((pid, at) => (100 * (cpuMs(pid) - (before[at] as number))) / tookMs),
+    residentMb: pids.map((pid) => residentBytes(pid) / 1e6),
+  }
+}
+
+function sayLoad(when: string, { cpuPercent, residentMb }: Load, say: (text: string) => void): void {
+  const list = (values: readonly number[]): string => values.map((value) => value.toFixed(0)).join(', ')
+  say(`${when}: nodes use ${list(cpuPercent)} % of a core and ${list(residentMb)} MB`)
+}
+
+/** Opens all pages one after the other, again and again. The console reads the cluster meanwhile. */
+export async function timePages(person: Person, { topics, seconds }: Size): Promise<readonly PageTimes[]> {
+  const times = new Map(pagesOf(topicName(topics - 1), 'reader-0').map((path) => [path, [] as number[]]))
+  for (const endMs = performance.now() + seconds * 1000; performance.now() < endMs;)
+    for (const [path, taken] of times) {
+      const { status, text, tookMs } = await person.open(path)
+      if (status !== 200) throw new Error(`${path} answered ${status}: ${text}`)
+      taken.push(tookMs)
+    }
+  return [...times].map(([path, taken]) => ({
+    path,
+    requests: taken.length,
+    medianMs: median(taken),
+    slowestMs: Math.max(...taken),
+  }))
+}
+
+export function tableOf(times: readonly PageTimes[]): string {
+  return markdownTable(
+    ['page', 'requests', 'median ms', 'slowest ms'],
+    times.map(({ path, requests, medianMs, slowestMs }) => [
+      path,
+      String(requests),
+      medianMs.toFixed(0),
+      slowestMs.toFixed(0),
+    ]),
+  )
+}

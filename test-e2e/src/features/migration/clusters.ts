@@ -1,0 +1,63 @@
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { MILLRACE, type NodeProgram } from '../../harness/cluster/node-program.ts'
+import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { cleanAtSignal } from '../../harness/program.ts'
+
+/** Java is slow to start on a busy machine. */
+export const START_MS = 300_000
+
+export interface Clusters extends AsyncDisposable {
+  readonly source: ProcessCluster
+  readonly target: ProcessCluster
+  /** The file of client settings for the source. */
+  readonly from: string
+}
+
+/** Kafka's defaults for its own topics need three brokers. */
+const ONE_BROKER = [
+  'offsets.topic.replication.factor=1',
+  'transaction.state.log.replication.factor=1',
+  'transaction.state.log.min.isr=1',
+]
+
+export interface ClustersOptions {
+  readonly sourceNodes: number
+  readonly targetNodes: number
+  /** What the source runs, and its settings. */
+  readonly program?: NodeProgram
+  readonly lines?: readonly string[]
+}
+
+/** Starts a source, and a cluster of Millrace that can copy it. */
+export async function startClusters({
+  sourceNodes,
+  targetNodes,
+  program = MILLRACE,
+  lines = [],
+}: ClustersOptions): Promise<Clusters> {
+  const replication = sourceNodes < 3 ? ONE_BROKER : ['min.insync.replicas=2']
+  const source = await ProcessCluster.prepare(sourceNodes, [...replication, ...lines], program)
+  const from = join(source.folder, 'source.properties')
+  writeFileSync(from, `bootstrap.servers=${source.bootstrap.join()}\n`)
+  const stopping = [source]
+  const stop = async (): Promise<void> => void (await Promise.all(stopping.map((cluster) => cluster.stop())))
+  cleanAtSignal(stop)
+  try {
+    await start(source)
+    // Only now, so that it cannot get a port of the source.
+    const target = await ProcessCluster.prepare(targetNodes, [`migration.source.config=${from}`])
+    stopping.push(target)
+    await start(target)
+    return { source, target, from, [Symbol.asyncDispose]: stop }
+  } catch (error) {
+    await stop()
+    throw error
+  }
+}
+
+async function start(cluster: ProcessCluster): Promise<void> {
+  for (const node of cluster.nodes) node.start()
+  await Promise.all(cluster.nodes.map((node) => node.listening(START_MS)))
+  await cluster.startAll()
+}

@@ -1,0 +1,114 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Draw } from '@millrace/base'
+import { MAIN } from '../../harness/cluster/node-program.ts'
+import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { START_MS } from './clusters.ts'
+
+const LOOK_MS = 500
+const LONGEST_MS = 900_000
+
+export interface CommandsParts {
+  readonly source: ProcessCluster
+  readonly target: ProcessCluster
+  /** The file of client settings for the source. */
+  readonly from: string
+  /** Decides when brokers and commands are killed; null if none are. */
+  readonly kills: Draw | null
+  readonly say: (text: string) => void
+}
+
+export interface Ran {
+  readonly code: number | null
+  readonly stdout: string
+}
+
+/** Runs the commands of the manual, and kills them and the brokers if that is wanted. */
+export class Commands {
+  private readonly parts: CommandsParts
+  private isKilling = false
+  /** The commands that were cut off since the kills began. */
+  private cut: string[] = []
+  private lastSaid = ''
+
+  constructor(parts: CommandsParts) {
+    this.parts = parts
+  }
+
+  /** Runs `millrace` with these arguments. While brokers are killed it is cut off the first time and now and then, and run again. */
+  async run(...args: readonly string[]): Promise<Ran> {
+    const { target, from, kills, say } = this.parts
+    const env = { ...process.env, MILLRACE_MIGRATE_FROM: from, MILLRACE_BOOTSTRAP: target.bootstrap.join() }
+    const name = args.join(' ')
+    for (;;) {
+      const child = spawn(process.execPath, [MAIN, ...args], { env })
+      let [stdout, stderr] = ['', '']
+      child.stdout.on('data', (chunk: Buffer) => (stdout += chunk.toString()))
+      child.stderr.on('data', (chunk: Buffer) => (stderr += chunk.toString()))
+      const isDoomed = kills !== null && this.isKilling && (!this.cut.includes(name) || kills.chance(30))
+      const timer = isDoomed ? setTimeout(() => child.kill('SIGKILL'), kills.between(500, 4_000)) : undefined
+      const [code, signal] = (await once(child, 'close')) as [number | null, string | null]
+      clearTimeout(timer)
+      if (signal === null) {
+        const text = `millrace ${name}: ${(stdout || stderr).trim().split('\n').slice(0, 8).join(' | ')}`
+        if (!args.includes('--json') && text !== this.lastSaid) say((this.lastSaid = text))
+        return { code, stdout }
+      }
+      if (!isDoomed) throw new Error(`millrace ${name} ended with ${signal}: ${stderr}`)
+      this.cut.push(name)
+    }
+  }
+
+  /** Repeats a command until it ends well, as somebody would whom it tells to try again. */
+  async repeat(...args: readonly string[]): Promise<void> {
+    await until(`millrace ${args.join(' ')} ends well`, async () => (await this.run(...args)).code === 0)
+  }
+
+  /** Kills a broker on each side when a step begins, and others as long as it takes. Resolves when all run again. */
+  async underKills(what: string, step: () => Promise<void>): Promise<void> {
+    const { source, target, kills, say } = this.parts
+    if (kills === null) return step()
+    this.isKilling = true
+    this.cut = []
+    const [theirs, own] = await Promise.all([
+      this.kill(source, kills),
+      this.kill(target, kills),
+      step().finally(() => (this.isKilling = false)),
+    ])
+    say(`killed during ${what}: ${theirs} brokers of Kafka, ${own} of Millrace, ${this.cut.length} commands`)
+  }
+
+  private async kill(cluster: ProcessCluster, draw: Draw): Promise<number> {
+    let killed = 0
+    await sleep(draw.between(500, 3_000))
+    while (this.isKilling) {
+      const node = draw.pick(cluster.nodes)
+      await node.kill('SIGKILL')
+      killed++
+      await sleep(draw.between(100, 2_000))
+      node.start()
+      await node.listening(START_MS)
+      // A promotion needs a leader for every partition for some seconds, and for longer on a slow machine.
+      for (let looks = killed * draw.between(20, 60); looks > 0 && this.isKilling; looks--) await sleep(LOOK_MS)
+    }
+    return killed
+  }
+}
+
+/** Throws if it takes too long. A look that fails is repeated. */
+export async function until(
+  what: string,
+  look: () => boolean | Promise<boolean>,
+  longestMs = LONGEST_MS,
+): Promise<void> {
+  const endMs = performance.now() + longestMs
+  for (let failure: unknown; ; await sleep(LOOK_MS)) {
+    try {
+      if (await look()) return
+    } catch (error) {
+      failure = error
+    }
+    if (performance.now() > endMs) throw new Error(`it took too long until ${what}`, { cause: failure })
+  }
+}

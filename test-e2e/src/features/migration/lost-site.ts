@@ -1,0 +1,100 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { createClient } from '@millrace/client'
+import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { startClusters } from './clusters.ts'
+import { Commands, until } from './commands.ts'
+import { readAll } from './contents.ts'
+import { PADDING, PARTITIONS, TOPIC } from './programs.ts'
+
+const PREFIX = 'eu.'
+const SEND_MS = 2
+/** The second site stands still for so long before the first is lost, so that there is a loss to print. */
+const BEHIND_MS = 500
+
+interface Printed {
+  readonly ends: readonly (number | null)[]
+  readonly missing: number | null
+  readonly since: string | null
+}
+
+interface Acked {
+  readonly id: string
+  readonly partition: number
+  readonly offset: number
+  readonly atMs: number
+}
+
+/** One cluster of Millrace copies another one, which is lost while programs write to it. What the command prints as lost must be what is lost. */
+export async function loseSite(
+  { seconds, nodes }: { readonly seconds: number; readonly nodes: number },
+  say: (text: string) => void,
+): Promise<boolean> {
+  await using clusters = await startClusters({ sourceNodes: nodes, targetNodes: nodes })
+  const { source: first, target: second, from } = clusters
+  const commands = new Commands({ source: first, target: second, from, kills: null, say })
+  let lostMs = 0
+  const acked = await writeDuring(first, async () => {
+    await commands.repeat('migrate', 'start', '--prefix', PREFIX)
+    await until('the copy is in step', async () =>
+      (await commands.run('migrate', 'status', '--json')).stdout.includes('in step'),
+    )
+    await sleep(seconds * 1_000)
+    await Promise.all(second.nodes.map((node) => node.kill('SIGSTOP')))
+    await sleep(BEHIND_MS)
+    lostMs = Date.now()
+    await Promise.all(first.nodes.map((node) => node.kill('SIGKILL')))
+    await Promise.all(second.nodes.map((node) => node.kill('SIGCONT')))
+  })
+  const { code, stdout } = await commands.run('migrate', 'promote', '--source-is-lost', '--json')
+  if (code !== 0) throw new Error(`the promotion ended with exit code ${code}`)
+  await using client = createClient({ bootstrap: second.bootstrap })
+  const { logs } = await readAll(client, PREFIX + TOPIC)
+  await client.producer().send({ topic: PREFIX + TOPIC, value: 'life goes on' })
+  say(
+    `the first site was lost at ${new Date(lostMs).toISOString()}, and the second took a record ${(Date.now() - lostMs) / 1_000} s later`,
+  )
+  say(`the command printed: ${stdout.trim()}`)
+  const lost = acked.filter(({ id, partition, offset }) => logs[partition]?.[offset] !== id)
+  const oldest = lost[0] === undefined ? '' : `, the oldest of them at ${new Date(lost[0].atMs).toISOString()}`
+  say(`${acked.length} records were acknowledged; ${lost.length} are lost${oldest}`)
+  const problems = problemsOf(JSON.parse(stdout) as Printed, lost, logs)
+  for (const problem of problems) say(`WRONG ${problem}`)
+  if (problems.length === 0) say('exactly the records from the printed offsets on are lost')
+  return problems.length === 0
+}
+
+function problemsOf({ ends, missing, since }: Printed, lost: readonly Acked[], logs: readonly string[][]): string[] {
+  if (missing === null || since === null) return ['the command does not know the loss']
+  const real = Array.from({ length: PARTITIONS }, (_, partition) => logs[partition]?.length ?? 0)
+  const hidden = lost.filter(({ partition, offset }) => offset < (ends[partition] ?? 0))
+  const older = lost.filter(({ atMs }) => atMs < Date.parse(since))
+  return [
+    ...(real.join() === ends.join() ? [] : [`the partitions end at ${real.join()}`]),
+    ...(hidden.length === 0 ? [] : [`${hidden.length} records below the printed offsets are lost`]),
+    ...(older.length <= missing ? [] : [`${older.length} records from before the printed time are lost`]),
+  ]
+}
+
+/** Writes to a new topic as long as `work` takes. Returns what was acknowledged, in that order. */
+async function writeDuring({ bootstrap }: ProcessCluster, work: () => Promise<void>): Promise<readonly Acked[]> {
+  const client = createClient({ bootstrap })
+  await client.admin.createTopic({ name: TOPIC, partitions: PARTITIONS })
+  const producer = client.producer()
+  const acked: Acked[] = []
+  let sent = 0
+  const timer = setInterval(() => {
+    const id = `order-${sent++}`
+    void producer.send({ topic: TOPIC, partition: sent % PARTITIONS, value: `${id} ${PADDING}` }).then(
+      ({ partition, offset }) => acked.push({ id, partition, offset, atMs: Date.now() }),
+      () => undefined,
+    )
+  }, SEND_MS)
+  try {
+    await work()
+    return acked
+  } finally {
+    clearInterval(timer)
+    // It fails for the records that the lost cluster has not acknowledged.
+    await client.close({ timeoutMs: 0 }).catch(() => undefined)
+  }
+}

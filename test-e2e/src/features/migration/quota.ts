@@ -1,0 +1,25 @@
+import type { Client } from '@millrace/client'
+import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+
+/** The client ids of the brokers that copy, and of the commands. */
+const READERS = { copy: 'millrace-migration', verify: 'millrace-migrate' } as const
+
+/** Gives the move a `consumer_byte_rate` at Apache Kafka, and lets its brokers log each fetch that they throttle. */
+export async function setQuota({ admin }: Client, bytesPerSecond: number): Promise<void> {
+  const quotas = { consumer_byte_rate: bytesPerSecond }
+  await admin.quotas.alter(Object.values(READERS).map((clientId) => ({ entity: { clientId }, quotas })))
+  for (const { id } of (await admin.describeCluster()).brokers) {
+    const loggers = { type: 'broker-logger', name: String(id) } as const
+    const [all = []] = await admin.configs.describe([loggers])
+    // Its package depends on the version.
+    const names = all.map(({ name }) => name).filter((name) => name.endsWith('.ClientQuotaManager'))
+    await admin.configs.alter([{ ...loggers, changes: Object.fromEntries(names.map((name) => [name, 'DEBUG'])) }])
+  }
+}
+
+/** How many fetches the brokers have throttled, by their own logs. */
+export function throttledFetches({ nodes }: ProcessCluster): Readonly<Record<keyof typeof READERS, number>> {
+  const lines = nodes.flatMap((node) => node.output()).filter((line) => line.includes('Quota violated'))
+  const count = (clientId: string): number => lines.filter((line) => line.includes(`:${clientId})`)).length
+  return { copy: count(READERS.copy), verify: count(READERS.verify) }
+}

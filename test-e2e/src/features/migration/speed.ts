@@ -1,0 +1,174 @@
+import { spawn } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { type Client, createClient } from '@millrace/client'
+import { apacheKafka } from '../../harness/cluster/node-program.ts'
+import { cpuMs } from '../../harness/cluster/proc.ts'
+import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { produce } from '../../bench/versus/load.ts'
+import { startClusters } from './clusters.ts'
+
+const TOPIC = 'orders'
+const BYTES = 1_000
+const LOOK_MS = 50
+const LONGEST_MS = 900_000
+const SEND_MS = 1
+const QUIET_MS = 10_000
+/** For each broker, in the second copy. */
+const LIMIT_MB = 5
+
+/** How long a producer of another topic waits for its acknowledgements. */
+interface Waits {
+  readonly medianMs: number
+  readonly worstMs: number
+}
+
+/** All but `startSeconds` is measured from the first copied record to the last. */
+interface Copied extends Waits {
+  readonly startSeconds: number
+  readonly seconds: number
+  readonly records: number
+  /** Processor time of the nodes and of MirrorMaker, without what the other producer costs when it is alone. */
+  readonly cpuSeconds: number
+}
+
+/** Copies a topic of Apache Kafka into Millrace, by Millrace itself with and without a speed limit, and by MirrorMaker 2, while a producer writes to another topic. */
+export async function compareSpeed(
+  { records, nodes }: { readonly records: number; readonly nodes: number },
+  say: (text: string) => void,
+): Promise<boolean> {
+  await using clusters = await startClusters({ sourceNodes: 1, targetNodes: nodes, program: apacheKafka() })
+  const { source, target } = clusters
+  await using theirs = createClient({ bootstrap: source.bootstrap })
+  await using own = createClient({ bootstrap: target.bootstrap })
+  await theirs.admin.createTopic({ name: TOPIC, partitions: 6, replicationFactor: 1 })
+  await own.admin.createTopic({ name: 'busy', partitions: 6 })
+  await produce({ bootstrap: source.bootstrap }, { topic: TOPIC, records, recordBytes: BYTES, rate: null })
+  // The first time warms the nodes up.
+  await waitsDuring(own, () => sleep(QUIET_MS))
+  const beforeMs = cpuOf(target)
+  const quiet = await waitsDuring(own, () => sleep(QUIET_MS))
+  const common = { target, records, own, quietShare: (cpuOf(target) - beforeMs) / QUIET_MS }
+  say(`without a copy: ${waitsText(quiet)}`)
+  // Not with `migrate start`: that would give the copy one replica, as the source has.
+  const configs = { 'mirror.source': `${(await theirs.admin.describeTopic(TOPIC)).topicId}:${TOPIC}` }
+  const copy = async (name: string): Promise<string> => {
+    const topic = { name, partitions: 6, replicationFactor: replicasIn(target), configs }
+    return copiedText(await measured({ ...common, topic: name, others: () => 0 }, () => own.admin.createTopic(topic)))
+  }
+  say(`Millrace: ${await copy('fast')}`)
+  const changes = { 'migration.max.bytes.per.second': String(LIMIT_MB * 1e6) }
+  await own.admin.configs.alter([{ type: 'broker', changes }])
+  say(`Millrace with ${LIMIT_MB} MB/s for each broker: ${await copy('limited')}`)
+  await own.admin.deleteTopics(['fast', 'limited'])
+  const mirrorMaker = startMirrorMaker(source, target)
+  process.once('exit', () => mirrorMaker.kill('SIGKILL'))
+  try {
+    const others = (): number => cpuMs(mirrorMaker.pid as number)
+    const parts = { ...common, topic: `source.${TOPIC}`, others }
+    say(`MirrorMaker 2: ${copiedText(await measured(parts, async () => undefined))}`)
+  } finally {
+    mirrorMaker.kill('SIGKILL')
+  }
+  return true
+}
+
+function replicasIn({ nodes }: ProcessCluster): number {
+  return Math.min(3, nodes.length)
+}
+
+function cpuOf({ nodes }: ProcessCluster): number {
+  return nodes.reduce((sum, { pid }) => sum + cpuMs(pid), 0)
+}
+
+function copiedText(copied: Copied): string {
+  const { startSeconds, seconds, records, cpuSeconds } = copied
+  const speed = ((records * BYTES) / 1e6 / seconds).toFixed(1)
+  const cost = ((cpuSeconds * 1e9) / (records * BYTES)).toFixed(1)
+  const times = `first record after ${startSeconds.toFixed(1)} s, then ${speed} MB/s for ${seconds.toFixed(1)} s`
+  return `${times}, ${cost} processor seconds for each GB; ${waitsText(copied)}`
+}
+
+function waitsText({ medianMs, worstMs }: Waits): string {
+  return `another producer waits ${medianMs.toFixed(1)} ms in the median, ${worstMs.toFixed(1)} ms at 99 %`
+}
+
+interface MeasuredParts {
+  readonly target: ProcessCluster
+  readonly records: number
+  readonly topic: string
+  readonly own: Client
+  /** The share of a processor that the nodes need without a copy. */
+  readonly quietShare: number
+  /** The processor time of other processes, in milliseconds. */
+  readonly others: () => number
+}
+
+async function measured(
+  { target, records, topic, own, quietShare, others }: MeasuredParts,
+  begin: () => Promise<unknown>,
+): Promise<Copied> {
+  const cpu = (): number => cpuOf(target) + others()
+  const copied = async (least: number): Promise<number> => {
+    for (const endMs = performance.now() + LONGEST_MS; performance.now() < endMs; await sleep(LOOK_MS)) {
+      const count = await copiedOf(own, topic)
+      if (count >= least) return count
+    }
+    throw new Error(`${topic} was not copied in time`)
+  }
+  const beganMs = performance.now()
+  await begin()
+  const early = await copied(1)
+  if (early >= records) throw new Error('the copy is too short to be measured: give more --records')
+  const [firstMs, beforeMs] = [performance.now(), cpu()]
+  const figures = { startSeconds: (firstMs - beganMs) / 1_000, records: records - early, seconds: 0, cpuSeconds: 0 }
+  const waits = await waitsDuring(own, async () => {
+    await copied(records)
+    figures.seconds = (performance.now() - firstMs) / 1_000
+    figures.cpuSeconds = (cpu() - beforeMs) / 1_000 - quietShare * figures.seconds
+  })
+  return { ...figures, ...waits }
+}
+
+async function copiedOf({ admin }: Client, topic: string): Promise<number> {
+  const places = Array.from({ length: 6 }, (_, partition) => ({ topic, partition }))
+  const ends = await admin.partitionOffsets(places, 'latest').catch(() => [])
+  return ends.reduce<number>((sum, end) => sum + (end ?? 0), 0)
+}
+
+/** Sends about 1,000 records a second as long as `work` takes. */
+async function waitsDuring(client: Client, work: () => Promise<unknown>): Promise<Waits> {
+  await using producer = client.producer({ lingerMs: 0 })
+  const sent: Promise<number>[] = []
+  const timer = setInterval(() => {
+    const sentMs = performance.now()
+    sent.push(producer.send({ topic: 'busy', value: 'x'.repeat(100) }).then(() => performance.now() - sentMs))
+  }, SEND_MS)
+  await work().finally(() => clearInterval(timer))
+  const waits = (await Promise.all(sent)).toSorted((one, other) => one - other)
+  const at = (share: number): number => waits[Math.floor(waits.length * share)] ?? Number.NaN
+  return { medianMs: at(0.5), worstMs: at(0.99) }
+}
+
+function startMirrorMaker(source: ProcessCluster, target: ProcessCluster): ReturnType<typeof spawn> {
+  const file = join(source.folder, 'mirror-maker.properties')
+  const lines = [
+    'clusters=source,target',
+    `source.bootstrap.servers=${source.bootstrap.join()}`,
+    `target.bootstrap.servers=${target.bootstrap.join()}`,
+    'source->target.enabled=true',
+    `source->target.topics=${TOPIC}`,
+    'source->target.sync.topic.acls.enabled=false',
+    'tasks.max=6',
+    `replication.factor=${replicasIn(target)}`,
+    ...['offset-syncs', 'heartbeats', 'checkpoints'].map((name) => `${name}.topic.replication.factor=1`),
+    ...['offset', 'status', 'config'].map((name) => `${name}.storage.replication.factor=1`),
+    'target.producer.acks=all',
+  ]
+  writeFileSync(file, lines.join('\n'))
+  const libs = `${process.env['KAFKA_LIBS'] ?? ''}/*`
+  return spawn('java', ['-Xmx1g', '-cp', libs, 'org.apache.kafka.connect.mirror.MirrorMaker', file], {
+    stdio: 'ignore',
+  })
+}

@@ -1,0 +1,74 @@
+import { execFile, execFileSync } from 'node:child_process'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { freePorts } from '../../../../packages/node/testing/src/ports.ts'
+import { KillableProcess } from '../../harness/cluster/killable-process.ts'
+import { type NodeProgram, SHORT_JVM } from '../../harness/cluster/node-program.ts'
+import { START_MS } from './clusters.ts'
+
+const DOWNLOAD = join(import.meta.dirname, '../../../../scripts/setup/old-kafka')
+const LOG4J = `log4j.rootLogger=WARN, out
+log4j.appender.out=org.apache.log4j.ConsoleAppender
+log4j.appender.out.layout=org.apache.log4j.PatternLayout
+log4j.appender.out.layout.ConversionPattern=%d %p %m (%c)%n
+`
+
+/** A server of ZooKeeper, and the brokers and tools of the version of Apache Kafka that it comes with. */
+export class ZooKeeper extends KillableProcess implements AsyncDisposable {
+  private readonly folder = mkdtempSync(join(tmpdir(), 'millrace-zookeeper-'))
+  private readonly java: readonly ['java', ...string[]]
+  private readonly address: string
+
+  /** Downloads the jars the first time. Brokers wait until it listens. */
+  static async start(version: string): Promise<ZooKeeper> {
+    const libs = execFileSync('bash', [DOWNLOAD, version], { encoding: 'utf8' }).trim()
+    const [port = 0] = await freePorts(1)
+    return new ZooKeeper(libs, port)
+  }
+
+  private constructor(libs: string, port: number) {
+    super()
+    const [log4j, config] = [join(this.folder, 'log4j.properties'), join(this.folder, 'zoo.cfg')]
+    this.java = ['java', ...SHORT_JVM, '-Xmx512m', `-Dlog4j.configuration=file:${log4j}`, '-cp', `${libs}/*`]
+    this.address = `127.0.0.1:${port}`
+    writeFileSync(log4j, LOG4J)
+    writeFileSync(
+      config,
+      `dataDir=${this.folder}\nclientPortAddress=127.0.0.1\nclientPort=${port}\nadmin.enableServer=false\n`,
+    )
+    const main = 'org.apache.zookeeper.server.ZooKeeperServerMain'
+    const child = this.spawnWithFiles([...this.java, main, config], join(this.folder, 'zookeeper.log'))
+    process.once('exit', () => child.kill('SIGKILL'))
+  }
+
+  get broker(): NodeProgram {
+    return {
+      lines: () => [`zookeeper.connect=${this.address}`, `zookeeper.connection.timeout.ms=${START_MS}`],
+      prepare: (configFile) => writeFileSync(configFile, withoutKraft(readFileSync(configFile, 'utf8'))),
+      command: (configFile) => [...this.java, 'kafka.Kafka', configFile],
+    }
+  }
+
+  /** Prints the users with the command of the manual, and returns the file. */
+  async printUsers(): Promise<string> {
+    const tool = ['kafka.admin.ConfigCommand', '--zookeeper', this.address, '--describe', '--entity-type', 'users']
+    const { stdout } = await promisify(execFile)('java', [...this.java.slice(1), ...tool])
+    const file = join(this.folder, 'users.txt')
+    writeFileSync(file, stdout)
+    return file
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.kill()
+    if (process.env['MILLRACE_KEEP'] === undefined) rmSync(this.folder, { recursive: true, force: true })
+  }
+}
+
+function withoutKraft(properties: string): string {
+  return properties
+    .replaceAll(/^(process\.roles|controller\.).*\n/gm, '')
+    .replaceAll(/,CONTROLLER:.*/g, '')
+    .replace('node.id=', 'broker.id=')
+}

@@ -1,0 +1,46 @@
+// Runs `millrace connector verify` on a table under writes, with planted differences and their repair, and measures its time and memory.
+// Needs the test servers.
+import { KillableWorker } from '../../harness/cluster/killable-worker.ts'
+import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
+import { DATABASES } from '../../harness/databases/connection.ts'
+import { FEW_PARTITIONS } from '../../harness/databases/small-cluster.ts'
+import { cleanAtSignal, program } from '../../harness/program.ts'
+import { type Run, Scene } from './scene.ts'
+import { verifyUnderWrites } from './story.ts'
+
+const USAGE = `npm run e2e -- verify [--rows 100000] [--database ${DATABASES.join('|')}] [--sink]
+
+A worker reads a table into a topic, as JSON without schemas, while up to ten transactions a second change seven rows each. The table is verified: as it is, with a missing, a surplus
+and a changed row in the topic, with --repair, and once more. Above 100,000 rows the second and third run are one. With --sink a JDBC sink copies the topic, and is verified, too. Processor time and memory are those of the
+worker, whose connectors go on meanwhile.`
+
+const { values, say, whole } = program(USAGE, { rows: '100000', database: 'postgres', sink: false })
+const rows = whole('rows', 100)
+const database = DATABASES.find((name) => name === values.database)
+if (database === undefined) throw new Error(`--database ${values.database}: use one of ${DATABASES.join(', ')}`)
+
+function sayRow([first = '', ...rest]: readonly string[]): void {
+  say([first.padEnd(24), ...rest.map((text) => text.padStart(14))].join(''))
+}
+
+function told(step: string, { code, seconds, cpuSeconds, bytesBefore, peakBytes }: Run): void {
+  const memory = [bytesBefore, peakBytes].map((bytes) => `${Math.round(bytes / 2 ** 20)} MiB`)
+  sayRow([step, String(code), `${seconds.toFixed(1)} s`, `${cpuSeconds.toFixed(1)} s`, ...memory])
+}
+
+const stack = new AsyncDisposableStack()
+cleanAtSignal(() => stack.disposeAsync())
+try {
+  const lines = Object.entries(FEW_PARTITIONS).map((entry) => entry.join('='))
+  const cluster = stack.adopt(await ProcessCluster.start(1, lines), (one) => one.stop())
+  const worker = stack.adopt(await KillableWorker.create(cluster.folder), (one) => one.process.kill('SIGKILL'))
+  await worker.configure({ bootstrap: cluster.bootstrap, isExact: false, sessionMs: 60_000 })
+  const scene = stack.use(await Scene.start(database, worker, cluster.bootstrap))
+  say(`${rows.toLocaleString('en')} rows in ${database}`)
+  sayRow(['', 'exit code', 'time', 'processor', 'memory before', 'peak memory'])
+  await verifyUnderWrites(scene, { rows, withSink: values.sink, told })
+  say('No false alarm. The three differences were found and repaired.')
+} finally {
+  await stack.disposeAsync()
+}
+process.exit()

@@ -1,0 +1,84 @@
+// Bundles the command line for tests. A node that starts from its sources spends more than half of its start on finding and loading 700 files.
+import { createHash } from 'node:crypto'
+import { existsSync, globSync, mkdirSync, mkdtempSync, renameSync, rmSync, statSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import type { Plugin } from 'rolldown'
+
+/** The packages of the registry that are bundled, with their dependencies. Others have native code, or are also loaded with `require`. */
+const BUNDLED = /^(?:@grpc\/|commander$|fastify$|jose\b|pino$)/
+const KEEP_MS = 86_400_000
+
+/** The entry file of the bundled command line of a checkout. It is built again when a source file has changed. */
+export async function bundledMain(root: string): Promise<string> {
+  const bundles = join(root, '.cache', 'bundles')
+  const folder = join(bundles, fingerprint(root))
+  if (!existsSync(folder)) {
+    for (const old of globSync(join(bundles, '*')))
+      if (Date.now() - (statSync(old, { throwIfNoEntry: false })?.mtimeMs ?? Infinity) > KEEP_MS)
+        rmSync(old, { recursive: true, force: true })
+    await createFolder(folder, (fresh) => build(root, fresh))
+  }
+  return join(folder, 'main.js')
+}
+
+/** Fills a folder under another name and then renames it, because several test files may create it at the same time. */
+export async function createFolder(folder: string, fill: (fresh: string) => Promise<void> | void): Promise<void> {
+  mkdirSync(dirname(folder), { recursive: true })
+  const fresh = mkdtempSync(`${folder}-`)
+  try {
+    await fill(fresh)
+    renameSync(fresh, folder)
+  } catch (error) {
+    rmSync(fresh, { recursive: true, force: true })
+    if (!existsSync(folder)) throw error
+  }
+}
+
+function fingerprint(root: string): string {
+  const sources = globSync(['pnpm-lock.yaml', 'packages/{*,*/*}/package.json', 'packages/{*,*/*}/src/**/*.*'], {
+    cwd: root,
+  })
+  const hash = createHash('sha256')
+  for (const path of [import.meta.filename, ...sources.toSorted().map((source) => join(root, source))])
+    hash.update(`${path} ${statSync(path).mtimeMs}\n`)
+  return hash.digest('hex').slice(0, 16)
+}
+
+async function build(root: string, dir: string): Promise<void> {
+  const { rolldown } = await import('rolldown')
+  const bundle = await rolldown({
+    input: join(root, 'packages/cli/src/main.js'),
+    platform: 'node',
+    // As in the published package: files of the workspace only declare things.
+    treeshake: { moduleSideEffects: (id) => id.includes('/node_modules/') },
+    plugins: [externalPackages, sourcePaths],
+    logLevel: 'silent',
+  })
+  await bundle.write({ dir, chunkFileNames: 'chunks/[name]-[hash].js' })
+  await bundle.close()
+}
+
+const externalPackages: Plugin = {
+  name: 'external-packages',
+  resolveId: {
+    filter: { id: /^(?!node:|@millrace\/|@oxc-project\/)[@a-z]/ },
+    async handler(specifier, importer = '') {
+      if (BUNDLED.test(specifier) || importer.includes('/node_modules/')) return null
+      const resolved = await this.resolve(specifier, importer)
+      return resolved && { id: resolved.id, external: 'absolute' }
+    },
+  },
+}
+
+/** Code finds other files from the place of its source. Only `../main.js` is in the bundle, so that the nodes that a command starts are bundled, too. */
+const sourcePaths: Plugin = {
+  name: 'source-paths',
+  transform: {
+    filter: { code: 'import.meta.' },
+    handler: (code, id) =>
+      code
+        .replaceAll(/(?<!'\.\.\/main\.js', )import\.meta\.url/g, JSON.stringify(pathToFileURL(id).href))
+        .replaceAll('import.meta.dirname', JSON.stringify(dirname(id))),
+  },
+}

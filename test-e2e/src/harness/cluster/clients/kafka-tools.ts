@@ -1,0 +1,140 @@
+// Runs Apache Kafka's command line tools from the jars in the folder KAFKA_LIBS. Without it, tests that need them are skipped.
+import { type ChildProcessWithoutNullStreams, execFileSync, spawn, spawnSync } from 'node:child_process'
+import { createHash } from 'node:crypto'
+import { once } from 'node:events'
+import { existsSync, readFileSync } from 'node:fs'
+import { delimiter, join } from 'node:path'
+import { createFolder } from '../bundle.ts'
+import { SHORT_JVM } from '../node-program.ts'
+
+const TOOLS = 'org.apache.kafka.tools'
+const CLASSES = {
+  cluster: `${TOOLS}.ClusterTool`,
+  configs: 'kafka.admin.ConfigCommand',
+  'consumer-groups': `${TOOLS}.consumer.group.ConsumerGroupCommand`,
+  'console-consumer': `${TOOLS}.consumer.ConsoleConsumer`,
+  'console-producer': `${TOOLS}.ConsoleProducer`,
+  'delete-records': `${TOOLS}.DeleteRecordsCommand`,
+  'dump-log': `${TOOLS}.DumpLogSegments`,
+  'get-offsets': `${TOOLS}.GetOffsetShell`,
+  'leader-election': `${TOOLS}.LeaderElectionCommand`,
+  'log-dirs': `${TOOLS}.LogDirsCommand`,
+  'metadata-quorum': `${TOOLS}.MetadataQuorumCommand`,
+  'reassign-partitions': `${TOOLS}.reassign.ReassignPartitionsCommand`,
+  storage: 'kafka.tools.StorageTool',
+  topics: `${TOOLS}.TopicCommand`,
+  transactions: `${TOOLS}.TransactionsCommand`,
+} as const
+
+export type KafkaTool = keyof typeof CLASSES
+
+export interface ToolRun {
+  readonly status: number | null
+  readonly out: string
+  readonly err: string
+}
+
+const libs = process.env['KAFKA_LIBS'] ?? ''
+
+/** Whether Java and Kafka's jars are available. */
+export const hasKafka = libs !== '' && existsSync(libs) && spawnSync('java', ['-version']).status === 0
+
+if (!hasKafka)
+  process.stdout.write('Skipping tests that need Java and Kafka’s jars. To get them: npm run setup -- kafka\n')
+
+const OPTIONS = ['-Xmx256m', ...SHORT_JVM]
+const JARS = `${libs}/*`
+const LIMIT_MS = 60_000
+
+let compiled: Promise<string | null> | undefined
+let server: ToolServer | null = null
+
+/** Runs a tool until it ends, but kills it after a minute. */
+export async function kafkaTool(name: KafkaTool, args: readonly string[], input = ''): Promise<ToolRun> {
+  const classes = await (compiled ??= compileServer())
+  if (classes === null || server?.isBusy === true) return runAlone(name, args, input)
+  if (server === null || server.hasEnded) server = new ToolServer(classes)
+  return server.run(name, args, input)
+}
+
+/** Returns the folder with the classes of `tool-server.java`, or null if Java's compiler is not installed. */
+async function compileServer(): Promise<string | null> {
+  const source = join(import.meta.dirname, 'tool-server.java')
+  const hash = createHash('sha256').update(readFileSync(source)).digest('hex').slice(0, 16)
+  const folder = join(import.meta.dirname, '../../../../../.cache', `tool-server-${hash}`)
+  if (existsSync(folder)) return folder
+  if (spawnSync('javac', ['-version']).status !== 0) return null
+  await createFolder(folder, (fresh) => {
+    execFileSync('javac', [...SHORT_JVM.map((option) => `-J${option}`), '-proc:none', '-cp', JARS, '-d', fresh, source])
+  })
+  return folder
+}
+
+async function runAlone(name: KafkaTool, args: readonly string[], input: string): Promise<ToolRun> {
+  const child = spawn('java', [...OPTIONS, '-cp', JARS, CLASSES[name], ...args], {
+    timeout: LIMIT_MS,
+    killSignal: 'SIGKILL',
+  })
+  let out = ''
+  let err = ''
+  child.stdout.on('data', (chunk: Buffer) => (out += chunk.toString()))
+  child.stderr.on('data', (chunk: Buffer) => (err += chunk.toString()))
+  child.stdin.on('error', () => {})
+  child.stdin.end(input)
+  const [status] = (await once(child, 'close')) as [number | null]
+  return { status, out, err }
+}
+
+/** The process of `tool-server.java`, which runs the tools of a test file. It ends with this process, because its standard input closes. */
+class ToolServer {
+  private readonly child: ChildProcessWithoutNullStreams
+  private answer: ((run: ToolRun) => void) | null = null
+  private out = ''
+  private err = ''
+  hasEnded = false
+
+  constructor(classes: string) {
+    this.child = spawn('java', [...OPTIONS, '-cp', `${classes}${delimiter}${JARS}`, 'ToolServer'])
+    const { stdin, stdout, stderr } = this.child
+    stdout.setEncoding('latin1').on('data', (chunk: string) => this.heard(chunk))
+    stderr.on('data', (chunk: Buffer) => (this.err += chunk.toString()))
+    stdin.on('error', () => {})
+    this.child.on('close', (status) => this.ended(status))
+    // The time limit of a run keeps this process alive; an idle server does not.
+    for (const each of [this.child, stdin, stdout, stderr] as readonly { unref?: () => void }[]) each.unref?.()
+  }
+
+  get isBusy(): boolean {
+    return this.answer !== null
+  }
+
+  async run(name: KafkaTool, args: readonly string[], input: string): Promise<ToolRun> {
+    const limit = setTimeout(() => this.child.kill('SIGKILL'), LIMIT_MS)
+    const words = [input, ...args].map((text) => Buffer.from(text).toString('base64'))
+    const answered = new Promise<ToolRun>((resolve) => (this.answer = resolve))
+    this.child.stdin.write(`${[CLASSES[name], ...words].join(' ')}\n`)
+    const run = await answered
+    clearTimeout(limit)
+    return run
+  }
+
+  private heard(chunk: string): void {
+    this.out += chunk
+    if (!chunk.endsWith('\n')) return
+    const [status, out = '', err = ''] = this.out.trimEnd().split(' ')
+    this.out = ''
+    const text = (word: string): string => Buffer.from(word, 'base64').toString()
+    this.finish({ status: Number(status), out: text(out), err: text(err) })
+  }
+
+  private ended(status: number | null): void {
+    this.hasEnded = true
+    this.finish({ status, out: this.out, err: this.err })
+  }
+
+  private finish(run: ToolRun): void {
+    const { answer } = this
+    this.answer = null
+    answer?.(run)
+  }
+}

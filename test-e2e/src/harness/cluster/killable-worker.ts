@@ -1,0 +1,103 @@
+// A worker for connectors in a process of its own, which tests can kill.
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { freePorts } from '@millrace/testing'
+import { waitFor } from './cluster-view.ts'
+import { MAIN, type NodeProgram } from './node-program.ts'
+import { NodeProcess } from './process-cluster.ts'
+
+const END_WITH_PARENT = fileURLToPath(new URL('end-with-parent.ts', import.meta.url))
+const ID = 10
+const MAX_REPLICAS = 3
+/** How long it may be away, or stand still. */
+const ANSWER_MS = 90_000
+const REQUEST_MS = 30_000
+
+export interface WorkerOptions {
+  readonly bootstrap: readonly string[]
+  /** Whether sources write in transactions. */
+  readonly isExact: boolean
+  /** So short that a killed worker does not hold up its successor for long, and long enough for a busy machine. */
+  readonly sessionMs: number
+}
+
+export interface WorkerIdentity {
+  /** Names its files. */
+  readonly id?: number
+  /** The checkout whose worker and connectors run, instead of this one. */
+  readonly checkout?: string | undefined
+}
+
+function programOf(checkout: string | undefined): NodeProgram {
+  const main = checkout === undefined ? MAIN : join(checkout, 'packages/cli/src/main.js')
+  return {
+    lines: () => [],
+    prepare: () => undefined,
+    command: (configFile) => [process.execPath, '--import', END_WITH_PARENT, main, 'connect', '--config', configFile],
+  }
+}
+
+export class KillableWorker {
+  readonly process: NodeProcess
+
+  private constructor(process: NodeProcess) {
+    this.process = process
+  }
+
+  /** Its files are in the folder. `configure` starts it. */
+  static async create(folder: string, { id = ID, checkout }: WorkerIdentity = {}): Promise<KillableWorker> {
+    const [port = 0] = await freePorts(1)
+    return new KillableWorker(new NodeProcess(id, { port, peerPort: 0, httpPort: port }, folder, programOf(checkout)))
+  }
+
+  /** Starts it, again if it runs. */
+  async configure({ bootstrap, isExact, sessionMs }: WorkerOptions): Promise<void> {
+    await this.process.kill('SIGTERM')
+    const storage = ['config', 'offset', 'status'].flatMap((kind) => [
+      `${kind}.storage.topic=connect-${kind}`,
+      `${kind}.storage.replication.factor=${Math.min(MAX_REPLICAS, bootstrap.length)}`,
+    ])
+    const lines = [
+      `bootstrap.servers=${bootstrap.join()}`,
+      'group.id=connect',
+      `listeners=http://127.0.0.1:${this.process.port}`,
+      ...storage,
+      'offset.storage.partitions=3',
+      'status.storage.partitions=1',
+      `session.timeout.ms=${sessionMs}`,
+      'offset.flush.interval.ms=200',
+      `exactly.once.source.support=${isExact ? 'enabled' : 'disabled'}`,
+      'key.converter=JsonConverter',
+      'key.converter.schemas.enable=false',
+      'value.converter=JsonConverter',
+      'value.converter.schemas.enable=false',
+    ]
+    writeFileSync(this.process.configFile, `${lines.join('\n')}\n`)
+    this.process.start()
+    await this.process.listening()
+  }
+
+  /** Kills it and starts it again. Resolves when it is ready: its group waits for the killed process until the session of that has ended. */
+  async replace(): Promise<void> {
+    const { process } = this
+    await process.kill('SIGKILL')
+    const before = process.output().length
+    process.start()
+    const isReady = (): boolean => process.lines(before).some(({ event }) => event === 'worker ready')
+    await waitFor('the worker is ready again', ANSWER_MS, () => isReady() || null)
+  }
+
+  /** Asks it, again and again while it or the cluster is not ready. */
+  ask(method: string, path: string, body?: object): Promise<unknown> {
+    return waitFor(`${method} ${path}`, ANSWER_MS, async () => {
+      const headers = { 'content-type': 'application/json' }
+      const signal = AbortSignal.timeout(REQUEST_MS)
+      const content = body === undefined ? {} : { body: JSON.stringify(body), headers }
+      const answer = await fetch(`http://127.0.0.1:${this.process.port}${path}`, { method, signal, ...content })
+      const text = await answer.text()
+      if (!answer.ok && answer.status !== 404) throw new Error(`${answer.status} ${text}`)
+      return text === '' ? {} : (JSON.parse(text) as object)
+    })
+  }
+}

@@ -1,0 +1,56 @@
+// Finds the times in which a member read nothing although there were records to read.
+import type { Reading } from './readings.ts'
+
+/** Wall clock times in milliseconds. */
+export interface Pause {
+  readonly fromMs: number
+  readonly toMs: number
+}
+
+export interface Span {
+  readonly startedMs: number
+  readonly endedMs: number
+}
+
+/** Shorter pauses are normal between fetches. */
+const MIN_MS = 20
+/** Records that are read within this time after a pause count as waiting during the pause. */
+const BURST_MS = 50
+
+/**
+ * Returns the times in which a member read nothing although there were records to read. A pause begins with the previous record, or with
+ * the first append of the records read after it, if that is later.
+ */
+export function pausesOf(readings: readonly Reading[]): Pause[] {
+  const pauses: Pause[] = []
+  for (let at = 1; at < readings.length; at++) {
+    const beforeMs = (readings[at - 1] as Reading).atMs
+    const toMs = (readings[at] as Reading).atMs
+    if (toMs - beforeMs < MIN_MS) continue
+    let appendedMs = Infinity
+    for (let next = at; next < readings.length && (readings[next] as Reading).atMs <= toMs + BURST_MS; next++)
+      appendedMs = Math.min(appendedMs, (readings[next] as Reading).appendedMs)
+    const fromMs = Math.max(beforeMs, appendedMs)
+    if (toMs - fromMs >= MIN_MS) pauses.push({ fromMs, toMs })
+  }
+  return pauses
+}
+
+/** Returns the length of the longest pause that overlaps the span. */
+export function longestWithin(pauses: readonly Pause[], { startedMs, endedMs }: Span): number {
+  let longest = 0
+  for (const { fromMs, toMs } of pauses)
+    if (fromMs <= endedMs && toMs >= startedMs) longest = Math.max(longest, toMs - fromMs)
+  return longest
+}
+
+/** Returns the median; 0 without values. */
+export function median(values: readonly number[]): number {
+  return percentile(values, 50)
+}
+
+/** Returns a percentile by the nearest-rank method; 0 without values. */
+export function percentile(values: readonly number[], percent: number): number {
+  const sorted = values.toSorted((a, b) => a - b)
+  return sorted[Math.max(0, Math.ceil((percent / 100) * sorted.length) - 1)] ?? 0
+}

@@ -1,0 +1,66 @@
+// The program that a node runs: Millrace, or Apache Kafka for comparison.
+import { spawnSync } from 'node:child_process'
+import { chmodSync, writeFileSync } from 'node:fs'
+import { delimiter, join } from 'node:path'
+import { bundledMain } from './bundle.ts'
+
+const root = join(import.meta.dirname, '../../../..')
+/** Tests save processor time in ways that would distort what the programs of `npm run e2e` measure. */
+const isTest = process.env['VITEST'] !== undefined
+/** The entry file of the command line's sources. Planted bugs need it, and so do workers, which share classes with the connectors that they load. */
+export const MAIN = join(root, 'packages/cli/src/main.js')
+/** The entry file of the command line: in tests that of a bundle, which starts faster. */
+export const CLI = isTest ? await bundledMain(root) : MAIN
+
+/** Puts the program `millrace` into a folder, and returns a PATH with which shells find it. */
+export function pathWithMillrace(folder: string): string {
+  const program = join(folder, 'millrace')
+  writeFileSync(program, `#!/bin/sh\nexec "${process.execPath}" "${CLI}" "$@"\n`)
+  chmodSync(program, 0o755)
+  return `${folder}${delimiter}${process.env['PATH']}`
+}
+
+export interface NodeProgram {
+  /** Additional lines for server.properties. */
+  lines(node: { readonly httpPort: number }): readonly string[]
+  /** Prepares the log directory for the first start. */
+  prepare(configFile: string): void
+  command(configFile: string): readonly [string, ...string[]]
+}
+
+export const MILLRACE: NodeProgram = {
+  lines: ({ httpPort }) => [`http.listener=127.0.0.1:${httpPort}`],
+  prepare: () => {},
+  command: (configFile) => [process.execPath, CLI, 'server', '--config', configFile],
+}
+
+/** For a JVM that ends before optimized code would pay off. */
+export const SHORT_JVM = ['-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1'] as const
+
+const CLUSTER_ID = 'MkU3OEVBNTcwNTJENDM2Qk'
+const LOG4J = `Configuration:
+  Appenders:
+    Console: {name: STDOUT, PatternLayout: {pattern: "%d %p %m (%c)%n"}}
+  Loggers:
+    Root: {level: WARN, AppenderRef: [{ref: STDOUT}]}
+`
+
+/** Apache Kafka, started from the jars in the folder KAFKA_LIBS. Throws if this is not set. `isShort` is for runs that measure nothing. */
+export function apacheKafka({ isShort = isTest } = {}): NodeProgram {
+  const libs = process.env['KAFKA_LIBS'] ?? ''
+  if (libs === '') throw new Error('the jars of Apache Kafka are missing: run `npm run setup -- kafka`')
+  const classes = ['-cp', `${libs}/*`]
+  return {
+    lines: () => ['inter.broker.listener.name=PLAINTEXT'],
+    prepare: (configFile) => {
+      writeFileSync(`${configFile}.log4j2.yaml`, LOG4J)
+      const tool = ['kafka.tools.StorageTool', 'format', '-t', CLUSTER_ID, '-c', configFile]
+      const { status, stderr } = spawnSync('java', [...SHORT_JVM, ...classes, ...tool], { encoding: 'utf8' })
+      if (status !== 0) throw new Error(`cannot format the log directory of Kafka: ${stderr}`)
+    },
+    command: (configFile) => {
+      const options = ['-Xms512m', '-Xmx512m', `-Dlog4j2.configurationFile=${configFile}.log4j2.yaml`]
+      return ['java', ...(isShort ? SHORT_JVM : ['-XX:+UseG1GC']), ...options, ...classes, 'kafka.Kafka', configFile]
+    },
+  }
+}

@@ -1,0 +1,203 @@
+// A cluster of real processes on localhost, which tests can kill.
+import type { ChildProcess } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { connect } from 'node:net'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { createClient } from '@millrace/client'
+import { freePorts } from '../../../../packages/node/testing/src/ports.ts'
+import { KillableProcess } from './killable-process.ts'
+import { MILLRACE, type NodeProgram } from './node-program.ts'
+
+/** Settings for tests of groups and transactions. With the default of 50, each node creates and opens 50 logs for each of the two topics. */
+export const FEW_INTERNAL_PARTITIONS = ['offsets.topic.num.partitions=3', 'transaction.state.log.num.partitions=3']
+
+/** A log line of a node. Nodes write one JSON object per line to standard output. */
+export interface LogLine {
+  readonly level: string
+  readonly time: string
+  readonly node: number
+  readonly event: string
+  readonly [field: string]: unknown
+}
+
+interface NodePorts {
+  readonly port: number
+  readonly peerPort: number
+  readonly httpPort: number
+}
+
+/** A node. Its files remain when its process ends. */
+export class NodeProcess extends KillableProcess {
+  readonly id: number
+  port: number
+  readonly peerPort: number
+  /** The port for metrics and the state of groups. */
+  readonly httpPort: number
+  readonly configFile: string
+  /** The standard output of all its processes. */
+  readonly logFile: string
+  /** The standard error of all its processes. */
+  readonly errorFile: string
+  /** `log.dirs`. */
+  readonly data: string
+  program: NodeProgram
+
+  constructor(id: number, ports: NodePorts, folder: string, program = MILLRACE) {
+    super()
+    this.id = id
+    this.program = program
+    this.port = ports.port
+    this.peerPort = ports.peerPort
+    this.httpPort = ports.httpPort
+    this.configFile = join(folder, `n${id}.properties`)
+    this.logFile = join(folder, `n${id}.log`)
+    this.errorFile = join(folder, `n${id}.err`)
+    this.data = join(folder, `n${id}`, 'data')
+  }
+
+  /** Starts the node with its existing files. A new `program` upgrades it. */
+  start(program = this.program): void {
+    this.program = program
+    // The node ends when its channel is closed, so it cannot outlive this process.
+    this.spawnWithFiles(this.program.command(this.configFile), this.logFile, this.errorFile)
+  }
+
+  /** Resolves when the node accepts connections of clients. */
+  async listening(timeoutMs = 60_000): Promise<void> {
+    await this.until(() => answers(this.port), 'listen', timeoutMs)
+  }
+
+  /** Waits until the node ends, and returns its exit code. Used when the start is expected to fail. */
+  async ended(timeoutMs = 30_000): Promise<number | null> {
+    if (this.running) {
+      const late = AbortSignal.timeout(timeoutMs)
+      await once(this.child as ChildProcess, 'exit', { signal: late }).catch(() => {
+        throw new Error(`node ${this.id} was still running after ${timeoutMs} ms`)
+      })
+    }
+    return this.exitCode
+  }
+
+  /** The lines on standard output of all its processes. */
+  output(): string[] {
+    if (!existsSync(this.logFile)) return []
+    return readFileSync(this.logFile, 'utf8')
+      .split('\n')
+      .filter((line) => line !== '')
+  }
+
+  /** The log lines of all its processes, beginning with line `from`. Throws if a line is not JSON. */
+  lines(from = 0): LogLine[] {
+    return this.output()
+      .slice(from)
+      .map((line) => JSON.parse(line) as LogLine)
+  }
+
+  /** The text on standard error of all its processes. */
+  errors(): string {
+    return existsSync(this.errorFile) ? readFileSync(this.errorFile, 'utf8') : ''
+  }
+
+  private async until(reached: () => Promise<boolean>, what: string, timeoutMs: number): Promise<void> {
+    const deadline = Date.now() + timeoutMs
+    while (!(await reached())) {
+      if (!this.running)
+        throw new Error(
+          `node ${this.id} ended (${this.child?.signalCode ?? this.exitCode}) before it could ${what}; see its log ${this.logFile}\n${this.errors()}`,
+        )
+      if (Date.now() > deadline)
+        throw new Error(`node ${this.id} did not ${what} within ${timeoutMs} ms; see its log ${this.logFile}`)
+      await sleep(20)
+    }
+  }
+}
+
+function answers(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect(port, '127.0.0.1')
+    socket.once('connect', () => {
+      socket.destroy()
+      resolve(true)
+    })
+    socket.once('error', () => resolve(false))
+  })
+}
+
+/** Nodes that are both controller and broker, with their files in a temporary folder. */
+export class ProcessCluster {
+  readonly nodes: readonly NodeProcess[]
+  readonly folder: string
+
+  private constructor(folder: string, nodes: readonly NodeProcess[]) {
+    this.folder = folder
+    this.nodes = nodes
+  }
+
+  /** Writes the properties files, with `lines` added, but does not start the nodes. */
+  static async prepare(count = 3, lines: readonly string[] = [], program = MILLRACE): Promise<ProcessCluster> {
+    const folder = mkdtempSync(join(tmpdir(), 'millrace-e2e-'))
+    const ports = await freePorts(count * 3)
+    const nodes = Array.from({ length: count }, (_, at) => {
+      const [port, peerPort, httpPort] = [0, count, 2 * count].map((from) => ports[from + at] as number)
+      return new NodeProcess(at + 1, { port, peerPort, httpPort } as NodePorts, folder, program)
+    })
+    const voters = nodes.map(({ id, peerPort }) => `${id}@127.0.0.1:${peerPort}`).join(',')
+    for (const node of nodes) {
+      mkdirSync(dirname(node.data))
+      const own = [
+        'process.roles=broker,controller',
+        `node.id=${node.id}`,
+        `controller.quorum.voters=${voters}`,
+        `listeners=PLAINTEXT://127.0.0.1:${node.port},CONTROLLER://127.0.0.1:${node.peerPort}`,
+        `advertised.listeners=PLAINTEXT://127.0.0.1:${node.port}`,
+        'controller.listener.names=CONTROLLER',
+        'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT',
+        `log.dirs=${node.data}`,
+        ...program.lines(node),
+        ...lines,
+      ]
+      writeFileSync(node.configFile, `${own.join('\n')}\n`)
+      program.prepare(node.configFile)
+    }
+    return new ProcessCluster(folder, nodes)
+  }
+
+  static async start(count = 3, lines: readonly string[] = [], program = MILLRACE): Promise<ProcessCluster> {
+    const cluster = await ProcessCluster.prepare(count, lines, program)
+    try {
+      await cluster.startAll()
+    } catch (error) {
+      await cluster.stop()
+      throw error
+    }
+    return cluster
+  }
+
+  /** Starts all stopped nodes, and resolves when the cluster has all brokers. */
+  async startAll(): Promise<void> {
+    for (const node of this.nodes) if (!node.running) node.start()
+    await Promise.all(this.nodes.map((node) => node.listening()))
+    await using client = createClient({ bootstrap: this.bootstrap })
+    await client.admin.waitForBrokers(this.nodes.length)
+  }
+
+  get bootstrap(): string[] {
+    return this.nodes.map(({ port }) => `127.0.0.1:${port}`)
+  }
+
+  node(id: number): NodeProcess {
+    const node = this.nodes.find((candidate) => candidate.id === id)
+    if (node === undefined) throw new Error(`no node ${id}`)
+    return node
+  }
+
+  /** Kills every process and deletes the folder. With `keep` or MILLRACE_KEEP the folder remains. */
+  async stop(keep = process.env['MILLRACE_KEEP'] !== undefined): Promise<void> {
+    await Promise.all(this.nodes.map((node) => node.kill('SIGKILL')))
+    if (keep) process.stdout.write(`the files and logs of the nodes are in ${this.folder}\n`)
+    else rmSync(this.folder, { recursive: true, force: true })
+  }
+}

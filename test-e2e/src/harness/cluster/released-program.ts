@@ -1,0 +1,81 @@
+// The released versions of Millrace, taken from the history of the repository, for tests of upgrades.
+import { spawnSync, type SpawnSyncReturns } from 'node:child_process'
+import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { bundledMain, createFolder } from './bundle.ts'
+import { MILLRACE, type NodeProgram } from './node-program.ts'
+import type { ProcessCluster } from './process-cluster.ts'
+
+/** The first release. Its nodes cannot replace a voter while they run. */
+export const FIRST_RELEASE = '95b6782'
+/** The commits whose clients, programs and data must work with every later version. */
+const RELEASES = [FIRST_RELEASE, 'bfbfe45b', '3521d7e3'] as const
+
+const root = join(import.meta.dirname, '../../../..')
+
+/** The releases that the repository has. A shallow clone lacks them. */
+export const releases = RELEASES.filter((commit) => git('cat-file', '-e', `${commit}^{commit}`).status === 0)
+
+/** The nodes of a release. */
+export async function releasedProgram(commit: string): Promise<NodeProgram> {
+  const main = await releasedMain(commit)
+  return { ...MILLRACE, command: (configFile) => [process.execPath, main, 'server', '--config', configFile] }
+}
+
+/** The entry file of a release's command line. The first call bundles it. */
+export async function releasedMain(commit: string): Promise<string> {
+  return bundledMain(await releasedCheckout(commit))
+}
+
+/** The files of a release, in which the command line and streams can run. The first call installs them. */
+export async function releasedCheckout(commit: string): Promise<string> {
+  const folder = join(root, '.cache', `release-${commit}`)
+  if (!existsSync(folder)) await createFolder(folder, (fresh) => install(commit, fresh))
+  return folder
+}
+
+/** Starts a node again with the present version. */
+export async function upgradeNode(cluster: ProcessCluster, id: number): Promise<void> {
+  const node = cluster.node(id)
+  await node.kill('SIGTERM')
+  node.start(MILLRACE)
+  // A node listens before it serves clients. This waits until the cluster has it as a broker again.
+  await cluster.startAll()
+}
+
+/** Where a release has a path of this checkout. In the first releases, `packages/` has no groups. */
+export function releasedPath(commit: string, path: string): string {
+  const hasGroups = git('cat-file', '-e', `${commit}:packages/core`).status === 0
+  return hasGroups ? path : path.replace(/^packages\/(?!cli\b)[^/]+/, 'packages')
+}
+
+/** The text of a file as it was released. */
+export function releasedFile(commit: string, path: string): string {
+  const shown = git('show', `${commit}:${releasedPath(commit, path)}`)
+  check(shown, `git show ${path}`)
+  return shown.stdout.toString()
+}
+
+function install(commit: string, folder: string): void {
+  const archive = git('archive', commit)
+  check(archive, 'git archive')
+  check(spawnSync('tar', ['-x', '-C', folder], { input: archive.stdout }), 'tar')
+  const pnpm = join(root, '.tools', 'node_modules', 'pnpm')
+  const { bin } = JSON.parse(readFileSync(join(pnpm, 'package.json'), 'utf8')) as { bin: Record<string, string> }
+  const entry = join(pnpm, bin['pnpm'] as string)
+  // Without the connectors and the tools of tests.
+  const wanted = ['packages/cli', releasedPath(commit, 'packages/sdk/streams')].filter((path) =>
+    existsSync(join(folder, path)),
+  )
+  const options = ['--frozen-lockfile', '--prod', ...wanted.flatMap((path) => ['--filter-prod', `{${path}}...`])]
+  check(spawnSync(process.execPath, [entry, 'install', ...options], { cwd: folder }), 'pnpm install')
+}
+
+function git(...args: readonly string[]): SpawnSyncReturns<Buffer> {
+  return spawnSync('git', args, { cwd: root, maxBuffer: 1 << 30 })
+}
+
+function check({ status, stderr, stdout }: SpawnSyncReturns<Buffer>, what: string): void {
+  if (status !== 0)
+    throw new Error(`${what} of the released version failed: ${String(stderr)}${String(stdout).slice(-2000)}`)
+}

@@ -1,0 +1,53 @@
+import { appendFileSync } from 'node:fs'
+import type { TestAuthority, TestCertificate } from '@millrace/test-servers'
+import { freePorts } from '../../../../packages/node/testing/src/ports.ts'
+import type { NodeProcess } from './process-cluster.ts'
+
+const USERS = { alice: 'alice-secret' }
+
+export interface LoginListener {
+  readonly port: number
+  /** The certificate of the node; null without TLS. */
+  readonly certificate: TestCertificate | null
+}
+
+export interface SecureOptions {
+  readonly authority: TestAuthority
+  /** Whether the listener for logins uses TLS. */
+  readonly tls: boolean
+  /** Whether nodes connect to each other with TLS. */
+  readonly peers?: boolean
+  /** Their passwords by name. Default: `alice` with `alice-secret`. */
+  readonly users?: Readonly<Record<string, string>>
+}
+
+/** Adds a listener on which users can log in to the file of a node, beside the one without security that the test itself uses. */
+export async function addLoginListener(
+  node: NodeProcess,
+  { authority, tls, peers = false, users = USERS }: SecureOptions,
+): Promise<LoginListener> {
+  const [port] = (await freePorts(1)) as [number]
+  const certificate = tls || peers ? authority.issue(`/OU=nodes/CN=node-${node.id}`) : null
+  const passwords = Object.entries(users).map(([name, password]) => ` user_${name}="${password}"`)
+  const lines = [
+    `listeners=PLAINTEXT://127.0.0.1:${node.port},LOGIN://127.0.0.1:${port},CONTROLLER://127.0.0.1:${node.peerPort}`,
+    `advertised.listeners=PLAINTEXT://127.0.0.1:${node.port},LOGIN://127.0.0.1:${port}`,
+    `listener.security.protocol.map=PLAINTEXT:PLAINTEXT,LOGIN:${tls ? 'SASL_SSL' : 'SASL_PLAINTEXT'},CONTROLLER:${peers ? 'SSL' : 'PLAINTEXT'}`,
+    'inter.broker.listener.name=PLAINTEXT',
+    'sasl.enabled.mechanisms=PLAIN',
+    `listener.name.login.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required${passwords.join('')};`,
+    ...(certificate === null ? [] : ['ssl.keystore.type=PEM', `ssl.keystore.location=${certificate.path}`]),
+    ...(peers ? peerLines(authority) : []),
+  ]
+  appendFileSync(node.configFile, `${lines.join('\n')}\n`)
+  return { port, certificate }
+}
+
+function peerLines(authority: TestAuthority): readonly string[] {
+  return [
+    'ssl.truststore.type=PEM',
+    `ssl.truststore.location=${authority.path}`,
+    'listener.name.controller.ssl.principal.mapping.rules=RULE:^CN=[^,]+,OU=nodes$/node/',
+    'peer.principals=User:node',
+  ]
+}
