@@ -123,7 +123,7 @@ function filesUnder(folder: string): string[] {
   if (!existsSync(folder)) return []
   return readdirSync(folder).flatMap((name) => {
     const path = join(folder, name)
-    if (name === 'node_modules' || name === 'dist') return []
+    if (name === 'node_modules' || name === 'dist' || name.startsWith('.')) return []
     if (statSync(path).isDirectory()) return filesUnder(path)
     return /\.[mc]?ts$/.test(name) ? [path] : []
   })
