@@ -1,4 +1,4 @@
-// Runs the recipes of docs/local-kafka.md with the test runners and clients of their languages. scripts/docs.ts checks that the page shows these files.
+// Runs the recipes of docs/start/recipes.md with the test runners and clients of their languages. scripts/docs.ts checks that the page shows these files.
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'

@@ -23,7 +23,7 @@ async function filesOf(page: string): Promise<readonly { readonly name: string; 
 
 it.each([
   ['../README.md', ['billing.test.ts', 'billing.ts']],
-  ['../../../../docs/client.md', ['orders.test.ts']],
+  ['../../../../docs/develop/testing.md', ['orders.test.ts']],
 ])('the examples in %s run as they are', async (page, names) => {
   const files = await filesOf(page)
   expect(files.map(({ name }) => name)).toEqual(names)

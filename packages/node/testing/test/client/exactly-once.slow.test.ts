@@ -190,7 +190,10 @@ test('the example in the manual writes an invoice for each order', async () => {
   const own = createClient({ bootstrap })
   const invoiceFor = ({ id }: { readonly id: number }): unknown => ({ order: id })
   const texts = { orders, invoices, billing: newName(), 'billing-1': newName() }
-  const running = runSnippet('Transactions', { scope: { client: own, json, invoiceFor }, texts })
+  const running = runSnippet('develop/transactions', 'Process records exactly once', {
+    scope: { client: own, json, invoiceFor },
+    texts,
+  })
   await expect.poll(() => read(invoices)).toEqual(['{"order":1}', '{"order":2}'])
   await own.close()
   await running

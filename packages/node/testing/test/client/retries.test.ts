@@ -73,6 +73,24 @@ test('the example of the manual charges an order and puts a tombstone into the d
     void own.close()
   }
   const scope = { client: own, json, NonRetriableError, charge }
-  await runSnippet('When a handler fails', { scope, texts: { orders: topic, 'orders.dead': dead } })
+  const texts = { orders: topic, 'orders.dead': dead }
+  await runSnippet('develop/consumer', 'Send failed records to a dead letter topic', { scope, texts })
   expect(charged).toEqual([{ id: 1 }])
+})
+
+test('the example of the manual skips a record that cannot be decoded and one whose handling fails', async () => {
+  const topic = await newTopic(1)
+  await client.producer().sendAll(['not JSON', '{"id":1}', '{"id":2}'].map((value) => ({ topic, value })))
+  const own = createClient({ bootstrap })
+  const warnings: string[] = []
+  const charge = ({ id }: { readonly id: number }): void => {
+    if (id === 1) throw new RangeError('no such customer')
+    void own.close()
+  }
+  const scope = { client: own, json, charge, console: { warn: (warning: string) => warnings.push(warning) } }
+  const group = `${topic}-group`
+  await runSnippet('develop/consumer', 'Skip a record', { scope, texts: { orders: topic, billing: group } })
+  await own.close()
+  expect(warnings).toEqual(['skipped 0/0', 'skipped 0/1'])
+  expect(await client.admin.groups.offsets(group)).toMatchObject([{ topic, offset: 3 }])
 })

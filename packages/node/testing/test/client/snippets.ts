@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { stripTypeScriptTypes } from 'node:module'
 import { runInThisContext } from 'node:vm'
 
-const page = readFileSync(new URL('../../../../../docs/client.md', import.meta.url), 'utf8')
+const DOCS = new URL('../../../../../docs/', import.meta.url)
 
 export interface SnippetPlace {
   /** What the example uses, also what it imports. */
@@ -13,10 +13,12 @@ export interface SnippetPlace {
   readonly results?: readonly string[]
 }
 
-/** Runs the first example of a section of docs/client.md. */
-export async function runSnippet(section: string, { scope, texts = {}, results = [] }: SnippetPlace): Promise<unknown> {
-  const example = page.split(`\n## ${section}\n`)[1]?.match(/```ts\n(.*?)```/s)?.[1]
-  if (example === undefined) throw new Error(`docs/client.md has no example in the section "${section}"`)
+/** Runs the first example under a heading of a page of the manual. */
+export async function runSnippet(page: string, heading: string, place: SnippetPlace): Promise<unknown> {
+  const { scope, texts = {}, results = [] } = place
+  const section = readFileSync(new URL(`${page}.md`, DOCS), 'utf8').split(`## ${heading}\n`)[1]
+  const example = section?.match(/```ts\n(.*?)```/s)?.[1]
+  if (example === undefined) throw new Error(`docs/${page}.md has no example under the heading "${heading}"`)
   let source = example.replaceAll(/^import .*$/gm, '')
   for (const [text, other] of Object.entries(texts)) source = source.replaceAll(`'${text}'`, `'${other}'`)
   const program = `async ({ ${Object.keys(scope).join()} }) => {\n${source}\nreturn { ${results.join()} }\n}`

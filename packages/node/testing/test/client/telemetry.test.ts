@@ -101,7 +101,7 @@ test('the example of the manual reads the metrics and listens to a channel', asy
   const channels: string[] = []
   const scope = { client, subscribe: (name: string) => channels.push(name) }
   const results = ['recordsHandled', 'handlerErrors', 'lag']
-  const metrics = await runSnippet('Watch it', { scope, results })
+  const metrics = await runSnippet('reference/client', 'Metrics', { scope, results })
   expect(metrics).toEqual({ recordsHandled: 0, handlerErrors: 0, lag: [] })
   expect(channels).toEqual(['millrace:client:rebalance'])
 })
