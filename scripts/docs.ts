@@ -1,8 +1,16 @@
 // The documentation check: every file that a page names, and every link between pages, must exist. A code block that names a file after its
 // language, as in ```ts packages/sdk/client/src/index.ts, must be that file; `--write` copies it there. ```ts part of FILE must be lines of it.
+// The references of commands and settings must be what the code generates; `--write` updates them, too.
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { dirname, join, sep } from 'node:path'
+import { commandReference } from './references/commands.ts'
+import { settingsReference } from './references/settings.ts'
 import { ROOT, workspacePackages } from './workspace.ts'
+
+const GENERATED: Readonly<Record<string, () => string>> = {
+  'docs/reference/cli.md': commandReference,
+  'docs/reference/settings.md': settingsReference,
+}
 
 const pages = [
   ...readdirSync(ROOT).filter((name) => name.endsWith('.md')),
@@ -55,9 +63,9 @@ for (const page of pages) {
   const path = join(ROOT, page)
   if (!existsSync(path)) continue
   let text = readFileSync(path, 'utf8')
-  const current = withSources(page, text)
+  const current = GENERATED[page.replaceAll(sep, '/')]?.() ?? withSources(page, text)
   if (text !== current && process.argv.includes('--write')) writeFileSync(path, (text = current))
-  else if (text !== current) problems.push(`${page} shows a file as it was before; run node scripts/docs.ts --write`)
+  else if (text !== current) problems.push(`${page} is out of date; run node scripts/docs.ts --write`)
   checkParts(page, text)
   for (const [, link = '', section] of text.matchAll(/\]\(([^)#:]*)(?:#([^)]*))?\)/g)) {
     const target = link === '' ? path : join(dirname(path), link)

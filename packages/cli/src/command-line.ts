@@ -24,8 +24,20 @@ import { addMigrate } from './command-line/migrate.ts'
 import { addSchema } from './command-line/schemas.ts'
 import { addConnect, addConnector } from './command-line/connectors.ts'
 
-/** Runs one command. If it fails the process prints the reason on standard error and ends with exit code 1, or 2 for wrong arguments. */
+/** Runs one command. If it fails, the process prints the reason on standard error and exits with code 1, or 2 for invalid arguments. */
 export async function runCommandLine(argv: readonly string[]): Promise<void> {
+  const program = createProgram()
+  // Schemas have versions, so that `schema show orders-value --version 2` does not ask for the one of this program.
+  if (argv[2] === 'schema') program.enablePositionalOptions()
+  try {
+    await program.parseAsync(withPlainTopic(program, argv))
+  } catch (error) {
+    failWith(error)
+  }
+}
+
+/** All commands with their options. The command reference of the manual is generated from them. */
+export function createProgram(): Command {
   const program = new Program('millrace')
     .description('Event streaming: an ordered, replicated log that speaks Kafka’s protocol.')
     .version(VERSION)
@@ -61,13 +73,7 @@ export async function runCommandLine(argv: readonly string[]): Promise<void> {
   addChaos(program)
   for (const command of [program, ...program.commands]) if (command.commands.length > 0) explainUnknownCommands(command)
   pointToHelp(program, 'millrace')
-  // Schemas have versions, so that `schema show orders-value --version 2` does not ask for the one of this program.
-  if (argv[2] === 'schema') program.enablePositionalOptions()
-  try {
-    await program.parseAsync(withPlainTopic(program, argv))
-  } catch (error) {
-    failWith(error)
-  }
+  return program
 }
 
 /** Where Commander prints help and errors. */

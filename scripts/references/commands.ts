@@ -1,0 +1,91 @@
+// Generates docs/reference/cli.md from the definitions that `millrace --help` prints.
+import type { Command, Option } from 'commander'
+import { createProgram } from '../../packages/cli/src/command-line.ts'
+import { code, GENERATED_NOTICE, page, sentence, table } from './markdown.ts'
+
+/** An option that at least this many commands define alike is described once. */
+const MIN_COMMANDS_OF_COMMON_OPTION = 15
+
+export function commandReference(): string {
+  const program = createProgram()
+  const common = commonOptions(program)
+  return page([
+    '# Command reference',
+    GENERATED_NOTICE,
+    'All commands of `millrace`, with their arguments, options and defaults. `millrace COMMAND --help` prints the same. The exit code is 0 on success, 1 on failure and 2 for invalid arguments.',
+    table(
+      ['Command', 'Description'],
+      subcommands(program).map((one) => [
+        `[${code(one.name())}](#millrace-${one.name()})`,
+        sentence(one.description()),
+      ]),
+    ),
+    '## Common options',
+    'A command that has these options names them below its table.',
+    table(
+      ['Option', 'Description'],
+      Array.from(common, ([flags, description]) => [code(flags), description]),
+    ),
+    ...subcommands(program).flatMap((one) => section(one, ['millrace', one.name()], common)),
+  ])
+}
+
+function subcommands(command: Command): readonly Command[] {
+  const visible = command.createHelp().visibleCommands(command)
+  return command.commands.filter((one) => visible.includes(one))
+}
+
+function optionsOf(command: Command): readonly Option[] {
+  return command.options.filter((option) => !option.hidden)
+}
+
+function describe(command: Command, option: Option): string {
+  return sentence(command.createHelp().optionDescription(option))
+}
+
+/** The descriptions of the options that many commands share, by their flags. */
+function commonOptions(program: Command): ReadonlyMap<string, string> {
+  const below = (command: Command): readonly Command[] => subcommands(command).flatMap((one) => [one, ...below(one)])
+  const all = below(program).flatMap((one) =>
+    optionsOf(one).map((option) => [option.flags, describe(one, option)] as const),
+  )
+  const alike = [...Map.groupBy(all, (option) => option.join()).values()]
+  return new Map(alike.filter((uses) => uses.length >= MIN_COMMANDS_OF_COMMON_OPTION).flatMap((uses) => uses))
+}
+
+function section(command: Command, path: readonly string[], common: ReadonlyMap<string, string>): readonly string[] {
+  const name = path.join(' ')
+  const head = [`${'#'.repeat(path.length)} ${name}`, sentence(command.description())]
+  const children = subcommands(command).flatMap((one) => section(one, [...path, one.name()], common))
+  if (children.length > 0 && optionsOf(command).length === 0) return [...head, ...children]
+  const shared = optionsOf(command).filter((option) => common.get(option.flags) === describe(command, option))
+  const rows = [
+    ...command.registeredArguments
+      .filter(({ description }) => description !== '')
+      .map((one) => [code(one.name()), sentence(command.createHelp().argumentDescription(one))]),
+    ...optionsOf(command)
+      .filter((option) => !shared.includes(option))
+      .map((option) => [code(option.flags), `${option.mandatory ? 'Required. ' : ''}${describe(command, option)}`]),
+  ]
+  const notes = textAfterHelp(command)
+  return [
+    ...head,
+    `\`\`\`sh\n${name} ${command.usage()}\n\`\`\``,
+    table(['Argument or option', 'Description'], rows),
+    shared.length === 0
+      ? ''
+      : `[Common options](#common-options): ${shared.map(({ long = '' }) => code(long)).join(', ')}.`,
+    notes === '' ? '' : `\`\`\`text\n${notes}\n\`\`\``,
+    ...children,
+  ]
+}
+
+/** Commander has no getter for this text, so the help is printed without its generated part. */
+function textAfterHelp(command: Command): string {
+  let text = ''
+  command
+    .configureHelp({ formatHelp: () => '' })
+    .configureOutput({ writeOut: (more) => void (text += more) })
+    .outputHelp()
+  return text.trim()
+}

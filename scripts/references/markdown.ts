@@ -1,0 +1,29 @@
+// The pieces of Markdown that the generated references share.
+
+export const GENERATED_NOTICE = '<!-- Generated from the code. To update it, run: node scripts/docs.ts --write -->'
+
+export function code(text: string): string {
+  return `\`${text}\``
+}
+
+/** Help text as a sentence. Flags become code, and what Markdown would interpret is escaped. */
+export function sentence(text: string): string {
+  const escaped = text
+    .replaceAll(/\s+/g, ' ')
+    .replaceAll(/[\\*<[]|\b_|(?<=\b_)_/g, '\\$&')
+    .replaceAll(/(?<=^|[ (])--[a-z][a-z-]*/g, code)
+    // A first word with other characters is a name, such as `host:port` or `log.dirs`.
+    .replace(/^[a-z](?=[a-z-]*(?:[,;:]? |$))/, (letter) => letter.toUpperCase())
+  return /(^|[.…?])$/.test(escaped) ? escaped : `${escaped}.`
+}
+
+/** Nothing if there are no rows. */
+export function table(titles: readonly string[], rows: readonly (readonly string[])[]): string {
+  const line = (cells: readonly string[]): string =>
+    `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`
+  return rows.length === 0 ? '' : [line(titles), `|${'---|'.repeat(titles.length)}`, ...rows.map(line)].join('\n')
+}
+
+export function page(blocks: readonly string[]): string {
+  return `${blocks.filter((block) => block !== '').join('\n\n')}\n`
+}
