@@ -1,9 +1,10 @@
 // What users of Debezium know: rows that signals order while changes go on, the topic with statements, and heartbeats.
 import type { Properties, SourceRecord, SourceRun } from '@millrace/connect'
 import { HAS_SERVERS } from '@millrace/test-servers'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { idsOf, valueOf } from '../../cdc/test/records.ts'
-import { type Flavour, stateOf, useDatabase } from './databases.ts'
+import { Database } from '../src/server/connection.ts'
+import { type Flavour, rowsOf, stateOf, useDatabase } from './databases.ts'
 
 interface TableChanges {
   readonly ddl: string
@@ -107,6 +108,27 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await database.run('ALTER TABLE rekeyed.t DROP PRIMARY KEY, ADD PRIMARY KEY (other)')
     await using second = await start('rekeyed', first.offsets)
     expect(idsOf(await take(second, 25))).toEqual(Array.from({ length: 25 }, (_, at) => 24 - at))
+  })
+
+  it.each(['INSTANT', 'COPY'])('reads a table that is altered just before a chunk locks it: %s', async (algorithm) => {
+    await database.empty('racing')
+    await database.run(
+      `CREATE TABLE racing.${SIGNALS}`,
+      'CREATE TABLE racing.t (id int PRIMARY KEY)',
+      'CREATE TABLE racing.u (id int PRIMARY KEY)',
+      'INSERT INTO racing.t VALUES (1)',
+      'INSERT INTO racing.u VALUES (2)',
+    )
+    await using run = await start('racing')
+    const alterations = [`ALTER TABLE racing.t ADD more int DEFAULT 7, ALGORITHM = ${algorithm}`]
+    using spy = vi.spyOn(Database.prototype, 'run')
+    spy.mockImplementation(async function (this: Database, sql) {
+      if (sql.endsWith('`t` LIMIT 0')) await database.run(...alterations.splice(0))
+      await this.rows(sql)
+    })
+    await order('racing', ['racing.t'])
+    await order('racing', ['racing.u'])
+    expect(rowsOf(await take(run, 1))).toEqual([{ id: 1, more: 7 }])
   })
 
   it('has the rows of the database at the end, whatever is changed meanwhile', async () => {

@@ -167,7 +167,6 @@ export class Rereads {
     const { context, events, connect } = this.parts
     const database = await connect()
     await database.run(`SET lock_wait_timeout = ${LOCK_SECONDS}, autocommit = 1`)
-    await database.run('SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED')
     return { database, chunks: new MySqlChunks({ context, events, database, withOverrides: true }) }
   }
 }

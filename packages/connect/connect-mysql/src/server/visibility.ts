@@ -38,6 +38,15 @@ export async function beginView(
   return position
 }
 
+/**
+ * Begins a transaction that can read a table as it is once it is locked. With REPEATABLE READ, MySQL takes the read view at the first query of the catalog,
+ * and refuses a table that is altered between that query and the lock.
+ */
+export async function beginReadCommitted(database: Database): Promise<void> {
+  await database.run('SET TRANSACTION ISOLATION LEVEL READ COMMITTED')
+  await database.run('START TRANSACTION')
+}
+
 async function status(database: Database, name: 'file' | 'position'): Promise<string> {
   return (await database.one<{ readonly Value: string }>(`SHOW STATUS LIKE 'binlog_snapshot_${name}'`)).Value
 }

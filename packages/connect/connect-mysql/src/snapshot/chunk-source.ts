@@ -15,7 +15,7 @@ import type { SourceContext } from '@millrace/connect'
 import type { MySqlConfig } from '../config.ts'
 import type { Cell, Database } from '../server/connection.ts'
 import { codeOf } from '../server/errors.ts'
-import { awaitEarlierCommits } from '../server/visibility.ts'
+import { awaitEarlierCommits, beginReadCommitted } from '../server/visibility.ts'
 import { type CapturedTable, capturedTable, rowOf } from '../tables/captured-table.ts'
 import { holdTable, orderOf, quotedName, readTables } from '../tables/catalog.ts'
 import { pathIn } from '../tables/history.ts'
@@ -31,6 +31,8 @@ export interface ChunkParts {
 
 /** All changes wait while a chunk waits for its table. */
 export const LOCK_SECONDS = 1
+/** Conflicts with other sessions. After any other error the snapshot would skip the rest of the table. */
+const RETRIED: ReadonlySet<string> = new Set(['ER_LOCK_WAIT_TIMEOUT', 'ER_LOCK_DEADLOCK', 'ER_TABLE_DEF_CHANGED'])
 
 /** Writes the signals of incremental snapshots, and reads their rows. */
 export class MySqlChunks implements ChunkSource {
@@ -63,12 +65,12 @@ export class MySqlChunks implements ChunkSource {
   async readChunk(request: ChunkRequest): Promise<Chunk | null> {
     const { database } = this.parts
     await database.run(`SET @millrace_wait = @@lock_wait_timeout, lock_wait_timeout = ${LOCK_SECONDS}`)
-    await database.run('START TRANSACTION')
+    await beginReadCommitted(database)
     try {
       await holdTable(database, pathIn(request.table.name))
       return await this.heldChunk(request)
     } catch (error) {
-      throw codeOf(error) === 'ER_LOCK_WAIT_TIMEOUT' ? new TableLocked((error as Error).message) : error
+      throw RETRIED.has(codeOf(error)) ? new TableLocked((error as Error).message) : error
     } finally {
       await database.run('COMMIT')
       await database.run('SET lock_wait_timeout = @millrace_wait')

@@ -1,6 +1,7 @@
 import { type ChangeEvents, overriddenRows, type Row } from '@millrace/cdc'
 import type { Database } from '../server/connection.ts'
 import { codeOf } from '../server/errors.ts'
+import { beginReadCommitted } from '../server/visibility.ts'
 import type { Path } from '../statements/statement.ts'
 import { type CapturedTable, capturedTable, rowOf } from '../tables/captured-table.ts'
 import { holdTable, quotedName, readTables } from '../tables/catalog.ts'
@@ -45,7 +46,7 @@ export async function* tableRows(
   if (!isRefused) return
   parts.context.log.info({ table: path.join('.') }, 'the snapshot reads an altered table')
   await using now = await parts.connect()
-  await now.run('START TRANSACTION')
+  await beginReadCommitted(now)
   yield* heldRows(now, path, parts)
 }
 
