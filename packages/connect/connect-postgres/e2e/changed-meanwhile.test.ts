@@ -150,7 +150,7 @@ it.skipIf(!HAS_SERVERS)(
       "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = current_database() AND application_name LIKE 'millrace%'",
     )
     await database.sql.query('INSERT INTO t VALUES (1)')
-    expect(idsOf(await run.take(1, 150_000))).toEqual([1])
+    expect(idsOf(await run.take(1))).toEqual([1])
     await run.stop()
     for (const socket of open) socket.destroy()
     proxy.close()

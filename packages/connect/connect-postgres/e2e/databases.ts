@@ -16,6 +16,9 @@ export interface Database extends AsyncDisposable {
   confirmed(): Promise<string | undefined>
 }
 
+/** After a slow search for new tables the connector pauses for up to 30 s, and a test may need several searches. */
+const TAKE_MS = 150_000
+
 let created = 0
 
 export async function connectTo(server: TestServer, database = server.settings['DATABASE']): Promise<Client> {
@@ -48,7 +51,11 @@ export async function createDatabase(server: TestServer, statements: string): Pr
   return {
     sql,
     properties,
-    read: (more = {}, options = {}) => runSource(postgres, { ...properties, ...more }, options),
+    async read(more = {}, options = {}) {
+      const run = await runSource(postgres, { ...properties, ...more }, options)
+      const take = run.take.bind(run)
+      return Object.assign(run, { take: (count: number, timeoutMs = TAKE_MS) => take(count, timeoutMs) })
+    },
     async confirmed() {
       const { rows } = await sql.query<{ lsn: string }>(
         'SELECT confirmed_flush_lsn AS lsn FROM pg_replication_slots WHERE slot_name = $1',

@@ -2,10 +2,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { SourceRecord, SourceRun } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import type { PostgresConfig } from '../src/config.ts'
 import { OwnPublications, type Placement } from '../src/publications/own-publications.ts'
 import { asLostConnection, LostConnection } from '../src/server/errors.ts'
+import { TableSearch } from '../src/snapshot/table-search.ts'
 import { snapshotTable } from '../src/snapshot/table-snapshot.ts'
 import { changeOf, idsOf } from '../../cdc/test/records.ts'
 import { commitUntil, connectTo, createDatabase, skipAhead, startServer } from './databases.ts'
@@ -76,6 +77,17 @@ it.skipIf(!HAS_SERVERS)('the status says which tables of the lists are not there
   await expect.poll(last).toMatch(/table.include.list .*nothing: orders \(/)
 })
 
+/** Runs `work` while the connector waits to begin its next search for new tables. */
+function beforeNextSearch(work: () => Promise<unknown>): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    const find = vi.spyOn(TableSearch.prototype, 'find').mockImplementation(async function (this: TableSearch) {
+      find.mockRestore()
+      await work().then(resolve, reject)
+      return this.find()
+    })
+  })
+}
+
 describe.skipIf(!HAS_SERVERS)('a table that is created later', () => {
   /** The connector's pause after it has found a table locked. */
   const LOCKED_MS = 5_000
@@ -100,6 +112,21 @@ describe.skipIf(!HAS_SERVERS)('a table that is created later', () => {
       ['d', { id: 2 }],
       ['tombstone', null],
     ])
+  })
+
+  const LATER = 'CREATE TABLE later (id integer PRIMARY KEY); INSERT INTO later VALUES (1)'
+  const DISCONNECT = `SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity
+    WHERE datname = current_database() AND pid <> pg_backend_pid()`
+
+  it.each([
+    ['the first search finds it', LATER],
+    ['the connection is lost before a search finds it', `${LATER}; ${DISCONNECT}`],
+  ])('comes with its rows if %s', async (_, statements) => {
+    await using database = await createDatabase(server, 'CREATE TABLE orders (id integer PRIMARY KEY)')
+    const creating = beforeNextSearch(() => database.sql.query(statements))
+    await using run = await database.read({ 'snapshot.mode': 'no_data' })
+    await creating
+    expect((await run.take(1)).map(changeOf)).toEqual([['r', { id: 1 }]])
   })
 
   it('takes the place of another one, whose last changes come before its rows', async () => {
@@ -180,8 +207,9 @@ describe.skipIf(!HAS_SERVERS)('a table that is created later', () => {
     await using run = await read()
     await commitUntil(run, isReading(run))
     const program = await connectTo(server, properties['database.dbname'])
-    await program.query(
-      'BEGIN; CREATE TABLE later (id integer PRIMARY KEY); COMMIT; BEGIN; INSERT INTO later VALUES (1)',
+    // A search between the two transactions would find the table unlocked.
+    await beforeNextSearch(() =>
+      program.query('BEGIN; CREATE TABLE later (id integer PRIMARY KEY); COMMIT; BEGIN; INSERT INTO later VALUES (1)'),
     )
     await sql.query('INSERT INTO orders VALUES (5)')
     expect(idsOf(await run.take(1))).toEqual([5])
@@ -213,7 +241,7 @@ describe.skipIf(!HAS_SERVERS)('a table that is created later', () => {
         if (isWaiting(run)) skipAhead(LOCKED_MS)
       }
     })()
-    const rows = await run.take(1, 60_000).finally(() => done.abort())
+    const rows = await run.take(1).finally(() => done.abort())
     await writing
     await Promise.all(programs.map((one) => one.end()))
     expect(rows.map(changeOf)).toEqual([['r', { id: 1 }]])

@@ -22,7 +22,7 @@ import type { Snapshot } from './snapshot/snapshot.ts'
 import { doomed, prepareStart } from './start.ts'
 import { readableTable } from './tables/catalog.ts'
 import { missingTables, namesIn, tableFilter } from './tables/chosen-tables.ts'
-import { wasMovedTo } from './tables/present-tables.ts'
+import { tableIds, wasMovedTo } from './tables/present-tables.ts'
 import { publishedTables } from './tables/published-tables.ts'
 import { setIdentities } from './tables/replica-identity.ts'
 import { TableWarnings } from './tables/table-warnings.ts'
@@ -56,6 +56,8 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   private chunks: PostgresChunks | null = null
   private publications: Publications = { names: [], own: null, isNew: false, since: 0 }
   private later: LaterTables | null = null
+  /** The tables at the start. It outlasts lost connections, so that every table that is created since comes with its rows. */
+  private oldTables: ReadonlySet<number> | null = null
   private overlap: Overlap = NO_OVERLAP
   private lastIdleMs = 0
   /** Where the slot was when the task found another reader there; null if it did not have to wait. */
@@ -105,6 +107,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   private async prepare(sql: Client): Promise<void> {
     const { context, events, partition, position: last, warnings } = this
     const includes = tableFilter(context.config, events)
+    this.oldTables ??= await tableIds(sql)
     await setIdentities(sql, context.config, includes)
     const publications = await preparePublications(sql, context, includes)
     const start = { context, events, partition, publications, warnings, sql, last }
@@ -184,8 +187,8 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
 
   /** Connects to the slot. After a crash the server may still hold it for the old connection: then this waits until it is free. */
   private async beginLog(): Promise<readonly SourceItem[]> {
-    const { context, events, overlap, partition, position, publications, warnings } = this
-    if (position === null) throw new Error('The log has no position to begin at.')
+    const { context, events, oldTables, overlap, partition, position, publications, warnings } = this
+    if (position === null || oldTables === null) throw new Error('The log has no position to begin at.')
     const sql = this.sql as Client
     this.replication = await this.openSlot(sql, position)
     if (this.replication === null) return []
@@ -195,8 +198,8 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     const earlier = await committingTransactions(sql)
     const items = await this.nextChanges(sql)
     if (events.signals.path !== null) this.chunks = new PostgresChunks({ context, events, publications, sql, earlier })
-    const { transaction } = position
-    this.later = new LaterTables({ context, events, partition, publications, warnings, sql, log, overlap, transaction })
+    const start = { overlap, oldTables, transaction: position.transaction }
+    this.later = new LaterTables({ context, events, partition, publications, warnings, sql, log, ...start })
     return items
   }
 

@@ -20,6 +20,8 @@ export interface LaterTablesParts extends SearchParts {
   readonly overlap: Overlap
   /** The last transaction of the position where the log began; null if it is unknown. */
   readonly transaction: number | null
+  /** The ids of the tables that existed when the task started. */
+  readonly oldTables: ReadonlySet<number>
 }
 
 /** A table whose snapshot is taken. */
@@ -158,7 +160,7 @@ export class LaterTables {
       if (!tables.includes(table) && this.isDue(table.id)) await this.attempt(table, () => own.place(sql, [table]))
     // Signals may order the rows of the other tables.
     const [signals = [], others = []] = [true, false].map((is) => tables.filter((one) => this.isForSignals(one) === is))
-    if (!this.hasSearched) this.oldSignals = signals.find(({ isUnread }) => !isUnread)?.id ?? null
+    if (!this.hasSearched) this.oldSignals = signals.find((one) => this.isOld(one))?.id ?? null
     this.hasSearched = true
     return [...others, ...signals]
   }
@@ -169,9 +171,14 @@ export class LaterTables {
     const { path, wanted, present, isUnread } = table
     if (wanted === null || (present === whole && !isUnread)) return false
     if (this.isForSignals(table)) return isUnread || present === null
-    if (this.hasSearched || isUnread || log.tables.topics.has(keyOf(path))) return true
+    if (!this.isOld(table) || log.tables.topics.has(keyOf(path))) return true
     // These modes never read what was there before. Tables that are found at the start may be old ones that are included since.
     return context.config['snapshot.mode'] !== 'no_data' && context.config['snapshot.mode'] !== 'never'
+  }
+
+  /** Whether the first search has found a table that was there before the task. */
+  private isOld({ id, isUnread }: Placement): boolean {
+    return !this.hasSearched && !isUnread && this.parts.oldTables.has(id)
   }
 
   private isForSignals({ path }: Pick<Placement, 'path'>): boolean {

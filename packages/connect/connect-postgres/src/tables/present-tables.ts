@@ -62,6 +62,12 @@ export async function presentTables(
   return (await sql.query<PresentTable>(quick(TABLES, [slot, publications]))).rows
 }
 
+/** The ids of all tables. The query waits for no lock of a table. */
+export async function tableIds(sql: Client): Promise<ReadonlySet<number>> {
+  const { rows } = await sql.query<{ id: number }>(quick("SELECT oid AS id FROM pg_class WHERE relkind IN ('r', 'p')"))
+  return new Set(rows.map(({ id }) => id))
+}
+
 /** Whether a table has got its present name lately, and this is `path`. */
 export async function wasMovedTo(
   sql: Client,
