@@ -1,4 +1,4 @@
-// A test's suite follows from its file name or folder; docs/testing.md says which level runs which suite. `vitest run FILE` finds a file of any suite.
+// A test's suite follows from its file name or folder; CONTRIBUTING.md says which level runs which suite. `vitest run FILE` finds a file of any suite.
 import { availableParallelism } from 'node:os'
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
 

@@ -1,7 +1,7 @@
 import type { ClientConfig } from '@millrace/client'
 import type { Ledger, Operation, Violation } from '@millrace/history-checker'
 
-/** The kinds of faults. `docs/testing.md` says what each does. */
+/** The kinds of faults. `docs/reference/chaos.md` says what each does. */
 export const FAULTS = [
   'kill',
   'pause',
