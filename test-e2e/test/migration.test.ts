@@ -21,7 +21,7 @@ const SOURCE = [
   'allow.everyone.if.no.acl.found=true',
   'metadata.log.max.record.bytes.between.snapshots=2000',
 ]
-const PAGE = join(import.meta.dirname, '../../docs/migration.md')
+const PAGE = join(import.meta.dirname, '../../docs/operate/from-kafka.md')
 /** Tells a hang, and nothing about speed. */
 const PATIENT = { timeout: 120_000, interval: 500 }
 const run = promisify(execFile)

@@ -10,7 +10,7 @@ import { program } from '../../harness/program.ts'
 
 const USAGE = `npm run e2e -- streams-model
 
-Sorts three messages with a model, as docs/streams-models.md shows. The first run downloads about 500 MB into .cache/streams-model.`
+Sorts three messages with a model, as docs/streams/async.md shows. The first run downloads about 500 MB into .cache/streams-model.`
 
 const LIBRARY = '@huggingface/transformers@4'
 const ROOT = join(import.meta.dirname, '../../../..')

@@ -12,9 +12,9 @@ type Result = readonly [key: string, value: string | null, time: number]
 interface Rule {
   /** The form in which the results are equal. */
   readonly form: (results: readonly Result[]) => readonly string[]
-  /** Leaves out results that only Kafka Streams has. docs/streams-comparison.md has the reasons. */
+  /** Leaves out results that only Kafka Streams has. docs/streams/from-kafka-streams.md has the reasons. */
   readonly without?: (results: readonly Result[], records: Recording['in']) => readonly Result[]
-  /** Leaves out results that differ on purpose, of both. docs/streams-comparison.md has the reasons. */
+  /** Leaves out results that differ on purpose, of both. docs/streams/from-kafka-streams.md has the reasons. */
   readonly except?: (results: readonly Result[], records: Recording['in']) => readonly Result[]
 }
 
