@@ -1,8 +1,6 @@
 import { sizeIn } from '@millrace/base'
 import { InvalidArgumentError } from 'commander'
 
-export { sizeText } from '@millrace/base'
-
 /** Reads a size of at least one byte. */
 export function parseSize(text: string): number {
   const bytes = sizeIn(text)

@@ -1,3 +1,4 @@
+import { countText, stopwatchText } from '@millrace/base'
 import type { ChaosProgress } from '@millrace/chaos'
 import { commandProcess } from './command-process.ts'
 
@@ -29,7 +30,7 @@ export class ChaosLine {
     const what = presentText(progress)
     this.measure(progress)
     const rate = String(this.perSecond).padStart(4)
-    const text = `${timeText(progress.elapsedMs)}  ${countText(progress.operations)} operations  ${rate}/s  ${what}`
+    const text = `${stopwatchText(progress.elapsedMs).padStart(5, '0')}  ${countText(progress.operations).padStart(9)} operations  ${rate}/s  ${what}`
     if (this.isTerminal) this.stderr.write(`\r\x1b[K${text.slice(0, this.stderr.columns - 1)}`)
     else if (what !== this.shown || progress.elapsedMs - this.shownMs >= QUIET_MS) {
       this.stderr.write(`${text}\n`)
@@ -61,13 +62,4 @@ function presentText({ phase, faults }: ChaosProgress): string {
   return phase === 'faults' && faults.length > 0
     ? faults.map(({ kind, detail }) => `${kind} ${detail}`).join('  +  ')
     : PHASES[phase]
-}
-
-function timeText(ms: number): string {
-  const seconds = Math.floor(ms / 1_000)
-  return `${String(Math.floor(seconds / 60)).padStart(2, '0')}:${String(seconds % 60).padStart(2, '0')}`
-}
-
-function countText(count: number): string {
-  return count.toLocaleString('en').padStart(9)
 }

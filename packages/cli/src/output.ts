@@ -31,11 +31,6 @@ export function note(text: string): void {
   printError(`${withOwnName(text)}\n`)
 }
 
-/** A number with its noun, as in `1 record` and `2 records`. */
-export function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? '' : 's'}`
-}
-
 /** The width of a terminal that does not tell it. */
 const DEFAULT_COLUMNS = 80
 

@@ -1,5 +1,5 @@
+import { countOf } from '@millrace/base'
 import { commandProcess } from './command-process.ts'
-import { counted } from './output.ts'
 
 /** Counts records and prints the total on standard error at the end, and once per second if it is a terminal. */
 export class Progress {
@@ -31,6 +31,6 @@ export class Progress {
 
   private line(): string {
     const seconds = (performance.now() - this.startedAt) / 1_000
-    return `${counted(this.total, 'record')} ${this.verb} in ${seconds.toFixed(1)} s (${Math.round(this.total / Math.max(seconds, 0.001))} a second)`
+    return `${countOf(this.total, 'record')} ${this.verb} in ${seconds.toFixed(1)} s (${Math.round(this.total / Math.max(seconds, 0.001))} a second)`
   }
 }

@@ -1,9 +1,9 @@
-import { decodeText, utf16Of } from '@millrace/base'
+import { countOf, decodeText, utf16Of } from '@millrace/base'
 import { isUtf8 } from 'node:buffer'
 import { readFileSync } from 'node:fs'
 import { TextDecoder } from 'node:util'
 import { UsageError } from './failure.ts'
-import { counted, note } from './output.ts'
+import { note } from './output.ts'
 
 /** Reads a text file as editors and spreadsheets save it; see `decodeText`. */
 export function readText(path: string): string {
@@ -102,7 +102,7 @@ export class LineNotes {
 
   print(): void {
     for (const [text, { lines, first }] of this.found)
-      note(`${counted(lines, 'line')} ${lines === 1 ? `(line ${first})` : `(the first is line ${first})`} ${text}.`)
+      note(`${countOf(lines, 'line')} ${lines === 1 ? `(line ${first})` : `(the first is line ${first})`} ${text}.`)
   }
 }
 

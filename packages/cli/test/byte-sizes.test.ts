@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { parseSize, sizeText } from '../src/byte-sizes.ts'
+import { parseSize } from '../src/byte-sizes.ts'
 
 it.each([
   ['50MB', 50e6],
@@ -12,12 +12,3 @@ it.each([
 it.each(['', '0', '-5', '50MB/s', '10 TB of data', '0.1', '1e9'])('%j is no size', (text) =>
   expect(() => parseSize(text)).toThrow('such as 50MB'),
 )
-
-it.each([
-  [0, '0 B'],
-  [999, '999 B'],
-  [1_000, '1 kB'],
-  [999_999, '1 MB'],
-  [1_254_000_000, '1.25 GB'],
-  [2 ** 53, '9.01 PB'],
-])('%i bytes are shown as %s', (bytes, text) => expect(sizeText(bytes)).toBe(text))

@@ -48,17 +48,21 @@ describe('millrace group lag', () => {
       'RETENTION-IN',
       'REBALANCES',
     ])
-    expect(done).toEqual(['done', 'Empty', '0', 'OK', '0', '0', '0s', 'never', '0'])
+    expect(done).toEqual(['done', 'Empty', '0', 'OK', '0', '0', '0 s', 'never', '0'])
     expect(late.slice(0, 6)).toEqual(['late', 'Empty', '0', 'OK', '6', '6'])
-    expect(late.slice(6)).toEqual([expect.stringMatching(/^2h( 1m)?$/), expect.stringMatching(/^2[12]h( \d+m)?$/), '0'])
+    expect(late.slice(6)).toEqual([
+      expect.stringMatching(/^2 h( 1 min)?$/),
+      expect.stringMatching(/^2[12] h( \d+ min)?$/),
+      '0',
+    ])
     expect(rest).toEqual([])
   })
 
   it('shows the partitions of a group on any coordinator, as text and as JSON', async () => {
     const { code, stdout } = await group('lag', 'late', 'done')
     expect(code).toBe(0)
-    expect(stdout).toMatch(/^orders +0 +OK +4 +10 +6 +2h.* +- +-$/m)
-    expect(stdout).toMatch(/^orders +0 +OK +10 +10 +0 +0s +never +- +-$/m)
+    expect(stdout).toMatch(/^orders +0 +OK +4 +10 +6 +2 h.* +- +-$/m)
+    expect(stdout).toMatch(/^orders +0 +OK +10 +10 +0 +0 s +never +- +-$/m)
     const [late] = jsonLines(await group('lag', 'late', '--json'))
     expect(late).toMatchObject({
       group: 'late',
@@ -107,8 +111,8 @@ describe('millrace group rebalances', () => {
     expect(code).toBe(0)
     expect(stdout).toMatch(/^billing is Empty; 2 rebalances, .* in all since .*: joined 1, left 1$/m)
     expect(stdout).toMatch(/^STARTED +GENERATION +TOOK +MEMBERS +MOVED +CAUSE$/m)
-    expect(stdout).toMatch(/^\S+Z +1 +\S+ +1 +1 +billing-7 joined/m)
-    expect(stdout).toMatch(/^\S+Z +2 +\S+ +0 +0 +billing-7 left/m)
+    expect(stdout).toMatch(/^\S+Z +1 +[\d.]+ m?s +1 +1 +billing-7 joined/m)
+    expect(stdout).toMatch(/^\S+Z +2 +[\d.]+ m?s +0 +0 +billing-7 left/m)
     const [answer] = jsonLines(await group('rebalances', 'billing', '--json'))
     expect(answer).toMatchObject({ group: 'billing', count: 2, reasons: { joined: 1, left: 1 } })
     const moves = await group('rebalances', 'billing', '--moves')

@@ -111,7 +111,7 @@ describe('millrace produce', () => {
       child.stderr?.on('data', (chunk: Buffer) => (stderr += chunk.toString()))
       child.stdin?.end('line\n'.repeat(20_000))
       expect((await once(child, 'close'))[0]).toBe(1)
-      expect(stderr).toMatch(/^Standard output cannot be written: ENOSPC.*\n20000 records written/m)
+      expect(stderr).toMatch(/^Standard output cannot be written: ENOSPC.*\n20,000 records written/m)
       expect(await cluster.client.admin.offsets(topic, 0)).toEqual({ earliest: 0, latest: 20_000 })
     },
   )
@@ -163,7 +163,7 @@ describe('100 MB', () => {
     const { code, stderr } = await ended(child)
     clearInterval(watch)
     expect(code).toBe(0)
-    expect(stderr).toContain('100000 records written')
+    expect(stderr).toContain('100,000 records written')
     expect(peakKb).toBeLessThan(MAX_KB)
     expect(await cluster.client.admin.offsets(topic, 0)).toEqual({ earliest: 0, latest: 100_000 })
   })

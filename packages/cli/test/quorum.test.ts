@@ -16,7 +16,7 @@ afterAll(() => cluster?.close())
 describe('millrace quorum', () => {
   it('shows which controllers vote and which observe', async () => {
     expect((await quorum('describe')).stdout).toMatch(
-      /^CONTROLLER +ROLE .*\n +1 +leader +0 +\S+ ago +node1:1 +\S{22}\n +2 +observer +\d+ +\S+ ago +node2:1 +\S{22}\n$/,
+      /^CONTROLLER +ROLE .*\n +1 +leader +0 +[\d.]+ m?s ago +node1:1 +\S{22}\n +2 +observer +\d+ +[\d.]+ m?s ago +node2:1 +\S{22}\n$/,
     )
     expect(jsonLines(await quorum('describe', '--json'))).toMatchObject([
       { id: 1, role: 'leader', lag: 0, address: 'node1:1' },

@@ -41,10 +41,10 @@ describe('millrace transaction', () => {
 
   it('describes a transactional id, and what is open in a topic', async () => {
     expect((await transaction('describe', 'billing')).stdout).toMatch(
-      /^TRANSACTIONAL-ID .*\nbilling +Ongoing +\d+ +0 +\S+ +1m +orders:1\n$/,
+      /^TRANSACTIONAL-ID .*\nbilling +Ongoing +\d+ +0 +[\d.]+ m?s +1 min +orders:1\n$/,
     )
     expect((await transaction('describe', '--topic', 'orders')).stdout).toMatch(
-      /^TOPIC .*\norders +1 +0 +\d+ +\S+ ago +billing\n$/,
+      /^TOPIC .*\norders +1 +0 +\d+ +[\d.]+ m?s ago +billing\n$/,
     )
     expect(jsonLines(await transaction('describe', '--topic', 'orders:1', '--json'))).toMatchObject([
       { topic: 'orders', partition: 1, firstOffset: 0, transactionalId: 'billing', hangs: false },

@@ -1,5 +1,5 @@
+import { sizeText } from '@millrace/base'
 import type { BrokerLoad, ClusterView, Plan } from '@millrace/operations'
-import { sizeText } from '../byte-sizes.ts'
 import { print, printJson, printTable } from '../output.ts'
 
 /** Prints what each broker has before and after the moves, and how much is copied. */

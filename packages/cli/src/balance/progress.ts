@@ -1,8 +1,7 @@
+import { durationText, sizeText } from '@millrace/base'
 import type { MoveWatcher } from '@millrace/operations'
-import { sizeText } from '../byte-sizes.ts'
 import { commandProcess } from '../command-process.ts'
 import { printJson } from '../output.ts'
-import { durationText } from '../times.ts'
 
 /** How often progress is printed: as JSON or on a terminal, and to a file. */
 const SHOWN_MS = 1_000
@@ -67,7 +66,7 @@ export class MoveProgress implements MoveWatcher {
         movedPartitions,
         remainingPartitions: totalPartitions - movedPartitions,
       })
-    const left = secondsLeft === null ? '' : `, ${durationText(secondsLeft)} left`
+    const left = secondsLeft === null ? '' : `, ${durationText(secondsLeft * 1_000)} left`
     const line = `${sizeText(movedBytes)} moved, ${sizeText(remainingBytes)} remaining, ${sizeText(bytesPerSecond)}/s${left} (${movedPartitions} of ${totalPartitions} partitions)`
     this.stderr.write(this.isTerminal ? `\r\u001B[K${line}` : `${line}\n`)
   }

@@ -1,10 +1,9 @@
-import { CHANGES_TOPIC, ErrorCode, MillraceError } from '@millrace/base'
+import { CHANGES_TOPIC, countOf, durationIn, ErrorCode, localText, MillraceError, timeIn } from '@millrace/base'
 import { type ConsumedRecord, KafkaError, type StartPosition } from '@millrace/client'
 import type { Change, ChangeRecord } from '@millrace/server'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
-import { counted, note, printError, printJson, printTable } from '../output.ts'
-import { durationIn, isoTime, localText } from '../times.ts'
+import { note, printError, printJson, printTable } from '../output.ts'
 
 interface ChangesOptions extends ClusterOptions {
   readonly since?: string
@@ -25,7 +24,7 @@ export async function listChanges(options: ChangesOptions): Promise<void> {
         if (change === null) unreadable++
         else if (isWanted(change, options)) found.push(change)
       }
-    if (unreadable > 0) note(`${counted(unreadable, 'record')} of ${CHANGES_TOPIC} could not be read.`)
+    if (unreadable > 0) note(`${countOf(unreadable, 'record')} of ${CHANGES_TOPIC} could not be read.`)
     // Nodes write at the same time, and later what they could not write at once.
     found.sort((one, other) => Date.parse(one.time) - Date.parse(other.time))
     if (options.json === true) for (const change of found) printJson(change)
@@ -50,7 +49,7 @@ function noTopic(cause: KafkaError): MillraceError {
 function startOf(since: string | undefined): StartPosition {
   if (since === undefined) return 'earliest'
   const duration = durationIn(since)
-  const timestamp = Number.isNaN(duration) ? isoTime(since) : Date.now() - duration
+  const timestamp = Number.isNaN(duration) ? timeIn(since, 'local') : Date.now() - duration
   if (Number.isSafeInteger(timestamp)) return { timestamp: Math.max(0, timestamp) }
   throw new UsageError(
     `--since: "${since}" is neither a duration nor a time`,

@@ -1,6 +1,6 @@
 import { createWriteStream, mkdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { nearestName, VERSION } from '@millrace/base'
+import { durationText, nearestName, VERSION } from '@millrace/base'
 import {
   type ChaosOptions,
   type ChaosReport,
@@ -21,7 +21,6 @@ import { withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 import { print, printError, printJson, printTable, watchReader } from '../output.ts'
 import { onEndSignal } from '../signals.ts'
-import { durationText } from '../times.ts'
 
 export interface ChaosCommandOptions {
   readonly minutes: number
@@ -158,9 +157,9 @@ function printReport(report: ChaosReport, files: ReportFiles): void {
   const rows = summaryOf(report).map(({ kind, times, seconds, operations, longestStopMs }) => [
     kind,
     times,
-    durationText(seconds),
+    durationText(seconds * 1_000),
     operations,
-    durationText(longestStopMs / 1_000),
+    durationText(longestStopMs),
   ])
   if (rows.length > 0) printTable(['FAULT', 'TIMES', 'ACTIVE', 'OPERATIONS', 'LONGEST TIME WITHOUT A WRITE'], rows)
   for (const [reason, skipped] of Map.groupBy(report.skipped, (one) => one.reason))

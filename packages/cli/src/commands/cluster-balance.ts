@@ -1,3 +1,4 @@
+import { sizeText } from '@millrace/base'
 import { type ClusterView, type Plan, planBalance, viewCluster } from '@millrace/operations'
 import { partitionsText, printPlan } from '../balance/plan-output.ts'
 import {
@@ -8,7 +9,6 @@ import {
   type MoveRun,
   runMoves,
 } from '../balance/run-moves.ts'
-import { sizeText } from '../byte-sizes.ts'
 import { withClient } from '../connect.ts'
 import { note, print, printJson } from '../output.ts'
 

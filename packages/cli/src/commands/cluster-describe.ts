@@ -1,7 +1,6 @@
 import { type ClusterView, viewCluster } from '@millrace/operations'
-import { addressText } from '@millrace/base'
+import { addressText, sizeText } from '@millrace/base'
 import type { Client } from '@millrace/client'
-import { sizeText } from '../byte-sizes.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { printJson, printTable } from '../output.ts'
 

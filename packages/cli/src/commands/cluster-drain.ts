@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { cordon, drainOf, emptyBroker, LONG_TIMEOUT, refuseHidden, uncordon, viewCluster } from '@millrace/operations'
-import { MillraceError } from '@millrace/base'
+import { MillraceError, sizeText } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { sparesOf, sparesText, type Votes, votesOf } from '@millrace/diagnostics'
 import { partitionsText, printPlan } from '../balance/plan-output.ts'
@@ -12,7 +12,6 @@ import {
   type MoveRun,
   runMoves,
 } from '../balance/run-moves.ts'
-import { sizeText } from '../byte-sizes.ts'
 import { withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 import { note, print, printJson } from '../output.ts'

@@ -1,10 +1,10 @@
 import { createInterface } from 'node:readline'
 import { Readable } from 'node:stream'
-import { commandText, MillraceError } from '@millrace/base'
+import { commandText, countOf, MillraceError } from '@millrace/base'
 import type { Differences, TableReport, VerifyLine, VerifyProgress, VerifyReport } from '@millrace/connect'
 import { commandProcess } from '../command-process.ts'
 import { report as reportError, UsageError } from '../failure.ts'
-import { counted, print, printError, printJson, printTable, shown } from '../output.ts'
+import { print, printError, printJson, printTable, shown } from '../output.ts'
 import { request, type WorkerOptions } from './connector.ts'
 
 export interface VerifyOptions extends WorkerOptions {
@@ -74,7 +74,7 @@ function progressPrinter(): (progress: VerifyProgress) => void {
   return ({ step, records, rows }) => {
     if (performance.now() < lastMs + PROGRESS_MS) return
     lastMs = performance.now()
-    printError(`${shown(step)} (${counted(records, 'record')} and ${counted(rows, 'row')} read)\n`)
+    printError(`${shown(step)} (${countOf(records, 'record')} and ${countOf(rows, 'row')} read)\n`)
   }
 }
 
@@ -109,10 +109,10 @@ function detailsOf(
   const open = unverified.map(({ reason, count, keys = [] }) => {
     if (count === undefined) return `not verified: ${reason}`
     const some = `${keys.slice(0, NAMED_UNVERIFIED).join(' ')}${count > NAMED_UNVERIFIED ? ' …' : ''}`
-    return `${counted(count, 'key')} not verified: ${reason}: ${some}`
+    return `${countOf(count, 'key')} not verified: ${reason}: ${some}`
   })
   const left = Object.entries(newColumns).map(
-    ([name, count]) => `${name} was left out in ${counted(count, 'row')} whose last record does not have the column`,
+    ([name, count]) => `${name} was left out in ${countOf(count, 'row')} whose last record does not have the column`,
   )
   const before =
     beforeRepair === undefined ? [] : keyLines(beforeRepair, copy).map((line) => `before the repair: ${line}`)
@@ -127,5 +127,5 @@ function keyLines({ missing, surplus, changed, keys }: Differences, copy: string
     )
     .toSorted(new Intl.Collator('en', { numeric: true }).compare)
   const more = missing + surplus + changed - keys.length
-  return more > 0 ? [...lines, `and ${counted(more, 'further key')}`] : lines
+  return more > 0 ? [...lines, `and ${countOf(more, 'further key')}`] : lines
 }

@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { countText } from '@millrace/base'
 import { causeFaults, jsonReporter, type Reporter, RideCompany, TextReporter } from '@millrace/demo'
 import { withClient } from '../connect.ts'
 import type { DevCluster, DevOptions } from '../dev/cluster.ts'
@@ -162,7 +163,7 @@ function announced(
   }
   const at = bootstrap[0] === '127.0.0.1:9092' ? '' : ` -b ${bootstrap[0]}`
   const lines = [
-    `A ride company with ${drivers.toLocaleString('en')} drivers runs on Millrace.`,
+    `A ride company with ${countText(drivers)} drivers runs on Millrace.`,
     '',
     ...(console === null ? [] : [`console    ${console}`]),
     `bootstrap  ${bootstrap.join(',')}`,

@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { MillraceError } from '@millrace/base'
+import { countOf, durationText, MillraceError } from '@millrace/base'
 import { connectionSettings } from '../client-settings.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { httpAccess } from '../http-access.ts'
 import { getJson, type HttpEndpoint, httpEndpoints, HttpRefusal, namedEndpoints } from '../http-endpoints.ts'
-import { counted, print, printError, printJson, printTable, shown, watchReader } from '../output.ts'
-import { durationText } from '../times.ts'
+import { print, printError, printJson, printTable, shown, watchReader } from '../output.ts'
+import { secondsCell } from '../times.ts'
 
 export interface LagOptions extends ClusterOptions {
   /** The HTTP endpoints to use instead of those that the brokers report. */
@@ -90,7 +90,7 @@ export async function groupRebalances(name: string, options: LagOptions & { read
   if (options.json === true) return printJson(answer)
   const { group, state, watchedSince, count, totalMs, reasons, rebalances } = answer
   const kinds = Object.entries(reasons).map(([reason, times]) => `${reason} ${times}`)
-  const sum = count === 0 ? 'no rebalances' : `${counted(count, 'rebalance')}, ${durationText(totalMs / 1000)} in all`
+  const sum = count === 0 ? 'no rebalances' : `${countOf(count, 'rebalance')}, ${durationText(totalMs)} in all`
   print(`${shown(group)} is ${state}; ${sum} since ${watchedSince}${count === 0 ? '' : `: ${kinds.join(', ')}`}\n`)
   if (rebalances.length === 0) return
   print('\n')
@@ -99,7 +99,7 @@ export async function groupRebalances(name: string, options: LagOptions & { read
     rebalances.map((one) => [
       one.startedAt,
       one.generation,
-      durationText(one.durationMs / 1000),
+      durationText(one.durationMs),
       one.members,
       one.moved ?? '-',
       causesText(one.causes),
@@ -164,7 +164,7 @@ function summaryCells(group: Summary): readonly (string | number)[] {
     status,
     sumLag ?? '-',
     maxLag ?? '-',
-    durationText(maxLagSeconds),
+    secondsCell(maxLagSeconds),
     retentionText(group),
     rebalances,
   ]
@@ -192,7 +192,7 @@ function showGroup(group: Detail): void {
     one.offset,
     one.logEnd ?? '-',
     one.lag ?? '-',
-    durationText(one.lagSeconds),
+    secondsCell(one.lagSeconds),
     retentionText(one),
     one.clientId ?? '-',
     one.host ?? '-',
@@ -204,7 +204,7 @@ function showGroup(group: Detail): void {
 /** The time until retention deletes unread records. */
 function retentionText({ secondsToRetention, losesRecords }: Lag): string {
   if (losesRecords === false) return 'never'
-  return secondsToRetention === 0 ? 'passed' : durationText(secondsToRetention)
+  return secondsToRetention === 0 ? 'passed' : secondsCell(secondsToRetention)
 }
 
 const TRIES = 10

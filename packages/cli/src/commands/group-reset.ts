@@ -1,4 +1,4 @@
-import { commandText, MillraceError } from '@millrace/base'
+import { commandText, countOf, MillraceError } from '@millrace/base'
 import type { Admin, CommittedOffset, GroupDescription, NewOffset, TopicPartition } from '@millrace/client'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
@@ -35,7 +35,7 @@ function refuseActive({ groupId, state, members }: GroupDescription): void {
   if (state === 'Empty' || state === 'Dead') return
   throw new MillraceError(
     'REQUEST_REFUSED',
-    `Group ${shown(groupId)} is ${state} and has ${members.length} member${members.length === 1 ? '' : 's'}. Offsets can be changed only for a group without members.`,
+    `Group ${shown(groupId)} is ${state} and has ${countOf(members.length, 'member')}. Offsets can be changed only for a group without members.`,
     {
       fix: `Stop its consumers (millrace group describe ${commandText(groupId)} --members lists them), or wait until their sessions time out, then try again.`,
     },

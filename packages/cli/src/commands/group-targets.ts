@@ -1,7 +1,8 @@
+import { durationIn } from '@millrace/base'
 import type { NewOffset, TopicPartition } from '@millrace/client'
 import { UsageError } from '../failure.ts'
 import { readText } from '../text-encoding.ts'
-import { givenTime, durationIn } from '../times.ts'
+import { givenTime } from '../times.ts'
 import { shown } from '../output.ts'
 
 /** The new position of a group: a position that every partition has, a time, or an offset for each partition. */

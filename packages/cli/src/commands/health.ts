@@ -1,9 +1,9 @@
-import { addressText, MillraceError } from '@millrace/base'
+import { addressText, countOf, MillraceError } from '@millrace/base'
 import { type NodeConfig, usesHttps } from '@millrace/server'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { httpGet } from '../http-access.ts'
 import { nodeSettings } from '../node-settings.ts'
-import { counted, print, printJson } from '../output.ts'
+import { print, printJson } from '../output.ts'
 
 interface HealthOptions extends ClusterOptions {
   /** The properties file of a node on this machine, to check that node alone. */
@@ -32,7 +32,7 @@ export async function health(options: HealthOptions): Promise<void> {
     if (options.json === true) printJson({ clusterId, controllerId, brokers: brokers.length })
     else
       print(
-        `Cluster ${clusterId}: ${counted(brokers.length, 'broker')} ${brokers.length === 1 ? 'serves' : 'serve'} clients.\n`,
+        `Cluster ${clusterId}: ${countOf(brokers.length, 'broker')} ${brokers.length === 1 ? 'serves' : 'serve'} clients.\n`,
       )
   })
 }

@@ -13,7 +13,7 @@ import { withClient } from '../connect.ts'
 import { type MigrateOptions, openSource } from '../migration/clusters.ts'
 import { nodeViews } from '../migration/node-views.ts'
 import { note, print, printJson, printTable } from '../output.ts'
-import { durationText } from '../times.ts'
+import { secondsCell } from '../times.ts'
 
 interface StatusOptions extends MigrateOptions {
   readonly http?: string
@@ -97,7 +97,7 @@ function show(found: Status): void {
         source,
         partitions,
         missing ?? '-',
-        durationText(behindSeconds),
+        secondsCell(behindSeconds),
         state,
       ]),
     )

@@ -1,3 +1,4 @@
+import { countOf, durationText, sizeText } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { type LeadersView, leadersViews } from '@millrace/diagnostics'
 import {
@@ -12,13 +13,11 @@ import {
   startMove,
   verifyMove,
 } from '@millrace/migration'
-import { sizeText } from '../byte-sizes.ts'
 import { commandProcess } from '../command-process.ts'
 import { withClient } from '../connect.ts'
 import { type MigrateOptions, namedCopies, withBoth } from '../migration/clusters.ts'
 import { nodeViews } from '../migration/node-views.ts'
-import { counted, note, print, printJson } from '../output.ts'
-import { durationText } from '../times.ts'
+import { note, print, printJson } from '../output.ts'
 import { WaitingLine } from '../waiting-line.ts'
 
 interface StartOptions extends MigrateOptions {
@@ -42,8 +41,8 @@ export async function plan(topics: readonly string[], options: StartOptions): Pr
     if (isBlocked) commandProcess().exitCode = 1
     if (options.json === true) return printJson(found)
     const size = found.bytes === null ? 'of unknown size' : sizeText(found.bytes)
-    const time = found.seconds === null ? '' : `, about ${durationText(found.seconds)}`
-    print(`${counted(found.topics, 'topic')}, ${counted(found.partitions, 'partition')}, ${size}${time}.\n`)
+    const time = found.seconds === null ? '' : `, about ${durationText(found.seconds * 1_000)}`
+    print(`${countOf(found.topics, 'topic')}, ${countOf(found.partitions, 'partition')}, ${size}${time}.\n`)
     for (const { kind, message, fix } of found.notes)
       print(`${kind === 'blocks' ? 'Will not work' : 'Note'}: ${message}${fix === null ? '' : ` ${fix}`}\n`)
     const prefix = options.prefix === undefined ? [] : ['--prefix', options.prefix]
@@ -79,7 +78,7 @@ export async function verify(names: readonly string[], options: MigrateOptions):
   await withBoth(options, async (source, target) => {
     const topics = await namedCopies(target, names)
     let [partitions, records, different] = [0, 0, 0]
-    await withProgress(`Comparing ${counted(topics.length, 'topic')}`, async (onRecords) => {
+    await withProgress(`Comparing ${countOf(topics.length, 'topic')}`, async (onRecords) => {
       for await (const one of verifyMove({ source, target }, topics, { onRecords })) {
         partitions++
         records += one.records
@@ -90,8 +89,8 @@ export async function verify(names: readonly string[], options: MigrateOptions):
     })
     if (different > 0) commandProcess().exitCode = 1
     if (options.json === true) return
-    const result = different === 0 ? 'all are the same' : `${counted(different, 'partition')} not the same`
-    print(`${counted(partitions, 'partition')} with ${counted(records, 'record')} compared: ${result}.\n`)
+    const result = different === 0 ? 'all are the same' : `${countOf(different, 'partition')} not the same`
+    print(`${countOf(partitions, 'partition')} with ${countOf(records, 'record')} compared: ${result}.\n`)
   })
 }
 
@@ -105,8 +104,8 @@ export async function promoteTopics(names: readonly string[], options: PromoteOp
     if (options.json === true) printJson(done)
     else if (problems.length > 0) printProblems('Not promoted', problems)
     else if (isDryRun) print('Nothing is in the way.\n')
-    else if (promoted.length === 0) print(`${counted(topics.length, 'topic')} had been promoted before.\n`)
-    else print(`Promoted ${counted(promoted.length, 'topic')}. ${counted(groups.length, 'group')} can go on here.\n`)
+    else if (promoted.length === 0) print(`${countOf(topics.length, 'topic')} had been promoted before.\n`)
+    else print(`Promoted ${countOf(promoted.length, 'topic')}. ${countOf(groups.length, 'group')} can go on here.\n`)
     if (left !== null) note(left)
     if (problems.length > 0 || done.isUnfinished === true) commandProcess().exitCode = 1
     if (problems.length > 0) return
@@ -156,8 +155,8 @@ async function promoteLost(names: readonly string[], options: PromoteOptions): P
       all.map(({ name }) => name),
     )
     if (options.json === true) return
-    if (promoted.length === 0) print(`${counted(all.length, 'topic')} had been promoted before.\n`)
-    else print(`Promoted ${counted(promoted.length, 'topic')}.\n`)
+    if (promoted.length === 0) print(`${countOf(all.length, 'topic')} had been promoted before.\n`)
+    else print(`Promoted ${countOf(promoted.length, 'topic')}.\n`)
   })
 }
 
@@ -169,7 +168,7 @@ function lossText({ topic, ends, logEnds, isSettled, missing, since }: Loss): st
   const amount =
     missing === null
       ? 'the nodes do not know how much is missing'
-      : `${counted(missing, 'record')} known to be missing, and any that the source got after ${since}`
+      : `${countOf(missing, 'record')} known to be missing, and any that the source got after ${since}`
   const text = `${topic}: ${amount}. The partitions have all records below these offsets: ${offsetList(ends)}\n`
   if (isSettled) return text
   return `${text}${topic}: these ends are not settled. Records may still appear up to the ends of the leaders' logs: ${offsetList(logEnds)}. Start the brokers that are down, and check the offsets before you send records again.\n`
@@ -182,13 +181,13 @@ function offsetList(offsets: CopyEnds['ends']): string {
 export async function back(names: readonly string[], options: MigrateOptions): Promise<void> {
   await withBoth(options, async (source, target) => {
     const topics = await namedCopies(target, names)
-    const done = await withProgress(`Returning ${counted(topics.length, 'topic')}`, (onRecords) =>
+    const done = await withProgress(`Returning ${countOf(topics.length, 'topic')}`, (onRecords) =>
       moveBack({ source, target }, topics, { onRecords }),
     )
     const { records, groups, reading, problems } = done
     if (options.json === true) printJson(done)
     else {
-      print(`${counted(records, 'record')} went back. ${counted(groups.length, 'group')} can go on at the source.\n`)
+      print(`${countOf(records, 'record')} went back. ${countOf(groups.length, 'group')} can go on at the source.\n`)
       printProblems('Not returned', problems)
     }
     for (const group of reading) note(`Group ${group} still has members here. Stop them, and run this again.`)
@@ -202,7 +201,7 @@ async function withProgress<T>(text: string, work: (onRecords: (records: number)
   const waiting = new WaitingLine(text)
   let all = 0
   try {
-    return await work((records) => (waiting.state = counted((all += records), 'record')))
+    return await work((records) => (waiting.state = countOf((all += records), 'record')))
   } finally {
     waiting.end()
   }

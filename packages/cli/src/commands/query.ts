@@ -1,4 +1,4 @@
-import { MillraceError } from '@millrace/base'
+import { countOf, countText, durationIn, MillraceError, sizeText } from '@millrace/base'
 import type { Client, StartPosition } from '@millrace/client'
 import {
   type DecoderName,
@@ -10,16 +10,14 @@ import {
   type TopicSeen,
   withQuery,
 } from '@millrace/query'
-import { sizeText } from '../byte-sizes.ts'
 import { commandProcess } from '../command-process.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
-import { counted, note, shown, writeOut } from '../output.ts'
+import { note, shown, writeOut } from '../output.ts'
 import { type RowFormat, rowPrinter } from '../row-text.ts'
 import { inOwnWords, openRegistry, type RegistryOptions } from '../schemas/registry-access.ts'
 import { exitCodeOf, onEndSignal } from '../signals.ts'
 import { startPosition } from '../start-position.ts'
-import { durationIn } from '../times.ts'
 
 interface QueryOptions extends ClusterOptions, RegistryOptions {
   readonly since?: string
@@ -85,7 +83,7 @@ function progressLine(): { readonly onProgress: (seen: TopicSeen) => void; reado
     onProgress: ({ topic, records, bytes }) => {
       if (performance.now() - shownAt < 1_000) return
       shownAt = performance.now()
-      stderr.write(`\r${shown(topic)}: ${counted(records, 'record')}, ${sizeText(bytes)}\u001b[K`)
+      stderr.write(`\r${shown(topic)}: ${countOf(records, 'record')}, ${sizeText(bytes)}\u001b[K`)
     },
     clear: () => void stderr.write('\r\u001b[K'),
   }
@@ -119,7 +117,7 @@ function follow(client: Client, sql: string, { sinceMs, format, ...options }: Fo
 /** A result is only understood by who knows of how many records it is. */
 function report({ topic, records, ofRecords, bytes, firstMs, lastMs }: TopicSeen): void {
   const times = firstMs === null || lastMs === null ? '' : `, from ${utc(firstMs)} to ${utc(lastMs)}`
-  note(`Read ${records} of ${counted(ofRecords, 'record')} of ${topic}, ${sizeText(bytes)}${times}.`)
+  note(`Read ${countText(records)} of ${countOf(ofRecords, 'record')} of ${topic}, ${sizeText(bytes)}${times}.`)
 }
 
 function withAdvice(one: ResultNote, { mostRecords }: { readonly mostRecords?: number | undefined }): ResultNote {

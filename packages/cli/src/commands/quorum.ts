@@ -1,9 +1,8 @@
-import { addressText, MillraceError } from '@millrace/base'
+import { addressText, durationText, MillraceError } from '@millrace/base'
 import { parseList } from '@millrace/settings'
 import type { Admin, QuorumDescription, QuorumReplica } from '@millrace/client'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { print, printJson, printTable } from '../output.ts'
-import { durationText } from '../times.ts'
 
 /** Lists the controllers: the leader, the other voters, and the observers. */
 export async function describeQuorum(options: ClusterOptions): Promise<void> {
@@ -17,7 +16,7 @@ export async function describeQuorum(options: ClusterOptions): Promise<void> {
         id,
         role,
         lag ?? '-',
-        lastFetch < 0 ? 'never' : `${durationText(Math.max(0, (Date.now() - lastFetch) / 1000))} ago`,
+        lastFetch < 0 ? 'never' : `${durationText(Math.max(0, Date.now() - lastFetch))} ago`,
         address ?? '-',
         directoryId,
       ]),

@@ -1,10 +1,10 @@
 import { viewCluster } from '@millrace/operations'
-import { commandText, ErrorCode } from '@millrace/base'
+import { commandText, countOf, ErrorCode } from '@millrace/base'
 import { type Client, KafkaError, type TopicMetadata } from '@millrace/client'
 import { newReplicas } from '../balance/replication-factor.ts'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { partlyDone, UsageError } from '../failure.ts'
-import { cellText, counted, note, print, printError, printJson, printTable } from '../output.ts'
+import { cellText, note, print, printError, printJson, printTable } from '../output.ts'
 import { withOwnName } from '../own-name.ts'
 import { settingsOf } from '../setting-units.ts'
 
@@ -174,7 +174,7 @@ export async function alterTopic(name: string, options: AlterOptions): Promise<v
 function already({ partitions, replicationFactor }: AlterOptions): string {
   const texts = [
     ...(partitions === undefined ? [] : [`${partitions} partitions`]),
-    ...(replicationFactor === undefined ? [] : [counted(replicationFactor, 'replica')]),
+    ...(replicationFactor === undefined ? [] : [countOf(replicationFactor, 'replica')]),
   ]
   return texts.join(' and ')
 }

@@ -1,10 +1,10 @@
-import { commandText, MillraceError } from '@millrace/base'
+import { commandText, durationIn, durationText, MillraceError } from '@millrace/base'
 import type { Admin, PartitionTransaction, TransactionDescription } from '@millrace/client'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 import { print, printError, printJson, printTable, shown } from '../output.ts'
 import { withOwnName } from '../own-name.ts'
-import { durationText, durationIn } from '../times.ts'
+import { secondsCell } from '../times.ts'
 import { topicScope } from './group-targets.ts'
 
 const STATES = ['Empty', 'Ongoing', 'PrepareCommit', 'PrepareAbort', 'CompleteCommit', 'CompleteAbort']
@@ -63,8 +63,8 @@ function showIds(found: readonly TransactionDescription[], { json }: ClusterOpti
       state,
       producerId,
       producerEpoch,
-      durationText(startedAt === null ? null : secondsSince(startedAt)),
-      durationText(timeoutMs / 1000),
+      secondsCell(startedAt === null ? null : secondsSince(startedAt)),
+      durationText(timeoutMs),
       partitions.map(({ topic, partition }) => `${topic}:${partition}`).join(',') || '-',
     ]),
   )
@@ -80,7 +80,7 @@ function showOpen(found: readonly PartitionTransaction[], { json }: ClusterOptio
       partition,
       firstOffset,
       producerId,
-      lastTimestamp < 0 ? '-' : `${durationText(secondsSince(lastTimestamp))} ago`,
+      lastTimestamp < 0 ? '-' : `${secondsCell(secondsSince(lastTimestamp))} ago`,
       transactionalId ?? '- (hangs)',
     ]),
   )
@@ -123,7 +123,7 @@ async function abortHanging(admin: Admin, options: ChoiceOptions): Promise<void>
   const hanging = unknown.filter(({ lastTimestamp }) => Date.now() - lastTimestamp > longestMs)
   if (hanging.length === 0)
     throw new MillraceError('REQUEST_REFUSED', 'The transaction that hangs there is too young to abort it.', {
-      fix: `Wait until its last write is ${durationText(longestMs / 1000)} ago (transaction.max.timeout.ms). Until then its coordinator may only be starting.`,
+      fix: `Wait until its last write is ${durationText(longestMs)} ago (transaction.max.timeout.ms). Until then its coordinator may only be starting.`,
     })
   await admin.transactions.abort(hanging)
   for (const { topic, partition, producerId, firstOffset } of hanging)

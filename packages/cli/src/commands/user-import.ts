@@ -1,8 +1,8 @@
-import { MillraceError } from '@millrace/base'
+import { countOf, MillraceError } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { DUMP_FIX, type DumpedUsers, readDump } from '../migration/metadata-dump.ts'
-import { counted, note, print, printJson } from '../output.ts'
+import { note, print, printJson } from '../output.ts'
 
 interface ImportOptions extends ClusterOptions {
   readonly user?: readonly string[]
@@ -30,7 +30,7 @@ export async function importUsers(file: string, options: ImportOptions): Promise
         await client.admin.scram.import(all.slice(from, from + AT_ONCE))
     const users = [...new Set(wanted.map(({ user }) => user))].toSorted()
     if (options.json === true) for (const user of users) printJson({ user })
-    else print(`Took over ${counted(users.length, 'user')}: ${users.join(', ')}\n`)
+    else print(`Took over ${countOf(users.length, 'user')}: ${users.join(', ')}\n`)
     await warnOfRemoved(client, removed.filter(isWanted))
     note(`${file} can check passwords, and helps to guess weak ones: delete it.`)
   })

@@ -1,4 +1,4 @@
-import { addressText, commandText, isLoopback } from '@millrace/base'
+import { addressText, commandText, countOf, isLoopback } from '@millrace/base'
 import { box, print, printJson } from '../output.ts'
 import { withOwnName } from '../own-name.ts'
 import { type DevCluster, type DevOptions, LOOPBACK, ownUrl, REGISTRY_PORT } from './cluster.ts'
@@ -47,7 +47,7 @@ function forPeople(ready: Ready, options: DevOptions): readonly string[] {
   const [topic = ''] = topics
   const at = local[0] === `${LOOPBACK}:9092` ? '' : ` -b ${local[0]}`
   return [
-    `Millrace is ready: ${nodes.length} node${nodes.length === 1 ? '' : 's'} in ${seconds.toFixed(1)} s`,
+    `Millrace is ready: ${countOf(nodes.length, 'node')} in ${seconds.toFixed(1)} s`,
     '',
     ...(console === null ? [] : [`console    ${console} shows all of this in a browser`]),
     ...advertised.map((bootstrap, index) => `${index === 0 ? 'bootstrap' : 'or       '}  ${bootstrap}`),

@@ -10,5 +10,5 @@ it('the progress of moves shows the rate and how long the rest takes', () => {
   progress.show({ partitions: 1, bytes: 10_000 })
   const lines = write.mock.calls.join('')
   vi.restoreAllMocks()
-  expect(lines).toContain('/s, 3m 20s left (1 of 3 partitions)')
+  expect(lines).toContain('/s, 3 min 20 s left (1 of 3 partitions)')
 })

@@ -1,4 +1,4 @@
-import type { Clock, Timer, Timers } from '@millrace/base'
+import { type Clock, durationLiteralIn, type Timer, type Timers } from '@millrace/base'
 import { SystemTimers } from '@millrace/runtime'
 
 // Taken when the module is loaded: test runners can replace the global clocks by simulated ones, which would stop the nodes.
@@ -6,16 +6,13 @@ const { now: wallNow } = Date
 /** Milliseconds of the real monotonic clock. */
 export const steadyNow = performance.now.bind(performance)
 
-const UNITS_MS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const
-
 /** A duration in milliseconds, or with a unit, such as `90s`, `10m`, `12h` or `7d`. */
-export type Duration = number | `${number}${keyof typeof UNITS_MS}`
+export type Duration = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`
 
 /** The milliseconds of a duration; NaN if it is not one. */
 export function durationMs(duration: unknown): number {
   if (typeof duration === 'number') return duration >= 0 && duration < Number.POSITIVE_INFINITY ? duration : Number.NaN
-  const [, count, unit] = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(String(duration)) ?? []
-  return Number(count ?? Number.NaN) * UNITS_MS[(unit ?? 'ms') as keyof typeof UNITS_MS]
+  return durationLiteralIn(String(duration))
 }
 
 /** The clocks of all nodes of a cluster: real time, and what the test has added to it. */

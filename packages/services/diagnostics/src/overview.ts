@@ -1,6 +1,6 @@
+import { countOf } from '@millrace/base'
 import type { Finding } from './finding.ts'
 import type { ClusterSnapshot } from './snapshot.ts'
-import { countOf } from './text.ts'
 
 /** What the overview says first. */
 export interface Overview {

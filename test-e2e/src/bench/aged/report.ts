@@ -1,10 +1,11 @@
 // The tables of `npm run e2e -- aged`.
+import { countText } from '@millrace/base'
 import { markdownTable } from '../../harness/report/markdown-table.ts'
 import { CLICK_PARTITIONS, CLICKS, FUTURE_PARTITION, MIB } from './contents.ts'
 import type { Usage } from './probed-node.ts'
 import type { AgedRun, Life, Measured } from './run.ts'
 
-const count = (value: number): string => Math.round(value).toLocaleString('en-US')
+const count = (value: number): string => countText(Math.round(value))
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`
 const mebibytes = (bytes: number): string => `${bytes < 100 * MIB ? (bytes / MIB).toFixed(1) : count(bytes / MIB)} MiB`
 

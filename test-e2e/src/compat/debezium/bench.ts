@@ -1,5 +1,6 @@
 // Measures how fast Debezium and our connector read a database, and what processor time and memory their workers need.
 import { setTimeout as sleep } from 'node:timers/promises'
+import { countText } from '@millrace/base'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { cpuMs, peakBytes, residentBytes } from '../../harness/cluster/proc.ts'
 import { connectorSettings } from './captures.ts'
@@ -146,9 +147,7 @@ function tableOf(results: readonly (Figures & { readonly phase: string; readonly
   const lines = results.map(({ phase, worker, rowsPerSecond, cpuSecondsPerMillionRows, residentMb, peakMb }) => [
     phase,
     worker,
-    ...[rowsPerSecond, cpuSecondsPerMillionRows, residentMb, peakMb].map((figure) =>
-      Math.round(figure).toLocaleString('en'),
-    ),
+    ...[rowsPerSecond, cpuSecondsPerMillionRows, residentMb, peakMb].map((figure) => countText(Math.round(figure))),
   ])
   const head = ['', '', 'rows/s', 'CPU s per million rows', 'RSS MB', 'peak MB']
   return [head, ...lines]

@@ -1,5 +1,6 @@
 // Kills a worker, databases, brokers and an S3 server under connectors, and looks whether every committed change arrives, in order per row.
 // Takes a minute or more for each of 80 rounds. Needs the test servers.
+import { countText } from '@millrace/base'
 import { chanceOf } from '../../harness/cluster/chance.ts'
 import { DATABASES, type DatabaseName } from '../../harness/databases/connection.ts'
 import { type Kill, KillSeries, type Phase, PHASES } from './kill-series.ts'
@@ -125,7 +126,7 @@ function printTable(tallies: readonly Tally[]): void {
       outOfOrder,
       repeated,
     ]
-    return [tally.part, ...counts.map((count) => count.toLocaleString('en'))]
+    return [tally.part, ...counts.map(countText)]
   })
   const lines = [['killed', 'rounds', ...PHASES, 'changes', 'lost', 'out of order', 'repeated'], ...rows]
   for (const line of lines)

@@ -1,5 +1,6 @@
 // Runs `millrace connector verify` on a table under writes, with planted differences and their repair, and measures its time and memory.
 // Needs the test servers.
+import { countText } from '@millrace/base'
 import { KillableWorker } from '../../harness/cluster/killable-worker.ts'
 import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { DATABASES } from '../../harness/databases/connection.ts'
@@ -36,7 +37,7 @@ try {
   const worker = stack.adopt(await KillableWorker.create(cluster.folder), (one) => one.process.kill('SIGKILL'))
   await worker.configure({ bootstrap: cluster.bootstrap, isExact: false, sessionMs: 60_000 })
   const scene = stack.use(await Scene.start(database, worker, cluster.bootstrap))
-  say(`${rows.toLocaleString('en')} rows in ${database}`)
+  say(`${countText(rows)} rows in ${database}`)
   sayRow(['', 'exit code', 'time', 'processor', 'memory before', 'peak memory'])
   await verifyUnderWrites(scene, { rows, withSink: values.sink, told })
   say('No false alarm. The three differences were found and repaired.')

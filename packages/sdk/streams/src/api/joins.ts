@@ -1,6 +1,7 @@
+import { durationLiteral } from '@millrace/base'
 import { type Format, json } from '@millrace/client'
 import { any, anyOr, checkOptions, optionsOf } from '../arguments.ts'
-import { type Duration, durationMs, durationText } from '../duration.ts'
+import { type Duration, durationMs } from '../duration.ts'
 import type { StreamRecord } from '../row.ts'
 import { asOf, type Versions } from '../steps/as-of.ts'
 import { heldStore } from '../steps/held-rows.ts'
@@ -89,9 +90,9 @@ export function joinStreams<K, V, W>(
     ],
     settings: {
       kind,
-      before: durationText(span.beforeMs),
-      after: durationText(span.afterMs),
-      late: durationText(lateMs),
+      before: durationLiteral(span.beforeMs),
+      after: durationLiteral(span.afterMs),
+      late: durationLiteral(lateMs),
     },
     // A record without a partner leaves when none can come any more.
     delayMs: kind === 'inner' ? 0 : lateMs + (kind === 'left' ? span.afterMs : Math.max(span.beforeMs, span.afterMs)),
@@ -145,7 +146,7 @@ export function joinAsOf<K, V, W>(
     name,
     inputs: [left.input, right.input],
     stores: [store, timers, ...(held === null ? [] : [held])],
-    settings: { kind, keep: durationText(keepMs) },
+    settings: { kind, keep: durationLiteral(keepMs) },
     create,
   })
   return { ...left, input, value: json() }

@@ -1,7 +1,7 @@
-import { MillraceError } from '@millrace/base'
+import { durationLiteral, MillraceError } from '@millrace/base'
 import { type Format, json } from '@millrace/client'
 import { any, checkOptions, optionsOf } from '../arguments.ts'
-import { type Duration, durationMs, durationText, positiveMs } from '../duration.ts'
+import { type Duration, durationMs, positiveMs } from '../duration.ts'
 import type { Settings, StepNode } from '../graph/node.ts'
 import { type Emit, fixedWindows, shownWindow, type WindowStep } from '../steps/fixed-windows.ts'
 import { DAY_MS } from '../steps/local-days.ts'
@@ -122,7 +122,7 @@ export class Windowed<K, V, W extends WindowOptions = WindowOptions> {
       name,
       inputs: [source.input],
       stores: [kind.store(source, step), timerStore(step.timers, source.key)],
-      settings: { ...kind.settings, late: durationText(lateMs), emit, aggregates: combined.names.join(', ') },
+      settings: { ...kind.settings, late: durationLiteral(lateMs), emit, aggregates: combined.names.join(', ') },
       kinds: combined.kinds,
       // Final results leave when records that are late can no longer change them.
       delayMs: emit === 'onClose' ? lateMs + kind.gapMs : 0,
@@ -162,7 +162,7 @@ function kindOf(name: string, options: WindowOptions): Kind {
   if ('sliding' in options) {
     const sizeMs = durationMs(options.sliding, 'sliding')
     return {
-      settings: { sliding: durationText(sizeMs) },
+      settings: { sliding: durationLiteral(sizeMs) },
       needs: ['merge'],
       gapMs: 0,
       store: slideStore,
@@ -172,7 +172,7 @@ function kindOf(name: string, options: WindowOptions): Kind {
   if ('session' in options) {
     const gapMs = positiveMs(options.session, 'session')
     return {
-      settings: { session: durationText(gapMs) },
+      settings: { session: durationLiteral(gapMs) },
       needs: ['merge'],
       gapMs,
       store: sessionStore,
@@ -188,14 +188,14 @@ function fixedKind(name: string, options: FixedOptions): Pick<Kind, 'settings' |
   const everyMs = 'every' in options ? positiveMs(options.every, 'every') : sizeMs
   if (everyMs > sizeMs)
     throw invalid(
-      `step ${name}: windows of ${durationText(sizeMs)} every ${durationText(everyMs)} leave records out`,
+      `step ${name}: windows of ${durationLiteral(sizeMs)} every ${durationLiteral(everyMs)} leave records out`,
       'Choose `every` no longer than the window.',
     )
   const alignMs = Number(options.align ?? 0)
   if (!Number.isSafeInteger(alignMs))
     throw invalid(`step ${name}: align must be a time`, 'Give a Date or milliseconds since 1970.')
-  const size = durationText(sizeMs)
-  const lengths: Settings = everyMs === sizeMs ? { tumbling: size } : { hopping: size, every: durationText(everyMs) }
+  const size = durationLiteral(sizeMs)
+  const lengths: Settings = everyMs === sizeMs ? { tumbling: size } : { hopping: size, every: durationLiteral(everyMs) }
   if (options.zone !== undefined) {
     const alignment = options.align === undefined ? null : alignMs
     const bounds = dayWindows(name, options.zone, { sizeMs, everyMs, alignMs: alignment })

@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { MillraceError } from '@millrace/base'
-import { durationText } from '../duration.ts'
+import { durationLiteral, MillraceError } from '@millrace/base'
 import type { Members } from './members.ts'
 import type { KeyRange, State, StateEntry } from './state.ts'
 import type { StorePlaces } from './store-places.ts'
@@ -134,7 +133,7 @@ export class Queries {
         fix: 'Ask another worker.',
       })
     }
-    const waited = `The query has waited for ${durationText(this.parts.timeoutMs)}`
+    const waited = `The query has waited for ${durationLiteral(this.parts.timeoutMs)}`
     const message = `The task ${task ?? 'of the global tables'} with keys of ${store} is being started. ${waited}; ${this.delayOf(task)}`
     return new MillraceError('REQUEST_REFUSED', message, {
       retriable: true,

@@ -1,6 +1,6 @@
+import { SIZE_UNITS } from '@millrace/base'
 import type { Scale } from './line-chart.ts'
 
-const UNITS = ['B', 'kB', 'MB', 'GB', 'TB', 'PB']
 const LEVELS = 3
 
 /** A scale for bytes up to `most`, whose texts are numbers of `unit`. */
@@ -8,12 +8,12 @@ export function byteScale(most: number): Scale & { readonly unit: string } {
   const wanted = Math.max(most, LEVELS) / LEVELS
   const size = 10 ** Math.floor(Math.log10(wanted))
   const step = ([1, 2, 4, 5, 10].find((factor) => factor * size >= wanted) ?? 10) * size
-  const power = Math.min(UNITS.length - 1, Math.floor(Math.log10(step * LEVELS * 1.001) / 3))
+  const power = Math.min(SIZE_UNITS.length - 1, Math.floor(Math.log10(step * LEVELS * 1.001) / 3))
   const values = Array.from({ length: LEVELS }, (_, at) => (at + 1) * step)
   return {
     top: step * LEVELS,
     levels: values.map((value) => ({ value, text: String(Number((value / 1_000 ** power).toPrecision(3))) })),
-    unit: UNITS[power] as string,
+    unit: SIZE_UNITS[power] as string,
   }
 }
 

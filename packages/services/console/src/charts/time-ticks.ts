@@ -1,5 +1,5 @@
+import { momentText, timeText } from '@millrace/base'
 import type { Series } from '@millrace/diagnostics'
-import { momentText, timeText } from '../text/times.ts'
 
 const MINUTE = 60_000
 const DAY = 1_440 * MINUTE

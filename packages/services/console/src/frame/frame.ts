@@ -1,7 +1,6 @@
-import { html, type Markup, VERSION } from '@millrace/base'
+import { html, type Markup, timeText, VERSION } from '@millrace/base'
 import type { ClusterSnapshot, ClusterView } from '@millrace/diagnostics'
 import type { MenuPlace, PageView } from '../pages/page.ts'
-import { timeText } from '../text/times.ts'
 import { documentOf, type PageAssets } from './document.ts'
 import { KEYS } from './keys.ts'
 import { menu } from './menu.ts'

@@ -1,8 +1,7 @@
-import { html, type Markup } from '@millrace/base'
+import { countText, html, type Markup } from '@millrace/base'
 import type { ClusterSnapshot } from '@millrace/diagnostics'
 import { isCopy } from '../pages/migration/migration-page.ts'
 import type { MenuPlace } from '../pages/page.ts'
-import { countText } from '../text/numbers.ts'
 
 interface Entry {
   readonly place: MenuPlace

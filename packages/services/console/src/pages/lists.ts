@@ -1,5 +1,4 @@
-import { html, type Markup } from '@millrace/base'
-import { countText } from '../text/numbers.ts'
+import { countText, html, type Markup } from '@millrace/base'
 import { addressOf, type PageRequest } from './page.ts'
 
 const ROWS = 100

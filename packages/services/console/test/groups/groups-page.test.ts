@@ -26,8 +26,8 @@ test('groups of every type are listed with their real state', async () => {
     ],
   })
   const page = textOf(await show(groupsPage, all))
-  expect(page).toMatch(/a 0.4 s 15 stable 2 share b 0.4 s 15 not ready 2 streams/)
-  expect(page).toMatch(/c 0.4 s 15 preparing rebalance 2 connect d 0.4 s 15 stable 2 other programs/)
+  expect(page).toMatch(/a 400 ms 15 stable 2 share b 400 ms 15 not ready 2 streams/)
+  expect(page).toMatch(/c 400 ms 15 preparing rebalance 2 connect d 400 ms 15 stable 2 other programs/)
   expect(page).toContain('e empty 0 classic')
   expect(await names(all, { type: 'connect' })).toEqual(['c'])
   expect(await names(all, { type: 'work' })).toEqual(['d'])

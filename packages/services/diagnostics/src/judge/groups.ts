@@ -1,7 +1,6 @@
-import { commandText } from '@millrace/base'
+import { commandText, countOf, roundedDurationText } from '@millrace/base'
 import type { Finding } from '../finding.ts'
 import type { GroupState } from '../snapshot.ts'
-import { countOf, durationText } from '../text.ts'
 
 const MINUTE_MS = 60_000
 /** A group that commits nothing for so long, although records wait, stands still. */
@@ -65,7 +64,7 @@ function withoutMembers(group: JudgedGroup, nowMs: number): JudgedAs {
   const finding: Finding = {
     ...about(group, 'group-behind'),
     severity: 'problem',
-    message: `Group ${name} has had no members for ${durationText(nowMs - emptySinceMs)}, and ${waiting(unread)}.`,
+    message: `Group ${name} has had no members for ${roundedDurationText(nowMs - emptySinceMs)}, and ${waiting(unread)}.`,
     brief: because,
     fix: 'Start its program, and see its log.',
     sinceMs: emptySinceMs,
@@ -78,7 +77,7 @@ function standingStill(group: JudgedGroup, still: readonly Position[], nowMs: nu
   const { topic, partition, offset, stillSinceMs } = first
   const sinceMs = stillSinceMs ?? nowMs
   const place = `partition ${partition} of topic ${topic}`
-  const start = `Group ${group.name} is ${durationText(Math.max(group.behindMs ?? 0, nowMs - sinceMs))} behind`
+  const start = `Group ${group.name} is ${roundedDurationText(Math.max(group.behindMs ?? 0, nowMs - sinceMs))} behind`
   const others = still.length === 1 ? '' : ` It stands still in ${countOf(still.length, 'partition')}.`
   const finding: Finding = {
     ...about(group, 'group-stands-still'),
@@ -110,8 +109,8 @@ function fallenBehind(group: JudgedGroup, because: string | null): Finding {
   const { name, behindMs, unread } = group
   return {
     ...about(group, 'group-behind'),
-    message: `Group ${name} is ${durationText(behindMs ?? 0)} behind: ${waiting(unread)}${because === null ? '' : `, and ${because === 'is catching up' ? 'it ' : ''}${because}`}.`,
-    brief: `${durationText(behindMs ?? 0)} behind`,
+    message: `Group ${name} is ${roundedDurationText(behindMs ?? 0)} behind: ${waiting(unread)}${because === null ? '' : `, and ${because === 'is catching up' ? 'it ' : ''}${because}`}.`,
+    brief: `${roundedDurationText(behindMs ?? 0)} behind`,
     fix: because === 'is catching up' ? null : 'Start more members, up to one for each partition, or let them do less.',
   }
 }

@@ -1,6 +1,7 @@
+import { countOf } from '@millrace/base'
 import { type Finding, FINDING_KINDS, type FindingKind } from '../finding.ts'
 import type { ClusterSnapshot } from '../snapshot.ts'
-import { countOf, someOf } from '../text.ts'
+import { someOf } from '../text.ts'
 
 const RANKS: ReadonlyMap<FindingKind, number> = new Map(FINDING_KINDS.map((kind, at) => [kind, at]))
 

@@ -1,5 +1,5 @@
+import { dateText } from '@millrace/base'
 import type { Finding } from '../finding.ts'
-import { dayText } from '../text.ts'
 
 const DAY_MS = 86_400_000
 
@@ -48,8 +48,8 @@ export function expiring({ what, subject, endsMs, afterwards, fix }: Expiry, now
     kind: 'expires',
     severity: hasEnded ? 'problem' : 'warning',
     message: hasEnded
-      ? `${what} ended on ${dayText(endsMs)}. ${afterwards}.`
-      : `${what} ends ${left}, on ${dayText(endsMs)}. ${afterwards} afterwards.`,
+      ? `${what} ended on ${dateText(endsMs)}. ${afterwards}.`
+      : `${what} ends ${left}, on ${dateText(endsMs)}. ${afterwards} afterwards.`,
     brief: hasEnded ? 'has ended' : `ends ${left}`,
     fix,
     subject,

@@ -1,7 +1,6 @@
-import { commandText } from '@millrace/base'
+import { commandText, countOf, listText } from '@millrace/base'
 import type { Finding } from '../finding.ts'
 import type { PartitionState, TopicState } from '../snapshot.ts'
-import { countOf, listText } from '../text.ts'
 
 /** What a judgement on topics needs to know about the cluster. */
 export interface BrokerRoll {

@@ -1,5 +1,5 @@
 import type { ChaosReport, FaultRecord } from '../types.ts'
-import { html, Markup, scriptData } from '@millrace/base'
+import { countOf, countText, html, Markup, scriptData, stopwatchText } from '@millrace/base'
 import { Operations } from './operations.ts'
 import { type PageData, pageDataOf } from './page-data.ts'
 import { STYLE } from './style.ts'
@@ -50,9 +50,9 @@ addEventListener('beforeprint', () => timeline.draw())
 export function verdictOf({ violations, history, faults }: ChaosReport): string {
   const succeeded = history.reduce((sum, { outcome }) => sum + (outcome === 'ok' ? 1 : 0), 0)
   if (violations.length > 0)
-    return `${count(violations.length, 'violation')} in ${count(history.length, 'operation')} under ${count(faults.length, 'fault')}`
+    return `${countOf(violations.length, 'violation')} in ${countOf(history.length, 'operation')} under ${countOf(faults.length, 'fault')}`
   if (succeeded === 0) return 'No operation succeeded, so this run shows nothing'
-  return `No violation in ${count(history.length, 'operation')} under ${count(faults.length, 'fault')}`
+  return `No violation in ${countOf(history.length, 'operation')} under ${countOf(faults.length, 'fault')}`
 }
 
 function headerOf(report: ChaosReport, { gaps }: PageData): Markup {
@@ -62,7 +62,7 @@ function headerOf(report: ChaosReport, { gaps }: PageData): Markup {
   return html`<header>
     <h1 class="${violations.length > 0 ? 'bad' : 'good'}">${verdictOf(report)}.</h1>
     <p class="soft">
-      Millrace ${version} in ${environment}, ${started} UTC, for ${clock(readUs)}.
+      Millrace ${version} in ${environment}, ${started} UTC, for ${stopwatchText(readUs / 1_000)}.
       ${longest > 0 ? `The longest time without a successful write was ${longest.toFixed(1)} s.` : ''}
     </p>
     <p class="soft">Seed ${seed}. The same faults again: <code>${commandOf(report)}</code></p>
@@ -128,7 +128,7 @@ function operationsOf({ history }: ChaosReport): Markup {
       ${filter('outcome', 'Outcome')}
       <button id="sample" hidden>Sample of the run</button>
     </div>
-    <p class="soft"><span id="shown"></span>. All ${count(history.length, 'operation')} are in history.jsonl.</p>
+    <p class="soft"><span id="shown"></span>. All ${countOf(history.length, 'operation')} are in history.jsonl.</p>
     <div class="scroll" id="list">
       <table class="mono">
         <thead>
@@ -176,21 +176,9 @@ function faultRow({ kind, detail, startedUs, endedUs, majority, succeeded }: Fau
   return html`<tr>
     <td>${kind}</td>
     <td>${detail}</td>
-    <td class="number">${clock(startedUs)}</td>
+    <td class="number">${stopwatchText(startedUs / 1_000)}</td>
     <td class="number">${((endedUs - startedUs) / S).toFixed(1)} s</td>
     <td>${majority ? 'yes' : 'no'}</td>
-    <td class="number ${majority && succeeded === 0 ? 'none' : ''}">${succeeded.toLocaleString('en-US')}</td>
+    <td class="number ${majority && succeeded === 0 ? 'none' : ''}">${countText(succeeded)}</td>
   </tr>`
-}
-
-function count(number: number, what: string): string {
-  return `${number.toLocaleString('en-US')} ${what}${number === 1 ? '' : 's'}`
-}
-
-/** `1:02:03`, or `2:03` within the first hour. */
-function clock(us: number): string {
-  const seconds = Math.floor(us / S)
-  const two = (part: number): string => String(part).padStart(2, '0')
-  const [hours, minutes] = [Math.floor(seconds / 3_600), Math.floor(seconds / 60) % 60]
-  return `${hours > 0 ? `${hours}:${two(minutes)}` : minutes}:${two(seconds % 60)}`
 }

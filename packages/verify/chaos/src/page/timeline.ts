@@ -1,3 +1,4 @@
+import { countText } from '@millrace/base'
 import type { PageDocument, PageElement } from './browser.ts'
 import type { PageData } from './page-data.ts'
 
@@ -205,7 +206,7 @@ export class Timeline {
   }
 
   private short(count: number): string {
-    return count < 10 ? String(Math.round(count * 10) / 10) : Math.round(count).toLocaleString('en-US')
+    return count < 10 ? String(Math.round(count * 10) / 10) : countText(Math.round(count))
   }
 
   private clock(second: number): string {

@@ -1,3 +1,4 @@
+import { countText } from '@millrace/base'
 import type { Operation } from '@millrace/history-checker'
 import type { StoryLine } from './story.ts'
 
@@ -96,16 +97,12 @@ export function printSummary(summary: Summary): string {
   const faults = [...summary.faults].sort(([a], [b]) => (a < b ? -1 : 1))
   const paths = [...summary.paths].sort(([, a], [, b]) => b - a)
   return [
-    `${count(summary.runs)} seeds, ${count(summary.failures.length)} violations, ${count(summary.idle)} without any acknowledged send`,
-    `${count(summary.events)} events, ${count(Math.round(perSecond))} events/s per core, ${Math.round(summary.virtualUs / 60e6)} virtual minutes`,
-    `${count(summary.acked)} sends acknowledged, ${count(summary.valuesRead)} values read, ${count(summary.incarnations)} process starts`,
-    `faults: ${faults.map(([kind, times]) => `${kind} ${count(times)}`).join(', ') || 'none'}`,
-    `rare code paths, by number of seeds: ${paths.map(([path, runs]) => `${path} ${count(runs)}`).join(', ') || 'none'}`,
+    `${countText(summary.runs)} seeds, ${countText(summary.failures.length)} violations, ${countText(summary.idle)} without any acknowledged send`,
+    `${countText(summary.events)} events, ${countText(Math.round(perSecond))} events/s per core, ${Math.round(summary.virtualUs / 60e6)} virtual minutes`,
+    `${countText(summary.acked)} sends acknowledged, ${countText(summary.valuesRead)} values read, ${countText(summary.incarnations)} process starts`,
+    `faults: ${faults.map(([kind, times]) => `${kind} ${countText(times)}`).join(', ') || 'none'}`,
+    `rare code paths, by number of seeds: ${paths.map(([path, runs]) => `${path} ${countText(runs)}`).join(', ') || 'none'}`,
   ].join('\n')
-}
-
-function count(n: number): string {
-  return n.toLocaleString('en-US')
 }
 
 /** Counts what clients did. */

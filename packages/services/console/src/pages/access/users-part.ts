@@ -1,6 +1,5 @@
-import { html, type Markup } from '@millrace/base'
+import { countText, html, type Markup } from '@millrace/base'
 import type { ClientQuotas } from '@millrace/client'
-import { countText } from '../../text/numbers.ts'
 import { quotaText } from '../clients/quotas.ts'
 import { isKnown } from '../known.ts'
 import { addressOf, type PageRequest } from '../page.ts'

@@ -1,8 +1,6 @@
-import { html, type Markup } from '@millrace/base'
+import { countText, html, type Markup, momentText, sizeText, speedText } from '@millrace/base'
 import type { BrokerState, ClusterSnapshot } from '@millrace/diagnostics'
 import { shareBar } from '../../charts/share-bar.ts'
-import { countText, sizeText, speedText } from '../../text/numbers.ts'
-import { momentText } from '../../text/times.ts'
 import { addressOf } from '../page.ts'
 
 const DAY_MS = 86_400_000

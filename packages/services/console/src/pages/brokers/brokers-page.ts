@@ -1,6 +1,5 @@
-import { html, type Markup } from '@millrace/base'
+import { countOf, countText, html, type Markup } from '@millrace/base'
 import type { BrokerState, ClusterSnapshot } from '@millrace/diagnostics'
-import { countOf, countText } from '../../text/numbers.ts'
 import { footOf, rowsIn } from '../lists.ts'
 import { type Page, type PageRequest, type PageView, Refusal } from '../page.ts'
 import { brokerTable } from './broker-table.ts'

@@ -1,8 +1,6 @@
-import { html, type Markup } from '@millrace/base'
+import { countText, durationText, html, type Markup } from '@millrace/base'
 import type { Client, QuorumDescription } from '@millrace/client'
 import { sparesOf } from '@millrace/diagnostics'
-import { countText } from '../../text/numbers.ts'
-import { durationText } from '../../text/times.ts'
 
 const ANSWER_MS = 3_000
 const SILENT_MS = 10_000

@@ -1,5 +1,5 @@
+import { countOf } from '@millrace/base'
 import type { Subject } from '@millrace/diagnostics'
-import { countOf } from '../../text/numbers.ts'
 import type { ChangedThing, ChangeRecord } from './change-reading.ts'
 
 /** More are in the data of the page. */

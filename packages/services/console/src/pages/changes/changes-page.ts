@@ -1,6 +1,4 @@
-import { html, type Markup } from '@millrace/base'
-import { countOf, countText } from '../../text/numbers.ts'
-import { momentText, timeIn } from '../../text/times.ts'
+import { countOf, countText, html, type Markup, momentText, timeIn } from '@millrace/base'
 import { choiceOf, footOf, matching, rowsIn } from '../lists.ts'
 import { linked } from '../overview/finding-line.ts'
 import { addressOf, type Page, type PageRequest, type PageView } from '../page.ts'

@@ -1,7 +1,5 @@
-import { html, type Markup } from '@millrace/base'
+import { countText, durationText, html, type Markup, speedText } from '@millrace/base'
 import type { ClientQuotas } from '@millrace/client'
-import { countText, speedText } from '../../text/numbers.ts'
-import { durationText } from '../../text/times.ts'
 import { needsCluster } from '../brokers/brokers-page.ts'
 import { isKnown, type Known, known } from '../known.ts'
 import { choiceOf, footOf, matching, rowsIn } from '../lists.ts'

@@ -1,6 +1,5 @@
-import { commandText } from '@millrace/base'
+import { commandText, speedText } from '@millrace/base'
 import type { ClientQuotas, QuotaEntity } from '@millrace/client'
-import { speedText } from '../../text/numbers.ts'
 
 /** The quotas that people set, with what they limit. */
 export const LIMITS = {

@@ -1,5 +1,4 @@
-import { html, type Markup } from '@millrace/base'
-import { countText } from '../../text/numbers.ts'
+import { countText, html, type Markup } from '@millrace/base'
 import { addressOf, type Page, type PageRequest, type PageView } from '../page.ts'
 import { settingText } from '../topic/settings/setting-text.ts'
 import { exactMatch, type Found, matchesOf } from './matches.ts'

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
+import { countOf } from '@millrace/base'
 import type { PartitionLag, TopicPartition } from '@millrace/client'
-import { countOf } from '../../text/numbers.ts'
 import { addressOf, type Change, type ChangeRequest, Refusal } from '../page.ts'
 import { placeText } from './group-reading.ts'
 import { hostOf, nameOf } from './members.ts'

@@ -1,6 +1,5 @@
-import { commandText, html, type Markup } from '@millrace/base'
+import { commandText, countOf, html, type Markup } from '@millrace/base'
 import type { GroupState } from '@millrace/diagnostics'
-import { countOf } from '../../text/numbers.ts'
 import { changePanel } from '../change-panel.ts'
 import { addressOf, type Page, type PageRequest, type PageView, Refusal } from '../page.ts'
 import { offsetsDigest } from './group-changes.ts'

@@ -1,6 +1,5 @@
-import { html, type Markup } from '@millrace/base'
+import { countOf, countText, html, type Markup } from '@millrace/base'
 import type { GroupMember } from '@millrace/client'
-import { countOf, countText } from '../../text/numbers.ts'
 import type { GroupDetails } from './group-reading.ts'
 
 const MAX_ROWS = 100

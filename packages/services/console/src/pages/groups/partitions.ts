@@ -1,6 +1,4 @@
-import { html, type Markup } from '@millrace/base'
-import { countText } from '../../text/numbers.ts'
-import { durationText } from '../../text/times.ts'
+import { countText, durationText, html, type Markup } from '@millrace/base'
 import { addressOf } from '../page.ts'
 import { type GroupDetails, type GroupPartition, placeText } from './group-reading.ts'
 import { hostOf, nameOf } from './members.ts'

@@ -1,6 +1,4 @@
-import { html, type Markup } from '@millrace/base'
-import { countText } from '../../text/numbers.ts'
-import { durationText, momentText, timeText } from '../../text/times.ts'
+import { countText, durationText, html, type Markup, momentText, timeText } from '@millrace/base'
 import { addressOf, type PageRequest } from '../page.ts'
 import type { GroupDetails, RebalanceCause } from './group-reading.ts'
 import { hostOf, nameOf } from './members.ts'

@@ -1,6 +1,4 @@
-import { commandText, html, type Markup, type MarkupPart } from '@millrace/base'
-import { countOf, countText } from '../../text/numbers.ts'
-import { typedTime } from '../../text/times.ts'
+import { commandText, countOf, countText, html, type Markup, type MarkupPart, typedTime } from '@millrace/base'
 import { addressOf, type PageRequest } from '../page.ts'
 import { type GroupDetails, placeText } from './group-reading.ts'
 import { membersInTheWay } from './members.ts'

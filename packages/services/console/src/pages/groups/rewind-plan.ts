@@ -1,5 +1,5 @@
+import { momentIn } from '@millrace/base'
 import type { TopicPartition } from '@millrace/client'
-import { momentIn } from '../../text/times.ts'
 
 /** Where a group shall go on: the first records, the end, an offset, or the first record from a time on (milliseconds since 1970). */
 export type Target =

@@ -1,7 +1,5 @@
-import { html, type Markup } from '@millrace/base'
+import { countOf, countText, durationText, html, type Markup, momentText } from '@millrace/base'
 import type { Finding, GroupState } from '@millrace/diagnostics'
-import { countOf, countText } from '../../text/numbers.ts'
-import { durationText, momentText } from '../../text/times.ts'
 import type { GroupDetails, GroupPartition } from './group-reading.ts'
 import { isTimeout } from './rebalances.ts'
 

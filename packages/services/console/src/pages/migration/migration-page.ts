@@ -1,4 +1,4 @@
-import { html, type Markup } from '@millrace/base'
+import { countOf, countText, durationText, html, type Markup } from '@millrace/base'
 import {
   type LeadersView,
   leadersViews,
@@ -7,8 +7,6 @@ import {
   tellsCopies,
   type TopicState,
 } from '@millrace/diagnostics'
-import { countOf, countText } from '../../text/numbers.ts'
-import { durationText } from '../../text/times.ts'
 import { footOf, matching, rowsIn } from '../lists.ts'
 import { addressOf, type Page, type PageRequest } from '../page.ts'
 

@@ -1,11 +1,9 @@
-import { html, type Markup } from '@millrace/base'
+import { html, type Markup, momentText, speedText } from '@millrace/base'
 import type { BrokerState, Series } from '@millrace/diagnostics'
 import { type ChartLine, lineChart, type Mark } from '../../charts/line-chart.ts'
 import { byteScale, SHARE_SCALE } from '../../charts/scales.ts'
 import { shareText } from '../../charts/share-bar.ts'
 import { pastOf } from '../../charts/time-ticks.ts'
-import { speedText } from '../../text/numbers.ts'
-import { momentText } from '../../text/times.ts'
 import type { PageRequest } from '../page.ts'
 
 const HOUR_MS = 3_600_000

@@ -1,7 +1,5 @@
-import { html, type Markup } from '@millrace/base'
+import { countOf, html, type Markup, momentText } from '@millrace/base'
 import type { Finding, Subject } from '@millrace/diagnostics'
-import { countOf } from '../../text/numbers.ts'
-import { momentText } from '../../text/times.ts'
 import { addressOf } from '../page.ts'
 
 const DAY_MS = 86_400_000

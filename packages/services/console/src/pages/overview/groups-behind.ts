@@ -1,8 +1,6 @@
-import { html, type Markup } from '@millrace/base'
+import { countOf, countText, durationText, html, type Markup } from '@millrace/base'
 import type { GroupState } from '@millrace/diagnostics'
 import { spark } from '../../charts/spark.ts'
-import { countOf, countText } from '../../text/numbers.ts'
-import { durationText } from '../../text/times.ts'
 import { groupsGap } from '../groups/unknown-groups.ts'
 import { addressOf, type PageRequest } from '../page.ts'
 

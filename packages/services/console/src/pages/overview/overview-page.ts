@@ -1,6 +1,5 @@
-import { html, type Markup } from '@millrace/base'
+import { countOf, countText, html, type Markup } from '@millrace/base'
 import { type BrokerState, type ClusterSnapshot, type Finding, type Overview, overviewOf } from '@millrace/diagnostics'
-import { countOf, countText } from '../../text/numbers.ts'
 import { endsPart } from '../access/access-page.ts'
 import { brokerTable } from '../brokers/broker-table.ts'
 import { knowsAllGroups, UNKNOWN_GROUPS } from '../groups/unknown-groups.ts'

@@ -1,7 +1,6 @@
-import { commandText, ErrorCode, html, type Markup } from '@millrace/base'
+import { commandText, countOf, ErrorCode, html, type Markup } from '@millrace/base'
 import { KafkaError } from '@millrace/client'
 import type { ConnectorState } from '../../connect/connector-state.ts'
-import { countOf } from '../../text/numbers.ts'
 import { changePanel } from '../change-panel.ts'
 import { addressOf, type Change, type ChangeRequest, type PageRequest, Refusal } from '../page.ts'
 import { type Chosen, chosenIn, connectorAddress, connectorsFor, type FoundConnector } from './connectors.ts'

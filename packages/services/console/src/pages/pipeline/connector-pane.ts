@@ -1,7 +1,5 @@
-import { html, type Markup } from '@millrace/base'
+import { countOf, html, type Markup, momentText, timeText } from '@millrace/base'
 import { causeIn, type ConnectorState, failedTasks, type TaskState } from '../../connect/connector-state.ts'
-import { countOf } from '../../text/numbers.ts'
-import { momentText, timeText } from '../../text/times.ts'
 import { addressOf, type PageRequest } from '../page.ts'
 import { recordCountOf } from '../topic/record-count.ts'
 import { actionButtons, restartForm } from './connector-actions.ts'

@@ -1,6 +1,5 @@
-import { html, type Markup } from '@millrace/base'
+import { countText, html, type Markup, speedText } from '@millrace/base'
 import type { ClusterSnapshot } from '@millrace/diagnostics'
-import { countText, speedText } from '../../text/numbers.ts'
 import { addressOf } from '../page.ts'
 import { type Box, BOX_HEIGHT, layoutOf, type Way } from './layout.ts'
 import type { Program } from './programs.ts'

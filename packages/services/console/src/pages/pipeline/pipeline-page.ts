@@ -1,7 +1,5 @@
-import { html, type Markup } from '@millrace/base'
+import { countOf, countText, durationText, html, type Markup } from '@millrace/base'
 import type { ClusterSnapshot } from '@millrace/diagnostics'
-import { countOf, countText } from '../../text/numbers.ts'
-import { durationText } from '../../text/times.ts'
 import { footOf, rowsIn } from '../lists.ts'
 import type { Page, PageRequest, PageView } from '../page.ts'
 import { actionPanel } from './connector-actions.ts'

@@ -1,8 +1,7 @@
+import { countOf, countText, durationText } from '@millrace/base'
 import type { ClusterSnapshot, GroupState } from '@millrace/diagnostics'
 import { type ConnectorState, failedTasks } from '../../connect/connector-state.ts'
 import { type ApplicationTopics, topologyTopicOf } from '../../connect/topologies.ts'
-import { countOf, countText } from '../../text/numbers.ts'
-import { durationText } from '../../text/times.ts'
 import { addressOf, type PageRequest } from '../page.ts'
 import { connectorAddress, connectorsFor, type FoundConnector } from './connectors.ts'
 

@@ -1,7 +1,6 @@
-import { BUDGETS, MillraceError } from '@millrace/base'
+import { BUDGETS, MillraceError, sizeText } from '@millrace/base'
 import type { Client } from '@millrace/client'
 import { estimateQuery, type QueryResult, type RecordDecoder, runQuery, type TopicSeen } from '@millrace/query'
-import { sizeText } from '../../text/numbers.ts'
 import { type Failure, problemIn } from '../failures.ts'
 import { Turns } from '../jobs/turns.ts'
 import type { Job } from '../jobs/visitor-jobs.ts'

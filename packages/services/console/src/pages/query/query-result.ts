@@ -1,4 +1,4 @@
-import { html, type Markup } from '@millrace/base'
+import { countOf, countText, durationText, html, type Markup, sizeText, typedTime } from '@millrace/base'
 import {
   csvRows,
   jsonRows,
@@ -8,8 +8,6 @@ import {
   type SqlValue,
   type TopicSeen,
 } from '@millrace/query'
-import { countOf, countText, sizeText } from '../../text/numbers.ts'
-import { durationText, typedTime } from '../../text/times.ts'
 import { footOf, rowsIn } from '../lists.ts'
 import { addressOf, type PageRequest, type PageView } from '../page.ts'
 import { notesOf } from '../result-notes.ts'

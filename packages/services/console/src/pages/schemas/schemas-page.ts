@@ -1,5 +1,4 @@
-import { html, type Markup } from '@millrace/base'
-import { countOf } from '../../text/numbers.ts'
+import { countOf, html, type Markup } from '@millrace/base'
 import { footOf, matching, rowsIn } from '../lists.ts'
 import { addressOf, type Page, type PageRequest, type PageView } from '../page.ts'
 import { type SubjectState, subjectsOf } from './subjects.ts'

@@ -1,6 +1,5 @@
-import { html, type Markup, nearestName } from '@millrace/base'
+import { countOf, countText, html, type Markup, nearestName, sizeText, speedText } from '@millrace/base'
 import type { ClusterSnapshot, TopicState } from '@millrace/diagnostics'
-import { countOf, countText, sizeText, speedText } from '../../text/numbers.ts'
 import { addressOf, type PageRequest, type PageView, Refusal } from '../page.ts'
 import { keptText } from '../topics/topics-page.ts'
 

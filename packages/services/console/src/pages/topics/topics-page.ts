@@ -1,8 +1,6 @@
-import { html, type Markup } from '@millrace/base'
+import { countOf, countText, durationText, html, type Markup, sizeText, speedText } from '@millrace/base'
 import type { TopicState } from '@millrace/diagnostics'
 import { spark } from '../../charts/spark.ts'
-import { countOf, countText, sizeText, speedText } from '../../text/numbers.ts'
-import { durationText } from '../../text/times.ts'
 import { choiceOf, footOf, matching, rowsIn } from '../lists.ts'
 import { addressOf, type Page, type PageRequest, type PageView } from '../page.ts'
 

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { countOf } from '@millrace/base'
 import { cancelMoves, uncordon } from '@millrace/operations'
 import type { ConsoleCluster } from '../../../cluster.ts'
-import { countOf } from '../../../text/numbers.ts'
 import type { Visitor } from '../../../visitors/visitor.ts'
 import { addressOf, type Change, type ChangeRequest, type Changed, Refusal } from '../../page.ts'
 import { MoveJob } from './move-job.ts'

@@ -1,7 +1,5 @@
-import { html, type Markup } from '@millrace/base'
+import { countOf, countText, durationText, html, type Markup, sizeText, timeText } from '@millrace/base'
 import type { BrokerLoad, PlannedMove } from '@millrace/operations'
-import { countOf, countText, sizeText } from '../../../text/numbers.ts'
-import { durationText, timeText } from '../../../text/times.ts'
 import { addressOf, type PageRequest } from '../../page.ts'
 import type { MadePlan, Planning, Purpose } from './plans.ts'
 

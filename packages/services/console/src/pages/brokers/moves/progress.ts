@@ -1,7 +1,5 @@
-import { html, type Markup } from '@millrace/base'
+import { countOf, countText, durationText, html, type Markup, momentText, sizeText } from '@millrace/base'
 import type { Reassignment } from '@millrace/client'
-import { countOf, countText, sizeText } from '../../../text/numbers.ts'
-import { durationText, momentText } from '../../../text/times.ts'
 import type { PageRequest } from '../../page.ts'
 import type { MoveJob } from './move-job.ts'
 

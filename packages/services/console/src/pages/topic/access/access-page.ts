@@ -1,7 +1,6 @@
-import { ErrorCode, html, type Markup } from '@millrace/base'
+import { countText, ErrorCode, html, type Markup } from '@millrace/base'
 import { type Acl, KafkaError } from '@millrace/client'
 import type { TopicState } from '@millrace/diagnostics'
-import { countText } from '../../../text/numbers.ts'
 import { wordsOf } from '../../access/access-page.ts'
 import { grouped, resourceText, type RuleGroup, userText } from '../../access/rules.ts'
 import { addressOf, type Page, type PageRequest, type PageView } from '../../page.ts'

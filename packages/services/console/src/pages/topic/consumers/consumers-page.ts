@@ -1,7 +1,5 @@
-import { html, type Markup } from '@millrace/base'
+import { countText, durationText, html, type Markup } from '@millrace/base'
 import type { GroupState, TopicState } from '@millrace/diagnostics'
-import { countText } from '../../../text/numbers.ts'
-import { durationText } from '../../../text/times.ts'
 import { knowsAllGroups, UNKNOWN_GROUPS } from '../../groups/unknown-groups.ts'
 import { footOf, rowsIn } from '../../lists.ts'
 import { addressOf, type Page, type PageRequest, type PageView } from '../../page.ts'

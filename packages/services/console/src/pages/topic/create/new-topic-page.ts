@@ -1,6 +1,5 @@
-import { commandText, html, type Markup, settingValue } from '@millrace/base'
+import { commandText, countOf, countText, html, type Markup, settingValue } from '@millrace/base'
 import type { NewTopic } from '@millrace/client'
-import { countOf, countText } from '../../../text/numbers.ts'
 import { changePanel } from '../../change-panel.ts'
 import { refusalOf } from '../../failures.ts'
 import {

@@ -1,7 +1,5 @@
-import { html, type Markup } from '@millrace/base'
+import { countText, html, type Markup, typedTime } from '@millrace/base'
 import type { TopicState } from '@millrace/diagnostics'
-import { countText } from '../../../text/numbers.ts'
-import { typedTime } from '../../../text/times.ts'
 import { addressOf } from '../../page.ts'
 import { messagesPath } from '../topic-frame.ts'
 import type { MessagesAddress } from './messages-address.ts'

@@ -1,7 +1,6 @@
-import { commandText } from '@millrace/base'
+import { commandText, isoTime } from '@millrace/base'
 import type { ClusterSnapshot } from '@millrace/diagnostics'
 import { type DecodedPart, type DecodedRecord, textOrBytes } from '@millrace/query'
-import { isoTime } from '../../../text/times.ts'
 import { compactJson, shownValue } from './json-text.ts'
 
 /** The forms in which a record can be copied: commands that read it, or the record itself. */

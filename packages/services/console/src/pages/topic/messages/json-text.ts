@@ -1,7 +1,6 @@
-import { html, type MarkupPart } from '@millrace/base'
+import { countOf, countText, html, type MarkupPart } from '@millrace/base'
 import { type DecodedPart, valueOf } from '@millrace/query'
 import { hasFields, type RecordValue, valueText } from '@millrace/registry'
-import { countOf, countText } from '../../../text/numbers.ts'
 
 /** How much of a value is written out. */
 export interface JsonLimits {

@@ -1,5 +1,5 @@
+import { momentIn } from '@millrace/base'
 import { DECODERS, type DecoderName } from '@millrace/query'
-import { momentIn } from '../../../text/times.ts'
 import { addressOf, type PageRequest } from '../../page.ts'
 import { messagesPath } from '../topic-frame.ts'
 

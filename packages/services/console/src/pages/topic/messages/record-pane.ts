@@ -1,8 +1,16 @@
-import { html, type Markup, type MarkupPart } from '@millrace/base'
+import {
+  countText,
+  durationText,
+  html,
+  isoTime,
+  type Markup,
+  type MarkupPart,
+  momentText,
+  preciseTimeText,
+  sizeText,
+} from '@millrace/base'
 import type { ClusterSnapshot } from '@millrace/diagnostics'
 import { type DecodedPart, type DecodedRecord, DECODERS, hexText, type RecordPart, textOrBytes } from '@millrace/query'
-import { countText, sizeText } from '../../../text/numbers.ts'
-import { durationText, isoTime, momentText, preciseTimeText } from '../../../text/times.ts'
 import { COPIES, type CopyName } from './copies.ts'
 import { beginning, CUT, jsonMarkup, MAX_CHARACTERS, shownValue, WHOLE } from './json-text.ts'
 import type { MessagesAddress } from './messages-address.ts'

@@ -1,9 +1,16 @@
-import { html, type Markup, type MarkupPart } from '@millrace/base'
+import {
+  countText,
+  dayText,
+  html,
+  isoTime,
+  type Markup,
+  type MarkupPart,
+  preciseTimeText,
+  sizeText,
+} from '@millrace/base'
 import { type DecodedPart, type DecodedRecord, hexText } from '@millrace/query'
 import { hasFields } from '@millrace/registry'
 import { isUtf8 } from 'node:buffer'
-import { countText, sizeText } from '../../../text/numbers.ts'
-import { dayText, isoTime, preciseTimeText } from '../../../text/times.ts'
 import type { MessagesAddress } from './messages-address.ts'
 import { beginning, compactJson, shownValue } from './json-text.ts'
 

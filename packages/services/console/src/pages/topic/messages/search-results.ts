@@ -1,6 +1,4 @@
-import { html, type Markup, type MarkupPart } from '@millrace/base'
-import { countText, sizeText } from '../../../text/numbers.ts'
-import { durationText, momentText } from '../../../text/times.ts'
+import { countText, durationText, html, type Markup, type MarkupPart, momentText, sizeText } from '@millrace/base'
 import type { PageRequest } from '../../page.ts'
 import { notesOf } from '../../result-notes.ts'
 import { FOUND_AT_ONCE, type MessagesAddress } from './messages-address.ts'

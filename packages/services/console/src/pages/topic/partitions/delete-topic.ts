@@ -1,7 +1,6 @@
-import { commandText, ErrorCode, html, type Markup } from '@millrace/base'
+import { commandText, countOf, countText, ErrorCode, html, type Markup, sizeText } from '@millrace/base'
 import { KafkaError } from '@millrace/client'
 import type { TopicState } from '@millrace/diagnostics'
-import { countOf, countText, sizeText } from '../../../text/numbers.ts'
 import { changePanel } from '../../change-panel.ts'
 import { addressOf, type Change, type Changed, type ChangeRequest, type PageRequest, Refusal } from '../../page.ts'
 import { recordCountOf } from '../record-count.ts'

@@ -1,6 +1,5 @@
-import { html, type Markup } from '@millrace/base'
+import { countOf, countText, html, type Markup, sizeText } from '@millrace/base'
 import type { ClusterSnapshot, PartitionState, TopicState } from '@millrace/diagnostics'
-import { countOf, countText, sizeText } from '../../../text/numbers.ts'
 import { footOf, rowsIn } from '../../lists.ts'
 import { addressOf, type Page, type PageRequest, type PageView } from '../../page.ts'
 import { topicOf, topicView } from '../topic-frame.ts'

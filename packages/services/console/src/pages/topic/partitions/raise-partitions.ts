@@ -1,6 +1,5 @@
-import { commandText, html, type Markup } from '@millrace/base'
+import { commandText, countOf, countText, html, type Markup } from '@millrace/base'
 import type { TopicState } from '@millrace/diagnostics'
-import { countOf, countText } from '../../../text/numbers.ts'
 import { changePanel } from '../../change-panel.ts'
 import { refusalOf } from '../../failures.ts'
 import { addressOf, type Change, type Changed, type ChangeRequest, type PageRequest, Refusal } from '../../page.ts'

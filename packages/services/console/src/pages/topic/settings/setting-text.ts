@@ -1,6 +1,5 @@
+import { countOf, durationText, sizeText } from '@millrace/base'
 import type { ConfigEntry } from '@millrace/client'
-import { countOf, sizeText } from '../../../text/numbers.ts'
-import { durationText } from '../../../text/times.ts'
 
 /** With larger values Kafka says that there is no limit. */
 const NO_LIMIT = 2 ** 62

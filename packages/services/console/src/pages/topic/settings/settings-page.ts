@@ -1,7 +1,6 @@
-import { html, Markup } from '@millrace/base'
+import { countText, html, Markup } from '@millrace/base'
 import type { ConfigEntry } from '@millrace/client'
 import type { TopicState } from '@millrace/diagnostics'
-import { countText } from '../../../text/numbers.ts'
 import {
   addressOf,
   type Change,

@@ -1,15 +1,6 @@
-import { durationIn } from '@millrace/base'
+import { durationIn } from './durations.ts'
 
-const SECOND = 1_000
-const MINUTE = 60 * SECOND
-const HOUR = 60 * MINUTE
-const DAY = 24 * HOUR
-const UNITS = [
-  [DAY, 'days'],
-  [HOUR, 'h'],
-  [MINUTE, 'min'],
-  [SECOND, 's'],
-] as const
+const DAY = 86_400_000
 
 /** The time of a day in UTC: `14:32:10`. */
 export function timeText(ms: number): string {
@@ -40,6 +31,11 @@ export function dayText(ms: number): string {
   return new Date(ms).toLocaleDateString('en-GB', { dateStyle: 'full', timeZone: 'UTC' }).replace(/^(\w+) /, '$1, ')
 }
 
+/** A date in UTC: `2027-01-16`. */
+export function dateText(ms: number): string {
+  return isTime(ms) ? new Date(ms).toISOString().slice(0, 10) : 'unknown'
+}
+
 /** A date and time in UTC that can be typed into a form: `2026-12-23 14:00`. */
 export function typedTime(ms: number): string {
   if (!isTime(ms)) return 'unknown'
@@ -47,14 +43,25 @@ export function typedTime(ms: number): string {
   return text.endsWith(':00') ? text.slice(0, -3) : text
 }
 
-/** Reads what `typedTime` writes, with or without seconds and a zone; UTC without one. NaN for any other text. */
-export function timeIn(text: string): number {
-  const [, date = '', time = '00:00', zone = 'Z'] =
-    /^\s*(\d{4}-\d{2}-\d{2})(?:[T ](\d{2}:\d{2}(?::\d{2}(?:\.\d+)?)?))?\s*(Z|[+-]\d{2}:?\d{2}|UTC)?\s*$/.exec(text) ??
-    []
-  const ms = Date.parse(`${date}T${time}${zone === 'UTC' ? 'Z' : zone}`)
-  // 30 February would be read as 2 March.
-  return new Date(Date.parse(`${date}T00:00Z`)).getUTCDate() === Number(date.slice(8)) ? ms : Number.NaN
+/** A moment in the zone of this machine, with the zone: 2026-01-31T12:00:00+01:00. */
+export function localText(time: number): string {
+  const minutes = -new Date(time).getTimezoneOffset()
+  const two = (value: number): string => String(Math.trunc(Math.abs(value))).padStart(2, '0')
+  const zone = minutes === 0 ? 'Z' : `${minutes < 0 ? '-' : '+'}${two(minutes / 60)}:${two(minutes % 60)}`
+  return `${new Date(time + minutes * 60_000).toISOString().replace(/(\.000)?Z$/, '')}${zone}`
+}
+
+const TIME = /^(\d{4}-\d{2}-\d{2})(?:[T ](\d{2}:\d{2}(?::\d{2}(?:\.\d+)?)?))?\s*(Z|[+-]\d{2}:?\d{2}|UTC)?$/
+
+/**
+ * Parses a date, or a date and time such as `2026-01-31 12:00` or `2026-01-31T12:00:00Z`, into milliseconds since 1970. `defaultZone` applies if the
+ * text has no zone. Returns NaN for any other text, and for days that do not exist.
+ */
+export function timeIn(text: string, defaultZone: 'UTC' | 'local' = 'UTC'): number {
+  // `Date.parse` alone accepts almost any text, takes 30 February for 2 March, and a date without a time for one in UTC.
+  const [, date = '', time = '00:00', zone = defaultZone] = TIME.exec(text.trim()) ?? []
+  if (new Date(`${date}T00:00Z`).getUTCDate() !== Number(date.slice(8))) return Number.NaN
+  return Date.parse(`${date}T${time}${zone === 'UTC' ? 'Z' : zone === 'local' ? '' : zone}`)
 }
 
 const MAX_CHARACTERS = 100
@@ -67,19 +74,7 @@ export function momentIn(text: string, nowMs: number): number {
   const distance = durationIn(text.replace(/\s+ago\s*$/i, ''))
   if (!Number.isNaN(distance)) return isTime(nowMs - distance) ? nowMs - distance : Number.NaN
   if (!TIME_OF_DAY.test(text)) return timeIn(text)
-  const today = new Date(nowMs).toISOString().slice(0, 10)
-  return timeIn(`${today} ${text.trim().replace(/^(\d):/, '0$1:')}`)
-}
-
-/** A duration with its two largest units: `33 min 29 s`, `4 min`, `0.7 s`. */
-export function durationText(ms: number): string {
-  if (ms < 10 * SECOND) return `${Number((ms / SECOND).toFixed(1))} s`
-  const at = UNITS.findIndex(([unit]) => ms >= unit)
-  const parts = UNITS.slice(at, at + 2).map(([unit, name], index) => {
-    const whole = index === 0 ? Math.floor(ms / unit) : Math.floor((ms % (UNITS[at]?.[0] ?? 1)) / unit)
-    return whole === 0 ? '' : `${whole} ${whole === 1 && unit === DAY ? 'day' : name}`
-  })
-  return parts.filter((part) => part !== '').join(' ')
+  return timeIn(`${dateText(nowMs)} ${text.trim().replace(/^(\d):/, '0$1:')}`)
 }
 
 /** A moment as programs write it; null for one that no calendar has, which a record can have all the same. */

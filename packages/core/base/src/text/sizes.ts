@@ -1,0 +1,37 @@
+/** The units of `sizeText`. Each is 1,000 times the one before. */
+export const SIZE_UNITS: readonly string[] = ['B', 'kB', 'MB', 'GB', 'TB', 'PB']
+
+/** A size with up to three digits: `0 B`, `1.25 GB`, `571 GB`. */
+export function sizeText(bytes: number): string {
+  let at = 0
+  let size = bytes
+  while (size >= 999.5 && at < SIZE_UNITS.length - 1) {
+    size /= 1_000
+    at++
+  }
+  return `${at === 0 ? Math.round(size) : Number(size.toPrecision(3))} ${SIZE_UNITS[at]}`
+}
+
+/** Bytes per second: `2.84 MB/s`. */
+export function speedText(bytesPerSecond: number): string {
+  return `${sizeText(bytesPerSecond)}/s`
+}
+
+const SIZES: Readonly<Record<string, number>> = {
+  '': 1,
+  b: 1,
+  kb: 1e3,
+  mb: 1e6,
+  gb: 1e9,
+  tb: 1e12,
+  kib: 2 ** 10,
+  mib: 2 ** 20,
+  gib: 2 ** 30,
+  tib: 2 ** 40,
+}
+
+/** Reads a size such as `50MB`, `50 MiB` or `50000000`. Returns NaN for any other text. */
+export function sizeIn(text: string): number {
+  const [, number = '', unit = ''] = /^(\d+(?:\.\d+)?)\s*([a-z]*)$/i.exec(text.trim()) ?? []
+  return number === '' ? Number.NaN : Math.floor(Number(number) * (SIZES[unit.toLowerCase()] ?? Number.NaN))
+}
