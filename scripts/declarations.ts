@@ -9,7 +9,7 @@ import { publicEntry, workspaceName } from './workspace.ts'
 const NAMES = /^(import|export)( type)? \{ (.*?),? \} from '(@millrace\/[^']+)';$/gm
 const TYPE_IN_EXPRESSION = /\bimport\("(@millrace\/[^"]+)"\)\.(\w+)/g
 const SPECIFIER = /(^(?:import|export) .* from '|\bimport\(")([^'"]+)(?=['"])/gm
-const REEXPORT = /^export(?: type)? (?:\*|\{ (.*?),? \}) from '\.\/(.*)';$/gm
+const REEXPORT = /^export(?: type)? (?:\*|\{ (.*?),? \}) from '(\.\.?\/.*)';$/gm
 const DECLARED = /^export (?:declare )?(?:abstract )?(?:class|const|function|interface|type) (\w+)/gm
 
 /** Where a name is declared: the path of the `.ts` file in `dist`, and its name there. */
@@ -78,18 +78,20 @@ export class Declarations {
   private homeOf(specifier: string, name: string): Home {
     const folder = workspaceName(specifier) as string
     let homes = this.homes.get(folder)
-    if (homes === undefined) this.homes.set(folder, (homes = this.homesOf(folder)))
+    if (homes === undefined) this.homes.set(folder, (homes = this.homesOf(`${folder}/index.ts`)))
     return homes.get(name) ?? { path: `${folder}/index.ts`, name }
   }
 
-  private homesOf(folder: string): ReadonlyMap<string, Home> {
-    const homes = new Map<string, Home>()
-    for (const [, names, file = ''] of this.read(`${folder}/index.d.ts`).matchAll(REEXPORT)) {
-      const path = `${folder}/${file}`
-      const declared = () => this.read(path.replace(/ts$/, 'd.ts')).matchAll(DECLARED)
-      for (const item of names?.split(', ') ?? Array.from(declared(), ([, name = '']) => name)) {
+  /** The homes of all names that a file exports. */
+  private homesOf(path: string): ReadonlyMap<string, Home> {
+    const text = this.read(path.replace(/ts$/, 'd.ts'))
+    const homes = new Map(Array.from(text.matchAll(DECLARED), ([, name = '']) => [name, { path, name }]))
+    for (const [, names, file = ''] of text.matchAll(REEXPORT)) {
+      const from = posix.join(dirname(path), file)
+      if (names === undefined) for (const [name, home] of this.homesOf(from)) homes.set(name, home)
+      for (const item of names?.split(', ') ?? []) {
         const [, name = '', alias = name] = /(\w+)(?: as (\w+))?$/.exec(item) ?? []
-        homes.set(alias, { path, name })
+        homes.set(alias, { path: from, name })
       }
     }
     return homes
