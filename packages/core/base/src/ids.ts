@@ -1,4 +1,4 @@
-import type { Random } from './world.ts'
+import type { Random } from './world/world.ts'
 
 /** A 16-byte id as text, as in Kafka: 22 characters of URL-safe base64 without padding. */
 export type Uuid = string

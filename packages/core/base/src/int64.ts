@@ -1,4 +1,4 @@
-import { assert } from './assert.ts'
+import { assert } from './errors/assert.ts'
 
 /** The nearest double to Java's Long.MAX_VALUE, which is decoded as this constant. It means "unlimited" or "unknown", never an offset. */
 export const LONG_MAX = 2 ** 63

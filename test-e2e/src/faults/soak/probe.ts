@@ -1,7 +1,7 @@
 // Loaded before a node of the soak (`node --expose-gc --import`). Makes its caches small, and tells the parent how much memory is in use.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { getHeapSpaceStatistics, writeHeapSnapshot } from 'node:v8'
-import { overrideLimits } from '../../../../packages/core/base/src/limits.ts'
+import { overrideLimits } from '../../../../packages/core/base/src/memory/limits.ts'
 
 export interface Question {
   /** The file for a heap snapshot, if one is wanted. */

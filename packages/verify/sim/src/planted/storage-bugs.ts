@@ -22,7 +22,7 @@ const LARGE_APPEND_BUGS: readonly PlantedBug[] = [
 /** Bugs in storage. */
 export const STORAGE_BUGS: readonly PlantedBug[] = [
   bug('a small file counts as named before its folder is synced', [
-    'core/base/src/small-file.ts',
+    'core/base/src/disk/small-file.ts',
     'disk.syncDir(parentOf(path), done)',
     'done(null)',
   ]),

@@ -1,7 +1,7 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { expect, test } from 'vitest'
-import { detachedBytes, detachedText } from '../src/index.ts'
+import { detachedBytes, detachedText } from '../../src/index.ts'
 
 test('a view is copied, also that of a Buffer, but bytes that have their own buffer are not', () => {
   const own = detachedBytes(Buffer.from('abc'))

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { plainAddress, sameAddress } from '../src/index.ts'
+import { plainAddress, sameAddress } from '../../src/index.ts'
 
 it.each([
   ['0:0:0:0:0:0:0:1', '::1'],

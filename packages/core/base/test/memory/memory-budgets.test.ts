@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { BUDGETS, divideMemory, heapBudget, LIMITS, limitMemory, type MemoryUsers } from '../src/index.ts'
+import { BUDGETS, divideMemory, heapBudget, LIMITS, limitMemory, type MemoryUsers } from '../../src/index.ts'
 
 const MIB = 2 ** 20
 const SHARED_PROGRAM_BYTES = 40e6

@@ -1,5 +1,5 @@
-import type { IoError } from './errors.ts'
-import type { Done, Timers } from './world.ts'
+import type { IoError } from '../errors/errors.ts'
+import type { Done, Timers } from '../world/world.ts'
 
 /** The interval between attempts. */
 const RETRY_US = 1_000_000

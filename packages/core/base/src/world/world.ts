@@ -1,7 +1,7 @@
-import type { Address } from './address.ts'
+import type { Address } from '../net/address.ts'
 import type { Entry, HardState } from './raft-entry.ts'
-import type { IoError } from './errors.ts'
-import type { Tls } from './tls.ts'
+import type { IoError } from '../errors/errors.ts'
+import type { Tls } from '../net/tls.ts'
 
 /**
  * The callback of an asynchronous call. It runs exactly once, never inside the call itself, and

@@ -1,4 +1,4 @@
-import { detachedText } from './detached.ts'
+import { detachedText } from '../memory/detached.ts'
 
 // This package is compiled without the types of Node and browsers, so the class that all of them have is declared here, as far as it is used.
 declare const TextDecoder: new (label: string, options?: { fatal: true }) => { decode(bytes: Uint8Array): string }

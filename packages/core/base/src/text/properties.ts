@@ -1,4 +1,4 @@
-import { decodeText } from './text.ts'
+import { decodeText } from './encodings.ts'
 
 /** One setting of a properties file, with its first line. */
 export interface Property {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { addressText, parseAddress } from '../src/index.ts'
+import { addressText, parseAddress } from '../../src/index.ts'
 
 it.each([
   ['127.0.0.1:9092', { host: '127.0.0.1', port: 9092 }],

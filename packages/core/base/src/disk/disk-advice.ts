@@ -1,4 +1,4 @@
-import type { IoError } from './errors.ts'
+import type { IoError } from '../errors/errors.ts'
 
 /** Why a log directory cannot be used, and what the operator can do. The text follows a message that names the directory. */
 export function adviceOnDisk({ code }: IoError): string {

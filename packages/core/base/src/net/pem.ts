@@ -1,4 +1,4 @@
-import { decodeText } from './text.ts'
+import { decodeText } from '../text/encodings.ts'
 
 const BEGIN = /-----BEGIN [A-Z0-9 ]+-----/g
 const PART = /-----BEGIN (?:X509 )?([A-Z0-9 ]+)-----(.*?)-----END (?:X509 )?\1-----/gs

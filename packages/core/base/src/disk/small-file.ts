@@ -1,6 +1,6 @@
-import { IoError } from './errors.ts'
+import { IoError } from '../errors/errors.ts'
 import { parentOf } from './paths.ts'
-import type { Disk, Done, File } from './world.ts'
+import type { Disk, Done, File } from '../world/world.ts'
 
 /** Larger than any checkpoint or meta.properties. */
 const MAX_BYTES = 64 * 1024 * 1024

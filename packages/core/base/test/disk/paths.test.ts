@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { baseName, parentOf, parseProperties, propertyText } from '../src/index.ts'
+import { baseName, parentOf, parseProperties, propertyText } from '../../src/index.ts'
 
 it.each([
   ['/var/data/', '/var', 'data'],

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { nearestName } from '../src/index.ts'
+import { nearestName } from '../../src/index.ts'
 
 it.each([
   ['num.partitons', 'num.partitions'],

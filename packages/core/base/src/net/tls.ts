@@ -1,4 +1,4 @@
-import type { ByteStreams, Peers } from './world.ts'
+import type { ByteStreams, Peers } from '../world/world.ts'
 
 /** The value of a setting, with its name for messages. */
 export interface NamedValue {

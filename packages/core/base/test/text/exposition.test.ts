@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { Exposition, type MetricFamily } from '../src/exposition.ts'
+import { Exposition, type MetricFamily } from '../../src/text/exposition.ts'
 
 const LAG: MetricFamily = {
   name: 'lag',

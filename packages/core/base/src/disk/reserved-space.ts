@@ -1,6 +1,6 @@
-import { IoError } from './errors.ts'
+import { IoError } from '../errors/errors.ts'
 import { tryAppend } from './small-file.ts'
-import type { Disk, File } from './world.ts'
+import type { Disk, File } from '../world/world.ts'
 
 /** The name of the file in a log directory. */
 const FILE = 'reserved-space'

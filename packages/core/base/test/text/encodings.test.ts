@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { beginningOf, decodeText } from '../src/index.ts'
+import { beginningOf, decodeText } from '../../src/index.ts'
 
 describe('decodeText', () => {
   const text = 'Grün, заказ'

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { loginInUrl } from '../src/index.ts'
+import { loginInUrl } from '../../src/index.ts'
 
 it.each([
   ['http://ada:p%3Aw@host', 'ada:p:w'],

@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process'
 import { expect, it } from 'vitest'
-import { commandText } from '../src/index.ts'
+import { commandText } from '../../src/index.ts'
 
 it('plain names stay as they are', () => {
   for (const name of ['orders', 'billing-1', 'a/b.properties', '10.0.0.1:9092']) expect(commandText(name)).toBe(name)

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { parseProperties } from '../src/index.ts'
+import { parseProperties } from '../../src/index.ts'
 
 it('a properties file can be in Latin-1, as Java writes it, and begin with a byte-order mark', () => {
   const text = 'log.dirs=/tmp/café\n'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { gathered, gatherInto } from '../src/index.ts'
+import { gathered, gatherInto } from '../../src/index.ts'
 
 const bytes = (...values: number[]): Uint8Array => new Uint8Array(values)
 

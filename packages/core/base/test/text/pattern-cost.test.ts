@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { patternCost } from '../src/pattern-cost.ts'
+import { patternCost } from '../../src/text/pattern-cost.ts'
 
 test.each([
   ['orders', 6],

@@ -1,4 +1,4 @@
-import { assert } from './assert.ts'
+import { assert } from '../errors/assert.ts'
 
 const KIB = 1024
 const MIB = 1024 * KIB

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { decimal } from '../src/index.ts'
+import { decimal } from '../../src/index.ts'
 
 const textOf = (unscaled: bigint, scale: number): string =>
   decimal.textOf(unscaled, scale, (problem) => new RangeError(problem))

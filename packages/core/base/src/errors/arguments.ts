@@ -1,5 +1,5 @@
 import { MillraceError } from './errors.ts'
-import { nearestName } from './nearest-name.ts'
+import { nearestName } from '../text/nearest-name.ts'
 
 /** A rule for an argument or a part of it. */
 export interface Kind {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { doubled, growingPause } from '../src/index.ts'
+import { doubled, growingPause } from '../../src/index.ts'
 
 const RULES = { first: 100, longest: 1_000 }
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { LIMIT_TABLE, LIMITS, overrideLimits } from '../src/index.ts'
+import { LIMIT_TABLE, LIMITS, overrideLimits } from '../../src/index.ts'
 
 describe('the internal limits', () => {
   it('are whole numbers that can be made smaller', () => {
