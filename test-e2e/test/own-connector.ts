@@ -13,12 +13,21 @@ import { freePorts } from '../../packages/node/testing/src/ports.ts'
 import { outerEnvironment } from '../../packages/node/testing/test/run-program.ts'
 
 const root = join(import.meta.dirname, '../..')
-const SECTION = /^## Write a connector$(.*?)^## /ms.exec(readFileSync(join(root, 'docs/connect.md'), 'utf8'))?.[1] ?? ''
-const blocks = (language: string): readonly string[] =>
-  Array.from(SECTION.matchAll(new RegExp(`^\`\`\`${language}.*?\\n(.*?)^\`\`\`$`, 'gms')), ([, text = '']) => text)
-const [CREATE = '', COMPILE = '', INSTALL = '', RUN = ''] = blocks('sh')
-const [CONNECTOR = '', TEST = ''] = blocks('ts')
-const [DEV = '', CREATE_CONNECTOR = ''] = RUN.split('\n').map((line) => line.replace(/\s+#.*/, ''))
+const SECTIONS = readFileSync(join(root, 'docs/connect/writing.md'), 'utf8').split(/^## /m)
+
+function blocks(heading: string, language: string): readonly string[] {
+  const section = SECTIONS.find((one) => one.startsWith(`${heading}\n`))
+  if (section === undefined) throw new Error(`docs/connect/writing.md has no section "${heading}"`)
+  const found = section.matchAll(new RegExp(`^\`\`\`${language}.*?\\n(.*?)\\n\`\`\`$`, 'gms'))
+  return Array.from(found, ([, text = '']) => text)
+}
+
+const [CREATE = ''] = blocks('Create the package', 'sh')
+const [CONNECTOR = ''] = blocks('Write a source connector', 'ts')
+const [TEST = ''] = blocks('Test the connector', 'ts')
+const [PACKAGE = ''] = blocks('Package the connector', 'sh')
+const [COMPILE = ''] = PACKAGE.split('\n')
+const [INSTALL = '', DEV = '', , CREATE_CONNECTOR = ''] = blocks('Run the connector', 'sh')
 
 const POLL = { timeout: 240_000, interval: 500 }
 const env = {
@@ -46,7 +55,7 @@ export function testOwnConnector(folder: string, tarballs: () => Promise<string>
     symlinkSync(await tarballs(), join(folder, 'millrace', 'tarballs'))
     await shell(folder, CREATE)
     writeFileSync(join(connector, 'events.ts'), CONNECTOR)
-    await shell(connector, COMPILE)
+    await shell(connector, PACKAGE)
     await shell(connector, INSTALL)
     await addOwnCopy()
     const [port, [rest]] = [await freePort(3), await freePorts(1)]

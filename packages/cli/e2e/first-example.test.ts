@@ -1,4 +1,4 @@
-// The first example of docs/connect.md: what deploy/connect.yaml starts in containers runs here with servers of this machine. The table and the
+// The example of docs/connect/index.md: what deploy/connect.yaml starts in containers runs here with servers of this machine. The table and the
 // connectors are those of the example.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'

@@ -24,8 +24,8 @@ export const events: SourceConnector<typeof config> = {
       },
       async poll() {
         const { url, topic } = context.config
-        const answer = await fetch(`${url}?after=${last}`, { signal: context.signal })
-        const found = (await answer.json()) as { id: number }[]
+        const response = await fetch(`${url}?after=${last}`, { signal: context.signal })
+        const found = (await response.json()) as { id: number }[]
         if (found.length === 0) await sleep(500, undefined, { signal: context.signal })
         last = found.at(-1)?.id ?? last
         return found.map((value) => ({
