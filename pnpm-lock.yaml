@@ -984,6 +984,9 @@ importers:
       '@millrace/client':
         specifier: workspace:*
         version: link:../../sdk/client
+      '@millrace/operations':
+        specifier: workspace:*
+        version: link:../operations
     devDependencies:
       '@millrace/certificates':
         specifier: workspace:*

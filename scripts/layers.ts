@@ -64,7 +64,7 @@ const MAY_IMPORT: Record<string, readonly string[]> = {
   registry: ['client', 'schema-model', 'base'],
   'registry-server': ['base', 'client', 'registry', 'schema-model', 'security', 'http-auth'],
   operations: ['client', 'base'],
-  diagnostics: ['client', 'base'],
+  diagnostics: ['client', 'operations', 'base'],
   migration: ['client', 'records', 'settings', 'base'],
   console: ['client', 'operations', 'registry', 'diagnostics', 'query', 'http-auth', 'base'],
   query: ['client', 'registry', 'base'],

@@ -11,13 +11,13 @@ export async function edges(
   return places.map(({ topic, partition }, at) => {
     const offset = offsets[at] ?? null
     if (offset !== null) return { topic, partition, offset }
-    throw new MillraceError(
-      'REQUEST_REFUSED',
-      `There is no ${partitionText({ topic, partition })}, or it has no leader.`,
-      {
-        fix: `Check the topic (millrace topic describe ${commandText(topic)}), or name other partitions.`,
-      },
-    )
+    throw unavailable({ topic, partition })
+  })
+}
+
+export function unavailable(place: TopicPartition): MillraceError {
+  return new MillraceError('REQUEST_REFUSED', `There is no ${partitionText(place)}, or it has no leader.`, {
+    fix: `Check the topic (millrace topic describe ${commandText(place.topic)}), or name other partitions.`,
   })
 }
 

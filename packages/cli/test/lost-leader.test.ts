@@ -1,7 +1,6 @@
 import type { Client, TopicPartition } from '@millrace/client'
 import { expect, it } from 'vitest'
 import { deletionsOf } from '../src/commands/delete-records.ts'
-import { atTime } from '../src/commands/group-reset.ts'
 
 const DAY = Date.UTC(2026, 0, 2)
 
@@ -24,10 +23,4 @@ it('records from a time on are never deleted because a leader is elected at that
   await expect(deletionsOf(admin(1), wanted)).rejects.toThrow('partition 0, or it has no leader')
   await expect(deletionsOf(admin(2), wanted)).rejects.toThrow('no leader')
   await expect(deletionsOf(admin(1), { ...wanted, before: 'latest' })).rejects.toThrow('no leader')
-})
-
-it('a group does not skip records because a leader is elected at that moment', async () => {
-  const places = [{ topic: 'orders', partition: 0 }]
-  for (const client of [admin(), admin(1)])
-    expect(await atTime(client, places, DAY)).toEqual([{ topic: 'orders', partition: 0, offset: 4 }])
 })

@@ -3,9 +3,9 @@ import {
   cancelMoves,
   type ClusterView,
   finishBegun,
-  Mover,
-  MoveThrottle,
+  type Mover,
   type PlannedMove,
+  withMover,
 } from '@millrace/operations'
 import type { Client } from '@millrace/client'
 import { commandProcess } from '../command-process.ts'
@@ -14,7 +14,7 @@ import { UsageError } from '../failure.ts'
 import { note, print, printJson } from '../output.ts'
 import { type EndSignal, exitCodeOf, onEndSignal } from '../signals.ts'
 import { partitionsText } from './plan-output.ts'
-import { MoveProgress } from './progress.ts'
+import { PrintedProgress } from './progress.ts'
 
 /** The options of the commands that move partitions. */
 export interface MoveOptions extends ClusterOptions {
@@ -27,7 +27,7 @@ export interface MoveOptions extends ClusterOptions {
 /** What a command does its moves with. */
 export interface MoveRun {
   readonly mover: Mover
-  readonly progress: MoveProgress
+  readonly progress: PrintedProgress
   /** Aborted when the user ends the command. */
   readonly stop: AbortSignal
 }
@@ -43,11 +43,10 @@ export function checkMoveOptions({ cancel, dryRun, throttle }: MoveOptions): voi
  */
 export async function runMoves(
   client: Client,
-  { throttle: bytesPerSecond, json = false }: MoveOptions,
+  { throttle, json = false }: MoveOptions,
   work: (run: MoveRun) => Promise<void>,
 ): Promise<AbortSignal> {
-  const throttle = new MoveThrottle(client.admin, bytesPerSecond ?? null)
-  const progress = new MoveProgress({ json })
+  const progress = new PrintedProgress({ json })
   const stopping = new AbortController()
   const warn = (text: string): void => {
     progress.endLine()
@@ -58,15 +57,11 @@ export async function runMoves(
     stopping.abort()
     warn('Ending after the moves in progress. A second Ctrl-C leaves them to the cluster.')
   })
-  const mover = new Mover({ client, throttle, progress, stop: stopping.signal, warn })
-  try {
-    await throttle.start()
-    await work({ mover, progress, stop: stopping.signal })
-  } finally {
-    progress.endLine()
-    await throttle.remove()
-  }
-  return stopping.signal
+  const stop = stopping.signal
+  await withMover({ client, bytesPerSecond: throttle ?? null, progress, stop, warn }, (mover) =>
+    work({ mover, progress, stop }).finally(() => progress.endLine()),
+  )
+  return stop
 }
 
 /** Ends the moves of an earlier command, so that new ones can be planned, and returns the cluster as it is then. */

@@ -1,6 +1,6 @@
 import { CHANGES_TOPIC, countOf, durationIn, ErrorCode, localText, MillraceError, timeIn } from '@millrace/base'
-import { type ConsumedRecord, KafkaError, type StartPosition } from '@millrace/client'
-import type { Change, ChangeRecord } from '@millrace/server'
+import { KafkaError, type StartPosition } from '@millrace/client'
+import { type Change, type ChangeRecord, readChangeRecords } from '@millrace/operations'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 import { note, printError, printJson, printTable } from '../output.ts'
@@ -15,18 +15,10 @@ interface ChangesOptions extends ClusterOptions {
 export async function listChanges(options: ChangesOptions): Promise<void> {
   const from = startOf(options.since)
   await withClient(options, async (client) => {
-    const found: ChangeRecord[] = []
-    let unreadable = 0
     const consumer = client.consumer({ assign: [{ topic: CHANGES_TOPIC, from }], until: 'end' })
-    for await (const records of consumer.batches())
-      for (const record of records) {
-        const change = changeIn(record)
-        if (change === null) unreadable++
-        else if (isWanted(change, options)) found.push(change)
-      }
+    const { records, unreadable } = await readChangeRecords(consumer)
+    const found = records.filter((record) => isWanted(record, options))
     if (unreadable > 0) note(`${countOf(unreadable, 'record')} of ${CHANGES_TOPIC} could not be read.`)
-    // Nodes write at the same time, and later what they could not write at once.
-    found.sort((one, other) => Date.parse(one.time) - Date.parse(other.time))
     if (options.json === true) for (const change of found) printJson(change)
     else if (found.length === 0) printError('There are no such changes.\n')
     else printTable(['TIME', 'USER', 'PROGRAM', 'CHANGE', 'DETAILS'], found.flatMap(rowsOf))
@@ -54,25 +46,6 @@ function startOf(since: string | undefined): StartPosition {
   throw new UsageError(
     `--since: "${since}" is neither a duration nor a time`,
     'Use a duration such as 1d or 30m, or a time such as 2026-01-31T12:00:00Z.',
-  )
-}
-
-/** Null for a record that no node has written. */
-function changeIn({ value }: ConsumedRecord): ChangeRecord | null {
-  try {
-    const record = JSON.parse(Buffer.from(value ?? []).toString()) as Partial<ChangeRecord> | null
-    const isReadable = Array.isArray(record?.changes) && record.changes.every(isChange)
-    return isReadable && !Number.isNaN(Date.parse(String(record?.time))) ? (record as ChangeRecord) : null
-  } catch {
-    return null
-  }
-}
-
-function isChange(given: unknown): given is Change {
-  const { type, name, action, settings = [], partitions = [] } = (given ?? {}) as Partial<Change>
-  return (
-    [type, name, action].every((one) => typeof one === 'string') &&
-    [settings, partitions].every((list) => Array.isArray(list) && list.every((one) => one instanceof Object))
   )
 }
 

@@ -1,8 +1,20 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { cordon, drainOf, emptyBroker, LONG_TIMEOUT, refuseHidden, uncordon, viewCluster } from '@millrace/operations'
-import { MillraceError, sizeText } from '@millrace/base'
+import {
+  cordon,
+  drainOf,
+  emptyBroker,
+  LONG_TIMEOUT,
+  quorumMembers,
+  refuseHidden,
+  sparesText,
+  stopAdvice,
+  uncordon,
+  viewCluster,
+  votesOf,
+  votesWithout,
+} from '@millrace/operations'
+import { sizeText } from '@millrace/base'
 import type { Client } from '@millrace/client'
-import { sparesOf, sparesText, type Votes, votesOf } from '@millrace/diagnostics'
 import { partitionsText, printPlan } from '../balance/plan-output.ts'
 import {
   cancelRunning,
@@ -87,43 +99,18 @@ async function empty(client: Client, { run, id, options, emptied }: Emptying): P
   note(`Run the same command again to go on, or return to normal with: millrace cluster drain ${id} --cancel`)
 }
 
-/** The voters, if the node is one of them; else null. */
-async function votesWith({ admin }: Client, id: number): Promise<Votes | null> {
-  const votes = await votesOf(admin)
-  return votes?.voters.includes(id) === true ? votes : null
+async function mayStop({ admin }: Client, id: number): Promise<boolean> {
+  const advice = stopAdvice(await votesOf(admin), id)
+  if (advice.warning !== null) note(advice.warning)
+  return advice.mayStop
 }
 
-/** A node that is also a controller goes on counting as a voter when it has stopped. */
-async function mayStop(client: Client, id: number): Promise<boolean> {
-  const votes = await votesWith(client, id)
-  if (votes === null || votes.silent.includes(id)) return true
-  const may = sparesOf({ voters: votes.voters, silent: [...votes.silent, id] }) >= 0
-  note(
-    may
-      ? `Node ${id} is also a controller. If it will not come back, remove its vote before you stop it: millrace quorum remove-controller ${id}`
-      : `Do not stop node ${id} yet: it is also a controller, and the cluster would lose the majority of its voters.`,
-  )
-  return may
-}
-
-/** Says what the removal of a node that is also a controller means, and whether it is one. Refuses if the other controllers could not go on without it. */
-async function announceRemoval(client: Client, id: number): Promise<boolean> {
-  const votes = await votesWith(client, id)
-  if (votes === null) return false
-  const others = votes.voters.filter((voter) => voter !== id)
-  const silent = votes.silent.filter((voter) => voter !== id)
-  if (others.length === 0)
-    throw new MillraceError('REQUEST_REFUSED', `Broker ${id} can't be removed: it is the only controller.`, {
-      fix: 'Add another controller first: millrace quorum add-controller',
-    })
-  if (sparesOf({ voters: others, silent }) < 0)
-    throw new MillraceError(
-      'REQUEST_REFUSED',
-      `Broker ${id} can't be removed: it is also a controller, and of the others (${others.join(', ')}) too many do not answer: ${silent.join(', ')}.`,
-      { fix: `Start them first, or remove them if they are gone: millrace quorum remove-controller ${silent[0]}` },
-    )
-  const rest = `${others.length === 1 ? '1 controller votes' : `${others.length} controllers vote`}, of which ${sparesText({ voters: others, silent })}`
-  note(`Node ${id} is also a controller and loses its vote. Then ${rest}.`)
+/** Says what the removal of a node that is also a controller means, and returns whether it is one. */
+async function announceRemoval({ admin }: Client, id: number): Promise<boolean> {
+  const rest = votesWithout(await votesOf(admin), id)
+  if (rest === null) return false
+  const voting = rest.voters.length === 1 ? '1 controller votes' : `${rest.voters.length} controllers vote`
+  note(`Node ${id} is also a controller and loses its vote. Then ${voting}, of which ${sparesText(rest)}.`)
   return true
 }
 
@@ -167,8 +154,6 @@ async function cancel(
 
 /** Whether the node is a controller that could vote. Its removal may have been ended after it had lost its vote. */
 async function isObserver({ admin }: Client, id: number): Promise<boolean> {
-  const quorum = await admin.quorum.describe().catch(() => null)
-  if (quorum === null) return false
-  // In Kafka the brokers observe, too, but only controllers have addresses.
-  return quorum.observers.some((one) => one.id === id) && quorum.nodes.some((one) => one.id === id)
+  const members = await admin.quorum.describe().then(quorumMembers, () => [])
+  return members.some((one) => one.id === id && one.role === 'observer' && one.address !== null)
 }

@@ -1,9 +1,10 @@
 import { commandText, countOf, MillraceError } from '@millrace/base'
 import type { Admin, CommittedOffset, GroupDescription, NewOffset, TopicPartition } from '@millrace/client'
+import { planOffsets } from '@millrace/operations'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { UsageError } from '../failure.ts'
 import { kafkaLines, print, printError, printJson, shown } from '../output.ts'
-import { edges, partitionText as text } from '../partition-edges.ts'
+import { edges, partitionText as text, unavailable } from '../partition-edges.ts'
 import { type Scope, type ScopeOptions, scopeOf, type Target, type TargetOptions, targetOf } from './group-targets.ts'
 
 interface ResetOptions extends ClusterOptions, TargetOptions, ScopeOptions {
@@ -60,7 +61,7 @@ async function placesIn(
     )
     return [...new Map(named.flat().map((place) => [text(place), place])).values()]
   }
-  if (committed.length > 0) return committed
+  if (committed.length > 0) return committed.map(({ topic, partition }) => ({ topic, partition }))
   throw new MillraceError('REQUEST_REFUSED', `Group ${shown(groupId)} has no committed offsets.`, {
     fix: 'Check the name of the group (millrace group list), or use --topic to set its first offsets.',
   })
@@ -75,21 +76,15 @@ async function planned(
   switch (target.kind) {
     case 'earliest':
     case 'latest':
-      return edges(admin, places, target.kind)
+      return resolved(admin, places, target.kind)
     case 'time':
-      return atTime(admin, places, target.timestamp)
+      return resolved(admin, places, { timestamp: target.timestamp })
     case 'offset':
-      return inRange(
-        admin,
-        places.map(({ topic, partition }) => ({ topic, partition, offset: target.by })),
-      )
+      return resolved(admin, places, { offset: target.by })
     case 'shift':
-      return inRange(
-        admin,
-        places.map((place) => shifted(place, present.get(text(place)), target.by)),
-      )
+      return resolved(admin, places, { offsets: places.map((one) => shifted(one, present.get(text(one)), target.by)) })
     case 'plan':
-      return inRange(admin, target.offsets)
+      return resolved(admin, target.offsets, { offsets: target.offsets.map(({ offset }) => offset) })
     default:
       return current(admin, places, present)
   }
@@ -103,50 +98,25 @@ async function current(
 ): Promise<readonly NewOffset[]> {
   const open = places.filter((place) => !present.has(text(place)))
   const ends = new Map((await edges(admin, open, 'latest')).map((end) => [text(end), end]))
-  return places.map((place) => ends.get(text(place)) ?? withOffset(place, present.get(text(place)) as number))
+  return places.map((place) => ends.get(text(place)) ?? { ...place, offset: present.get(text(place)) as number })
 }
 
-function withOffset({ topic, partition }: TopicPartition, offset: number): NewOffset {
-  return { topic, partition, offset }
-}
-
-function shifted(place: TopicPartition, present: number | undefined, by: number): NewOffset {
-  if (present !== undefined) return withOffset(place, present + by)
+function shifted(place: TopicPartition, present: number | undefined, by: number): number {
+  if (present !== undefined) return present + by
   throw new MillraceError('REQUEST_REFUSED', `--shift-by: there is no committed offset for ${text(place)}.`, {
     fix: 'Use --all-topics, which includes only partitions with a committed offset, or set a first one with --to-earliest or --to-latest.',
   })
 }
 
-/** The first offsets with this time or a later one; the end if there is no such record. */
-export async function atTime(
-  admin: Admin,
-  places: readonly TopicPartition[],
-  timestamp: number,
-): Promise<readonly NewOffset[]> {
-  const offsets = await admin.partitionOffsets(places, { timestamp })
-  const open = places.filter((_, at) => offsets[at] === null)
-  const ends = await edges(admin, open, 'latest')
-  // Now these have leaders. One that was being elected has told nothing about its records before.
-  const again = await admin.partitionOffsets(open, { timestamp })
-  const others = new Map(
-    ends.map((end, at) => {
-      const offset = again[at] ?? null
-      if (offset === null) warn(`${text(end)} has no record from that time on. Its end is used.`)
-      return [text(end), offset === null ? end : withOffset(end, offset)]
-    }),
-  )
-  return places.map((place, at) => others.get(text(place)) ?? withOffset(place, offsets[at] as number))
-}
-
-/** Replaces an offset outside of the log by the nearest one inside. */
-async function inRange(admin: Admin, wanted: readonly NewOffset[]): Promise<readonly NewOffset[]> {
-  const [earliest, latest] = await Promise.all([edges(admin, wanted, 'earliest'), edges(admin, wanted, 'latest')])
-  return wanted.map((place, at) => {
-    const [first, end] = [earliest[at]?.offset ?? 0, latest[at]?.offset ?? 0]
-    const offset = Math.min(end, Math.max(first, place.offset))
-    if (offset !== place.offset)
-      warn(`offset ${place.offset} is outside ${text(place)}, which has offsets ${first} to ${end}. ${offset} is used.`)
-    return withOffset(place, offset)
+/** Warns where the new offset is not the one that was asked for. */
+async function resolved(...[admin, places, to]: Parameters<typeof planOffsets>): Promise<readonly NewOffset[]> {
+  return (await planOffsets(admin, places, to)).map((one, at) => {
+    if (one === null) throw unavailable(places[at] as TopicPartition)
+    const { topic, partition, offset, start, end, wanted } = one
+    if (wanted === null) warn(`${text(one)} has no record from that time on. Its end is used.`)
+    else if (offset !== wanted)
+      warn(`offset ${wanted} is outside ${text(one)}, which has offsets ${start} to ${end}. ${offset} is used.`)
+    return { topic, partition, offset }
   })
 }
 

@@ -1,42 +1,27 @@
-import { addressText, durationText, MillraceError } from '@millrace/base'
+import { durationText, MillraceError } from '@millrace/base'
 import { parseList } from '@millrace/settings'
-import type { Admin, QuorumDescription, QuorumReplica } from '@millrace/client'
+import type { Admin } from '@millrace/client'
+import { quorumMembers } from '@millrace/operations'
 import { type ClusterOptions, withClient } from '../connect.ts'
 import { print, printJson, printTable } from '../output.ts'
 
 /** Lists the controllers: the leader, the other voters, and the observers. */
 export async function describeQuorum(options: ClusterOptions): Promise<void> {
   await withClient(options, async ({ admin }) => {
-    const quorum = await admin.quorum.describe()
-    const rows = [...quorum.voters, ...quorum.observers].map((replica) => row(quorum, replica))
-    if (options.json === true) return rows.forEach(printJson)
+    const rows = quorumMembers(await admin.quorum.describe())
+    if (options.json === true) return rows.forEach(({ idleMs: _, ...row }) => printJson(row))
     printTable(
       ['CONTROLLER', 'ROLE', 'LAG', 'LAST-ANSWER', 'ADDRESS', 'DIRECTORY-ID'],
-      rows.map(({ id, role, lag, lastFetch, address, directoryId }) => [
+      rows.map(({ id, role, lag, idleMs, address, directoryId }) => [
         id,
         role,
         lag ?? '-',
-        lastFetch < 0 ? 'never' : `${durationText(Math.max(0, Date.now() - lastFetch))} ago`,
+        idleMs === null || idleMs === Infinity ? 'never' : `${durationText(idleMs)} ago`,
         address ?? '-',
         directoryId,
       ]),
     )
   })
-}
-
-function row(quorum: QuorumDescription, { id, directoryId, logEndOffset, lastFetch }: QuorumReplica) {
-  const isVoter = quorum.voters.some((voter) => voter.id === id && voter.directoryId === directoryId)
-  const end = quorum.voters.find((voter) => voter.id === quorum.leaderId)?.logEndOffset ?? -1
-  const [listener] = quorum.nodes.find((node) => node.id === id)?.listeners ?? []
-  return {
-    id,
-    role: id === quorum.leaderId ? 'leader' : isVoter ? 'voter' : 'observer',
-    /** In entries of the metadata log; null if unknown. */
-    lag: logEndOffset < 0 || end < 0 ? null : Math.max(0, end - logEndOffset),
-    lastFetch,
-    address: listener === undefined ? null : addressText(listener),
-    directoryId,
-  }
 }
 
 /** Makes a running controller a voter. Its directory id and its address are those that it has told the others. */

@@ -1,4 +1,4 @@
-import { Mover, MoveThrottle, type PlannedMove } from '@millrace/operations'
+import { MoveProgress, Mover, MoveThrottle, type PlannedMove } from '@millrace/operations'
 import { createTestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
 
@@ -14,7 +14,7 @@ it('a plan does not undo what others have changed since it was made', async () =
   const mover = new Mover({
     client,
     throttle: new MoveThrottle(client.admin, null),
-    progress: { isDue: false, expect: () => undefined, moved: () => undefined, show: () => undefined },
+    progress: new MoveProgress(Infinity),
     stop: new AbortController().signal,
     warn: (text) => void warnings.push(text),
   })

@@ -1,4 +1,3 @@
-export type { Change, ChangeRecord } from '@millrace/kafka-api'
 export type { NodeCluster } from './cluster/node-cluster.ts'
 export { NodeRefusal } from './cluster/node-request.ts'
 export { openDirectories, type FormattedDirectory, type LockFolder } from './directories.ts'

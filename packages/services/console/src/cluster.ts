@@ -1,4 +1,5 @@
 import type { Client } from '@millrace/client'
+import type { NodeEndpoints } from '@millrace/diagnostics'
 import type { SchemaRegistry } from '@millrace/registry'
 
 /** How the console reaches a cluster, and who may use it. */
@@ -12,13 +13,6 @@ export interface ConsoleCluster {
   readonly entrance: Entrance
   /** What pages call the cluster. Default: its id. */
   readonly name?: string
-}
-
-export interface NodeEndpoints {
-  /** The body of the answer of a node, such as that of `/metrics`. Rejects if the node does not answer with status 200. */
-  get(node: number, path: string): Promise<string>
-  /** Whether any node has an endpoint. Those of Apache Kafka have none. Default: true. */
-  haveAny?(): Promise<boolean>
 }
 
 export type Entrance =

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest'
-import type { ChangedThing, ChangeRecord } from '../src/pages/changes/change-reading.ts'
+import type { Change } from '@millrace/operations'
+import type { ChangeRow } from '../src/pages/changes/change-reading.ts'
 import { changeText, whoText } from '../src/pages/changes/change-text.ts'
 import { viewOf } from '../src/pages/changes/changes-page.ts'
 import { requestFor, textOf } from './pages.ts'
@@ -11,7 +12,7 @@ const rule = ['permission allow', 'principal User:ann', 'host *', 'operation rea
   return setting(name, null, value)
 })
 
-it.each<[string, ChangedThing]>([
+it.each<[string, Change]>([
   ['deleted topic order-events', { type: 'topic', name: 'order-events', action: 'delete' }],
   [
     'changed topic page-views: compression.type zstd → uncompressed, retention.ms 7 → default',
@@ -41,7 +42,7 @@ it.each<[string, ChangedThing]>([
   expect(changeText(change)).toBe(text)
 })
 
-function record(change: ChangedThing, by: Partial<ChangeRecord> = {}): ChangeRecord {
+function record(change: Change, by: Partial<ChangeRow> = {}): ChangeRow {
   return { atMs: NOW_MS - 60_000, user: 'mara', host: '10.0.0.7', clientId: 'millrace', change, ...by }
 }
 

@@ -1,4 +1,4 @@
-import type { NodeEndpoints } from '../src/index.ts'
+import type { NodeEndpoints } from '@millrace/diagnostics'
 import { createClient } from '@millrace/client'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { TOPOLOGIES, topologyRecord } from './pipeline/shop-connectors.ts'

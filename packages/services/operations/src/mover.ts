@@ -4,30 +4,33 @@ import { describeLogDirs, LONG_TIMEOUT, nameOf } from './cluster-view.ts'
 import { groupsOf } from './groups.ts'
 import { movesEnded } from './moving.ts'
 import type { PlannedMove } from './plan.ts'
-import type { Copying, MoveThrottle } from './throttle.ts'
+import type { MoveProgress } from './progress.ts'
+import { type Copying, MoveThrottle } from './throttle.ts'
 import { unchangedIn } from './unchanged.ts'
-
-/** Is told what has been moved. */
-export interface MoveWatcher {
-  /** Whether `show` wants to know how far the present group is. */
-  readonly isDue: boolean
-  /** Adds work that was planned. */
-  expect(partitions: number, bytes: number): void
-  /** Counts moves that have ended. */
-  moved(partitions: number, bytes: number): void
-  /** What the present group of moves has done so far. */
-  show(done: { readonly partitions: number; readonly bytes: number }): void
-}
 
 /** What a `Mover` works with. */
 export interface MoverParts {
   readonly client: Client
   readonly throttle: MoveThrottle
-  readonly progress: MoveWatcher
+  readonly progress: MoveProgress
   /** Aborted when no further moves shall begin. */
   readonly stop: AbortSignal
   /** Prints what an operator has to know. */
   warn(text: string): void
+}
+
+/** Runs `work` with a throttle in bytes per second and broker, which is removed at the end. Null: no limit. */
+export async function withMover(
+  { bytesPerSecond, ...parts }: Omit<MoverParts, 'throttle'> & { readonly bytesPerSecond: number | null },
+  work: (mover: Mover) => Promise<void>,
+): Promise<void> {
+  const throttle = new MoveThrottle(parts.client.admin, bytesPerSecond)
+  try {
+    await throttle.start()
+    await work(new Mover({ ...parts, throttle }))
+  } finally {
+    await throttle.remove()
+  }
 }
 
 /** Moves partitions in small groups, one after the other. */

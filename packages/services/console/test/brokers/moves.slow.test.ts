@@ -99,7 +99,7 @@ it('does not carry out a plan that the person has not seen', async () => {
 it('empties a broker, and lets it get partitions again', async () => {
   const page = await readPlan('/brokers/3?change=drain')
   expect(wordsIn(page)).toContain(
-    'Broker 3 gets no new partitions any more. Then broker 3 can be stopped. It is also a controller',
+    'Broker 3 gets no new partitions any more. Then broker 3 can be stopped. Node 3 is also a controller',
   )
   expect((await submit(page, '/brokers/3/drain')).status).toBe(200)
   await expect.poll(() => replicasOn(3)).toBe(0)

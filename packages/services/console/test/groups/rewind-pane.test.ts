@@ -32,7 +32,7 @@ function rewindTo(...wanted: readonly number[]): Rewind {
     from,
     start: 0,
     end,
-    wanted: wanted[at] ?? from,
+    offset: wanted[at] ?? from,
   }))
   const target = { kind: 'time', ms: Date.UTC(2026, 11, 23, 14) } as const
   return {

@@ -7,7 +7,7 @@ const place = (change: Partial<Place>): Place => ({
   from: 50,
   start: 10,
   end: 100,
-  wanted: 40,
+  offset: 40,
   ...change,
 })
 
@@ -26,22 +26,17 @@ test('a partition that goes back reads records again', () => {
 })
 
 test('a partition that would skip unread records stays, unless they may be skipped', () => {
-  const ahead = [place({ wanted: 70 })]
+  const ahead = [place({ offset: 70 })]
   expect(planOf(ahead, true)).toMatchObject([{ to: 50, again: 0, skipped: 20, stays: true }])
   expect(planOf(ahead, false)).toMatchObject([{ to: 70, again: 0, skipped: 20, stays: false }])
 })
 
-test('an offset outside of the partition becomes the nearest one inside', () => {
-  expect(planOf([place({ wanted: 0 })], true)).toMatchObject([{ to: 10, again: 40 }])
-  expect(planOf([place({ wanted: 1_000 })], false)).toMatchObject([{ to: 100, skipped: 50 }])
-})
-
 test('records that were deleted before the group read them count neither as read again nor as skipped', () => {
-  expect(planOf([place({ from: 3, wanted: 0 })], true)).toMatchObject([{ to: 10, again: 0, skipped: 0, stays: false }])
+  expect(planOf([place({ from: 3, offset: 10 })], true)).toMatchObject([{ to: 10, again: 0, skipped: 0, stays: false }])
 })
 
 test('a form carries the partitions that move, and nothing else', () => {
-  const text = encodePlan(planOf([place({}), place({ partition: 1, wanted: 50 })], true))
+  const text = encodePlan(planOf([place({}), place({ partition: 1, offset: 50 })], true))
   expect(text).toBe('orders:0:50:40')
   expect(decodePlan(text)).toEqual([{ topic: 'orders', partition: 0, from: 50, to: 40 }])
   for (const wrong of ['', 'orders', 'orders:0:1', 'orders:0:1:-2', `orders:0:1:${'9'.repeat(30)}`])

@@ -1,6 +1,6 @@
 import { ErrorCode } from '@millrace/base'
 import { type Admin, KafkaError, TimeoutError } from '@millrace/client'
-import { sparesText, type Votes, votesOf } from './votes.ts'
+import { sparesText, type Votes, votesOf } from '@millrace/operations'
 import { type CheckResult, orOk } from './check-result.ts'
 
 /** Reports a cluster without an active controller, and voters that do not answer. */

@@ -1,44 +1,20 @@
-import { ErrorCode } from '@millrace/base'
-import { type Client, type ConsumedRecord, KafkaError } from '@millrace/client'
-
-/** The topic in which nodes of Millrace write what was changed. */
-const TOPIC = '__changes'
-
-type Value = string | number | readonly number[] | null
-
-/** One thing that a request has changed. Kinds and actions of newer nodes are possible, too. */
-export interface ChangedThing {
-  readonly type: string
-  readonly name: string
-  readonly action: string
-  readonly settings?: readonly {
-    readonly name: string
-    readonly from: string | null
-    readonly to: string | null
-    /** The values are secret. */
-    readonly isHidden?: true
-  }[]
-  readonly partitions?: readonly {
-    readonly topic?: string
-    readonly partition: number
-    readonly from?: Value
-    readonly to?: Value
-  }[]
-}
+import { CHANGES_TOPIC as TOPIC, ErrorCode } from '@millrace/base'
+import { type Client, KafkaError } from '@millrace/client'
+import { type Change, type ChangeRecord, readChangeRecords } from '@millrace/operations'
 
 /** Who has changed what. */
-export interface ChangeRecord {
+export interface ChangeRow {
   readonly atMs: number
   /** Null if the person did not log in. */
   readonly user: string | null
   readonly host: string
   readonly clientId: string | null
-  readonly change: ChangedThing
+  readonly change: Change
 }
 
 export interface ReadChanges {
   /** The newest first. */
-  readonly changes: readonly ChangeRecord[]
+  readonly changes: readonly ChangeRow[]
   readonly hasEarlier: boolean
   /** By partition: the offsets at which the earlier ones end. */
   readonly earlierEnds?: readonly number[]
@@ -100,60 +76,24 @@ async function read(
     if (start >= end) return []
     return [{ ...place, start, from: { offset: Math.max(start, end - share) }, to: end }]
   })
-  const records = parts.length === 0 ? [] : await recordsOf(client, parts, signal)
-  const known = records.flatMap((record) => changesIn(record) ?? [])
+  const assign = parts.map(({ topic, partition, from, to }) => ({ topic, partition, from, to }))
+  const { records = [], unreadable = 0 } =
+    parts.length === 0 ? {} : await readChangeRecords(client.consumer({ assign, until: 'end', signal }))
   return {
-    changes: known.toSorted((a, b) => b.atMs - a.atMs),
+    changes: records.flatMap(rowsOf).toSorted((a, b) => b.atMs - a.atMs),
     hasEarlier: parts.some(({ start, from }) => from.offset > start),
     earlierEnds: places.map(({ partition }) => parts.find((one) => one.partition === partition)?.from.offset ?? 0),
-    unreadable: records.filter((record) => changesIn(record) === null).length,
+    unreadable,
   }
 }
 
-interface Part {
-  readonly topic: string
-  readonly partition: number
-  readonly from: { readonly offset: number }
-  readonly to: number
-}
-
-async function recordsOf(
-  client: Client,
-  parts: readonly Part[],
-  signal: AbortSignal,
-): Promise<readonly ConsumedRecord[]> {
-  const assign = parts.map(({ topic, partition, from, to }) => ({ topic, partition, from, to }))
-  const consumer = client.consumer({ assign, until: 'end', signal })
-  const records: ConsumedRecord[] = []
-  for await (const batch of consumer.batches()) records.push(...batch)
-  return records
-}
-
-/** Null for a record that no node has written. */
-function changesIn({ value }: ConsumedRecord): readonly ChangeRecord[] | null {
-  try {
-    const record = JSON.parse(Buffer.from(value ?? []).toString()) as Readonly<Record<string, unknown>>
-    const { time, user, host, clientId, changes } = record
-    const atMs = Date.parse(String(time))
-    if (Number.isNaN(atMs) || !Array.isArray(changes) || !changes.every(isChange)) return null
-    const textOf = (given: unknown): string | null => (typeof given === 'string' && given !== '' ? given : null)
-    return changes.map((change) => ({
-      atMs,
-      user: textOf(user),
-      host: textOf(host) ?? 'unknown',
-      clientId: textOf(clientId),
-      change,
-    }))
-  } catch {
-    return null
+function rowsOf({ time, user, host, clientId, changes }: ChangeRecord): readonly ChangeRow[] {
+  const textOf = (given: unknown): string | null => (typeof given === 'string' && given !== '' ? given : null)
+  const who = {
+    atMs: Date.parse(time),
+    user: textOf(user),
+    host: textOf(host) ?? 'unknown',
+    clientId: textOf(clientId),
   }
-}
-
-function isChange(given: unknown): given is ChangedThing {
-  const { type, name, action, settings = [], partitions = [] } = (given ?? {}) as Partial<ChangedThing>
-  const areTexts = [type, name, action].every((one) => typeof one === 'string')
-  return (
-    areTexts &&
-    [settings, partitions].every((list) => Array.isArray(list) && list.every((one) => one instanceof Object))
-  )
+  return changes.map((change) => ({ ...who, change }))
 }

@@ -1,32 +1,33 @@
 import { countOf } from '@millrace/base'
 import type { Subject } from '@millrace/diagnostics'
-import type { ChangedThing, ChangeRecord } from './change-reading.ts'
+import type { Change } from '@millrace/operations'
+import type { ChangeRow } from './change-reading.ts'
 
 /** More are in the data of the page. */
 const MAX_DETAILS = 4
 
 /** What somebody did, as the rest of a sentence that begins with the name: `deleted topic order-events`. */
-export function changeText(change: ChangedThing): string {
+export function changeText(change: Change): string {
   const { type, action } = change
   const text = TEXTS[`${type} ${action}`]?.(change)
   return text ?? `${action} ${type} ${change.name}${detailsOf(change)}`
 }
 
 /** Who it was. Without a login only the program and its address say it. */
-export function whoText({ user, clientId, host }: ChangeRecord): string {
+export function whoText({ user, clientId, host }: ChangeRow): string {
   if (user !== null && user !== 'ANONYMOUS') return user
   return clientId === null ? host : `${clientId} at ${host}`
 }
 
 /** What the change is about, if it has a page. */
-export function subjectOf({ type, name }: ChangedThing): Subject | null {
+export function subjectOf({ type, name }: Change): Subject | null {
   return type === 'topic' || type === 'group' || type === 'broker' || type === 'user' ? { type, name } : null
 }
 
-type Text = (change: ChangedThing) => string
+type Text = (change: Change) => string
 
-const partitionsOf = ({ partitions = [] }: ChangedThing): string => countOf(partitions.length, 'partition')
-const settingOf = ({ settings = [] }: ChangedThing, wanted: string): { from: string | null; to: string | null } =>
+const partitionsOf = ({ partitions = [] }: Change): string => countOf(partitions.length, 'partition')
+const settingOf = ({ settings = [] }: Change, wanted: string): { from: string | null; to: string | null } =>
   settings.find(({ name }) => name === wanted) ?? { from: null, to: null }
 
 const TEXTS: Readonly<Record<string, Text>> = {
@@ -64,14 +65,14 @@ const TEXTS: Readonly<Record<string, Text>> = {
 }
 
 /** Quotas have the parts of their entity as their name: `user=ann,client-id=<default>`. */
-function entityOf({ name }: ChangedThing): string {
+function entityOf({ name }: Change): string {
   return name
     .replaceAll('=<default>', ' without a quota of its own')
     .replaceAll(/(^|,)(user|client-id|ip)=/g, (_, before, kind) => `${before === '' ? '' : ' with '}${kind} `)
 }
 
 /** `: compression.type zstd → uncompressed`. */
-function detailsOf({ settings = [], action }: ChangedThing): string {
+function detailsOf({ settings = [], action }: Change): string {
   const texts = settings.slice(0, MAX_DETAILS).map(({ name, from, to, isHidden }) => {
     if (isHidden === true) return `${name} (secret)`
     return action === 'create' ? `${name} ${to ?? 'default'}` : `${name} ${from ?? 'default'} → ${to ?? 'default'}`
@@ -81,14 +82,14 @@ function detailsOf({ settings = [], action }: ChangedThing): string {
 }
 
 /** `: orders 9 from 48,211,906 to 48,211,907`. */
-function placesOf({ partitions = [] }: ChangedThing): string {
+function placesOf({ partitions = [] }: Change): string {
   const [first] = partitions
   if (first === undefined || partitions.length > 1) return ''
   return `: ${first.topic ?? ''} ${first.partition} from offset ${String(first.from ?? 'none')} to ${String(first.to ?? 'none')}`
 }
 
 /** Rules have the type and name of the resource as their name: `topic:orders`. */
-function ruleText(one: ChangedThing, side: 'from' | 'to'): string {
+function ruleText(one: Change, side: 'from' | 'to'): string {
   const of = (name: string): string => settingOf(one, name)[side] ?? ''
   const who = of('principal').replace(/^User:/, '')
   const [type = '', ...name] = one.name.split(':')

@@ -2,7 +2,7 @@ import { countOf, countText, html, type Markup, momentText, timeIn } from '@mill
 import { choiceOf, footOf, matching, rowsIn } from '../lists.ts'
 import { linked } from '../overview/finding-line.ts'
 import { addressOf, type Page, type PageRequest, type PageView } from '../page.ts'
-import { type ChangeRecord, readChanges, type ReadChanges } from './change-reading.ts'
+import { type ChangeRow, readChanges, type ReadChanges } from './change-reading.ts'
 import { changeText, subjectOf, whoText } from './change-text.ts'
 
 /** So many of the newest changes are looked through at once. */
@@ -56,13 +56,13 @@ export function viewOf(read: ReadChanges | { readonly why: string }, request: Pa
   }
 }
 
-function headingOf({ changes }: ReadChanges, found: readonly ChangeRecord[], { nowMs }: PageRequest): string {
+function headingOf({ changes }: ReadChanges, found: readonly ChangeRow[], { nowMs }: PageRequest): string {
   const [newest] = found
   if (changes.length === 0 || newest === undefined) return 'No change is known.'
   return `The newest change was made ${newest.atMs > nowMs - 86_400_000 ? 'at' : 'on'} ${momentText(newest.atMs, nowMs)} by ${whoText(newest)}.`
 }
 
-function fitting(query: PageRequest['query']): (record: ChangeRecord) => boolean {
+function fitting(query: PageRequest['query']): (record: ChangeRow) => boolean {
   const kind = choiceOf(KINDS, query['kind'])
   const [isNamed, isWho] = [matching(query['q'] ?? ''), matching(query['user'] ?? '')]
   return (record) => {
@@ -96,7 +96,7 @@ function filterForm(query: PageRequest['query']): Markup {
 
 /** Also for the overview, which shows the newest ones under a caption. */
 export function changesTable(
-  changes: readonly ChangeRecord[],
+  changes: readonly ChangeRow[],
   { nowMs }: Pick<PageRequest, 'nowMs'>,
   caption: Markup | null = null,
 ): Markup {
@@ -124,7 +124,7 @@ export function changesTable(
 
 function earlierPart(
   { changes, hasEarlier, earlierEnds, unreadable }: ReadChanges,
-  found: readonly ChangeRecord[],
+  found: readonly ChangeRow[],
   query: PageRequest['query'],
 ): Markup {
   const last = changes.at(-1)

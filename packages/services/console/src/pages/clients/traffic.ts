@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type ClusterView, samplesOf } from '@millrace/diagnostics'
-import type { ConsoleCluster, NodeEndpoints } from '../../cluster.ts'
+import { type ClusterView, type NodeEndpoints, samplesOf } from '@millrace/diagnostics'
+import type { ConsoleCluster } from '../../cluster.ts'
 
 const PREFIX = 'millrace_traffic_client'
 /** The time for which rates are told. */

@@ -1,6 +1,6 @@
 import { type Client, type Coordinator, type GroupMember, KafkaError, type PartitionLag } from '@millrace/client'
 import { ErrorCode } from '@millrace/base'
-import type { NodeEndpoints } from '../../cluster.ts'
+import type { NodeEndpoints } from '@millrace/diagnostics'
 
 /** What is known about a group now. */
 export interface GroupDetails {

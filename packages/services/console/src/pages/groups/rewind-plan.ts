@@ -1,5 +1,6 @@
 import { momentIn } from '@millrace/base'
 import type { TopicPartition } from '@millrace/client'
+import type { PlannedOffset } from '@millrace/operations'
 
 /** Where a group shall go on: the first records, the end, an offset, or the first record from a time on (milliseconds since 1970). */
 export type Target =
@@ -20,15 +21,11 @@ export function targetIn(text: string, nowMs: number): Target | null {
 }
 
 /** A partition of a group, with the place that was asked for. */
-export interface Place extends TopicPartition {
+export interface Place extends Omit<PlannedOffset, 'wanted'> {
   /** The committed offset. */
   readonly from: number
   /** The first record from there on. Default: `from`. */
   readonly firstUnread?: number
-  readonly start: number
-  readonly end: number
-  /** May be outside of the partition. */
-  readonly wanted: number
 }
 
 export interface Move extends TopicPartition {
@@ -43,8 +40,7 @@ export interface Move extends TopicPartition {
 
 /** What becomes of each partition. With `keepsUnread` one stays where it is if it would skip records that the group has not read. */
 export function planOf(places: readonly Place[], keepsUnread: boolean): readonly Move[] {
-  return places.map(({ topic, partition, from, firstUnread = from, start, end, wanted }) => {
-    const target = Math.min(end, Math.max(start, wanted))
+  return places.map(({ topic, partition, from, firstUnread = from, start, end, offset: target }) => {
     // Records before the start are deleted, so nobody can read or skip them.
     const next = Math.min(end, Math.max(start, from))
     const skipped = Math.max(0, target - Math.max(next, firstUnread))

@@ -1,4 +1,6 @@
 import { commandText } from '@millrace/base'
+import type { Admin, StartPosition } from '@millrace/client'
+import { planOffsets } from '@millrace/operations'
 import type { PageRequest } from '../page.ts'
 import { firstUnreadOf, type GroupDetails, type GroupPartition, placeText } from './group-reading.ts'
 import { type Move, type Place, planOf, type Target, targetIn } from './rewind-plan.ts'
@@ -39,7 +41,7 @@ export async function readRewind(
   const isPlanned = target !== null && !isTooLarge && movable.length > 0
   const names = [...new Set(movable.map(({ topic }) => topic))]
   const topics = isPlanned ? await visitor.client.admin.describeTopics(names) : []
-  const places = isPlanned ? await placesAt(visitor.client, movable, target) : []
+  const places = isPlanned ? await placesAt(visitor.client.admin, movable, target) : []
   return {
     given,
     target,
@@ -58,32 +60,19 @@ function isMovable(partition: GroupPartition): partition is Movable {
   return partition.offset !== null && partition.end !== null
 }
 
-async function placesAt(
-  { admin }: PageRequest['visitor']['client'],
-  partitions: readonly Movable[],
-  target: Target,
-): Promise<readonly Place[]> {
-  const atTime = async (): Promise<readonly (number | null)[]> =>
-    target.kind === 'time' ? admin.partitionOffsets(partitions, { timestamp: target.ms }) : []
-  // Null is the answer without such a record, but also without a leader. It counts if it comes before and after a leader has answered.
-  const found = await atTime()
-  const starts = await admin.partitionOffsets(partitions, 'earliest')
-  const again = found.includes(null) ? await atTime() : []
+async function placesAt(admin: Admin, partitions: readonly Movable[], target: Target): Promise<readonly Place[]> {
+  const planned = await planOffsets(admin, partitions, positionOf(target))
   return partitions.flatMap((one, at) => {
-    const { topic, partition, offset: from, end } = one
-    const start = starts[at] ?? null
+    const place = planned[at] ?? null
     // It has lost its leader in between.
-    if (start === null) return []
-    const wanted = {
-      start,
-      end,
-      offset: target.kind === 'offset' ? target.offset : end,
-      time: found[at] ?? again[at] ?? end,
-    }
-    return [
-      { topic, partition, from, firstUnread: firstUnreadOf(one) ?? from, start, end, wanted: wanted[target.kind] },
-    ]
+    return place === null ? [] : { ...place, from: one.offset, firstUnread: firstUnreadOf(one) ?? one.offset }
   })
+}
+
+function positionOf(target: Target): StartPosition {
+  if (target.kind === 'offset') return { offset: target.offset }
+  if (target.kind === 'time') return { timestamp: target.ms }
+  return target.kind === 'start' ? 'earliest' : 'latest'
 }
 
 /** The command that does the same. */

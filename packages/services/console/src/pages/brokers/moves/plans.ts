@@ -8,10 +8,11 @@ import {
   refuseHidden,
   refuseStuck,
   type Steps,
+  stopAdvice,
   viewCluster,
+  votesOf,
 } from '@millrace/operations'
 import type { Client } from '@millrace/client'
-import { sparesOf, votesOf } from '@millrace/diagnostics'
 import type { Visitor } from '../../../visitors/visitor.ts'
 import { Refusal } from '../../page.ts'
 
@@ -126,13 +127,9 @@ async function make(client: Client, purpose: Purpose, signal: AbortSignal): Prom
   return { id: randomUUID(), purpose, madeMs: Date.now(), plan, view, afterwards }
 }
 
-/** A node that is also a controller goes on counting as a voter when it has stopped. */
 async function afterwardsText(admin: Client['admin'], id: number): Promise<string> {
-  const votes = await votesOf(admin)
-  if (votes?.voters.includes(id) !== true || votes.silent.includes(id)) return `Then broker ${id} can be stopped.`
-  return sparesOf({ voters: votes.voters, silent: [...votes.silent, id] }) >= 0
-    ? `Then broker ${id} can be stopped. It is also a controller: if it will not come back, remove its vote before, with millrace quorum remove-controller ${id}.`
-    : `Do not stop node ${id} then: it is also a controller, and the cluster would lose the majority of its voters.`
+  const { mayStop, warning } = stopAdvice(await votesOf(admin), id)
+  return [mayStop && `Then broker ${id} can be stopped.`, warning].filter(Boolean).join(' ')
 }
 
 async function inSlices<T>(steps: Steps<T>, signal: AbortSignal): Promise<T> {

@@ -37,12 +37,12 @@ function jobPart(job: MoveJob, { nowMs, visitor }: Pick<PageRequest, 'nowMs' | '
       ${!job.isStopping && job.afterwards.replace(/^Then b/, 'B')}
     </p>`
   }
-  const leftMs = job.leftMs(nowMs)
+  const leftMs = (job.secondsLeft ?? 0) * 1_000
   return html`<h2>${what} is being ${purpose.kind === 'balance' ? 'balanced' : 'drained'} <small>${since}</small></h2>
     <p class="bar">
       <progress aria-label="Copied" value="${bytes}" max="${Math.max(1, totalBytes)}"></progress>
       ${countText(partitions)} of ${countOf(totalPartitions, 'partition')}, ${sizeText(bytes)} of
-      ${sizeText(totalBytes)}${leftMs !== null && leftMs > 0 && `, about ${durationText(leftMs)} left`}
+      ${sizeText(totalBytes)}${leftMs > 0 && `, about ${durationText(leftMs)} left`}
     </p>
     ${warnings.map((text) => html`<p class="note">${text}</p>`)}
     ${

@@ -1,0 +1,63 @@
+import type { ConsumedRecord, Consumer } from '@millrace/client'
+
+type Value = string | number | readonly number[] | null
+
+/** One thing that a request has changed. Kinds and actions of newer nodes are possible, too. */
+export interface Change {
+  readonly type: string
+  readonly name: string
+  readonly action: string
+  readonly settings?: readonly {
+    readonly name: string
+    readonly from: string | null
+    readonly to: string | null
+    /** The values are secret. */
+    readonly isHidden?: true
+  }[]
+  readonly partitions?: readonly {
+    readonly topic?: string
+    readonly partition: number
+    readonly from?: Value
+    readonly to?: Value
+  }[]
+}
+
+/** A record of the topic `__changes`: who changed what. */
+export interface ChangeRecord {
+  /** In ISO 8601. */
+  readonly time: string
+  /** Null if the user did not authenticate. */
+  readonly user: string | null
+  readonly host: string
+  readonly clientId: string | null
+  readonly changes: readonly Change[]
+}
+
+/** Reads the records of a consumer of `__changes` to their end, the oldest first, and counts those that no node has written. */
+export async function readChangeRecords(
+  consumer: Consumer,
+): Promise<{ readonly records: readonly ChangeRecord[]; readonly unreadable: number }> {
+  const all: (ChangeRecord | null)[] = []
+  for await (const batch of consumer.batches()) for (const record of batch) all.push(changeRecordIn(record))
+  // Nodes write at the same time, and later what they could not write at once.
+  const records = all.filter((one) => one !== null).sort((a, b) => Date.parse(a.time) - Date.parse(b.time))
+  return { records, unreadable: all.length - records.length }
+}
+
+function changeRecordIn({ value }: ConsumedRecord): ChangeRecord | null {
+  try {
+    const record = JSON.parse(Buffer.from(value ?? []).toString()) as ChangeRecord
+    return record.changes.every(isChange) && !Number.isNaN(Date.parse(record.time)) ? record : null
+  } catch {
+    return null
+  }
+}
+
+function isChange(given: unknown): given is Change {
+  const { type, name, action, settings = [], partitions = [] } = (given ?? {}) as Partial<Change>
+  const areTexts = [type, name, action].every((one) => typeof one === 'string')
+  return (
+    areTexts &&
+    [settings, partitions].every((list) => Array.isArray(list) && list.every((one) => one instanceof Object))
+  )
+}

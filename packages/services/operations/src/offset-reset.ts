@@ -1,0 +1,35 @@
+import type { Admin, NewOffset, StartPosition, TopicPartition } from '@millrace/client'
+
+/** Where a group continues in a partition after a reset. `offset` is from `start` to `end`. */
+export interface PlannedOffset extends NewOffset {
+  readonly start: number
+  readonly end: number
+  /** The offset that was asked for, which may be out of range; null if no record has the timestamp or a later one. */
+  readonly wanted: number | null
+}
+
+/** Finds the offsets for a reset, and changes nothing. `to` is one position, or an offset for each partition. Null for a partition without a leader. */
+export async function planOffsets(
+  admin: Admin,
+  places: readonly TopicPartition[],
+  to: StartPosition | { readonly offsets: readonly number[] },
+): Promise<readonly (PlannedOffset | null)[]> {
+  const atTime = async (): Promise<readonly (number | null)[]> =>
+    typeof to === 'object' && 'timestamp' in to ? admin.partitionOffsets(places, to) : []
+  // Null means that there is no such record, or no leader. It counts only if it comes before and after a leader has answered.
+  const found = await atTime()
+  const [starts, ends] = await Promise.all([
+    admin.partitionOffsets(places, 'earliest'),
+    admin.partitionOffsets(places, 'latest'),
+  ])
+  const again = found.includes(null) ? await atTime() : []
+  const wantedAt = (at: number): number | null | undefined => {
+    if (typeof to === 'string') return (to === 'earliest' ? starts : ends)[at]
+    return 'offset' in to ? to.offset : 'offsets' in to ? to.offsets[at] : (found[at] ?? again[at])
+  }
+  return places.map(({ topic, partition }, at) => {
+    const [start, end, wanted] = [starts[at] ?? null, ends[at] ?? null, wantedAt(at) ?? null]
+    if (start === null || end === null) return null
+    return { topic, partition, start, end, wanted, offset: Math.min(end, Math.max(start, wanted ?? end)) }
+  })
+}

@@ -1,0 +1,58 @@
+/** Counts what a `Mover` has moved, and estimates how long the rest takes. */
+export class MoveProgress {
+  totalPartitions = 0
+  totalBytes = 0
+  private readonly intervalMs: number
+  private readonly createdMs = performance.now()
+  private shownMs = this.createdMs
+  private readonly done = { partitions: 0, bytes: 0 }
+  /** What the group of moves in progress has done so far. */
+  private running = { partitions: 0, bytes: 0 }
+
+  /** The brokers are asked for the moves in progress every `intervalMs`. */
+  constructor(intervalMs: number) {
+    this.intervalMs = intervalMs
+  }
+
+  get partitions(): number {
+    return this.done.partitions + this.running.partitions
+  }
+
+  get bytes(): number {
+    return Math.min(this.totalBytes, this.done.bytes + this.running.bytes)
+  }
+
+  get bytesPerSecond(): number {
+    return Math.round((1_000 * this.bytes) / Math.max(1, performance.now() - this.createdMs))
+  }
+
+  /** At the rate so far; null until something has been copied. */
+  get secondsLeft(): number | null {
+    const { bytesPerSecond } = this
+    return bytesPerSecond === 0 ? null : Math.ceil((this.totalBytes - this.bytes) / bytesPerSecond)
+  }
+
+  /** Whether it is time to call `show`. */
+  get isDue(): boolean {
+    return performance.now() - this.shownMs >= this.intervalMs
+  }
+
+  /** Adds work that was planned. */
+  expect(partitions: number, bytes: number): void {
+    this.totalPartitions += partitions
+    this.totalBytes += bytes
+  }
+
+  /** Counts moves that have ended. */
+  moved(partitions: number, bytes: number): void {
+    this.done.partitions += partitions
+    this.done.bytes += bytes
+    this.running = { partitions: 0, bytes: 0 }
+  }
+
+  /** Counts what the group of moves in progress has done so far. */
+  show(running: { readonly partitions: number; readonly bytes: number }): void {
+    this.shownMs = performance.now()
+    this.running = running
+  }
+}

@@ -1,0 +1,117 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { addressText, ErrorCode, MillraceError } from '@millrace/base'
+import { type Admin, KafkaError, type QuorumDescription } from '@millrace/client'
+
+/** The controllers that elect the active one and store the metadata. */
+export interface Votes {
+  readonly activeId: number
+  readonly voters: readonly number[]
+  /** Voters from which the active controller hears nothing. */
+  readonly silent: readonly number[]
+}
+
+/** A voter or an observer of the metadata quorum. */
+export interface QuorumMember {
+  readonly id: number
+  readonly role: 'leader' | 'voter' | 'observer'
+  /** In entries of the metadata log; null if unknown. */
+  readonly lag: number | null
+  readonly lastFetch: number
+  /** Null for a broker: in Kafka the brokers observe, too, but only controllers have addresses. */
+  readonly address: string | null
+  readonly directoryId: string
+  /** Since its last fetch, by the clock of the active controller. Infinity if there was none; null if the brokers are too old to report times. */
+  readonly idleMs: number | null
+}
+
+/** Running voters answer the active controller several times a second. */
+const SILENT_MS = 3_000
+const LOOK_AGAIN_MS = 1_000
+
+/**
+ * Asks the active controller for the voters. A new one may not have heard from all, so it is asked twice before a voter counts as silent. Null if the brokers
+ * know no voters, as those of Kafka with ZooKeeper.
+ */
+export async function votesOf(admin: Admin): Promise<Votes | null> {
+  try {
+    const votes = votesIn(await admin.quorum.describe())
+    if (votes.silent.length === 0) return votes
+    await sleep(LOOK_AGAIN_MS)
+    return votesIn(await admin.quorum.describe())
+  } catch (error) {
+    if (error instanceof KafkaError && error.code === ErrorCode.UNSUPPORTED_VERSION) return null
+    throw error
+  }
+}
+
+/** The voters, then the observers. */
+export function quorumMembers({ leaderId, voters, observers, nodes }: QuorumDescription): readonly QuorumMember[] {
+  const { logEndOffset: end = -1, lastFetch: nowMs = -1 } = voters.find(({ id }) => id === leaderId) ?? {}
+  return [...voters, ...observers].map(({ id, directoryId, logEndOffset, lastFetch }, at) => {
+    const listener = nodes.find((node) => node.id === id)?.listeners[0]
+    return {
+      id,
+      role: at >= voters.length ? 'observer' : id === leaderId ? 'leader' : 'voter',
+      lag: logEndOffset < 0 || end < 0 ? null : Math.max(0, end - logEndOffset),
+      lastFetch,
+      address: listener === undefined ? null : addressText(listener),
+      directoryId,
+      idleMs: nowMs < 0 ? null : lastFetch < 0 ? Infinity : Math.max(0, nowMs - lastFetch),
+    }
+  })
+}
+
+/** Whether the active controller hears nothing from the member. */
+export function isSilent({ idleMs }: QuorumMember): boolean {
+  return (idleMs ?? 0) > SILENT_MS
+}
+
+/** The votes according to one answer of the active controller. */
+export function votesIn(quorum: QuorumDescription): Votes {
+  const voters = quorumMembers(quorum).filter(({ role }) => role !== 'observer')
+  const ids = (members: readonly QuorumMember[]): readonly number[] => members.map(({ id }) => id)
+  return { activeId: quorum.leaderId, voters: ids(voters), silent: ids(voters.filter(isSilent)) }
+}
+
+/** How many more voters may fail; negative if too few answer. */
+export function sparesOf({ voters, silent }: Votes): number {
+  const needed = Math.floor(voters.length / 2) + 1
+  return voters.length - silent.length - needed
+}
+
+/** `1 more may fail`, `none may fail`. */
+export function sparesText(votes: Votes): string {
+  const spares = sparesOf(votes)
+  return spares <= 0 ? 'none may fail' : `${spares}${votes.silent.length > 0 ? ' more' : ''} may fail`
+}
+
+/** Whether a drained node may be stopped, and what the operator must know before. A controller still counts as a voter when it has stopped. */
+export function stopAdvice(
+  votes: Votes | null,
+  id: number,
+): { readonly mayStop: boolean; readonly warning: string | null } {
+  if (votes?.voters.includes(id) !== true || votes.silent.includes(id)) return { mayStop: true, warning: null }
+  const mayStop = sparesOf(votes) > 0
+  const warning = mayStop
+    ? `Node ${id} is also a controller. If it will not come back, remove its vote before you stop it: millrace quorum remove-controller ${id}`
+    : `Do not stop node ${id} yet: it is also a controller, and the cluster would lose the majority of its voters.`
+  return { mayStop, warning }
+}
+
+/** The votes that remain after a node is removed; null if it is not a voter. Throws if the others could not go on without it. */
+export function votesWithout(votes: Votes | null, id: number): Votes | null {
+  if (votes?.voters.includes(id) !== true) return null
+  const voters = votes.voters.filter((voter) => voter !== id)
+  const silent = votes.silent.filter((voter) => voter !== id)
+  if (voters.length === 0)
+    throw new MillraceError('REQUEST_REFUSED', `Broker ${id} can't be removed: it is the only controller.`, {
+      fix: 'Add another controller first: millrace quorum add-controller',
+    })
+  const rest = { ...votes, voters, silent }
+  if (sparesOf(rest) >= 0) return rest
+  throw new MillraceError(
+    'REQUEST_REFUSED',
+    `Broker ${id} can't be removed: it is also a controller, and of the others (${voters.join(', ')}) too many do not answer: ${silent.join(', ')}.`,
+    { fix: `Start them first, or remove them if they are gone: millrace quorum remove-controller ${silent[0]}` },
+  )
+}
