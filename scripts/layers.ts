@@ -114,10 +114,50 @@ const FORBIDDEN =
 
 const MAX_LINES = 400
 /** Source files that may be longer, each with the reason why splitting it would make it harder to read. */
-const LONG_FILES: Readonly<Record<string, string>> = {}
+const LONG_FILES: Readonly<Record<string, string>> = {
+  'packages/cluster/broker/src/replicas/replica.ts':
+    'the only place that steps the state machine of a partition and applies its outputs, in an order that matters',
+}
+
+/** Import cycles are forbidden, also of types. Only in these directories under `packages/` do files still form one. Do not add to the list. */
+const CYCLIC_DIRECTORIES = [
+  'cluster/controller/src/admin',
+  'cluster/controller/src/quorum',
+  'cluster/kafka-api/src/connections',
+  'cluster/metadata/src',
+  'cluster/storage/src/log',
+  'connect/cdc/src',
+  'connect/connect-mysql/src/statements',
+  'connect/connect-s3/src/sink',
+  'connect/connect/src/rest',
+  'core/base/src',
+  'core/security/src',
+  'core/settings/src',
+  'node/server/src',
+  'node/testing/src',
+  'sdk/client/src/admin',
+  'sdk/client/src/consumer',
+  'sdk/client/src/group/membership',
+  'sdk/client/src/security',
+  'sdk/registry/src',
+  'sdk/streams/src/api',
+  'sdk/streams/src/run',
+  'sdk/streams/src/task',
+  'services/console/src/pages/pipeline',
+  'services/query/src/reading',
+  'verify/history-checker/src',
+  'verify/sim-world/src/network',
+  'verify/sim-world/src/schedule',
+  'verify/sim/src/cores/raft',
+  'verify/sim/src/invariants',
+  'verify/sim/src/run',
+  'verify/sim/src/workload',
+  'verify/sim/src/workload/groups',
+]
 
 const packages = workspacePackages(ROOT)
 const problems: string[] = []
+const cyclic = new Set<string>()
 
 function filesUnder(folder: string): string[] {
   if (!existsSync(folder)) return []
@@ -254,13 +294,14 @@ function checkEndToEnd(): void {
   checkFiles(folder)
 }
 
-/** Files of one folder may import each other in a cycle, files of different folders may not. */
 function checkCycles(imports: ReadonlyMap<string, readonly string[]>): void {
   const reachable = new Map(Array.from(imports.keys(), (path) => [path, reachableFrom(path, imports)]))
-  for (const [path, files] of reachable)
-    for (const file of files)
-      if (path < file && dirname(path) !== dirname(file) && reachable.get(file)?.has(path))
-        problems.push(`${relative(ROOT, path)}: in an import cycle with ${relative(ROOT, file)}`)
+  for (const [path, files] of imports) {
+    const directory = pathFromRoot(dirname(path)).replace('packages/', '')
+    for (const file of files.filter((each) => reachable.get(each)?.has(path)))
+      if (dirname(path) === dirname(file) && CYCLIC_DIRECTORIES.includes(directory)) cyclic.add(directory)
+      else problems.push(`${pathFromRoot(path)}: the import of ${pathFromRoot(file)} is part of a cycle`)
+  }
 }
 
 function reachableFrom(start: string, imports: ReadonlyMap<string, readonly string[]>): ReadonlySet<string> {
@@ -288,6 +329,8 @@ for (const [name, one] of packages) {
 }
 checkEndToEnd()
 checkRoot()
+for (const directory of CYCLIC_DIRECTORIES)
+  if (!cyclic.has(directory)) problems.push(`scripts/layers.ts: remove ${directory} from CYCLIC_DIRECTORIES`)
 
 for (const problem of problems) process.stdout.write(`${problem}\n`)
 process.stdout.write(

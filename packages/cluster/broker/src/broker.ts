@@ -1,4 +1,4 @@
-import type { Accepted, Done, Lane, PeerStream, Refusal, World } from '@millrace/base'
+import type { Accepted, Done, IoError, Lane, PeerStream, Refusal, World } from '@millrace/base'
 import { type ClusterImage, leaderlessPartitions, originOf } from '@millrace/metadata'
 import { firstProducerId } from '@millrace/settings'
 import type { PartitionMessage } from '@millrace/replication'
@@ -119,8 +119,10 @@ class BrokerNode implements Broker, BrokerInspection {
       ...disks,
       answers: new Answers(schedule),
       pending: new PendingReplicas(schedule),
-      reads: new ReplicaReads(counters, world.log, membership.outOfRangeCheck),
+      reads: new ReplicaReads(world, counters, membership.outOfRangeCheck),
       send: (replica: BrokerReplica, message: PartitionMessage): void => streams.send(replica, message),
+      writeRefused: (replica: BrokerReplica, error: IoError): void =>
+        disks.fullDirectories.writeRefused(replica, error),
       askCoordinator: (question: PartitionQuestion): void => transactions.ask(question),
       roleChanged: (replica: BrokerReplica): void => {
         streams.roleChanged(replica)

@@ -1,19 +1,24 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, type World } from '@millrace/base'
 import { baseOffset, nextOffset, setLeaderEpoch } from '@millrace/records'
 import type { MirrorSource } from '@millrace/settings'
 import type { ProducerView } from '@millrace/transactions'
+import type { BrokerCounters } from '../metrics.ts'
 import type { CopiedLog } from '../types.ts'
 import type { GuardedLog } from './guarded-log.ts'
-import type { BrokerReplica } from './replica.ts'
-import type { ReplicaServices } from './replica-services.ts'
+import type { LeaderReplica } from './replica-state.ts'
+
+interface CopyServices {
+  readonly world: World
+  readonly counters: BrokerCounters
+}
 
 /** The batches that a leader copies from a topic of another cluster. They keep their offsets; followers get them as they get all others. */
 export class CopiedAppends implements CopiedLog {
-  private readonly replica: BrokerReplica
-  private readonly services: ReplicaServices
+  private readonly replica: LeaderReplica
+  private readonly services: CopyServices
   private readonly log: GuardedLog
 
-  constructor(replica: BrokerReplica, services: ReplicaServices, log: GuardedLog) {
+  constructor(replica: LeaderReplica, services: CopyServices, log: GuardedLog) {
     this.replica = replica
     this.services = services
     this.log = log
@@ -63,8 +68,7 @@ export class CopiedAppends implements CopiedLog {
     }
     if (!log.append(batches, services.world.clock.wallMs())) return ErrorCode.KAFKA_STORAGE_ERROR
     services.counters.leaderAppends++
-    replica.step({ kind: 'appended', endOffset: replica.log.endOffset, generation: replica.log.generation })
-    for (const session of replica.sessions) session.wake()
+    replica.appended(replica.log.endOffset)
     return ErrorCode.NONE
   }
 

@@ -1,11 +1,26 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, type World } from '@millrace/base'
+import type { PartitionInput } from '@millrace/replication'
 import type { AppendMessage, TypeOf } from '@millrace/rpc'
+import type { BrokerCounters } from '../metrics.ts'
+import type { PartitionLogger } from '../partition-logger.ts'
 import { checkReplicatedBatches } from './batch-check.ts'
-import { type GuardedLog, truncationMessage } from './guarded-log.ts'
-import type { BrokerReplica } from './replica.ts'
-import type { ReplicaServices } from './replica-services.ts'
+import type { GuardedLog } from './guarded-log.ts'
+import type { PendingReplicas } from './pending-replicas.ts'
+import type { ReplicaState } from './replica-state.ts'
 
 type Append = TypeOf<typeof AppendMessage>
+
+export interface FollowerReplica extends Pick<ReplicaState, 'topic' | 'partition' | 'log' | 'machine'> {
+  readonly outOfService: ErrorCode
+  step(input: PartitionInput): void
+}
+
+export interface FollowerServices {
+  readonly world: World
+  readonly counters: BrokerCounters
+  readonly partitionLogger: PartitionLogger
+  readonly pending: PendingReplicas
+}
 
 /** A session in which this replica follows a leader. */
 export interface FollowedSession {
@@ -29,12 +44,12 @@ interface StagedAppend {
 
 /** The batches that a replica gets from its leader: checked on arrival, and written at the end of the turn with one write. */
 export class FollowerAppends {
-  private readonly replica: BrokerReplica
-  private readonly services: ReplicaServices
+  private readonly replica: FollowerReplica
+  private readonly services: FollowerServices
   private readonly log: GuardedLog
   private staged: StagedAppend | null = null
 
-  constructor(replica: BrokerReplica, services: ReplicaServices, log: GuardedLog) {
+  constructor(replica: FollowerReplica, services: FollowerServices, log: GuardedLog) {
     this.replica = replica
     this.services = services
     this.log = log
@@ -42,8 +57,7 @@ export class FollowerAppends {
 
   /** Checks and stages the batches of a message. Returns what is wrong with them, or null. */
   stage(from: FollowedSession, message: Append): string | null {
-    const { replica } = this
-    if (replica.outOfService !== ErrorCode.NONE) return null
+    if (this.replica.outOfService !== ErrorCode.NONE) return null
     if (this.staged !== null && (this.staged.from !== from || this.staged.endOffset !== message.baseOffset)) {
       this.write()
       // What could not be written belongs to a session that has ended. The new one continues where the log ends now.
@@ -51,7 +65,7 @@ export class FollowerAppends {
     }
     const isFirst = this.staged === null
     const problem = this.check(from, message)
-    if (isFirst && problem === null) this.services.pending.addReplicated(replica)
+    if (isFirst && problem === null) this.services.pending.addReplicated(this)
     return problem
   }
 
@@ -121,6 +135,24 @@ export class FollowerAppends {
 
   /** The log may be written again. */
   resume(): void {
-    if (this.staged !== null) this.services.pending.addReplicated(this.replica)
+    if (this.staged !== null) this.services.pending.addReplicated(this)
   }
+}
+
+/** How a follower changed its log so that it continues that of its leader. */
+export interface Truncation {
+  /** The end of the log before and after. */
+  readonly from: number
+  readonly to: number
+  /** The whole log was deleted. */
+  readonly restarted: boolean
+  readonly wasEmpty: boolean
+}
+
+/** What to log about a truncation; null if no record was removed. */
+export function truncationMessage({ from, to, restarted, wasEmpty }: Truncation): string | null {
+  if (restarted && wasEmpty) return `log begins at ${to}, like that of the leader`
+  if (restarted && to > from) return `log begins anew at ${to}: the leader no longer has the records after ${from}`
+  if (restarted) return `log begins anew at ${to}: the leader has other records`
+  return to < from ? `log truncated to ${to}: the leader does not have the records up to ${from - 1}` : null
 }

@@ -122,21 +122,3 @@ export class GuardedLog {
     else this.owner.quarantined(quarantined)
   }
 }
-
-/** How a follower changed its log so that it continues that of its leader. */
-export interface Truncation {
-  /** The end of the log before and after. */
-  readonly from: number
-  readonly to: number
-  /** The whole log was deleted. */
-  readonly restarted: boolean
-  readonly wasEmpty: boolean
-}
-
-/** What to log about a truncation; null if no record was removed. */
-export function truncationMessage({ from, to, restarted, wasEmpty }: Truncation): string | null {
-  if (restarted && wasEmpty) return `log begins at ${to}, like that of the leader`
-  if (restarted && to > from) return `log begins anew at ${to}: the leader no longer has the records after ${from}`
-  if (restarted) return `log begins anew at ${to}: the leader has other records`
-  return to < from ? `log truncated to ${to}: the leader does not have the records up to ${from - 1}` : null
-}

@@ -1,21 +1,29 @@
-import { assert, ErrorCode, type Timer } from '@millrace/base'
+import { assert, ErrorCode, type Timer, type World } from '@millrace/base'
 import type { BatchOrigin, ProducerVerdict } from '@millrace/transactions'
-import type { AppendAnswer } from '../types.ts'
+import type { BrokerCounters } from '../metrics.ts'
+import type { Answers, AppendAnswer } from './answers.ts'
 import type { GuardedLog } from './guarded-log.ts'
+import type { PendingReplicas } from './pending-replicas.ts'
 import { type BatchStamp, ProduceQueue } from './produce-queue.ts'
-import type { BrokerReplica } from './replica.ts'
-import type { ReplicaServices } from './replica-services.ts'
+import type { LeaderReplica } from './replica-state.ts'
 
 /** How long batches wait for a disk that does not keep up. By then their clients have given up, and may send them again. */
 const LONGEST_WAIT_US = 30_000_000
+
+export interface LeaderServices {
+  readonly world: World
+  readonly counters: BrokerCounters
+  readonly answers: Answers
+  readonly pending: PendingReplicas
+}
 
 /**
  * The batches that clients produce to a leader: staged on arrival, and written at the end of the turn with one write. While the disk does not
  * keep up, or has not done the last truncation, they stay staged, and their requests wait.
  */
 export class LeaderAppends {
-  private readonly replica: BrokerReplica
-  private readonly services: ReplicaServices
+  private readonly replica: LeaderReplica
+  private readonly services: LeaderServices
   private readonly log: GuardedLog
   private readonly queue: ProduceQueue
   /** Callers of `waits`. */
@@ -23,7 +31,7 @@ export class LeaderAppends {
   /** Runs while staged batches wait for the disk. */
   private timer: Timer | null = null
 
-  constructor(replica: BrokerReplica, services: ReplicaServices, log: GuardedLog) {
+  constructor(replica: LeaderReplica, services: LeaderServices, log: GuardedLog) {
     this.replica = replica
     this.services = services
     this.log = log
@@ -41,7 +49,7 @@ export class LeaderAppends {
     const error = replica.leaderError()
     if (error !== ErrorCode.NONE) return error
     // Clients repeat their requests after this error, until the copy is promoted.
-    if (replica.copied.source !== null) return ErrorCode.NOT_ENOUGH_REPLICAS
+    if (replica.settings.mirror !== null) return ErrorCode.NOT_ENOUGH_REPLICAS
     if (replica.unfit || replica.directory.obstacle !== null) return ErrorCode.KAFKA_STORAGE_ERROR
     return acks === -1 && !replica.machine.enoughReplicas ? ErrorCode.NOT_ENOUGH_REPLICAS : ErrorCode.NONE
   }
@@ -53,14 +61,14 @@ export class LeaderAppends {
     if (error !== ErrorCode.NONE) {
       services.counters.refusedAppends++
       replica.producers.refused(batch)
-      if (replica.copied.source === null) return services.answers.fail(answer, error)
+      if (replica.settings.mirror === null) return services.answers.fail(answer, error)
       const message = `topic ${replica.topic} is still copied from another cluster: try again when it was promoted`
       return services.answers.refuse({ answer, error, message, logStart: replica.machine.logStart })
     }
     const verdict = replica.producers.check(batch, origin)
     if (verdict.outcome !== 'accepted') return this.answerWithoutWrite(verdict, batch, acks, answer)
     queue.stage(batch, acks, answer)
-    if (queue.stagedCount === 1) services.pending.addProduced(replica)
+    if (queue.stagedCount === 1) services.pending.addProduced(this)
   }
 
   /** A batch of an idempotent producer that is in the log already, or whose sequence numbers don't continue those in the log. */
@@ -118,8 +126,7 @@ export class LeaderAppends {
     services.counters.producedBytes += written.bytes
     queue.written(stamp, machine.logStart)
     this.ended()
-    replica.step({ kind: 'appended', endOffset, generation: log.generation })
-    for (const session of replica.sessions) session.wake()
+    replica.appended(endOffset)
   }
 
   /** The disk does not keep up, or a crash would cost records that are acknowledged with acks=1 now. */
@@ -135,7 +142,7 @@ export class LeaderAppends {
   }
 
   private delay(): void {
-    this.services.pending.delay(this.replica)
+    this.services.pending.delay(this)
     this.timer ??= this.services.world.timers.after(LONGEST_WAIT_US, () => this.failStaged(ErrorCode.REQUEST_TIMED_OUT))
   }
 
@@ -176,6 +183,6 @@ export class LeaderAppends {
 
   /** The log may be written again. */
   resume(): void {
-    if (this.queue.stagedCount > 0) this.services.pending.addProduced(this.replica)
+    if (this.queue.stagedCount > 0) this.services.pending.addProduced(this)
   }
 }

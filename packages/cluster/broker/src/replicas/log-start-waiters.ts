@@ -1,5 +1,5 @@
 import { ErrorCode, type Timer } from '@millrace/base'
-import type { BrokerReplica } from './replica.ts'
+import type { ReplicaState } from './replica-state.ts'
 
 interface Waiter {
   readonly offset: number
@@ -37,7 +37,7 @@ export class LogStartWaiters {
 }
 
 /** The smallest log start in the ISR of this leader. A follower that has not reported its log start counts as 0. */
-export function lowWatermarkOf({ machine, log }: BrokerReplica, brokerId: number): number {
+export function lowWatermarkOf({ machine, log }: ReplicaState, brokerId: number): number {
   let low = log.logStart
   for (const member of machine.isr) {
     if (member === brokerId) continue

@@ -1,43 +1,54 @@
-import type { BrokerReplica } from './replica.ts'
+/** The batches that a replica has staged, as leader or as follower. */
+interface StagedAppends {
+  write(): void
+}
+
+interface DelayedAppends {
+  resume(): void
+}
+
+interface ChangedReplica {
+  notify(): void
+}
 
 /** The replicas that have something to do at the end of this turn. */
 export class PendingReplicas {
   private readonly schedule: () => void
-  private produced: BrokerReplica[] = []
-  private replicated: BrokerReplica[] = []
-  private delayed = new Set<BrokerReplica>()
-  private changed = new Set<BrokerReplica>()
+  private produced: StagedAppends[] = []
+  private replicated: StagedAppends[] = []
+  private delayed = new Set<DelayedAppends>()
+  private changed = new Set<ChangedReplica>()
 
   constructor(schedule: () => void) {
     this.schedule = schedule
   }
 
   /** Clients have produced batches to this leader. */
-  addProduced(replica: BrokerReplica): void {
-    this.produced.push(replica)
+  addProduced(appends: StagedAppends): void {
+    this.produced.push(appends)
     this.schedule()
   }
 
   /** The disk does not keep up, so the batches of this leader wait until `resume`. */
-  delay(replica: BrokerReplica): void {
-    this.delayed.add(replica)
+  delay(appends: DelayedAppends): void {
+    this.delayed.add(appends)
   }
 
   /** A disk has caught up. */
   resume(): void {
     const { delayed } = this
     this.delayed = new Set()
-    for (const replica of delayed) replica.produced.resume()
+    for (const appends of delayed) appends.resume()
   }
 
   /** This follower has received batches from its leader. */
-  addReplicated(replica: BrokerReplica): void {
-    this.replicated.push(replica)
+  addReplicated(appends: StagedAppends): void {
+    this.replicated.push(appends)
     this.schedule()
   }
 
   /** The watermark, the log start or the leadership of the replica changed. */
-  addChanged(replica: BrokerReplica): void {
+  addChanged(replica: ChangedReplica): void {
     this.changed.add(replica)
     this.schedule()
   }
@@ -48,8 +59,8 @@ export class PendingReplicas {
     if (replicated.length + produced.length === 0) return
     this.replicated = []
     this.produced = []
-    for (const replica of replicated) replica.replicated.write()
-    for (const replica of produced) replica.produced.write()
+    for (const appends of replicated) appends.write()
+    for (const appends of produced) appends.write()
   }
 
   /** Notifies those who watch the replicas that changed. */

@@ -5,8 +5,7 @@ import type { CollectedChanges } from '../controller-link/image-changes.ts'
 import type { FoundLog } from '../directories/log-directory.ts'
 import type { BrokerConfig } from '../types.ts'
 import { BrokerStates, partitionState } from './partition-state.ts'
-import { BrokerReplica, type ReplicaOwner } from './replica.ts'
-import type { ReplicaServices } from './replica-services.ts'
+import { BrokerReplica, type ReplicaOwner, type ReplicaServices } from './replica.ts'
 import { brokerProperties, topicSettings, type TopicSettings } from './topic-settings.ts'
 
 /** Creates replicas, and passes the metadata and settings on to them. */

@@ -22,6 +22,7 @@ import type { BatchObserver, LargeState, PartitionLog } from '@millrace/storage'
 import {
   type AbortedTransaction,
   type BatchOrigin,
+  EndedTransactions,
   FirstBatches,
   type MarkerBatch,
   type ProducerBatch,
@@ -31,7 +32,6 @@ import {
   type ProducerView,
   type SnapshotSource,
 } from '@millrace/transactions'
-import { UndecidedTransactions } from './undecided-transactions.ts'
 
 /**
  * The idempotent producers of one partition, and their sequence numbers. The log updates them with every change, truncations and restarts
@@ -245,6 +245,35 @@ export class ReplicaProducers implements BatchObserver, LargeState {
     header.coordinatorEpoch = marker.coordinatorEpoch
     header.aborts = marker.aborts
     return header
+  }
+}
+
+/** Transactions that ended above the last known high watermark. A truncation may remove their markers, and then they are open again. */
+class UndecidedTransactions {
+  private readonly ended = new EndedTransactions()
+  private lowest = Infinity
+
+  /** The first offset of all of them; Infinity when there is none. Each fetch asks for it. */
+  get firstOffset(): number {
+    return this.lowest
+  }
+
+  add(firstOffset: number, markerOffset: number): void {
+    this.ended.add({ producerId: -1, firstOffset, lastOffset: markerOffset, lastStableOffset: -1 })
+    this.lowest = Math.min(this.lowest, firstOffset)
+  }
+
+  committedUpTo(highWatermark: number): void {
+    if (this.ended.forgetBelow(highWatermark)) this.lowest = this.ended.lowestFirstOffset()
+  }
+
+  truncated(endOffset: number): void {
+    this.ended.truncate(endOffset)
+    this.lowest = this.ended.lowestFirstOffset()
+  }
+
+  clear(): void {
+    this.committedUpTo(Infinity)
   }
 }
 

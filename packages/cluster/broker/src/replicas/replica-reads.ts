@@ -1,27 +1,27 @@
-import { type Done, ErrorCode, firstIndex, type IoError, type Logger } from '@millrace/base'
+import { type Done, ErrorCode, firstIndex, type IoError, type World } from '@millrace/base'
 import type { EpochEnd, LogSlice, TimestampHit } from '@millrace/storage'
-import type { OutOfRangeCheck } from '../controller-link/out-of-range-check.ts'
+import type { CheckedReplica, OutOfRangeCheck } from '../controller-link/out-of-range-check.ts'
 import type { BrokerCounters } from '../metrics.ts'
-import type { BrokerReplica } from './replica.ts'
 import type { EpochAnswer, FetchState, OffsetAnswer, OffsetLimits, ReadLimits, ReplicaSelector } from '../types.ts'
+import type { ReplicaState } from './replica-state.ts'
 
 /**
  * Reads of consumers. They get no records at or above the watermark, and an error if they expect another leader epoch. With isolation `read_committed` they
  * get none at or above the last stable offset, where the oldest transaction begins that is open or whose marker is not committed.
  */
 export class ReplicaReads {
+  private readonly world: World
   private readonly counters: BrokerCounters
-  private readonly log: Logger
   private readonly outOfRangeCheck: OutOfRangeCheck
 
-  constructor(counters: BrokerCounters, log: Logger, outOfRangeCheck: OutOfRangeCheck) {
+  constructor(world: World, counters: BrokerCounters, outOfRangeCheck: OutOfRangeCheck) {
+    this.world = world
     this.counters = counters
-    this.log = log
     this.outOfRangeCheck = outOfRangeCheck
   }
 
   /** Checks in Kafka's order: leader epoch and role, preferred replica, divergence, range. */
-  fetchState(replica: BrokerReplica, offset: number, limits: ReadLimits): FetchState {
+  fetchState(replica: ReplicaState & CheckedReplica, offset: number, limits: ReadLimits): FetchState {
     const { machine, log } = replica
     const error = readError(replica, limits.currentLeaderEpoch, limits.leaderOnly)
     if (error !== ErrorCode.NONE) return unreadable(error)
@@ -54,14 +54,14 @@ export class ReplicaReads {
   }
 
   /** The offset is above the end of the log. Until the controller has confirmed that this broker leads, there is just nothing to read. */
-  private beyond(replica: BrokerReplica): FetchState {
+  private beyond(replica: ReplicaState & CheckedReplica): FetchState {
     const error = this.outOfRangeCheck.errorFor(replica)
     if (error !== ErrorCode.NONE) return unreadable(error)
     const { highWatermark, logStart } = replica.machine
     return { error, highWatermark, lastStableOffset: readableEnd(replica, 1), logStart, ...NOTHING_TO_READ }
   }
 
-  read(replica: BrokerReplica, offset: number, limits: ReadLimits, done: Done<LogSlice>): LogSlice | null {
+  read(replica: ReplicaState, offset: number, limits: ReadLimits, done: Done<LogSlice>): LogSlice | null {
     const { maxBytes, memory, isolation } = limits
     const answer: Done<LogSlice> = (error, late) => {
       if (error === null) this.counters.fetchedBytes += late.bytes
@@ -81,7 +81,7 @@ export class ReplicaReads {
     return slice
   }
 
-  latestOffset(replica: BrokerReplica, currentLeaderEpoch: number, isolation: 0 | 1): OffsetAnswer {
+  latestOffset(replica: ReplicaState, currentLeaderEpoch: number, isolation: 0 | 1): OffsetAnswer {
     const { machine } = replica
     const error = readError(replica, currentLeaderEpoch)
     if (error !== ErrorCode.NONE) return { error, offset: -1, leaderEpoch: -1 }
@@ -89,7 +89,7 @@ export class ReplicaReads {
     return { error, offset: readableEnd(replica, isolation), leaderEpoch: machine.leaderEpoch }
   }
 
-  earliestOffset(replica: BrokerReplica, currentLeaderEpoch: number): OffsetAnswer {
+  earliestOffset(replica: ReplicaState, currentLeaderEpoch: number): OffsetAnswer {
     const error = readError(replica, currentLeaderEpoch)
     if (error !== ErrorCode.NONE) return { error, offset: -1, leaderEpoch: -1 }
     const { logStart } = replica.machine
@@ -98,13 +98,13 @@ export class ReplicaReads {
 
   /** Searches the log for a record. One that the client may not read yet counts as not found. */
   find(
-    replica: BrokerReplica,
+    replica: ReplicaState,
     { currentLeaderEpoch, isolation }: OffsetLimits,
     search: (answer: Done<TimestampHit | null>) => void,
     done: (error: ErrorCode, hit: TimestampHit | null) => void,
   ): void {
     const error = readError(replica, currentLeaderEpoch)
-    if (error !== ErrorCode.NONE) return void replica.later(() => done(error, null))
+    if (error !== ErrorCode.NONE) return void this.world.timers.after(0, () => done(error, null))
     const found: Done<TimestampHit | null> = (failure, hit) => {
       // The leadership may have changed during the search.
       const now = failure === null ? readError(replica, currentLeaderEpoch) : ErrorCode.KAFKA_STORAGE_ERROR
@@ -118,7 +118,7 @@ export class ReplicaReads {
     else search(replica.directory.untilStalled(found))
   }
 
-  epochEnd(replica: BrokerReplica, epoch: number, currentLeaderEpoch: number, leaderOnly = true): EpochAnswer {
+  epochEnd(replica: ReplicaState, epoch: number, currentLeaderEpoch: number, leaderOnly = true): EpochAnswer {
     const error = readError(replica, currentLeaderEpoch, leaderOnly)
     if (error !== ErrorCode.NONE) return { error, epoch: -1, endOffset: -1 }
     const { machine, log } = replica
@@ -130,10 +130,10 @@ export class ReplicaReads {
     return { error, ...(log.epochEnd(epoch) ?? { epoch, endOffset: log.logStart }) }
   }
 
-  private readFailed(replica: BrokerReplica, error: IoError): void {
+  private readFailed(replica: ReplicaState, error: IoError): void {
     // The stall is in the log already.
     if (replica.directory.stalled) return
-    this.log.error(
+    this.world.log.error(
       { topic: replica.topic, partition: replica.partition, error },
       'log not readable: fetches of these records fail',
     )
@@ -141,7 +141,7 @@ export class ReplicaReads {
 }
 
 /** Why a consumer can't read here: out of service, another leader epoch than it expects (74, 75), or not the leader (6). */
-export function readError(replica: BrokerReplica, currentLeaderEpoch: number, leaderOnly = true): ErrorCode {
+function readError(replica: ReplicaState, currentLeaderEpoch: number, leaderOnly = true): ErrorCode {
   const error = replica.serviceError()
   if (error !== ErrorCode.NONE) return error
   const { leaderEpoch, role } = replica.machine
@@ -155,12 +155,12 @@ export function readError(replica: BrokerReplica, currentLeaderEpoch: number, le
  * Only such a follower serves consumers. Another one may lack committed records, so it would call their offsets out of range, or let consumers wait for
  * records that it does not get.
  */
-function followsInSync({ image, machine, unfit }: BrokerReplica): boolean {
+function followsInSync({ image, machine, unfit }: ReplicaState): boolean {
   return image.leader !== -1 && image.isr.includes(machine.brokerId) && !unfit
 }
 
 /** The offset is below the start of this log. Each replica applies retention by itself, so only the leader knows whether the records are gone. */
-function below({ machine }: BrokerReplica): FetchState {
+function below({ machine }: ReplicaState): FetchState {
   return unreadable(machine.role === 'leader' ? ErrorCode.OFFSET_OUT_OF_RANGE : ErrorCode.NOT_LEADER_OR_FOLLOWER)
 }
 
@@ -168,14 +168,14 @@ function below({ machine }: BrokerReplica): FetchState {
  * Where the readable part of the log ends: at the watermark, or with `read_committed` (1) at the last stable offset. That is never below the log start, also
  * when the first records of an open transaction were deleted: a consumer that begins at the end would get OFFSET_OUT_OF_RANGE.
  */
-function readableEnd({ machine, producers }: BrokerReplica, isolation: 0 | 1): number {
+function readableEnd({ machine, producers }: ReplicaState, isolation: 0 | 1): number {
   const { highWatermark, logStart } = machine
   if (isolation === 0) return highWatermark
   return Math.min(highWatermark, Math.max(logStart, producers.firstUnstableOffset(highWatermark)))
 }
 
 /** The follower that the selector chooses among those that have the offset; -1 if the consumer is to read from the leader. */
-function preferred({ machine }: BrokerReplica, offset: number, selector: ReplicaSelector | null | undefined): number {
+function preferred({ machine }: ReplicaState, offset: number, selector: ReplicaSelector | null | undefined): number {
   if (selector === null || selector === undefined || machine.role !== 'leader') return -1
   return selector.choose(
     machine.followers.filter(
@@ -191,14 +191,14 @@ function unreadable(error: ErrorCode): FetchState {
 }
 
 /** Estimated from the average size of the records: enough to decide whether `min.bytes` may be reached. */
-function estimatedBytes(replica: BrokerReplica, records: number): number {
+function estimatedBytes(replica: ReplicaState, records: number): number {
   const { sizeBytes, endOffset, logStart } = replica.log
   const span = Math.max(1, endOffset - logStart)
   return Math.max(1, Math.ceil((sizeBytes * Math.min(records, span)) / span))
 }
 
 /** The epoch of the record at `offset`: the smallest one that ends above it. */
-function epochAt(replica: BrokerReplica, offset: number): number {
+function epochAt(replica: ReplicaState, offset: number): number {
   const { log, machine } = replica
   if (offset >= log.endOffset) return machine.leaderEpoch
   const epoch = firstIndex(machine.leaderEpoch, (each) => (log.epochEnd(each)?.endOffset ?? 0) > offset)

@@ -6,10 +6,9 @@ import type { LogDirectories } from '../directories/log-directories.ts'
 import type { FoundLog, LogDirectory } from '../directories/log-directory.ts'
 import type { BrokerConfig } from '../types.ts'
 import { assignedDirectory, hasAcceptedLoss, isReliedOn } from './partition-state.ts'
-import type { BrokerReplica, ReplicaOwner } from './replica.ts'
+import type { BrokerReplica, ReplicaOwner, ReplicaServices } from './replica.ts'
 import { ReplicaFactory } from './replica-factory.ts'
 import { ReplicaReports } from './replica-reports.ts'
-import type { ReplicaServices } from './replica-services.ts'
 import type { Quarantine, ReplicaSlot, ReplicaSlots } from './replica-slots.ts'
 
 export interface ReplicaSetParts {

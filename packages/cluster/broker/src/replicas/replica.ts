@@ -5,11 +5,14 @@ import type {
   FromLeader,
   PartitionInput,
   PartitionMachine,
+  PartitionMessage,
   PartitionOutput,
   PartitionState,
 } from '@millrace/replication'
 import type { LogEvents, LogSlice, PartitionLog, TimestampHit } from '@millrace/storage'
 import type { ProducerView } from '@millrace/transactions'
+import type { Membership } from '../controller-link/membership.ts'
+import type { LogDirectories } from '../directories/log-directories.ts'
 import type { LogDirectory } from '../directories/log-directory.ts'
 import type {
   AppendAnswer,
@@ -21,20 +24,45 @@ import type {
   Replica,
 } from '../types.ts'
 import { CopiedAppends } from './copied-appends.ts'
-import { FollowerAppends } from './follower-appends.ts'
-import { closeStaleSessions, type FollowerSession } from './follower-sessions.ts'
+import { FollowerAppends, type FollowerReplica, type FollowerServices } from './follower-appends.ts'
 import { GuardedLog, type GuardedLogOwner } from './guarded-log.ts'
-import { LeaderAppends } from './leader-appends.ts'
+import { LeaderAppends, type LeaderServices } from './leader-appends.ts'
 import { LogStartWaiters, lowWatermarkOf } from './log-start-waiters.ts'
 import { producersOf, type ReplicaProducers } from './replica-producers.ts'
-import type { ReplicaServices } from './replica-services.ts'
+import type { ReplicaReads } from './replica-reads.ts'
+import type { LeaderReplica } from './replica-state.ts'
+import type { ReplicaTicks } from './replica-ticks.ts'
 import type { TopicSettings } from './topic-settings.ts'
-import { TransactionalAppends } from './transactional-appends.ts'
+import { TransactionalAppends, type TransactionalServices } from './transactional-appends.ts'
 
 /** For so many ticks after an event a replica gets every tick. Longer than the longest delay of its machine's retries. */
 const BUSY_TICKS = 30
 const RESIGNS =
   'this leader reaches too few followers: offering them the partition; check the network between the brokers'
+
+/** The parts of the broker that all replicas share. */
+export interface ReplicaServices extends LeaderServices, FollowerServices, TransactionalServices {
+  readonly brokerId: number
+  readonly reads: ReplicaReads
+  readonly ticks: ReplicaTicks
+  readonly membership: Membership
+  readonly directories: LogDirectories
+  /** Sends a message of the replica's state machine to another broker. */
+  send(replica: BrokerReplica, message: PartitionMessage): void
+  /** A write failed for lack of disk space, file descriptors or memory. */
+  writeRefused(replica: BrokerReplica, error: IoError): void
+  /** The replica may have another role, leader or leader epoch, or it is out of service. */
+  roleChanged(replica: BrokerReplica): void
+}
+
+/** A follower's session with this leader. */
+export interface FollowerSession {
+  readonly session: number
+  readonly brokerId: number
+  /** The log has more to send. */
+  wake(): void
+  close(): void
+}
 
 /** Takes replicas out of service that can't go on with their log. */
 export interface ReplicaOwner {
@@ -58,7 +86,7 @@ export interface ReplicaParts {
  * One replica on this broker: its log, its machine, and the clients that wait for it. The machine decides; the replica carries out its
  * decisions in the documented order: truncate the log, change the ISR, send, answer.
  */
-export class BrokerReplica implements Replica, LogEvents, GuardedLogOwner {
+export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, LogEvents, GuardedLogOwner {
   readonly topicId: Uuid
   readonly topic: string
   readonly partition: number
@@ -79,7 +107,6 @@ export class BrokerReplica implements Replica, LogEvents, GuardedLogOwner {
   settings: TopicSettings
   /** While this is above 0 the replica gets every tick, else only a few: see `ReplicaTicks`. */
   dueTicks = BUSY_TICKS
-  /** The machine knows that nothing can be appended, because the disk is full or stalled. */
   unfit = false
   readonly waits = (done: () => void): boolean => this.produced.waits(done)
   /** The leader whose stream this replica uses, or -1. Set by the streams. */
@@ -183,7 +210,7 @@ export class BrokerReplica implements Replica, LogEvents, GuardedLogOwner {
     let error = this.leaderError()
     if (error === ErrorCode.NONE && (target < 0 || target > this.machine.highWatermark))
       error = ErrorCode.OFFSET_OUT_OF_RANGE
-    if (error !== ErrorCode.NONE) return this.later(() => done(error, -1))
+    if (error !== ErrorCode.NONE) return this.services.world.timers.after(0, () => done(error, -1))
     this.moveLogStart(target)
     this.touch()
     return this.logStartWaiters.add(target, done)
@@ -199,14 +226,12 @@ export class BrokerReplica implements Replica, LogEvents, GuardedLogOwner {
     return () => this.watchers.delete(moved)
   }
 
-  /** NONE if this replica may serve clients as the leader. */
   leaderError(): ErrorCode {
     const error = this.serviceError()
     if (error !== ErrorCode.NONE) return error
     return this.machine.role === 'leader' ? ErrorCode.NONE : ErrorCode.NOT_LEADER_OR_FOLLOWER
   }
 
-  /** NONE if this replica is in service, as leader or follower. */
   serviceError(): ErrorCode {
     return this.services.membership.serving() ? this.ended : ErrorCode.NOT_LEADER_OR_FOLLOWER
   }
@@ -214,11 +239,6 @@ export class BrokerReplica implements Replica, LogEvents, GuardedLogOwner {
   /** Why an append would be refused now, or NONE. */
   appendRefusal(acks: 0 | 1 | -1): ErrorCode {
     return this.produced.refusal(acks)
-  }
-
-  /** Calls `run` in a later turn. */
-  later(run: () => void): Timer {
-    return this.services.world.timers.after(0, run)
   }
 
   // Events of the broker and the log.
@@ -249,10 +269,25 @@ export class BrokerReplica implements Replica, LogEvents, GuardedLogOwner {
     this.step({ kind: 'metadata', state, brokers })
     this.services.roleChanged(this)
     if (this.machine.role !== 'leader') this.produced.failAll(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-    closeStaleSessions(this)
+    this.closeStaleSessions()
     const epoch = this.machine.role === 'leader' ? this.machine.leaderEpoch : -1
     if (epoch !== this.knownEpoch) this.leadershipChanged(epoch)
     else if (this.machine.leaderEpoch !== before || !this.logStartWaiters.empty) this.touch()
+  }
+
+  /** Closes the sessions of followers that the state machine no longer tracks. */
+  private closeStaleSessions(): void {
+    const { machine, sessions } = this
+    if (sessions.length === 0) return
+    const followers = machine.role === 'leader' ? machine.followers : []
+    for (const session of sessions.slice())
+      if (!followers.some((follower) => follower.session === session.session && follower.brokerId === session.brokerId))
+        session.close()
+  }
+
+  appended(endOffset: number): void {
+    this.step({ kind: 'appended', endOffset, generation: this.log.generation })
+    for (const session of this.sessions) session.wake()
   }
 
   durable(end: number, generation: number): void {
@@ -264,7 +299,7 @@ export class BrokerReplica implements Replica, LogEvents, GuardedLogOwner {
   }
 
   full(error: IoError): void {
-    this.services.fullDirectories.writeRefused(this, error)
+    this.services.writeRefused(this, error)
   }
 
   released(): void {

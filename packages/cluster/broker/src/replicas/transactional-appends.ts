@@ -1,16 +1,23 @@
-import { ErrorCode } from '@millrace/base'
+import { ErrorCode, type World } from '@millrace/base'
 import { encodeMarker, producerEpoch, producerId } from '@millrace/records'
 import type { AbortedTransaction, ProducerIdentity } from '@millrace/transactions'
+import type { PartitionQuestion } from '../transactions/partition-questions.ts'
 import type {
   CoordinatedTransactions,
   ProducedTransaction,
   ReplicaTransactions,
   TransactionMarker,
 } from '../transactions/types.ts'
-import type { AppendAnswer } from '../types.ts'
+import type { Answers, AppendAnswer } from './answers.ts'
 import type { LeaderAppends } from './leader-appends.ts'
-import type { BrokerReplica } from './replica.ts'
-import type { ReplicaServices } from './replica-services.ts'
+import type { ReplicaState } from './replica-state.ts'
+
+export interface TransactionalServices {
+  readonly world: World
+  readonly answers: Answers
+  /** Asks the coordinator whether a partition belongs to a transaction, and adds it if the client leaves that to the broker. */
+  askCoordinator(question: PartitionQuestion): void
+}
 
 /** The question to the coordinator about the transaction of one producer, and who waits for the answer. */
 interface Confirmation {
@@ -27,13 +34,13 @@ interface Confirmation {
  * producer wait behind it, so that they stay in order.
  */
 export class TransactionalAppends implements ReplicaTransactions, CoordinatedTransactions {
-  private readonly replica: BrokerReplica
-  private readonly services: ReplicaServices
+  private readonly replica: ReplicaState
+  private readonly services: TransactionalServices
   private readonly appends: LeaderAppends
   /** By producer id and epoch. */
   private readonly confirmations = new Map<string, Confirmation>()
 
-  constructor(replica: BrokerReplica, services: ReplicaServices, appends: LeaderAppends) {
+  constructor(replica: ReplicaState, services: TransactionalServices, appends: LeaderAppends) {
     this.replica = replica
     this.services = services
     this.appends = appends
@@ -42,7 +49,7 @@ export class TransactionalAppends implements ReplicaTransactions, CoordinatedTra
   // oxlint-disable-next-line max-params -- the parameters of an append, and the transaction.
   append(batch: Uint8Array, acks: 0 | 1 | -1, answer: AppendAnswer, transaction: ProducedTransaction): void {
     // A copy refuses the batch. It must not become part of the transaction, whose marker it would refuse, too.
-    if (this.replica.copied.source !== null) return this.appends.append(batch, acks, answer)
+    if (this.replica.settings.mirror !== null) return this.appends.append(batch, acks, answer)
     const producer = { producerId: producerId(batch, 0), producerEpoch: producerEpoch(batch, 0) }
     const client = transaction.isSerial === true ? 'serial' : 'client'
     const origin = transaction.raisesEpoch ? 'transaction' : client
@@ -71,14 +78,14 @@ export class TransactionalAppends implements ReplicaTransactions, CoordinatedTra
   }
 
   refusalOfEnd(marker: TransactionMarker): ErrorCode {
-    const refusal = this.replica.appendRefusal(-1)
+    const refusal = this.appends.refusal(-1)
     return refusal === ErrorCode.NONE ? this.replica.producers.checkMarker(marker) : refusal
   }
 
   end(marker: TransactionMarker, done: (error: ErrorCode) => void): void {
     const { services, replica } = this
     // A copy takes no marker and needs none: the transaction has written to a deleted topic of this name.
-    if (replica.copied.source !== null && !replica.producers.hasOpenTransaction(marker.producerId))
+    if (replica.settings.mirror !== null && !replica.producers.hasOpenTransaction(marker.producerId))
       return done(replica.leaderError())
     const error = this.refusalOfEnd(marker)
     if (error !== ErrorCode.NONE) return services.answers.fail((code) => done(code), error)

@@ -1,6 +1,5 @@
 import type { LogSlice } from '@millrace/storage'
-import type { FollowerSession } from '../replicas/follower-sessions.ts'
-import type { BrokerReplica } from '../replicas/replica.ts'
+import type { BrokerReplica, FollowerSession } from '../replicas/replica.ts'
 
 interface Sent {
   readonly endOffset: number

@@ -1,10 +1,13 @@
 import type { PartitionInput } from '@millrace/replication'
 import { setBaseOffset, setLeaderEpoch } from '@millrace/records'
 import { describe, expect, it } from 'vitest'
-import { FollowerAppends } from '../../src/replicas/follower-appends.ts'
+import {
+  FollowerAppends,
+  type FollowerReplica,
+  type FollowerServices,
+  truncationMessage,
+} from '../../src/replicas/follower-appends.ts'
 import type { GuardedLog } from '../../src/replicas/guarded-log.ts'
-import type { BrokerReplica } from '../../src/replicas/replica.ts'
-import type { ReplicaServices } from '../../src/replicas/replica-services.ts'
 import { batchOf } from '../cluster.ts'
 
 const SESSION = { leader: 2, session: 77, leaderEpoch: 5 }
@@ -44,8 +47,8 @@ function follower() {
     },
   }
   const appends = new FollowerAppends(
-    replica as unknown as BrokerReplica,
-    services as unknown as ReplicaServices,
+    replica as unknown as FollowerReplica,
+    services as unknown as FollowerServices,
     guardedLog as unknown as GuardedLog,
   )
   return { appends, steps, writes, guardedLog, pending: () => pending }
@@ -93,5 +96,23 @@ describe('the batches that a follower gets in one turn', () => {
     expect(pending()).toBe(2)
     appends.write()
     expect(writes.length).toBe(1)
+  })
+})
+
+describe('the message about a truncated log', () => {
+  it.each([
+    [
+      { from: 2181, to: 6259, restarted: true, wasEmpty: false },
+      'log begins anew at 6259: the leader no longer has the records after 2181',
+    ],
+    [{ from: 0, to: 6259, restarted: true, wasEmpty: true }, 'log begins at 6259, like that of the leader'],
+    [{ from: 90, to: 0, restarted: true, wasEmpty: false }, 'log begins anew at 0: the leader has other records'],
+    [
+      { from: 90, to: 70, restarted: false, wasEmpty: false },
+      'log truncated to 70: the leader does not have the records up to 89',
+    ],
+    [{ from: 90, to: 90, restarted: false, wasEmpty: false }, null],
+  ])('for %o gives the reason', (truncation, event) => {
+    expect(truncationMessage(truncation)).toBe(event)
   })
 })

@@ -1,18 +1,13 @@
 import { type CoordinatorMachine, ErrorCode, type World } from '@millrace/base'
-import type { ClusterImage, PartitionImage } from '@millrace/metadata'
-import type { BrokerConfig, ControllerLink } from '../../types.ts'
+import type { PartitionImage } from '@millrace/metadata'
 import type { CoordinatedReplica } from './coordinated-replica.ts'
-import { InternalTopic, type InternalTopicSettings } from './internal-topic.ts'
+import { InternalTopic, type InternalTopicBroker, type InternalTopicSettings } from './internal-topic.ts'
 import { Shard, type ShardHost } from './shard.ts'
 import { SteadyTime } from './steady-time.ts'
 import { WorkQueue } from './work-queue.ts'
 
 /** The broker that a coordinator runs in. */
-export interface CoordinatorBroker {
-  readonly world: World
-  readonly config: BrokerConfig
-  readonly image: ClusterImage
-  readonly controller: ControllerLink
+export interface CoordinatorBroker extends InternalTopicBroker {
   /** Whether the broker is registered and was not suspended a moment ago. */
   serving(): boolean
 }

@@ -1,8 +1,8 @@
-import { ErrorCode } from '@millrace/base'
-import { isCordoned } from '@millrace/metadata'
+import { ErrorCode, type World } from '@millrace/base'
+import { type ClusterImage, isCordoned } from '@millrace/metadata'
 import { CreateTopicsApi } from '@millrace/protocol'
 import { decode, encodeToBytes } from '@millrace/codec'
-import type { CoordinatorBroker } from './coordinator.ts'
+import type { BrokerConfig, ControllerLink } from '../../types.ts'
 
 const VERSION = CreateTopicsApi.versions[1]
 const TIMEOUT_MS = 10_000
@@ -25,8 +25,12 @@ export interface InternalTopicSettings {
   readonly retentionMs?: number
 }
 
-/** What it needs of the broker. */
-export type InternalTopicBroker = Pick<CoordinatorBroker, 'world' | 'config' | 'image' | 'controller'>
+export interface InternalTopicBroker {
+  readonly world: World
+  readonly config: BrokerConfig
+  readonly image: ClusterImage
+  readonly controller: ControllerLink
+}
 
 /** Creates an internal topic when it is first needed. */
 export class InternalTopic {
