@@ -1,4 +1,4 @@
-# Built with plain instructions only, so that any engine builds it.
+# Uses only basic instructions, so that any container engine can build it.
 FROM node:24-bookworm-slim AS build
 WORKDIR /src
 RUN npm install --prefix /opt/pnpm --ignore-scripts --no-audit --no-fund pnpm@11.28.11
@@ -6,7 +6,7 @@ COPY package.json pnpm-lock.yaml pnpm-workspace.yaml tsconfig.base.json tsconfig
 COPY scripts scripts
 COPY proto proto
 COPY packages packages
-# The build tools and pnpm's store are removed in the same step, so that the engine need not save them in a layer.
+# The build tools and pnpm's store are removed in the same step, so that the engine does not store them in a layer.
 RUN /opt/pnpm/node_modules/.bin/pnpm install --frozen-lockfile --ignore-scripts --filter millrace --reporter append-only \
  && node scripts/build.mjs \
  && mkdir -p /opt/millrace /var/lib/millrace \
@@ -22,15 +22,15 @@ COPY --from=build /opt/millrace /opt/millrace
 COPY deploy/server.properties deploy/one-node.properties /etc/millrace/
 COPY --from=build --chown=1000:1000 /var/lib/millrace /var/lib/millrace
 RUN ln -s /opt/millrace/dist/main.js /usr/local/bin/millrace
-# The command `dev` listens on all interfaces of the container, so that published ports and other containers reach it.
+# `dev` listens on all interfaces, so that it is reachable through published ports and from other containers.
 ENV NODE_ENV=production MILLRACE_DEV_HOST=0.0.0.0
 USER 1000:1000
 VOLUME /var/lib/millrace
 EXPOSE 9092 9093 19092
-# Node runs as process 1 and takes the signal itself: a controlled shutdown.
+# Node.js runs as PID 1 and handles the signal with a controlled shutdown.
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["millrace"]
 CMD ["server", "--config", "/etc/millrace/server.properties"]
-# Asks /readyz if http.listener is set in this file or in a variable, else a broker on port 9092.
-# The command gives the node 4 s to answer. The timeout also covers the start of the command, which takes long on a busy machine.
+# Checks /readyz if http.listener is set in this file or in the environment, otherwise the broker on port 9092.
+# The node has 4 s to respond. The timeout also covers the startup of the command, which is slow on a busy machine.
 HEALTHCHECK --interval=10s --timeout=30s --start-period=30s --retries=3 CMD ["millrace", "health", "--config", "/etc/millrace/server.properties"]

@@ -1,8 +1,8 @@
-# Each rule of alerts.yaml, with its cause: when it is silent, and when it fires. Run by promtool test rules deploy/alerts.test.yaml
+# Tests when each rule in alerts.yaml is silent and when it fires. Run with promtool test rules deploy/alerts.test.yaml
 rule_files: [alerts.yaml]
 evaluation_interval: 1m
 tests:
-  - name: a node is down when its metrics are missing for two minutes; other programs do not count
+  - name: a node is down when its metrics are missing for two minutes; other targets do not count
     interval: 1m
     input_series:
       - { series: 'up{job="a", instance="n1"}', values: 1x5 0x9 }
@@ -20,7 +20,7 @@ tests:
       - { expr: *firing, eval_time: 20h, exp_samples: [{ labels: '{alertname="MillraceNodeDown", instance="n1"}', value: 1 }] }
       - { expr: *firing, eval_time: 49h, exp_samples: [{ labels: '{alertname="MillraceNodeDown", instance="n1"}', value: 1 }] }
       - { expr: *firing, eval_time: 3010m }
-  - name: a certificate ends within 30 days, and within 3 (the time of tests begins at 0)
+  - name: a certificate expires within 30 days, and within 3 (the time of tests begins at 0)
     interval: 1m
     input_series:
       - { series: 'millrace_certificate_end_timestamp_seconds{instance="n1", listener="CLIENTS"}', values: 2592600x40 }
@@ -115,14 +115,14 @@ tests:
     promql_expr_test:
       - { expr: *firing, eval_time: 12m }
       - { expr: *firing, eval_time: 20m, exp_samples: [{ labels: '{alertname="MillraceGroupRebalancesSlowly", group="g"}', value: 1 }] }
-  - name: partitions refuse writes
+  - name: partitions reject writes
     interval: 1m
     input_series:
       - { series: 'millrace_broker_under_min_isr_partitions{instance="n1"}', values: 0x2 3x5 }
     promql_expr_test:
       - { expr: *firing, eval_time: 3m }
       - { expr: *firing, eval_time: 5m, exp_samples: [{ labels: '{alertname="MillracePartitionsRefuseWrites", instance="n1"}', value: 1 }] }
-  - name: partitions lack replicas for ten minutes
+  - name: partitions are under-replicated for ten minutes
     interval: 1m
     input_series:
       - { series: 'millrace_broker_under_replicated_partitions{instance="n1"}', values: 0x2 3x12 }
@@ -168,7 +168,7 @@ tests:
       - { expr: *firing, eval_time: 90m }
       - { expr: *firing, eval_time: 110m, exp_samples: [{ labels: '{alertname="MillraceReplicasDamaged", instance="n1"}', value: 1 }] }
       - { expr: *firing, eval_time: 170m }
-  - name: a node does not get to its work for more than a tenth of the time
+  - name: a node has a blocked event loop for more than a tenth of the time
     interval: 1m
     input_series:
       - { series: 'millrace_broker_stalled_seconds_total{instance="n1"}', values: 0+12x20 }
@@ -190,14 +190,14 @@ tests:
     promql_expr_test:
       - { expr: *firing, eval_time: 1m }
       - { expr: *firing, eval_time: 4m, exp_samples: [{ labels: '{alertname="MillraceDiskFull", instance="n1"}', value: 1 }] }
-  - name: the disk of a log directory does not answer
+  - name: the disk of a log directory does not respond
     interval: 1m
     input_series:
       - { series: 'millrace_broker_directory_state{instance="n1", directory="/d", state="stalled"}', values: 0x2 1x2 }
     promql_expr_test:
       - { expr: *firing, eval_time: 1m }
       - { expr: *firing, eval_time: 4m, exp_samples: [{ labels: '{alertname="MillraceDiskStalled", instance="n1"}', value: 1 }] }
-  - name: the disk of a metadata log does not answer
+  - name: the disk of a metadata log does not respond
     interval: 1m
     input_series:
       - { series: 'millrace_controller_disk_stalled{instance="n1"}', values: 0x2 1x3 }

@@ -1,11 +1,11 @@
-# Prometheus's alert rules for nodes, consumer groups, replicas and disks. Scrape /metrics of every node: each group is reported by its coordinator,
-# each partition by its leader. The thresholds are starting points; leave out groups that may be far behind by their label.
+# Prometheus alerting rules for nodes, consumer groups, replicas and disks. Scrape /metrics on every node: each group is reported by its coordinator,
+# each partition by its leader. The thresholds are starting points; use the group label to exclude groups that are allowed to lag.
 # alerts.test.yaml tests the rules: promtool test rules deploy/alerts.test.yaml
 groups:
   - name: millrace-nodes
     rules:
       - alert: MillraceNodeDown
-        # A target of any scrape job that had Millrace's metrics within a day. The alert itself counts, too, so it lasts until the node is up again.
+        # Matches any target that exported Millrace metrics in the last day. The alert also matches itself, so it fires until the node is back.
         expr: >-
           up == 0 and on (job, instance) (
           last_over_time(millrace_broker_leaders[1d]) or last_over_time(millrace_controller_term[1d])
@@ -14,47 +14,47 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} is down"
-          description: "Prometheus gets no metrics from it. Start it again, and see its log for why it ended."
+          description: "Prometheus cannot scrape it. Restart it, and check its log for why it exited."
       - alert: MillraceCertificateEnds
         expr: millrace_certificate_end_timestamp_seconds - time() < 30 * 86400
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "The certificate of {{ $labels.instance }} for {{ $labels.listener }} ends soon"
-          description: "Clients and nodes refuse it {{ if gt $value 0.0 }}in {{ $value | humanizeDuration }}{{ else }}already{{ end }}. Make new ones with the command that made the cluster's files, in the same folder: millrace security init FOLDER. Copy them to the nodes, and restart one node after the other. A certificate in a file of its own is used as soon as the file is replaced."
+          summary: "The certificate of {{ $labels.instance }} for {{ $labels.listener }} expires soon"
+          description: "{{ if gt $value 0.0 }}It expires in {{ $value | humanizeDuration }}{{ else }}It has expired{{ end }}. Run millrace security init DIRECTORY on the directory with the cluster's files, copy them to the nodes, and perform a rolling restart. A certificate in its own file is reloaded as soon as you replace the file."
       - alert: MillraceCertificateEnded
         expr: millrace_certificate_end_timestamp_seconds - time() < 3 * 86400
         for: 10m
         labels: { severity: critical }
         annotations:
-          summary: "The certificate of {{ $labels.instance }} for {{ $labels.listener }} ends within three days, or has ended"
-          description: "New connections fail then. Make new certificates now: millrace security init FOLDER, in the folder of the cluster's files; then restart one node after the other with them."
+          summary: "The certificate of {{ $labels.instance }} for {{ $labels.listener }} expires within three days, or has expired"
+          description: "New connections fail once it expires. Renew it now: run millrace security init DIRECTORY on the directory with the cluster's files, and perform a rolling restart with the new files."
       - alert: MillraceNoController
         expr: sum by (cluster_name) (millrace_controller_active) == 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "The cluster has no active controller"
-          description: "No leader is elected, and topics cannot be changed. Start most nodes of controller.quorum.voters."
+          description: "Leaders cannot be elected, and topics cannot be changed. Start a majority of the voters."
       - alert: MillraceBrokersMissing
-        # This also reports nodes that are no targets of Prometheus any more, such as a pod that cannot start.
+        # This also reports nodes that are no longer Prometheus targets, such as a pod that cannot start.
         expr: max by (cluster_name) (millrace_controller_brokers{state="fenced"}) > 0
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} brokers do not serve clients"
-          description: "The controller knows them, but they are down or not ready. millrace cluster describe names them. Start them again, or remove a lost one: millrace cluster drain ID --remove."
+          summary: "{{ $value }} brokers are not serving clients"
+          description: "They are registered, but down or not ready. millrace cluster describe lists them. Restart them, or remove a lost one: millrace cluster drain ID --remove."
       - alert: MillraceVotersMissing
         expr: max by (cluster_name) (millrace_controller_voters{state="offline"}) > 0
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} controllers do not answer"
-          description: "If half of them are down, topics cannot be changed. millrace quorum describe names them. Start them again, or replace a lost one: millrace quorum remove-controller ID."
+          summary: "{{ $value }} controllers are not responding"
+          description: "Without a majority of voters, topics cannot be changed. millrace quorum describe lists them. Restart them, or remove a lost one: millrace quorum remove-controller ID."
   - name: millrace-groups
     rules:
       - alert: MillraceGroupLagGrows
-        # Behind by more than it was ten minutes ago, all the time, and not by a little. The labels stay the same when another node becomes the coordinator.
+        # The lag is over a minute, and consistently larger than ten minutes earlier. The labels stay the same when another node becomes the coordinator.
         expr: >-
           max by (cluster_name, group) (kafka_consumergroup_group_max_lag_seconds) > 60
           and max by (cluster_name, group) (kafka_consumergroup_group_sum_lag)
@@ -62,7 +62,7 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "Group {{ $labels.group }} falls behind"
+          summary: "The consumer lag of group {{ $labels.group }} is growing"
           description: "It is {{ $value | humanizeDuration }} behind, and further than ten minutes ago. millrace group lag {{ $labels.group }} shows its partitions."
       - alert: MillraceGroupStopped
         expr: max by (cluster_name, group) (millrace_consumergroup_status{status="STOP"}) == 1
@@ -70,16 +70,16 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Group {{ $labels.group }} has stopped"
-          description: "It commits nothing any more on a partition that has records left to read. millrace group lag {{ $labels.group }} shows which."
+          description: "It has stopped committing on a partition that has unread records. millrace group lag {{ $labels.group }} shows which."
       - alert: MillraceGroupStalled
         expr: max by (cluster_name, group) (millrace_consumergroup_status{status="STALL"}) == 1
         for: 5m
         labels: { severity: critical }
         annotations:
           summary: "Group {{ $labels.group }} is stuck at a record"
-          description: "It commits the same offset again and again, with records left to read: often a record that it cannot process."
+          description: "It keeps committing the same offset although there are unread records. The cause is often a poison record."
       - alert: MillraceGroupNearRetention
-        # With a retention of less than two hours, when half of it is over.
+        # With a retention of less than two hours, fires when half of it has passed.
         expr: >-
           min by (cluster_name, group) (millrace_consumergroup_seconds_to_retention) < 3600
           unless min by (cluster_name, group) (millrace_consumergroup_seconds_to_retention)
@@ -88,20 +88,20 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Group {{ $labels.group }} is about to lose records"
-          description: "Retention removes a record that it has not read in {{ $value | humanizeDuration }}; 0 s: it has. Raise retention.ms of the topic, or speed the group up."
+          description: "Retention deletes an unread record in {{ $value | humanizeDuration }} (0s means that it already has). Raise retention.ms of the topic, or speed up the consumers."
       - alert: MillraceGroupRebalancesTooOften
         expr: sum by (cluster_name, group) (increase(millrace_consumergroup_rebalances_total[10m])) > 10
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "Group {{ $labels.group }} keeps rebalancing"
-          description: "{{ printf \"%.0f\" $value }} rebalances in ten minutes. millrace group rebalances {{ $labels.group }} shows who causes them."
+          description: "{{ printf \"%.0f\" $value }} rebalances in ten minutes. millrace group rebalances {{ $labels.group }} shows which members cause them."
       - alert: MillraceGroupRebalancesSlowly
         expr: sum by (cluster_name, group) (increase(millrace_consumergroup_rebalance_seconds_sum[10m])) > 120
         labels: { severity: warning }
         annotations:
-          summary: "Group {{ $labels.group }} spends its time rebalancing"
-          description: "{{ $value | humanizeDuration }} of the last ten minutes. millrace group rebalances {{ $labels.group }} shows which took long."
+          summary: "Group {{ $labels.group }} spends too much time rebalancing"
+          description: "{{ $value | humanizeDuration }} of the last ten minutes. millrace group rebalances {{ $labels.group }} shows the slow rebalances."
   - name: millrace-replicas
     rules:
       - alert: MillracePartitionsRefuseWrites
@@ -109,34 +109,34 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} leads partitions that take no acks=all writes"
-          description: "{{ $value }} partitions have fewer replicas in sync than min.insync.replicas."
+          summary: "{{ $labels.instance }} leads partitions that reject acks=all writes"
+          description: "{{ $value }} partitions have fewer in-sync replicas than min.insync.replicas."
       - alert: MillracePartitionsUnderReplicated
         expr: millrace_broker_under_replicated_partitions > 0
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} leads partitions that lack replicas"
-          description: "{{ $value }} partitions have fewer replicas in sync than they should have."
+          summary: "{{ $labels.instance }} leads under-replicated partitions"
+          description: "{{ $value }} partitions have replicas that are out of sync."
       - alert: MillracePartitionsWithoutLeader
-        # Every broker tells the same number; one of them is enough.
+        # Every broker reports the same number, so one alert is enough.
         expr: max by (cluster_name) (millrace_cluster_leaderless_partitions) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "{{ $value }} partitions have no leader"
-          description: "Nobody can write to them or read them. The log of the active controller says which nodes or log directories they wait for."
+          description: "They cannot be written or read. The active controller logs which nodes or log directories they are waiting for."
       - alert: MillraceTransactionStaysOpen
-        # Longer than transaction.max.timeout.ms and the time to end it.
+        # Longer than transaction.max.timeout.ms plus the time to abort it.
         expr: millrace_broker_oldest_transaction_seconds > 1000
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} does not get a transaction to its end"
-          description: "It is open for {{ $value | humanizeDuration }}, and readers of committed records wait for it. millrace transaction list --open-for PT15M shows whose it is."
+          summary: "{{ $labels.instance }} cannot complete a transaction"
+          description: "It has been open for {{ $value | humanizeDuration }} and blocks read_committed consumers. millrace transaction list --open-for PT15M shows its transactional ID."
       - alert: MillraceReplicasDamaged
-        # They are copied anew within seconds, so their present number would tell nobody. A node often finds them while it starts, before the first scrape,
-        # and increase() does not see those. So for an hour after a start the whole counter counts. A start shows as a minute without a scrape: scrape at
+        # Corrupt replicas are replaced within seconds, so a gauge would miss them. A node often finds them during startup, before the first scrape,
+        # where increase() misses them. For an hour after a start, the whole counter is therefore used. A start shows as a minute without a scrape, so scrape at
         # least once a minute. (A range of 1m would include the scrape before that minute.)
         expr: >-
           increase(millrace_broker_quarantines_total[1h]) > 0 or millrace_broker_quarantines_total > 0
@@ -144,51 +144,51 @@ groups:
           < scalar(count_over_time(vector(1)[1h:1m]))
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} has found damaged or missing logs"
-          description: "{{ printf \"%.0f\" $value }} in an hour. The node's log says which, and what was found. Check the disk: they rarely fail once."
+          summary: "{{ $labels.instance }} has found corrupt or missing logs"
+          description: "{{ printf \"%.0f\" $value }} in the last hour. The node's log has the details. Check the disk, which is likely to fail again."
       - alert: MillraceNodeStalls
-        # A node that does not get to its work for long loses its leaderships.
+        # A node whose event loop is blocked for too long loses partition leadership.
         expr: rate(millrace_broker_stalled_seconds_total[5m]) > 0.1
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} is kept from its work"
-          description: "{{ $value | humanizePercentage }} of the time: the machine has too little processor time or memory for it."
+          summary: "The event loop of {{ $labels.instance }} is blocked"
+          description: "{{ $value | humanizePercentage }} of the time. The machine is short of CPU or memory."
   - name: millrace-disks
     rules:
       - alert: MillraceDiskOffline
         expr: millrace_broker_directory_state{state="offline"} == 1
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} does not use its log directory {{ $labels.directory }}"
-          description: "It could not be read or written. Its replicas are offline until the disk is repaired and the node restarted, or the directory is taken out of log.dirs."
+          summary: "Log directory {{ $labels.directory }} on {{ $labels.instance }} is offline"
+          description: "It could not be read or written. Repair the disk and restart the node, or remove the directory from log.dirs."
       - alert: MillraceDiskFull
         expr: millrace_broker_directory_state{state="full"} == 1
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} takes no records in {{ $labels.directory }}"
-          description: "Its disk is full. Make room, or lower retention.ms or retention.bytes of large topics."
+          summary: "Log directory {{ $labels.directory }} on {{ $labels.instance }} is full"
+          description: "It accepts no records. Free up space, or lower retention.ms or retention.bytes of large topics."
       - alert: MillraceDiskStalled
         expr: millrace_broker_directory_state{state="stalled"} == 1
         labels: { severity: critical }
         annotations:
-          summary: "The disk of {{ $labels.directory }} on {{ $labels.instance }} does not answer"
-          description: "Other in-sync replicas lead its partitions until it answers again. Check the disk and its mount."
+          summary: "The disk of {{ $labels.directory }} on {{ $labels.instance }} is not responding"
+          description: "Other in-sync replicas lead its partitions until it responds again. Check the disk and its mount."
       - alert: MillraceMetadataDiskStalled
         expr: millrace_controller_disk_stalled == 1
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "The disk of the metadata log on {{ $labels.instance }} does not answer in time, or is full"
-          description: "The node is the active controller only if no other one can be. Check the disk and its mount."
+          summary: "The disk of the metadata log on {{ $labels.instance }} is slow, hung or full"
+          description: "The node becomes the active controller only if no other voter can. Check the disk and its mount."
       - alert: MillraceBrokerIsolated
         expr: millrace_broker_isolated == 1
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} reaches no controller and sends clients to other brokers"
-          description: "Check the network between the nodes, and whether the other nodes run."
+          summary: "{{ $labels.instance }} cannot reach a controller and redirects clients to other brokers"
+          description: "Check the network between the nodes, and that the other nodes are running."
       - alert: MillraceDiskFillsUp
-        # Little is left, or it will be gone within four hours as the last six went.
+        # Little space is left, or the trend of the last six hours fills the disk within four.
         expr: >-
           millrace_broker_directory_free_bytes and (
           millrace_broker_directory_free_bytes < 0.15 * millrace_broker_directory_total_bytes
@@ -197,18 +197,18 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "The disk of {{ $labels.directory }} on {{ $labels.instance }} fills up"
-          description: "{{ $value | humanize1024 }}B are left. Make room before it is full, or lower retention.ms or retention.bytes of large topics."
+          summary: "The disk of {{ $labels.directory }} on {{ $labels.instance }} is filling up"
+          description: "{{ $value | humanize1024 }}B are left. Free up space, or lower retention.ms or retention.bytes of large topics."
       - alert: MillraceCompactionStands
         expr: millrace_broker_compaction_waiting_seconds > 3600
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} does not get to compacting logs in {{ $labels.directory }}"
-          description: "One has needed it for {{ $value | humanizeDuration }}. The node's log says whether it fails; otherwise raise log.cleaner.io.max.bytes.per.second."
+          summary: "Compaction in {{ $labels.directory }} on {{ $labels.instance }} is behind"
+          description: "A log has been due for {{ $value | humanizeDuration }}. Check the node's log for failures. If there are none, raise log.cleaner.io.max.bytes.per.second."
       - alert: MillraceCompactionFails
         expr: increase(millrace_broker_compaction_failures_total[1h]) > 0
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} fails to compact logs in {{ $labels.directory }}"
-          description: "{{ printf \"%.0f\" $value }} times in an hour. The node's log says which, and why."
+          summary: "Compaction in {{ $labels.directory }} on {{ $labels.instance }} is failing"
+          description: "{{ printf \"%.0f\" $value }} failures in the last hour. The node's log has the details."

@@ -1,14 +1,14 @@
-# Three nodes with encrypted connections, logins and access rules. First: millrace security init deploy/secure --containers
+# Three nodes with TLS, authentication and ACLs. Run this first: millrace security init deploy/secure --containers
 # Metrics over HTTPS with the same users: 127.0.0.1:29092, 29093, 29094.
-# A console for the browser, with the same users: https://127.0.0.1:8080, or the next free port up to 8089, or that in MILLRACE_CONSOLE_PORT.
-# From the host: 127.0.0.1:9092, 9093, 9094, with --command-config deploy/secure/admin.properties. From inside: n1:9092, n2:9092, n3:9092.
-# MILLRACE_PORT_1 to MILLRACE_PORT_3, and MILLRACE_HTTP_1 to 3, choose other ports on the host. Name those in bootstrap.servers of admin.properties, too.
-# Without these variables MILLRACE_ADVERTISED_LISTENERS is empty, and the nodes advertise what their files say.
+# Web console, with the same users: https://127.0.0.1:8080, or the next free port up to 8089. MILLRACE_CONSOLE_PORT sets the port.
+# From the host: 127.0.0.1:9092, 9093, 9094, with --command-config deploy/secure/admin.properties. From other containers: n1:9092, n2:9092, n3:9092.
+# MILLRACE_PORT_1 to MILLRACE_PORT_3, and MILLRACE_HTTP_1 to 3, change the host ports. Update bootstrap.servers in admin.properties to match.
+# Without these variables MILLRACE_ADVERTISED_LISTENERS is empty, and the nodes advertise the listeners in their files.
 name: millrace-secure
 
 x-node: &node
   image: millrace:local
-  # The image that n1 builds.
+  # n1 builds this image.
   pull_policy: never
   restart: unless-stopped
   # A controlled shutdown takes up to 30 s (controlled.shutdown.timeout.ms).

@@ -1,14 +1,14 @@
-# Three nodes with a volume each. From the host: 127.0.0.1:9092, 9093, 9094. From inside: n1:9092, n2:9092, n3:9092.
+# Three nodes with a volume each. From the host: 127.0.0.1:9092, 9093, 9094. From other containers: n1:9092, n2:9092, n3:9092.
 # /readyz, /metrics and /groups over HTTP: 127.0.0.1:29092, 29093, 29094.
-# Each has a schema registry. From inside: n1:8081, n2:8081, n3:8081. From the host: 127.0.0.1 and the port in MILLRACE_REGISTRY_PORT, or a free one.
-# A console for the browser: http://127.0.0.1:8080, or the next free port up to 8089, or that in MILLRACE_CONSOLE_PORT. `docker compose port n1 8080` tells which.
-# MILLRACE_PORT_1 to MILLRACE_PORT_3, and MILLRACE_HTTP_1 to 3, choose other ports on the host.
+# Each node has a schema registry. From other containers: n1:8081, n2:8081, n3:8081. From the host: 127.0.0.1 and the port in MILLRACE_REGISTRY_PORT, or a free one.
+# Web console: http://127.0.0.1:8080, or the next free port up to 8089. MILLRACE_CONSOLE_PORT sets the port; `docker compose port n1 8080` shows it.
+# MILLRACE_PORT_1 to MILLRACE_PORT_3, and MILLRACE_HTTP_1 to 3, change the host ports.
 # monitoring.yaml adds Prometheus and Grafana.
 name: millrace
 
 x-node: &node
   image: millrace:local
-  # The image that n1 builds.
+  # n1 builds this image.
   pull_policy: never
   restart: unless-stopped
   # A controlled shutdown takes up to 30 s (controlled.shutdown.timeout.ms).
@@ -17,7 +17,7 @@ x-node: &node
   tmpfs: ["/tmp"]
   cap_drop: ["ALL"]
   security_opt: ["no-new-privileges:true"]
-  # The check is that of the image: /readyz.
+  # Uses the image's health check, which requests /readyz.
   healthcheck:
     interval: 5s
     timeout: 30s

@@ -1,4 +1,4 @@
-# The command line with all connectors. The ordinary image (Dockerfile) is smaller, because it has none.
+# The CLI with all connectors. The standard image (Dockerfile) has no connectors and is smaller.
 FROM node:24-bookworm-slim AS build
 WORKDIR /src
 RUN npm install --prefix /opt/pnpm --ignore-scripts --no-audit --no-fund pnpm@11.28.11
@@ -14,7 +14,7 @@ COPY --from=build /packages /packages
 RUN npm install --global --ignore-scripts --no-audit --no-fund /packages/*.tgz \
  && rm -r /packages \
  && install --directory --owner 1000 --group 1000 /var/lib/millrace
-# The C library gives free memory back sooner: a worker needs a tenth less.
+# Makes glibc return free memory sooner, which reduces a worker's memory use by about 10%.
 ENV NODE_ENV=production MALLOC_TRIM_THRESHOLD_=131072
 USER 1000:1000
 VOLUME /var/lib/millrace

@@ -1,6 +1,6 @@
-# PostgreSQL, a cluster with a worker, and OpenSearch. Each row of the table `orders` of the database `shop` becomes a row of the database `copy` and a document:
+# PostgreSQL, a cluster with a Connect worker, and OpenSearch. Each row of `orders` in the database `shop` is replicated to the database `copy` and indexed in OpenSearch:
 #   docker compose -f deploy/connect.yaml up -d --wait
-# connectors.json has the connectors. POSTGRES_PORT and OPENSEARCH_PORT choose other ports on the host.
+# connectors.json defines the connectors. POSTGRES_PORT and OPENSEARCH_PORT change the host ports.
 name: millrace-connect
 
 services:

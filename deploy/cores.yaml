@@ -1,6 +1,6 @@
-# Two processes in each container of compose.yaml, because one process uses one core:
+# Runs two nodes in each container of compose.yaml, because a node uses one core:
 #   docker compose -f deploy/compose.yaml -f deploy/cores.yaml up -d --wait
-# The further ones are on the host at 127.0.0.1:9192, 9193 and 9194. For more processes, add the next ports.
+# From the host, the additional nodes are at 127.0.0.1:9192, 9193 and 9194. For more nodes, publish the next ports too.
 x-node: &node
   command: ["server", "--config", "/etc/millrace/server.properties", "--nodes", "2"]
 

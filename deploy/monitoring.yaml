@@ -43,7 +43,7 @@ configs:
           type: prometheus
           url: http://prometheus:9090
           isDefault: true
-          # Grafana derives from it over how much time a rate is computed.
+          # The scrape interval, from which Grafana derives the window of rate().
           jsonData: { timeInterval: 10s }
   dashboards:
     content: |

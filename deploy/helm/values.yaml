@@ -1,44 +1,44 @@
-# Number of nodes. Each stores records and votes on the metadata, so it cannot change after the installation.
+# Number of nodes. Each is a broker and a controller, so the number cannot change after installation.
 nodes: 3
 
-# Processes in each pod, because one process uses one core: a number, or auto for one for each core and each 512 MiB of the pod's limits.
-# It can grow, but not shrink.
+# Processes per pod; each uses one core. A number, or auto for one per core of the CPU limit, but at most one per 512 MiB of the memory limit.
+# It can be increased, but not decreased.
 processes: 1
 
 image:
   repository: millrace
-  tag: ""           # default: the version of the chart
+  tag: ""           # default: the chart's version
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# Settings of server.properties for all nodes. Those of the listeners, roles and ids are set by the chart.
+# server.properties settings for all nodes. The chart sets the listeners, roles and IDs.
 settings:
   num.partitions: 3
 
-# Port of a schema registry on every node, such as 8081, which is then also a port of the service. 0 is none.
+# Port of the schema registry on every node and on the Service, such as 8081. 0 disables it.
 schemaRegistryPort: 0
 
-# Port of a console for people with a browser, on every node and in a service of its own. 0 is none. People log in with users of the cluster; if it has no
-# logins, everybody who reaches the port can see the cluster, and nobody can change it there.
+# Port of the web console on every node and on its own Service. 0 disables it. Users sign in with their cluster credentials.
+# Without authentication, the console is read-only and open to anyone who can reach the port.
 consolePort: 8090
 
-# Encryption, logins and access rules: a secret with the files node-N.properties of `millrace security init`. See docs/kubernetes.md.
+# TLS, authentication and ACLs: a Secret with the node-N.properties files from `millrace security init`. See docs/operate/kubernetes.md.
 security:
   secret: ""        # such as millrace-secure
 
-# Clients outside the Kubernetes cluster. Each pod gets a service of its own. With security.secret, give the same addresses to
-# `millrace security init --external`, so that they are in the certificates. See docs/kubernetes.md.
+# Clients outside the Kubernetes cluster. Each pod gets its own Service. With security.secret, pass the same addresses to
+# `millrace security init --external`, so that they are in the certificates. See docs/operate/kubernetes.md.
 external:
   type: ""          # NodePort or LoadBalancer
-  # For each pod the name or IPv4 address at which clients reach it: that of any Kubernetes node, or of its load balancer (port 9094).
+  # One host name or IPv4 address per pod: any Kubernetes node, or the pod's load balancer (port 9094).
   hosts: []
-  # The node port of the first pod. The other pods have the next ones.
+  # The node port of the first pod. The other pods use the following ports.
   firstNodePort: 30094
-  # Annotations of the services. {host} stands for the host of the pod, as in external-dns.alpha.kubernetes.io/hostname: "{host}".
+  # Service annotations. {host} is replaced with the pod's host, as in external-dns.alpha.kubernetes.io/hostname: "{host}".
   annotations: {}
-  # The networks that the load balancers let in, such as 10.0.0.0/8. Default: all.
+  # Source ranges that the load balancers allow, such as 10.0.0.0/8. Default: all.
   sourceRanges: []
-  # Without security.secret, whoever reaches these addresses can read and change everything.
+  # Without security.secret, anyone who can reach these addresses can read and change everything.
   allowPlaintext: false
 
 storage:
@@ -52,13 +52,13 @@ resources:
   requests: { cpu: 500m, memory: 512Mi }
   limits: { memory: 2Gi }
 
-# How long a node may take to hand over its leaderships and close its logs.
+# How long a node may take to transfer partition leadership and close its logs.
 terminationGracePeriodSeconds: 60
 # How long a node may take to check its logs after a crash.
 startupTimeoutSeconds: 1800
 
-# Labels for the discovery of /metrics by Prometheus, and other annotations of the pods. With security.secret add prometheus.io/scheme: https, and give
-# Prometheus a user who may describe the cluster.
+# Pod annotations, such as those for Prometheus service discovery. With security.secret, add prometheus.io/scheme: https, and give
+# Prometheus a user with the Describe permission on the cluster.
 podAnnotations:
   prometheus.io/scrape: "true"
   prometheus.io/port: "8080"

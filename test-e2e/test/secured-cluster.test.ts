@@ -1,4 +1,4 @@
-// Runs the first example of docs/security.md as a new user does, on other ports.
+// Runs the first example of docs/operate/security.md as a new user does, on other ports.
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -11,7 +11,7 @@ import { expect, it } from 'vitest'
 import { freePort } from '../../packages/cli/test/dev-ports.ts'
 import { pathWithMillrace } from '../src/harness/cluster/node-program.ts'
 
-const page = readFileSync(fileURLToPath(new URL('../../docs/security.md', import.meta.url)), 'utf8')
+const page = readFileSync(fileURLToPath(new URL('../../docs/operate/security.md', import.meta.url)), 'utf8')
 const run = promisify(execFile)
 
 it('the first example of the page about security leads to a record in a secured cluster', async () => {

@@ -19,18 +19,18 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{ include "millrace.name" . }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
-{{/* A setting. Helm reads whole numbers as float64 and would print large ones with an exponent. */}}
+{{/* Formats a setting. Helm reads integers as float64 and would print large ones with an exponent. */}}
 {{- define "millrace.value" -}}
 {{- if kindIs "float64" . }}{{ if eq . (floor .) }}{{ int64 . }}{{ else }}{{ . }}{{ end }}{{ else }}{{ . }}{{ end }}
 {{- end }}
 
-{{/* The port of a pod outside the Kubernetes cluster. Takes a list of .Values.external and the number of the pod. */}}
+{{/* A pod's external port. Takes a list of .Values.external and the pod's ordinal. */}}
 {{- define "millrace.externalPort" -}}
 {{- $external := first . -}}
 {{- if eq $external.type "NodePort" }}{{ add $external.firstNodePort (last .) }}{{ else }}9094{{ end }}
 {{- end }}
 
-{{/* The addresses of all pods outside the Kubernetes cluster, separated by commas. */}}
+{{/* The external addresses of all pods, separated by commas. */}}
 {{- define "millrace.externalAddresses" -}}
 {{- range $at, $host := .Values.external.hosts }}
 {{- if $at }},{{ end }}{{ $host }}:{{ include "millrace.externalPort" (list $.Values.external $at) }}

@@ -11,12 +11,12 @@
 {{- fail "external needs a port for each process: set processes to a number" }}
 {{- end }}
 {{- if not (or .Values.security.secret $external.allowPlaintext) }}
-{{- fail "external would let everybody outside read and write without a login: set security.secret, or external.allowPlaintext=true" }}
+{{- fail "external would let anyone read and write without authentication: set security.secret, or external.allowPlaintext=true" }}
 {{- end }}
 {{- range $at, $host := $external.hosts }}
 {{- $port := include "millrace.externalPort" (list $external $at) | int }}
 ---
-# Clients connect to the leader of each partition, so each pod needs an address of its own. A pod that is not ready may lead some.
+# Clients connect to the leader of each partition, so each pod needs its own address. A pod that is not ready may still lead partitions.
 apiVersion: v1
 kind: Service
 metadata:

@@ -8,7 +8,7 @@ metadata:
 spec:
   serviceName: {{ $name }}-nodes
   replicas: {{ .Values.nodes }}
-  # The first start needs all nodes at once. An upgrade still replaces one after the other.
+  # The first start needs all nodes at once. Upgrades are still rolling.
   podManagementPolicy: Parallel
   updateStrategy: { type: RollingUpdate }
   minReadySeconds: 10
@@ -52,7 +52,7 @@ spec:
         - name: millrace
           image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
           imagePullPolicy: {{ .Values.image.pullPolicy }}
-          # The number of the pod gives the node its id. exec makes the node process 1, which gets the signal to stop.
+          # The node ID is derived from the pod's ordinal. exec makes the node PID 1, so that it receives SIGTERM.
           command: ["/bin/sh", "-c"]
           args:
             - >-
@@ -96,7 +96,7 @@ spec:
             {{- with .Values.consolePort }}
             - { name: console, containerPort: {{ int . }} }
             {{- end }}
-          # Checks the logs after a crash, which can take long.
+          # Log recovery after a crash can take a long time.
           startupProbe:
             httpGet: { path: /livez, port: http, scheme: {{ $scheme }} }
             periodSeconds: 5
@@ -107,8 +107,8 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 6
-          # After a start the node is ready when its replicas are in sync. Only then the upgrade goes on with the next one.
-          # When the disks of all pods are full they stay ready, so that clients can lower retention.
+          # A node becomes ready once its replicas are in sync. Only then does a rolling upgrade continue.
+          # If the disks of all pods are full, they stay ready, so that clients can lower retention.
           readinessProbe:
             httpGet: { path: /readyz, port: http, scheme: {{ $scheme }} }
             periodSeconds: 5

@@ -13,7 +13,7 @@ spec:
     - { name: kafka, port: 9092, targetPort: kafka }
     - { name: controller, port: 9093, targetPort: controller }
 ---
-# The bootstrap address of clients.
+# The bootstrap address for clients.
 apiVersion: v1
 kind: Service
 metadata:
@@ -28,7 +28,7 @@ spec:
     {{- end }}
 {{- with .Values.consolePort }}
 ---
-# Each node remembers who has logged in at its own console, so the requests of a browser go to one node.
+# Console sessions are local to a node, so a browser's requests must stay on one node.
 apiVersion: v1
 kind: Service
 metadata:

@@ -15,7 +15,7 @@ ssl.keystore.location=/x
 ssl.client.auth=none
 sasl.enabled.mechanisms=SCRAM-SHA-512
 `
-const MANUAL = ['security', 'security-users', 'security-reference']
+const MANUAL = ['operate/security', 'operate/users-and-acls', 'reference/security', 'reference/limits']
   .map((page) => readFileSync(new URL(`../../../../docs/${page}.md`, import.meta.url), 'utf8'))
   .join('\n')
   .replaceAll('NAME', 'clients')

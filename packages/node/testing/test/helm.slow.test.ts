@@ -169,7 +169,7 @@ describe.skipIf(spawnSync('helm', ['version']).error !== undefined)('the Helm ch
     })
 
     it.each([
-      [NODE_PORTS, 'without a login'],
+      [NODE_PORTS, 'without authentication'],
       [[...NODE_PORTS, OPEN, 'nodes=5'], 'needs 5 hosts'],
       [[...NODE_PORTS, OPEN, 'processes=auto'], 'set processes to a number'],
       [[...NODE_PORTS, OPEN, 'external.type=LoadBalancer'], 'has a host twice'],

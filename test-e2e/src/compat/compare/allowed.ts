@@ -9,7 +9,7 @@ import {
 } from './earlier.ts'
 import type { Step } from './sequence.ts'
 
-/** A difference that is meant. `docs/kafka-differences.md` has its reason. */
+/** A difference that is meant. `docs/reference/kafka-compatibility.md` has its reason. */
 export interface Allowed {
   readonly sentence: string
   /** The systems are in different states afterwards, so that the rest of the sequence can't be compared. */

@@ -12,7 +12,7 @@ import { PARTITIONS, type Site, TOPIC } from './site.ts'
 
 /** Lets node 3 run as several nodes from its next start on, or as one again. */
 function runAs(site: Site, count: number): void {
-  const command = commandOf('operating', 'millrace server --config server.properties --nodes')
+  const command = commandOf('scale', 'millrace server --config server.properties --nodes')
   const [, ...args] = command.replace('auto', String(count)).split(' ')
   const argsWith = (file: string): string[] => args.map((arg) => (arg === 'server.properties' ? file : arg))
   site.node(3).program = { ...MILLRACE, command: (file) => [process.execPath, CLI, ...argsWith(file)] }
@@ -40,8 +40,8 @@ export const BROKERS: readonly Procedure[] = [
     run: async (site) => {
       await site.start(4)
       expect(await site.holders()).toEqual([1, 2, 3])
-      expect(await site.run('operating', 'millrace cluster balance --dry-run')).toContain('4')
-      await site.run('operating', 'millrace cluster balance --throttle')
+      expect(await site.run('scale', 'millrace cluster balance --dry-run')).toContain('4')
+      await site.run('scale', 'millrace cluster balance --throttle')
       expect(await site.holders()).toEqual([1, 2, 3, 4])
     },
   },
@@ -50,10 +50,10 @@ export const BROKERS: readonly Procedure[] = [
     site: { nodes: 4 },
     follows: true,
     run: async (site) => {
-      await site.run('operating', 'millrace cluster drain 1', { ' --remove': '' })
+      await site.run('scale', 'millrace cluster drain 1', { ' --remove': '' })
       expect(await site.holders()).toEqual([2, 3, 4])
-      await site.run('operating', 'millrace cluster drain 1', { '--remove': '--cancel' })
-      await site.run('operating', 'millrace cluster balance --throttle')
+      await site.run('scale', 'millrace cluster drain 1', { '--remove': '--cancel' })
+      await site.run('scale', 'millrace cluster balance --throttle')
       expect(await site.holders()).toEqual([1, 2, 3, 4])
     },
   },
@@ -62,7 +62,7 @@ export const BROKERS: readonly Procedure[] = [
     site: { nodes: 4 },
     follows: true,
     run: async (site) => {
-      const draining = await site.begun('operating', 'millrace cluster drain 1 --remove')
+      const draining = await site.begun('scale', 'millrace cluster drain 1 --remove')
       await waitFor('an empty broker', 60_000, () => (/stop/i.test(draining.printed()) ? true : null))
       expect(await site.holders()).toEqual([2, 3, 4])
       await site.stop(1)
@@ -79,13 +79,13 @@ export const BROKERS: readonly Procedure[] = [
       const producer = site.client.producer()
       for (let at = 0; at < 60; at++) await producer.send({ topic: TOPIC, partition: at % PARTITIONS, value })
       await site.start(4)
-      const slow = await site.begun('operating', 'millrace cluster balance --throttle', { '50MB': '10kB' })
+      const slow = await site.begun('scale', 'millrace cluster balance --throttle', { '50MB': '10kB' })
       await waitFor('moves', 60_000, async () => ((await site.client.admin.reassignments()).length > 0 ? true : null))
       slow.kill()
       await slow.ended
-      await site.run('operating', 'millrace cluster balance --throttle', { '--throttle 50MB': '--cancel' })
+      await site.run('scale', 'millrace cluster balance --throttle', { '--throttle 50MB': '--cancel' })
       expect(await site.client.admin.reassignments()).toEqual([])
-      await site.run('operating', 'millrace cluster balance --throttle')
+      await site.run('scale', 'millrace cluster balance --throttle')
       expect(await site.holders()).toEqual([1, 2, 3, 4])
     },
   },
@@ -96,7 +96,7 @@ export const BROKERS: readonly Procedure[] = [
     run: async (site) => {
       await site.node(3).kill('SIGKILL')
       rmSync(site.node(3).data, { recursive: true })
-      await site.run('operating', 'millrace cluster drain 1 --remove', { '1': '3' }, 'Broker 3 is not registered')
+      await site.run('scale', 'millrace cluster drain 1 --remove', { '1': '3' }, 'Broker 3 is not registered')
       expect(await site.holders()).toEqual([1, 2, 4])
       expect(await voters(site)).toEqual([1, 2])
     },
@@ -114,12 +114,12 @@ export const BROKERS: readonly Procedure[] = [
       runAs(site, 2)
       await site.start(3)
       await site.client.admin.waitForBrokers(4)
-      await site.run('operating', 'millrace cluster balance --throttle')
+      await site.run('scale', 'millrace cluster balance --throttle')
       expect(await site.holders()).toEqual([1, 2, 3, 1003])
       await restartBySignal(site)
       await site.whole()
 
-      const draining = await site.begun('operating', 'millrace cluster drain 1 --remove', { '1': '1003' })
+      const draining = await site.begun('scale', 'millrace cluster drain 1 --remove', { '1': '1003' })
       await waitFor('an empty broker', 60_000, () => (/stop/i.test(draining.printed()) ? true : null))
       await site.stop(3)
       rmSync(join(node.data, 'nodes'), { recursive: true })

@@ -69,10 +69,10 @@ export const DISKS: readonly Procedure[] = [
       await site.stop(3)
       const [file = ''] = segmentFiles(data, 'alone', 0, '.log')
       flip(file, readFileSync(file).indexOf('record 7'))
-      await site.run('operating', 'millrace log repair', { 'DATA/orders-0': join(data, 'alone-0') })
+      await site.run('failures', 'millrace log repair', { 'DATA/orders-0': join(data, 'alone-0') })
       await site.start(3)
       await site.whole()
-      await site.run('operating', 'millrace topic elect orders', { orders: 'alone' })
+      await site.run('failures', 'millrace topic elect orders', { orders: 'alone' })
       const { values: read } = await readBack(site.cluster.bootstrap, 'alone', 0)
       expect(read).toEqual(values.filter((value) => value !== 'record 7'))
     },
@@ -88,7 +88,7 @@ export const DISKS: readonly Procedure[] = [
       rmSync(site.node(3).data, { recursive: true })
       await site.start(3)
       await site.whole()
-      await site.run('operating', 'millrace topic elect TOPIC --unclean', { TOPIC: 'single' })
+      await site.run('failures', 'millrace topic elect TOPIC --unclean', { TOPIC: 'single' })
       await producer.send({ topic: 'single', value: 'after' })
       expect((await readBack(site.cluster.bootstrap, 'single', 0)).values).toEqual(['after'])
     },

@@ -2,19 +2,19 @@
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 
-export type Page = 'operating' | 'security' | 'security-users' | 'security-reference'
+export type Page = 'scale' | 'failures' | 'topics-and-groups' | 'security' | 'users-and-acls'
 
 const textOf = (page: Page): string =>
-  readFileSync(fileURLToPath(new URL(`../../../../docs/${page}.md`, import.meta.url)), 'utf8')
+  readFileSync(fileURLToPath(new URL(`../../../../docs/operate/${page}.md`, import.meta.url)), 'utf8')
 
 /** The command of a page that begins with these words, without its comment: a line of an example, or a command within a sentence. */
 export function commandOf(page: Page, words: string): string {
   const text = textOf(page)
-  const lines = [...text.matchAll(/^```sh\n(.*?)^```/gms)].flatMap(([, example = '']) => example.split('\n'))
+  const lines = [...text.matchAll(/^ *```sh\n(.*?)^ *```/gms)].flatMap(([, example = '']) => example.split('\n'))
   const inline = [...text.matchAll(/`([^`\n]+)`/g)].map(([, code = '']) => code)
   const found = [...lines, ...inline]
     .map((line) => line.replace(/\s+#.*/, '').trim())
     .find((line) => line === words || line.startsWith(`${words} `))
-  if (found === undefined) throw new Error(`docs/${page}.md has no command that begins with "${words}"`)
+  if (found === undefined) throw new Error(`docs/operate/${page}.md has no command that begins with "${words}"`)
   return found
 }

@@ -24,16 +24,11 @@ export const ACCESS: readonly Procedure[] = [
         '--ip-defaults': 'connection_creation_rate=20',
       }
       for (const [entity, limit] of Object.entries(limits))
-        await site.run('security-reference', `millrace quota set ${entity} ${limit}`)
-      expect((await site.run('security-reference', 'millrace quota list')).trim().split('\n')).toHaveLength(6)
+        await site.run('users-and-acls', `millrace quota set ${entity} ${limit}`)
+      expect((await site.run('users-and-acls', 'millrace quota list')).trim().split('\n')).toHaveLength(6)
       for (const entity of Object.keys(limits))
-        await site.run(
-          'security-reference',
-          'millrace quota remove',
-          { '--user alice': entity },
-          'There is no such quota',
-        )
-      expect(await site.run('security-reference', 'millrace quota list')).toBe('There are no quotas.\n')
+        await site.run('users-and-acls', 'millrace quota remove', { '--user alice': entity }, 'There is no such quota')
+      expect(await site.run('users-and-acls', 'millrace quota list')).toBe('There are no quotas.\n')
     },
   },
   {
@@ -90,11 +85,11 @@ export const ACCESS: readonly Procedure[] = [
       }
       await site.restartInTurn()
       for (const rule of ['--topic orders', '--topic orders- --prefixed', '--group billing', '--cluster'])
-        await site.run('security-users', `millrace acl add ${rule}`)
-      const listed = async (): Promise<string> => site.run('security-users', 'millrace acl list')
-      expect(await listed()).toMatch(/ann +allow +read/)
-      await site.run('security-users', 'millrace acl remove --topic orders')
-      expect(await listed()).not.toMatch(/ann +allow +read/)
+        await site.run('users-and-acls', `millrace acl add ${rule}`)
+      const listed = async (): Promise<string> => site.run('users-and-acls', 'millrace acl list')
+      expect(await listed()).toMatch(/alice +allow +read/)
+      await site.run('users-and-acls', 'millrace acl remove --topic orders')
+      expect(await listed()).not.toMatch(/alice +allow +read/)
     },
   },
 ]
@@ -143,7 +138,7 @@ export const CERTIFICATES_AND_USERS: readonly Procedure[] = [
       await site.run('security', 'millrace security init secure')
       for (const [at, text] of certificates().entries()) expect(text).not.toBe(before[at])
       await site.restartInTurn()
-      await site.run('security-users', 'millrace user list')
+      await site.run('users-and-acls', 'millrace user list')
     },
   },
   {
@@ -152,12 +147,12 @@ export const CERTIFICATES_AND_USERS: readonly Procedure[] = [
     follows: true,
     run: async (site) => {
       writeFileSync(site.file('password'), 'secret')
-      await site.run('security-users', 'millrace user add alice', { alice: 'alice --password-file password' })
-      await site.run('security-users', 'millrace acl add --topic orders --user ann', { ann: 'alice' })
-      expect(await site.run('security-users', 'millrace user list')).toContain('alice')
-      await site.run('security-users', 'millrace acl remove --topic orders', { ann: 'alice' })
-      await site.run('security-users', 'millrace user remove alice', {}, 'has no password')
-      expect(await site.run('security-users', 'millrace user list')).not.toContain('alice')
+      await site.run('users-and-acls', 'millrace user add alice', { alice: 'alice --password-file password' })
+      await site.run('users-and-acls', 'millrace acl add --topic orders --user alice')
+      expect(await site.run('users-and-acls', 'millrace user list')).toContain('alice')
+      await site.run('users-and-acls', 'millrace acl remove --topic orders')
+      await site.run('users-and-acls', 'millrace user remove alice', {}, 'has no password')
+      expect(await site.run('users-and-acls', 'millrace user list')).not.toContain('alice')
     },
   },
   {
@@ -171,11 +166,11 @@ export const CERTIFICATES_AND_USERS: readonly Procedure[] = [
       writeFileSync(site.file('password'), 'new-secret')
       // If the command that was cut off had done it, the old password is refused.
       const options = { admin: 'admin --password-file password' }
-      await site.run('security-users', 'millrace user add admin', options, REFUSED)
+      await site.run('users-and-acls', 'millrace user add admin', options, REFUSED)
       writeFileSync(settings, replaced)
-      await waitFor('the new password', 30_000, () => site.run('security-users', 'millrace user list'))
+      await waitFor('the new password', 30_000, () => site.run('users-and-acls', 'millrace user list'))
       writeFileSync(settings, old)
-      await expect(site.run('security-users', 'millrace user list')).rejects.toThrow('password')
+      await expect(site.run('users-and-acls', 'millrace user list')).rejects.toThrow('password')
     },
   },
   {
@@ -185,10 +180,10 @@ export const CERTIFICATES_AND_USERS: readonly Procedure[] = [
       const settings = site.file('secure/admin.properties')
       const old = readFileSync(settings, 'utf8')
       writeFileSync(site.file('password'), 'new-secret')
-      await site.run('security-users', 'millrace user add admin', { admin: 'admin --password-file password' }, REFUSED)
+      await site.run('users-and-acls', 'millrace user add admin', { admin: 'admin --password-file password' }, REFUSED)
       writeFileSync(settings, old.replace(/password="[^"]*"/, 'password="new-secret"'))
-      await site.run('security-users', 'millrace user remove alice', { alice: 'admin' }, REFUSED)
-      await expect(site.run('security-users', 'millrace user list')).rejects.toThrow('password')
+      await site.run('users-and-acls', 'millrace user remove alice', { alice: 'admin' }, REFUSED)
+      await expect(site.run('users-and-acls', 'millrace user list')).rejects.toThrow('password')
 
       const renamed = (text: string): string =>
         text.replaceAll('"admin"', '"rescue"').replaceAll('User:admin', 'User:rescue')
@@ -198,7 +193,7 @@ export const CERTIFICATES_AND_USERS: readonly Procedure[] = [
       }
       await site.restartInTurn()
       writeFileSync(settings, renamed(old))
-      await site.run('security-users', 'millrace user list')
+      await site.run('users-and-acls', 'millrace user list')
     },
   },
 ]

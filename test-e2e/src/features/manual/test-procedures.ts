@@ -1,4 +1,4 @@
-// Tests procedures of docs/operating.md and of the pages docs/security*.md on a cluster that is written to and read from.
+// Tests procedures of the guides in docs/operate on a cluster that is written to and read from.
 import { afterAll, describe, expect, inject, it } from 'vitest'
 import type { Procedure } from './procedure.ts'
 import { Site } from './site.ts'

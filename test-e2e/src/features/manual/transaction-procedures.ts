@@ -42,8 +42,8 @@ export const TRANSACTIONS: readonly Procedure[] = [
         (error: Error) => error.message,
       )
       await Promise.race([began.promise, open])
-      expect(await site.run('operating', 'millrace transaction describe billing')).toContain(TOPIC)
-      await site.run('operating', 'millrace transaction abort billing', {}, 'No transaction of billing is open')
+      expect(await site.run('topics-and-groups', 'millrace transaction describe billing')).toContain(TOPIC)
+      await site.run('topics-and-groups', 'millrace transaction abort billing', {}, 'No transaction of billing is open')
       goOn.resolve()
       expect(await failure).toMatch(/another producer|abort/i)
     },
@@ -54,8 +54,8 @@ export const TRANSACTIONS: readonly Procedure[] = [
     run: async (site) => {
       await leaveHanging(site, 'lost', 3)
       await site.client.producer().send({ topic: TOPIC, partition: 3, value: 'behind it' })
-      expect(await site.run('operating', 'millrace transaction describe --topic')).toContain('hangs')
-      await site.run('operating', 'millrace transaction abort --topic', {}, 'No transaction hangs')
+      expect(await site.run('topics-and-groups', 'millrace transaction describe --topic')).toContain('hangs')
+      await site.run('topics-and-groups', 'millrace transaction abort --topic', {}, 'No transaction hangs')
       const committed: string[] = []
       const assign = [{ topic: TOPIC, partition: 3 }]
       for await (const { value } of site.client.consumer({ assign, until: 'end', committedOnly: true }))
