@@ -1,39 +1,59 @@
 import { get, type IncomingMessage } from 'node:http'
 import { buffer } from 'node:stream/consumers'
 import { brotliDecompressSync, gunzipSync } from 'node:zlib'
-import fastify from 'fastify'
+import type { Client } from '@millrace/client'
+import { MemoryLogger } from '@millrace/runtime'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { compressAnswers } from '../src/server/compression.ts'
+import { type Console, startConsole } from '../src/index.ts'
+import { snapshot, topic, view } from './snapshot.ts'
 
-const PAGE = '<td>orders</td>'.repeat(1_000)
-const server = fastify()
-let url: string
+let started: Console
 
 beforeAll(async () => {
-  compressAnswers(server)
-  server.get('/page', (_, reply) => reply.type('text/html').send(PAGE))
-  server.get('/short', (_, reply) => reply.type('text/html').send('ok'))
-  url = await server.listen({ host: '127.0.0.1', port: 0 })
+  const topics = Array.from({ length: 50 }, (_, at) => topic(`orders-${at}`))
+  started = await startConsole({
+    // These pages ask no cluster.
+    cluster: {
+      client: { close: async () => undefined } as unknown as Client,
+      nodes: null,
+      entrance: { kind: 'open', mayChange: true },
+    },
+    watch: { ...view(snapshot({ topics })), start: () => undefined, stop: () => undefined },
+    log: new MemoryLogger(),
+    host: '127.0.0.1',
+    port: 0,
+  })
 })
-afterAll(() => server.close())
+afterAll(() => started.close())
 
-async function answer(path: string, encodings?: string): Promise<{ readonly encoding: string; readonly body: Buffer }> {
-  const headers = encodings === undefined ? {} : { 'accept-encoding': encodings }
-  const response = await new Promise<IncomingMessage>((resolve) => get(`${url}${path}`, { headers }, resolve))
-  return { encoding: response.headers['content-encoding'] ?? '', body: await buffer(response) }
+async function answer(
+  path: string,
+  headers = {},
+): Promise<{ readonly encoding: string; readonly vary: string; readonly body: Buffer }> {
+  const response = await new Promise<IncomingMessage>((resolve) => get(`${started.url}${path}`, { headers }, resolve))
+  const { 'content-encoding': encoding = '', vary = '' } = response.headers
+  return { encoding, vary, body: await buffer(response) }
 }
 
 it('compresses pages in the best way that the browser can read', async () => {
-  const brotli = await answer('/page', 'gzip, deflate, br, zstd')
-  expect(brotli.encoding).toBe('br')
-  expect(brotliDecompressSync(brotli.body).toString()).toBe(PAGE)
-  expect(brotli.body.length).toBeLessThan(PAGE.length / 50)
-  const gzip = await answer('/page', 'gzip;q=1.0, br;q=0')
+  const page = (await answer('/topics')).body.toString()
+  const brotli = await answer('/topics', { 'accept-encoding': 'gzip, deflate, br, zstd' })
+  expect(brotli).toMatchObject({ encoding: 'br', vary: 'accept-encoding' })
+  expect(brotliDecompressSync(brotli.body).toString()).toBe(page)
+  expect(brotli.body.length).toBeLessThan(page.length / 10)
+  const gzip = await answer('/topics', { 'accept-encoding': 'gzip;q=1.0, br;q=0' })
   expect(gzip.encoding).toBe('gzip')
-  expect(gunzipSync(gzip.body).toString()).toBe(PAGE)
+  expect(gunzipSync(gzip.body).toString()).toBe(page)
+})
+
+it('compresses the style sheet and the script', async () => {
+  const paths = (await answer('/topics')).body.toString().match(/\/assets\/[^"]+/g) ?? []
+  const answers = await Promise.all(paths.map((path) => answer(path, { 'accept-encoding': 'br' })))
+  expect(answers.map(({ encoding }) => encoding)).toEqual(['br', 'br'])
 })
 
 it('leaves short answers as they are, and all for programs that read nothing else', async () => {
-  expect(await answer('/short', 'br')).toMatchObject({ encoding: '', body: Buffer.from('ok') })
-  expect(await answer('/page')).toMatchObject({ encoding: '', body: Buffer.from(PAGE) })
+  const short = await answer('/topics?q=none', { accept: 'application/json', 'accept-encoding': 'br' })
+  expect(JSON.parse(short.body.toString())).toMatchObject({ found: 0 })
+  expect((await answer('/topics')).body.toString()).toContain('orders-49')
 })

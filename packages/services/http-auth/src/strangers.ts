@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { isIP } from 'node:net'
 import type { IncomingHttpHeaders } from 'node:http'
-import { isPublic } from './public-domains.ts'
+import topLevelDomains from 'tlds' with { type: 'json' }
 
 /** Names that the public DNS does not have, so that no stranger can let them lead to a server. */
 const LOCAL = /^[^.]+$|\.(?:localhost|local|localdomain|internal|svc|lan|home|corp|home\.arpa|test)$/
@@ -71,4 +71,13 @@ export function localDomains(path = '/etc/resolv.conf'): readonly string[] {
 function nameIn(host: string): string {
   const name = /^\[(.*)\]/.exec(host)?.[1] ?? host.replace(/:\d*$/, '')
   return name.toLowerCase().replace(/\.$/, '')
+}
+
+/**
+ * Whether a name ends with a top-level domain in which people can have names today. Those with two letters are of countries, and `example` stands for all in
+ * documentation.
+ */
+function isPublic(name: string): boolean {
+  const last = name.slice(name.lastIndexOf('.') + 1)
+  return /^(?:[a-z]{2}|xn--.*|example)$/.test(last) || topLevelDomains.includes(last)
 }

@@ -1,5 +1,6 @@
 import { hostname } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
+import compress, { type FastifyCompressOptions } from '@fastify/compress'
 import type { Logger } from '@millrace/base'
 import type { ClusterView } from '@millrace/diagnostics'
 import { isOfBrowser, localDomains, strangerIn } from '@millrace/http-auth'
@@ -12,7 +13,6 @@ import { type Change, type Page, type PageRequest, type PageView, Refusal } from
 import type { Sessions } from '../visitors/sessions.ts'
 import type { Visitor } from '../visitors/visitor.ts'
 import { Assets } from './assets.ts'
-import { compressAnswers } from './compression.ts'
 import { secretIn } from './cookies.ts'
 import { addLogin, loginAddress } from './login-routes.ts'
 import { Notices } from './notices.ts'
@@ -23,6 +23,8 @@ const FIRST_WAITS = 60
 const FIRST_WAIT_MS = 50
 const MAX_BODY_BYTES = 1 << 20
 const MAX_PARAMETER_CHARACTERS = 1_000
+/** Browsers do not compress requests, so the console does not accept compressed ones. */
+const COMPRESSION: FastifyCompressOptions = { encodings: ['br', 'gzip'], globalDecompression: false }
 const ADVICE = {
   name: 'In a browser, use the address of the console or the name of its machine. With logins it may have any name.',
   origin: 'Only its own pages may.',
@@ -51,16 +53,18 @@ export function createConsoleServer(parts: ConsoleParts): FastifyInstance {
     done(null, Object.fromEntries(new URLSearchParams(body.toString()))),
   )
   protect(server, parts.sessions)
-  compressAnswers(server)
   const answers = new PageAnswers(parts)
-  answers.assets.serve(server)
   server.setErrorHandler((error, request, reply) => answers.problem(error, request, reply))
   server.setNotFoundHandler(async ({ url }) => {
     throw new Refusal(404, `The console has no page ${url.split('?')[0] ?? ''}.`)
   })
-  if (parts.sessions.hasLogin) addLogin(server, parts.sessions, answers.assets)
-  for (const page of PAGES) server.get(page.path, (request, reply) => answers.page(page, request, reply))
-  for (const change of CHANGES) server.post(change.path, (request, reply) => answers.change(change, request, reply))
+  // The plugin compresses only for routes that are added after it has loaded.
+  void server.register(compress, COMPRESSION).after(() => {
+    answers.assets.serve(server)
+    if (parts.sessions.hasLogin) addLogin(server, parts.sessions, answers.assets)
+    for (const page of PAGES) server.get(page.path, (request, reply) => answers.page(page, request, reply))
+    for (const change of CHANGES) server.post(change.path, (request, reply) => answers.change(change, request, reply))
+  })
   return server
 }
 

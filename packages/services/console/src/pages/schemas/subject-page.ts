@@ -107,7 +107,7 @@ function differences(old: RegisteredSchema, current: RegisteredSchema): MarkupPa
   const heading = html`<h2>Compared with version ${old.version}</h2>`
   if (lines === null)
     return html`${heading}
-      <p>The versions are too long to be compared.</p>
+      <p>The versions differ too much to be compared.</p>
       ${wholeText(current)}`
   if (changed === 0)
     return html`${heading}
